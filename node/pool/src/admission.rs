@@ -1,8 +1,9 @@
 //! Admits transactions to the mempool. The checks run in a fixed order: duplicates, permission, the ledger's
 //! validation, funds, replacement rules and capacity.
 
-use synod_types::{TransactionId, U256, UnixMillis, VerifiedTransaction};
+use synod_types::{Address, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
+use super::eviction::{Rank, Tail};
 use super::queue::{Entry, cost};
 use super::{AccountState, AccountView, Arrival, Insertion, Origin, Pool, Rejection};
 
@@ -69,45 +70,99 @@ impl Pool {
         self.validate(&transaction, account, view)?;
         let cost = self.check_funds(&transaction, account, funded)?;
         let existing = self.check_replacement(&transaction)?;
-        let replaced_until = existing
-            .filter(|_| self.rules.free)
-            .map(|old| self.check_replacement_rate(&transaction, old, arrival))
-            .transpose()?;
+        let replaced_until = match existing {
+            Some(old) if self.rules.free => Some(self.check_replacement_rate(&transaction, old, arrival)?),
+            _ => None,
+        };
 
         self.now = arrival.now;
         self.update_account(sender, account);
         let nonce = transaction.body().nonce;
-        let replaced = existing.and_then(|_| self.take(sender, nonce));
+        let replaced = if existing.is_some() { self.take(sender, nonce) } else { None };
+        self.insert_tentatively(transaction, cost, arrival, account);
+
+        // Capacity can be checked only after the insertion. A transaction's eviction rank depends on its
+        // sender's queue, and a replacement also changes the size of the mempool and the ranks of the sender's
+        // later transactions. If the newcomer would itself be evicted, the insertion is rolled back. Otherwise
+        // the mempool would exceed its limit, or a rejected replacement would remove the original transaction.
+        let victims = match self.plan_eviction((sender, nonce)) {
+            Ok(victims) => victims,
+            Err(rank) => {
+                self.roll_back_insertion(sender, nonce, account, replaced);
+                return Err(self.capacity_rejection(&rank));
+            }
+        };
+        let evicted = self.evict(&victims);
+        if let Some(old) = existing {
+            self.record_replacement(sender, old, id, replaced_until);
+        }
+        Ok(Insertion::Added { replaced: existing, evicted })
+    }
+
+    /// Adds a transaction without checking the size limit, and updates the eviction index. The caller must
+    /// then evict other transactions or roll the insertion back.
+    fn insert_tentatively(
+        &mut self,
+        transaction: VerifiedTransaction,
+        cost: U256,
+        arrival: Arrival,
+        account: AccountState,
+    ) {
+        let sender = transaction.sender();
         let ticket = self.take_ticket();
         let offered = self.offered_early.remove(&transaction.id()).then_some(arrival.now);
         self.add_entry(account, Entry { offered, ..Entry::new(transaction, cost, arrival, ticket) });
         self.reindex_sender(sender);
         self.index_if_crowded();
-        match self.plan_eviction((sender, nonce)) {
-            Ok(victims) => {
-                let evicted = victims.iter().filter_map(|tail| self.take(tail.sender, tail.nonce));
-                let evicted = evicted.map(|entry| entry.id).collect();
-                for tail in &victims {
-                    self.reindex_sender(tail.sender);
-                }
-                if let Some(existing) = existing {
-                    self.replaced.note(existing, id);
-                }
-                if let Some((queue, until)) = self.queues.get_mut(&sender).zip(replaced_until) {
-                    queue.replaced_until = until;
-                }
-                Ok(Insertion::Added { replaced: existing, evicted })
-            }
-            Err(rank) => {
-                self.take(sender, nonce);
-                if let Some(before) = replaced {
-                    self.add_entry(account, before);
-                }
-                self.reindex_sender(sender);
-                let cheapest =
-                    self.eviction_candidates().next().map_or(rank.max_fee, |tail| tail.rank.max_fee);
-                Err(if self.rules.free { Rejection::ShareUsed } else { Rejection::PoolFull { cheapest } })
-            }
+    }
+
+    /// Removes a tentatively inserted transaction, and restores the transaction that it replaced, if any.
+    fn roll_back_insertion(
+        &mut self,
+        sender: Address,
+        nonce: u64,
+        account: AccountState,
+        replaced: Option<Entry>,
+    ) {
+        self.take(sender, nonce);
+        if let Some(original) = replaced {
+            self.add_entry(account, original);
+        }
+        self.reindex_sender(sender);
+    }
+
+    /// Returns the error for a transaction of this `rank` that does not fit into the full mempool. Must be
+    /// called after the rollback, so that the reported fee is that of a transaction that remains.
+    fn capacity_rejection(&self, rank: &Rank) -> Rejection {
+        if self.rules.free {
+            return Rejection::ShareUsed;
+        }
+        let cheapest = self.eviction_candidates().next().map_or(rank.max_fee, |tail| tail.rank.max_fee);
+        Rejection::PoolFull { cheapest }
+    }
+
+    /// Removes `victims` from the mempool, and returns their IDs.
+    fn evict(&mut self, victims: &[Tail]) -> Vec<TransactionId> {
+        let evicted = victims.iter().filter_map(|tail| self.take(tail.sender, tail.nonce));
+        let evicted = evicted.map(|entry| entry.id).collect();
+        for tail in victims {
+            self.reindex_sender(tail.sender);
+        }
+        evicted
+    }
+
+    /// Records that `new` has replaced `old`. On a network without fees, `replaced_until` is the new state of
+    /// the sender's rate limiter.
+    fn record_replacement(
+        &mut self,
+        sender: Address,
+        old: TransactionId,
+        new: TransactionId,
+        replaced_until: Option<UnixMillis>,
+    ) {
+        self.replaced.note(old, new);
+        if let Some((queue, until)) = self.queues.get_mut(&sender).zip(replaced_until) {
+            queue.replaced_until = until;
         }
     }
 
@@ -182,11 +237,7 @@ impl Pool {
 
     /// Updates the sender's account state, then removes and returns the transactions whose nonces are now out
     /// of range. Calls [`Self::reindex_sender`], so the caller does not have to.
-    pub(super) fn update_account(
-        &mut self,
-        sender: synod_types::Address,
-        account: AccountState,
-    ) -> Vec<Entry> {
+    pub(super) fn update_account(&mut self, sender: Address, account: AccountState) -> Vec<Entry> {
         let Some(queue) = self.queues.get_mut(&sender) else { return Vec::new() };
         if queue.account == account {
             return Vec::new();
