@@ -157,11 +157,10 @@ pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
 fn decode_utf8(bytes: &[u8]) -> Result<String, EncodingError> {
     let text = std::str::from_utf8(bytes).map_err(|error| {
         let before = &bytes[..error.valid_up_to()];
-        match bytes.contains(&0) {
-            true => EncodingError::Binary,
-            false => {
-                EncodingError::NotUtf8 { line: before.iter().filter(|byte| **byte == b'\n').count() + 1 }
-            }
+        if bytes.contains(&0) {
+            EncodingError::Binary
+        } else {
+            EncodingError::NotUtf8 { line: before.iter().filter(|byte| **byte == b'\n').count() + 1 }
         }
     })?;
     Ok(text.to_owned())

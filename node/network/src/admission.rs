@@ -45,7 +45,9 @@ impl Driver {
         for closing in self.peers.connected(self.local, peer, connection) {
             self.log_end(peer, "the peer connected again, so it must have lost this connection");
             self.swarm.close_connection(closing);
-            if let Some(known) = self.peers.find(&peer).filter(|_| closing == id) {
+            if closing == id
+                && let Some(known) = self.peers.find(&peer)
+            {
                 known.link.health.record_replacement(connection.since);
             }
         }

@@ -197,7 +197,9 @@ impl Gate {
         let mut key = Some(subnet);
         if self.paces.len() >= PACED && !self.paces.contains_key(&key) {
             self.paces.retain(|_, pace| !pace.is_full(now));
-            key = key.filter(|_| self.paces.len() < PACED);
+            if self.paces.len() >= PACED {
+                key = None;
+            }
         }
         // Scale the burst with the per-subnet limit, so that all allowed peers can connect at once.
         let burst = PACE.0.max(u32::try_from(self.per_subnet).unwrap_or(u32::MAX).saturating_mul(4));

@@ -215,7 +215,7 @@ impl Fetch {
                 }
             };
             let file = self.files.entry(peer).or_default();
-            let parts = response.split_first_chunk().filter(|_| file.len() <= self.limit);
+            let parts = if file.len() <= self.limit { response.split_first_chunk() } else { None };
             let Some((height, chunk)) = parts else {
                 self.note_problem(peer, PeerProblem::OtherGenesis);
                 continue;

@@ -66,8 +66,10 @@ impl Invitation {
     fn decode(text: &str) -> Option<Self> {
         let bytes = (text.len() <= LENGTH_LIMIT).then(|| bs58::decode(text).into_vec())?.ok()?;
         let (body, checksum) = bytes.split_last_chunk::<CHECKSUM>()?;
-        let (genesis, mut rest) =
-            body.split_first_chunk::<32>().filter(|_| sha256(&[body]).starts_with(checksum))?;
+        let (genesis, mut rest) = body.split_first_chunk::<32>()?;
+        if !sha256(&[body]).starts_with(checksum) {
+            return None;
+        }
         let mut peers = Vec::new();
         while !rest.is_empty() {
             let name = PeerName::from_bytes(rest.split_off(..32)?.try_into().ok()?);

@@ -109,7 +109,7 @@ impl Outbox {
     }
 
     fn quota(&self) -> Option<&Arc<SharedQuota>> {
-        self.quota.as_ref().filter(|_| !self.has_left.load(Ordering::Relaxed))
+        if self.has_left.load(Ordering::Relaxed) { None } else { self.quota.as_ref() }
     }
 
     /// Queues a message, dropping less important messages if the queue is full.

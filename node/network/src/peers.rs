@@ -193,7 +193,7 @@ impl Peers {
         peer.link.trust();
         let is_new = peer.dialling.is_none();
         let soon = fresh.due;
-        let due = soon.filter(|_| peer.connection.is_none());
+        let due = if peer.connection.is_none() { soon } else { None };
         let dialling = peer.dialling.get_or_insert(Dialling { due, ..fresh });
         dialling.is_member = true;
         if dialling.source == Source::Configuration {
@@ -424,8 +424,12 @@ impl Dialling {
     /// Returns the endpoints for the next dial, alternating between the configured and the announced
     /// addresses.
     fn next_target(&self) -> DialTarget {
-        let announced = self.announced.as_ref().filter(|_| self.failures % 2 == 1);
-        announced.cloned().unwrap_or_else(|| (self.endpoints.clone(), self.source))
+        if self.failures % 2 == 1
+            && let Some(announced) = &self.announced
+        {
+            return announced.clone();
+        }
+        (self.endpoints.clone(), self.source)
     }
 
     fn schedule(&mut self, now: Instant, first: Duration, unit: f64) {

@@ -114,7 +114,10 @@ impl Pool {
     pub fn fee_to_enter(&self) -> u128 {
         let room = self.limits.bytes.saturating_sub(self.bytes);
         let full = !self.rules.free && room < self.limits.transaction_bytes.min(self.limits.bytes / 8);
+        if !full {
+            return 0;
+        }
         let cheapest = self.eviction_candidates().find(|tail| tail.rank.executable);
-        cheapest.filter(|_| full).map_or(0, |tail| tail.rank.max_fee.saturating_add(1))
+        cheapest.map_or(0, |tail| tail.rank.max_fee.saturating_add(1))
     }
 }

@@ -218,7 +218,10 @@ impl PoolLog {
     }
 
     fn sync_folder(&self) -> io::Result<()> {
-        match self.path.parent().filter(|_| self.sync) {
+        if !self.sync {
+            return Ok(());
+        }
+        match self.path.parent() {
             Some(folder) if folder.as_os_str().is_empty() => synod_files::write::sync_folder(Path::new(".")),
             Some(folder) => synod_files::write::sync_folder(folder),
             None => Ok(()),
@@ -266,7 +269,10 @@ fn read_log(bytes: &[u8], genesis: B256) -> Result<(Vec<Transaction>, usize), Jo
 fn read_frame(bytes: &[u8]) -> Option<(Transaction, usize)> {
     let (frame_head, rest) = bytes.split_at_checked(FRAME_HEAD)?;
     let length = u32::from_be_bytes(frame_head[..4].try_into().ok()?) as usize;
-    let body = rest.get(..length).filter(|_| length <= TRANSACTION_LIMIT)?;
+    if length > TRANSACTION_LIMIT {
+        return None;
+    }
+    let body = rest.get(..length)?;
     if sha256(&[body])[..8] != frame_head[4..] {
         return None;
     }

@@ -280,7 +280,10 @@ impl Pool {
 
     fn update_incoming(&mut self, entry: &Entry, change: fn(U256, U256) -> U256) {
         let body = entry.transaction.body();
-        let Some(to) = body.to.filter(|_| !body.value.is_zero()) else { return };
+        let Some(to) = body.to else { return };
+        if body.value.is_zero() {
+            return;
+        }
         match self.incoming.entry(to) {
             MapEntry::Vacant(slot) => _ = slot.insert(change(U256::ZERO, body.value)),
             MapEntry::Occupied(mut slot) => match change(*slot.get(), body.value) {

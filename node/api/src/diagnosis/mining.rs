@@ -39,15 +39,16 @@ pub fn of_peer_clocks(facts: &BTreeMap<String, String>, future_limit_seconds: u3
     };
     if let Some(seconds) = offset("clock_ahead_seconds") {
         let amount = duration(seconds.unsigned_abs());
-        let sentence = match seconds > 0 {
-            true => format!(
+        let sentence = if seconds > 0 {
+            format!(
                 "this node's clock is {amount} ahead of those of other nodes, so they accept its blocks only \
                  after that delay, and it mines a branch of its own"
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "this node's clock is {amount} behind those of other nodes, so it cannot accept their blocks \
                  until its clock reaches their time"
-            ),
+            )
         };
         return Some(Concern::new(CLOCK, false, sentence, SET_CLOCK));
     }

@@ -152,9 +152,10 @@ pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
     let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
     let sentence =
         format!("the chain's time is ahead of this node's clock, so {}", no_block_until(due, wait));
-    let hint = match testnet {
-        true => format!("move the test network's time there: `synod testnet time +{}m`", wait.div_ceil(60)),
-        false => "if the clock is wrong, set it: `timedatectl set-ntp true`; otherwise wait".to_owned(),
+    let hint = if testnet {
+        format!("move the test network's time there: `synod testnet time +{}m`", wait.div_ceil(60))
+    } else {
+        "if the clock is wrong, set it: `timedatectl set-ntp true`; otherwise wait".to_owned()
     };
     Some(Concern::new(codes::CHAIN_TIME, true, sentence, hint))
 }
@@ -203,15 +204,12 @@ const FREE_SPACE: &str = "free some space (or inodes: `df -i`), and the node con
 /// `is_on_disk` is true if the thread is known to wait for the disk.
 pub fn of_stall(name: &str, thread: &str, is_on_disk: bool, seconds: u64) -> Concern {
     let lasted = duration(seconds);
-    let sentence = match is_on_disk {
-        true => {
-            format!("the disk of {name} does not respond: the thread `{thread}` has waited {lasted} for it")
-        }
-        false => {
-            format!(
-                "the thread `{thread}` of {name} has made no progress for {lasted}, probably because the disk hangs"
-            )
-        }
+    let sentence = if is_on_disk {
+        format!("the disk of {name} does not respond: the thread `{thread}` has waited {lasted} for it")
+    } else {
+        format!(
+            "the thread `{thread}` of {name} has made no progress for {lasted}, probably because the disk hangs"
+        )
     };
     let hint = "send clients to another node, and check the volume of the data directory with `dmesg` and `iostat -x`. \
                 The node continues by itself when the disk responds; restart the node only if the disk works";
@@ -327,9 +325,10 @@ impl<'a> Members<'a> {
             if !self.stalled.is_empty() {
                 causes.push(format!("Stalled: {}", names(&self.stalled)));
             }
-            let without = match self.lost.is_empty() {
-                true => String::new(),
-                false => format!("; {} cannot vote", names(&self.lost)),
+            let without = if self.lost.is_empty() {
+                String::new()
+            } else {
+                format!("; {} cannot vote", names(&self.lost))
             };
             let sentence = format!(
                 "{} of {members} members take part, but {quorum} are needed: no payment becomes final. {}{without}",

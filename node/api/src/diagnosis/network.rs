@@ -397,7 +397,10 @@ fn diagnose_bad_links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -
     // Convert speed to time per megabyte, so that the worst link has the highest value. Lossy links are slow
     // too, but are reported above.
     let narrow = bad(|link| {
-        let speed = link.bytes_per_second.filter(|_| link.connected && !is_lossy(link))?;
+        let speed = link.bytes_per_second?;
+        if !link.connected || is_lossy(link) {
+            return None;
+        }
         Some(1_000_000_000 / speed.max(1))
     });
     let narrow = narrow.map(|(pairs, wait)| {

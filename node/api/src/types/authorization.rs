@@ -49,7 +49,7 @@ impl AuthorizationView {
         for authorization in transaction.body().authorizations {
             let authority = authorization.authority();
             let delegate = authorization.address;
-            let height = view.height.filter(|_| list.len() < MAX_STATE_READS);
+            let height = if list.len() < MAX_STATE_READS { view.height } else { None };
             let in_effect = height.and_then(|height| match authority {
                 Some(account) => Some(delegate_at(account, height)? == delegate),
                 None => Some(false),

@@ -64,9 +64,10 @@ impl FromStr for BlockReference {
                 }
                 Some(_) => Err(BlockReferenceError),
                 None => {
-                    let digits = text.bytes().all(|byte| byte.is_ascii_digit());
-                    let height = text.parse().ok().filter(|_| digits);
-                    height.map(|height| Self::Height(Height(height))).ok_or(BlockReferenceError)
+                    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+                        return Err(BlockReferenceError);
+                    }
+                    text.parse().map(|height| Self::Height(Height(height))).map_err(|_| BlockReferenceError)
                 }
             },
         }

@@ -58,7 +58,7 @@ impl TracedCall {
 
     /// Returns why the virtual machine halted this call, or `None` if the call succeeded or reverted.
     pub fn halt_reason(&self) -> Option<&str> {
-        self.reason.as_deref().filter(|_| self.output.is_empty())
+        if self.output.is_empty() { self.reason.as_deref() } else { None }
     }
 }
 

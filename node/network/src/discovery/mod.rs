@@ -222,7 +222,10 @@ impl Discovery {
 
     fn answer(&mut self, query: Query) {
         let peer = self.network.0.links.find(&query.from).and_then(|link| link.info());
-        let Some(peer) = peer.filter(|_| self.is_on()) else { return };
+        let Some(peer) = peer else { return };
+        if !self.is_on() {
+            return;
+        }
         // Sampling reads the whole book, so charge the peer as much as for the largest response.
         self.network.charge_answer(peer.name, crate::RESPONSE_LIMIT);
         let scope = connection_of(&peer).address.scope();
@@ -267,9 +270,14 @@ fn is_mutant(id: &str) -> bool {
 fn own_addresses(announced: &[Endpoint], listening: &[SocketAddr], scope: Scope) -> Vec<String> {
     let announced =
         announced.iter().filter(|endpoint| endpoint.socket().is_none_or(|socket| scope.may_share(socket)));
-    let listening = listening.iter().filter_map(|&socket| match scope.may_share(socket) {
-        true => Some(socket),
-        false => (!socket.ip().is_loopback()).then(|| (Ipv4Addr::UNSPECIFIED, socket.port()).into()),
+    let listening = listening.iter().filter_map(|&socket| {
+        if scope.may_share(socket) {
+            Some(socket)
+        } else if socket.ip().is_loopback() {
+            None
+        } else {
+            Some(SocketAddr::from((Ipv4Addr::UNSPECIFIED, socket.port())))
+        }
     });
     let mut all: Vec<_> =
         announced.map(Endpoint::to_string).chain(listening.map(|socket| socket.to_string())).collect();

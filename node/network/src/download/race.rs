@@ -184,7 +184,9 @@ impl Race {
             speeds.record_transfer(peer, received, now - leader.begun, now);
             self.leader = self.challenger.take();
             // Unless the response turns out to be unusable, the challenger has lost.
-            if let Some(challenger) = self.leader.as_ref().filter(|_| received > 0) {
+            if received > 0
+                && let Some(challenger) = &self.leader
+            {
                 record_race(&leader, challenger, now, speeds);
             }
         } else if let Some(challenger) = self.challenger.take_if(|challenger| challenger.peer == peer) {

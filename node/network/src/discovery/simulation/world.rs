@@ -208,12 +208,12 @@ impl World {
     fn address(&self, index: usize, is_ipv4: bool) -> Option<Address> {
         let Uplink { group, lease, has_ipv4, has_ipv6, .. } = self.hosts[index].uplink;
         let number = self.hosts[index].host_number;
-        let socket: SocketAddr = match is_ipv4 {
-            true if has_ipv4 => ([20, group, number, lease], 30300).into(),
-            false if has_ipv6 => {
-                ([0x3fff, group.into(), number.into(), 0, 0, 0, 0, lease.into()], 30300).into()
-            }
-            _ => return None,
+        let socket: SocketAddr = if is_ipv4 && has_ipv4 {
+            ([20, group, number, lease], 30300).into()
+        } else if !is_ipv4 && has_ipv6 {
+            ([0x3fff, group.into(), number.into(), 0, 0, 0, 0, lease.into()], 30300).into()
+        } else {
+            return None;
         };
         Some(Address { name: name_of(index), socket })
     }
