@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_reads_each_word_back() {
+    fn a_shell_parses_each_quoted_word_back_to_the_original() {
         assert_eq!(shell_word("net/zürich-1.toml"), "net/zürich-1.toml");
         for word in [
             "",

@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_hidden_and_the_rest_stays() {
+    fn redaction_hides_only_url_credentials_and_access_tokens() {
         for (text, shown) in [
             ("unexpected 'https://al:p@ss/1@node:443' found", "unexpected 'https://***@node:443' found"),
             ("synod_token_0a1b: no such file\n", "***: no such file\n"),

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_could_forge_a_line_is_written_out() {
+    fn control_and_invisible_characters_are_escaped() {
         for (text, escaped) in [
             ("rent \u{202e}0001 syn", "rent \\u{202e}0001 syn"),
             ("a\nto  mallory", "a\\nto  mallory"),
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn the_letters_of_every_script_stay() {
+    fn ordinary_text_in_any_script_is_not_escaped() {
         for text in [
             "Zürich, Straße 5",
             "家賃",

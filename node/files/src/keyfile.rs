@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_changed_the_seal_breaks() {
+    fn tampering_with_any_field_makes_decryption_fail() {
         let other = KeyFile::seal(&[8; 32], b"correct horse", &FRESH).unwrap();
         type Change = fn(&mut KeyFile, &KeyFile);
         let changes: [Change; 5] = [
@@ -419,7 +419,7 @@ mod tests {
     /// Release 0.1.0 encrypted these fixtures with the unnormalised bytes of the password "grüne Wiese". One
     /// password file had a byte order mark, and the other stored the "ü" in decomposed form.
     #[test]
-    fn keys_that_an_earlier_version_sealed_open() {
+    fn key_files_of_an_earlier_version_still_decrypt() {
         let typed = Password::new("gr\u{FC}ne Wiese");
         for text in [
             include_str!("../tests/fixtures/keys/marked.json"),
@@ -433,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ethereum_keystore_is_called_what_it_is() {
+    fn an_ethereum_keystore_is_rejected_with_a_specific_error() {
         for text in [
             r#"{"crypto": {"cipher": "aes-128-ctr"}, "id": "3198bc9c", "version": 3}"#,
             r#"{"address": "00", "Crypto": {}, "id": "", "version": "1"}"#,
@@ -443,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn impossible_files_are_refused_by_field() {
+    fn an_invalid_key_file_is_rejected_with_an_error_that_names_the_field() {
         type Spoil = fn(&mut serde_json::Value);
         let cases: [(Spoil, &str); 10] = [
             (|file| file["version"] = 2.into(), "version 2"),

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn one_password_seals_alike_however_it_was_saved() {
+    fn a_password_is_the_same_in_any_encoding_normalisation_and_line_ending() {
         let apart: String = ONE.nfd().collect();
         let wide: Vec<u8> =
             format!("\u{FEFF}{apart}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -145,7 +145,7 @@ mod tests {
     /// Earlier releases encrypted keys with the exact bytes of the password file's first line, so those bytes
     /// must be tried.
     #[test]
-    fn whatever_was_sealed_with_before_is_tried() {
+    fn password_forms_of_earlier_releases_are_also_tried() {
         let apart: String = ONE.nfd().collect();
         let files = [ONE.to_owned(), apart.clone(), format!("\u{FEFF}{ONE}"), format!("\u{FEFF}{apart}")];
         let tried = |password: &Password, form: &str| password.forms().iter().any(|tried| **tried == form);

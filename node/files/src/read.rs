@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn one_text_is_read_alike_however_it_was_saved() {
+    fn text_decodes_identically_from_every_supported_encoding() {
         let windows = TEXT.replace('\n', "\r\n");
         let saved = [
             TEXT.as_bytes().to_vec(),
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_called_what_it_is() {
+    fn binary_data_and_invalid_encodings_are_rejected_with_specific_errors() {
         assert_eq!(decode(b"one\ntwo\nZ\xFCrich"), Err(EncodingError::NotUtf8 { line: 3 }));
         assert_eq!(decode(&[0xFF, 0xFE, 0, 0, b'a', 0, 0, 0]), Err(EncodingError::Utf32));
         assert_eq!(decode(&[0xFF, 0xFE, b'a', 0, b'b']), Err(EncodingError::Utf16));
@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_above_the_limit_is_refused_by_its_name() {
+    fn an_oversized_file_is_rejected_with_an_error_that_names_it() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("list.txt");
         std::fs::write(&path, "12345").unwrap();
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_in_json_is_named_with_its_line() {
+    fn a_json_error_reports_its_line() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("Box.json");
         std::fs::write(&path, "{\n  \"a\": 1,\n}").unwrap();
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_sees_is_left_out_between_values_and_kept_inside_them() {
+    fn invisible_characters_are_ignored_between_json_and_toml_values_but_kept_in_strings() {
         let seen = "{ \"a\u{200B}b\": \"no\u{A0}break \\\" \u{202E}\", \"c\": 1 }";
         let pasted =
             seen.replacen("{ ", "{\u{A0}", 1).replace(", ", ",\u{200B}").replace(": 1", ":\u{2003}1");
@@ -423,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn hex_is_read_as_people_keep_it() {
+    fn hex_may_have_a_prefix_quotes_and_whitespace_but_no_invalid_digits() {
         for text in ["0x0aFF10", "0aff10\n", "\"0x0aff10\"", " 0X0a\nff\n10 ", "\u{200B}0x0aff\u{A0}10"] {
             assert_eq!(hex(text), Ok(vec![10, 255, 16]), "{text:?}");
         }

@@ -4,8 +4,8 @@
 //!
 //! The functions of `core::arch` used here are unsafe only because the CPU must support their instructions.
 //! The same holds for the one line of assembly, which adds two registers. A [`Zmm`] is made and used only
-//! inside [`scan_with_target_features`], and everything in this file is inlined there. Only [`scan`] calls it, after
-//! [`available`] has checked the CPU. No pointer is dereferenced.
+//! inside [`scan_with_target_features`], and everything in this file is inlined there. Only [`scan`] calls
+//! it, after [`available`] has checked the CPU. No pointer is dereferenced.
 #![allow(unsafe_code)]
 
 use core::arch::asm;

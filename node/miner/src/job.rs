@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn pow_11_the_last_unit_finished_is_the_one_that_exhausts() {
+    fn pow_11_a_job_is_exhausted_only_when_its_last_work_unit_finishes() {
         let active = Active::new(job(0..NONCES, 0..2, 0));
         let mut taken = 0;
         while active.take().is_some() {
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_solution_counts_unless_the_job_goes_on() {
+    fn only_the_first_solution_is_accepted_unless_search_on_is_set() {
         let active = Active::new(job(0..NONCES, 0..1, 0));
         assert!(active.accept_solution() && active.is_over() && !active.accept_solution());
         let active = Active::new(Job { search_on: true, ..job(0..NONCES, 0..1, 0) });

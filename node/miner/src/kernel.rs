@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn pow_1_each_way_finds_exactly_what_the_plain_hash_finds_at_0_to_40_zero_bits() {
+    fn pow_1_each_kernel_finds_the_same_nonces_as_the_reference_hash_at_0_to_40_zero_bits() {
         let mut seeded = Seeded(0x5eed);
         for _ in 0..headers() {
             let header = seeded.header();
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_of_any_length_ends_where_it_says() {
+    fn a_scan_covers_exactly_the_nonces_of_a_range_of_any_length() {
         let header = Seeded(0x7a11).header();
         for length in 0..=70 {
             for start in [0, 5, 1 << 20] {
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scan_breaks_off_when_told() {
+    fn a_scan_stops_when_the_callback_returns_break() {
         let header = Seeded(0xb4ea).header();
         for (name, scan) in scan_functions() {
             let mut found = Vec::new();
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn kernels_go_by_name_and_an_unknown_one_is_told_what_there_is() {
+    fn kernel_names_parse_and_the_error_for_an_unknown_name_lists_the_available_ones() {
         for kernel in Kernel::available() {
             assert_eq!(kernel.name().parse(), Ok(kernel));
         }
@@ -338,7 +338,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "2^32")]
-    fn a_range_beyond_the_nonces_is_refused() {
+    fn a_range_beyond_the_nonce_space_is_rejected() {
         let puzzle = Puzzle::new(&[0; 80], U256::ZERO);
         Kernel::best().scan(&puzzle, 0..NONCES + 1, &mut |_| ControlFlow::Continue(()));
     }

@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_of_any_speed_looks_up_about_every_millisecond() {
+    fn a_chunk_takes_about_one_millisecond_at_any_hash_rate() {
         for hashes_a_second in [2_000_000, 10_000_000, 50_000_000, 120_000_000] {
             let mut pace = Pace::new();
             run(&mut pace, hashes_a_second, Share::FULL, 50);
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_is_kept_over_time_although_rests_run_late() {
+    fn the_cpu_share_is_met_on_average_although_sleeps_overrun() {
         for per_mille in [10, 250, 500, 900] {
             let (worked, rested) = run(&mut Pace::new(), 40_000_000, Share::per_mille(per_mille), 2000);
             let share = worked.as_micros() * 1000 / (worked + rested).as_micros();
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chunk_is_cut_off_what_is_left_and_never_beyond_it() {
+    fn a_chunk_never_exceeds_the_remaining_nonce_range() {
         let pace = Pace::new();
         let mut left = 0..pace.chunk + 7;
         assert_eq!(pace.take_chunk(&mut left), 0..pace.chunk);
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_stays_within_its_bounds() {
+    fn a_cpu_share_is_clamped_to_its_valid_range() {
         assert_eq!(Share::per_mille(0).as_per_mille(), 1);
         assert_eq!(Share::per_mille(5000), Share::FULL);
     }

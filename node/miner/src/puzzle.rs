@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nonce_of_a_puzzle_does_not_depend_on_the_headers_own() {
+    fn a_puzzle_ignores_the_nonce_already_in_its_header() {
         let mut one = [9; 80];
         let mut two = [9; 80];
         one[76..].copy_from_slice(&[1, 2, 3, 4]);

@@ -273,14 +273,14 @@ mod tests {
 
     /// The job is so small that a thread at idle priority finishes it in its first time slice.
     #[test]
-    fn a_polite_miner_finds_a_solution() {
+    fn a_miner_at_idle_priority_finds_a_solution() {
         let (miner, reports) = start(1, true);
         miner.search(job(1, U256::MAX >> 4, 0..NONCES));
         assert!(matches!(reports.recv_timeout(DEADLINE), Ok(Report::Solved(_))));
     }
 
     #[test]
-    fn pow_11_an_exhausted_job_says_so_once_after_every_solution() {
+    fn pow_11_an_exhausted_job_is_reported_once_after_all_its_solutions() {
         let (miner, reports) = miner(2);
         let target = U256::MAX >> 9;
         let nonces = 100..20_000;
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_command_each_thread_ends_the_chunk_in_hand_and_no_more() {
+    fn after_a_stop_command_each_thread_hashes_at_most_its_current_chunk() {
         let (miner, _reports) = miner(2);
         let commands: [fn(&Miner); 3] = [Miner::pause, Miner::clear, |miner| {
             miner.search(Job { extra_nonces: 0..0, ..job(9, IMPOSSIBLE, 0..1) });
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn a_resting_thread_wakes_for_a_command() {
+    fn a_sleeping_thread_wakes_for_a_command() {
         // With a share of a thousandth, a thread rests for about a second after each millisecond. The test
         // ends in time only if commands end the rests.
         let (miner, reports) = miner(1);
@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn a_senseless_number_of_threads_is_refused() {
+    fn zero_or_too_many_threads_are_rejected() {
         for threads in [0, MOST_THREADS + 1] {
             let settings = Settings { kernel: Kernel::best(), threads, polite: false, share: Share::FULL };
             assert!(matches!(Miner::start(settings, |_| ()), Err(MinerError::Threads(n)) if n == threads));

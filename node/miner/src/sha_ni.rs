@@ -11,8 +11,9 @@
 //! # Safety
 //!
 //! The functions of `core::arch` used here are unsafe only because the CPU must support their instructions. A
-//! [`Pair`] is made and used only inside [`scan_with_target_features`], and everything in this file is inlined there. Only
-//! [`scan`] calls it, after [`available`] has checked the CPU. No pointer is dereferenced.
+//! [`Pair`] is made and used only inside [`scan_with_target_features`], and everything in this file is
+//! inlined there. Only [`scan`] calls it, after [`available`] has checked the CPU. No pointer is
+//! dereferenced.
 #![allow(unsafe_code)]
 
 use core::arch::x86_64::*;

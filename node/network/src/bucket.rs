@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn p2p_5_a_burst_is_allowed_once_and_grows_back() {
+    fn p2p_5_tokens_allow_one_burst_and_refill_over_time() {
         let start = Instant::now();
         let mut bucket = Bucket::new(3, 2, start);
         assert_eq!((0..5).filter(|_| bucket.take(start)).count(), 3);
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_5_a_large_answer_is_a_debt_to_wait_out() {
+    fn p2p_5_an_overdrawn_bucket_gives_no_token_until_it_has_refilled() {
         let start = Instant::now();
         let mut bucket = Bucket::new(3, 2, start);
         assert!(bucket.take(start));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_5_a_debt_says_how_long_it_lasts() {
+    fn p2p_5_debt_returns_the_time_until_an_overdraft_is_repaid() {
         let start = Instant::now();
         let mut bucket = Bucket::new(3, 2, start);
         bucket.charge(3);

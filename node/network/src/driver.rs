@@ -15,7 +15,7 @@ use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::peers::Peers;
 use super::policy::AdmissionPolicy;
-use super::repeats::RecentMessages;
+use super::recent_messages::RecentMessages;
 use super::request::{self, NoSlot, Services, Serving, Slots};
 use super::scope::Scope;
 use super::session_end::End;

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_read_in_both_forms_and_written_in_one() {
+    fn an_endpoint_parses_from_host_port_or_multiaddr_and_prints_as_multiaddr() {
         let same = [
             ("192.0.2.7:30300", "/ip4/192.0.2.7/tcp/30300"),
             ("[2001:db8::7]:30300", "/ip6/2001:db8::7/tcp/30300"),
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_place_is_refused() {
+    fn malformed_endpoints_are_rejected() {
         let long = format!("{}.example:1", "a".repeat(64));
         let bad = [
             "",
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_of_one_family_takes_only_its_addresses() {
+    fn a_dns4_or_dns6_name_allows_only_addresses_of_its_ip_family() {
         let takes = |text: &str, ip: &str| text.parse::<Endpoint>().unwrap().allows_ip(ip.parse().unwrap());
         assert!(takes("/dns/a/tcp/1", "::1") && takes("/dns/a/tcp/1", "127.0.0.1"));
         assert!(takes("/dns4/a/tcp/1", "127.0.0.1") && !takes("/dns4/a/tcp/1", "::1"));

@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn p2p_8_gossip_gives_way_transactions_first() {
+    async fn p2p_8_a_filling_event_queue_drops_transaction_gossip_before_block_gossip() {
         let (to_node, mut events) = EventSender::new(8, 1000);
         let taken =
             |topic| (0..20).filter(|_| to_node.offer_gossip(id(topic), Bytes::from_static(b"x"))).count();
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_taken_directly_overtakes_nothing_of_its_sender() {
+    async fn a_message_that_bypasses_the_queue_never_overtakes_earlier_ones_of_its_sender() {
         let (to_node, mut events, taken) = with_shortcut();
         let waiting = Waiting::default();
         let other = Waiting::default();

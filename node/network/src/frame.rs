@@ -213,7 +213,7 @@ mod tests {
     use libp2p::futures::io::Cursor;
 
     #[tokio::test]
-    async fn a_frame_comes_back_and_a_longer_one_is_refused_by_its_length_alone() {
+    async fn a_frame_round_trips_and_an_oversized_one_is_rejected_by_its_length_prefix() {
         let mut buffer = Vec::new();
         append(&mut buffer, b"hello");
         assert_eq!(buffer, b"\0\0\0\x05hello");
@@ -227,14 +227,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_torn_frame_is_an_error_and_allocates_what_came() {
+    async fn a_truncated_frame_is_a_stream_error() {
         let mut stream = Cursor::new(b"abc".to_vec());
         let error = read_body(&mut stream, 8 << 20, DEADLINE).await.unwrap_err();
         assert!(matches!(error, FrameError::Stream(_)), "{error}");
     }
 
     #[test]
-    fn gen_6_the_hello_has_these_bytes_and_no_others_pass() {
+    fn gen_6_the_hello_has_a_fixed_encoding_and_malformed_ones_are_rejected() {
         let hello = Hello { version: 1, genesis: B256::repeat_byte(3), agent: "synod/9".into() };
         let bytes = [&b"SYND\0\x01"[..], &[3; 32], b"synod/9"].concat();
         assert_eq!(hello.encode(), bytes);

@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_6_a_subnet_takes_its_share_and_local_addresses_are_exempt() {
+    fn p2p_6_connections_per_subnet_are_limited_and_local_addresses_are_exempt() {
         let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
         assert!(inbound(&mut gate, 1, "8.8.8.1").is_ok());
         assert!(inbound(&mut gate, 2, "8.8.8.2").is_ok());
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_6_a_subnet_that_dials_without_end_is_slowed_and_the_table_of_paces_is_bounded() {
+    fn p2p_6_dials_are_rate_limited_per_subnet_and_the_limiter_table_is_bounded() {
         let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
         let now = Instant::now();
         let here = Subnet::V4([8, 8, 8]);
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_7_short_memory_rejects_only_untrusted_peers_and_the_error_says_why() {
+    fn p2p_7_low_memory_rejects_only_untrusted_peers_and_the_error_gives_the_reason() {
         let reserved = PeerId::random();
         let mut gate = Gate::new(HashSet::from([reserved]), &per_subnet(8));
         gate.memory = MemoryGuard::at_bytes(1);
@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_6_two_connections_a_peer_and_none_for_the_banned() {
+    fn p2p_6_a_peer_may_have_two_connections_and_a_banned_peer_none() {
         let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
         let peer = PeerId::random();
         let id = ConnectionId::new_unchecked;

@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_2_the_id_is_the_content_and_nothing_else() {
+    fn p2p_2_a_message_id_depends_only_on_the_topic_and_the_content() {
         assert_eq!(content_id("a", b"bc"), content_id("a", b"bc"));
         assert_ne!(content_id("a", b"bc"), content_id("ab", b"c"));
         assert_ne!(content_id("a", b"b"), content_id("b", b"b"));
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_3_no_treasure_outweighs_two_invalid_messages() {
+    fn p2p_3_the_highest_earned_score_cannot_offset_two_invalid_messages() {
         let invalid = scores(&B256::ZERO, Timeouts::of(false))
             .topics
             .values()

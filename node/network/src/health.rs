@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_delay_is_not_taken_for_a_loss_when_it_begins_or_ends() {
+    fn a_lasting_change_of_latency_is_not_counted_as_packet_loss() {
         let health = Health::default();
         let now = Instant::now();
         let times = [[20; 32], [420; 32], [20; 32]].concat().into_iter();
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn only_changed_data_counts_as_damage() {
+    fn only_corrupt_data_errors_count_as_link_damage() {
         let of = |kind: ErrorKind| {
             let inner = yamux::ConnectionError::Decode(yamux::FrameDecodeError::Io(kind.into()));
             is_damage(&ConnectionError::IO(io::Error::other(inner)))

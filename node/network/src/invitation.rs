@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invitation_survives_a_chat_and_no_damage_goes_unnoticed() {
+    fn an_invitation_parses_despite_quotes_and_line_breaks_and_corruption_is_detected() {
         let sent = invitation(&["192.0.2.1:30300", "[2001:db8::1]:1", "paris.example:2"]);
         let word = sent.to_string();
         assert_eq!(format!("“S{}\n\u{200b}{}”.", &word[1..70], &word[70..]).parse(), Ok(sent));

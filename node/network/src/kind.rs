@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wire_names_are_as_agreed() {
+    fn protocol_and_topic_names_are_stable() {
         let genesis = B256::repeat_byte(0xab);
         assert_eq!(wire_name(&genesis, "vote"), "/synod/abababab/vote/1");
         let subjects = Subject::ALL.map(|subject| subject.name(&genesis));

@@ -90,7 +90,7 @@ mod peers;
 mod policy;
 pub mod ports;
 mod probe;
-mod repeats;
+mod recent_messages;
 mod request;
 mod requester;
 mod sample;

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn everywhere_is_ipv4_too() {
+    fn the_ipv6_wildcard_listener_also_accepts_ipv4() {
         let Ok(listener) = bind("[::]:0".parse().unwrap()) else {
             return; /* a machine without IPv6 */
         };

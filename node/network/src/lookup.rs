@@ -7,7 +7,7 @@
 
 use super::endpoint::Endpoint;
 use super::lock::lock;
-use super::repeats::RecentMessages;
+use super::recent_messages::RecentMessages;
 use super::scope::Scope;
 use std::future::Future;
 use std::io;
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_sends_nobody_to_services_that_are_no_members() {
+    fn loopback_link_local_and_multicast_addresses_announced_by_a_remote_member_are_not_dialled() {
         let all = places(&[
             "203.0.113.5:1",
             "10.0.0.5:1",
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn names_are_looked_up_and_what_they_give_is_held_to_the_same_rules() {
+    async fn resolved_host_names_are_filtered_like_literal_addresses() {
         let lookup = Lookup::with(|name, port| async move {
             match name.as_str() {
                 "paris" => {
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_systems_resolver_knows_this_machine() {
+    async fn the_system_resolver_resolves_localhost() {
         let asked = places(&["localhost:7"]);
         let found = Lookup::system().sockets(&asked, NEIGHBOUR, Duration::from_secs(9)).await;
         assert!(!found.is_empty() && found.iter().all(|socket| socket.ip().is_loopback()), "{found:?}");

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_7_the_least_limit_of_all_groups_counts_in_version_2() {
+    fn p2p_7_the_lowest_memory_limit_in_the_cgroup_v2_hierarchy_applies() {
         let groups = ("proc/self/cgroup", "0::/machine.slice/synod.service\n");
         let of_parent = ("sys/fs/cgroup/machine.slice/memory.max", "536870912\n");
         let own = ("sys/fs/cgroup/machine.slice/synod.service/memory.max", "max\n");
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_7_version_1_names_its_controllers_and_a_container_its_path_on_the_machine() {
+    fn p2p_7_a_cgroup_v1_memory_limit_is_found_inside_a_container() {
         let groups = ("proc/self/cgroup", "9:name=systemd:/x\n5:cpu,memory:/docker/0123\n0::/\n");
         let mounted = ("sys/fs/cgroup/memory/memory.limit_in_bytes", "1073741824\n");
         assert_eq!(limit(&[groups, mounted]), Some(1 << 30));

@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_survives_its_text_and_its_libp2p_form() {
+    fn a_peer_name_round_trips_through_text_and_its_libp2p_id() {
         let key = NetworkKey::from_bytes([7; 32]);
         let name = key.name();
         assert_eq!(PeerName::of(&key.keypair().public().to_peer_id()), Some(name));
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_survives_its_text_and_bad_ones_say_why() {
+    fn a_peer_address_round_trips_through_text_and_parse_errors_give_the_reason() {
         let name = NetworkKey::from_bytes([8; 32]).name();
         for place in ["127.0.0.1:30300", "[::1]:4", "/dns4/example.org/tcp/1"] {
             let address = PeerAddress::new(name, place.parse::<Endpoint>().unwrap());

@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_8_bytes_are_bounded_too() {
+    fn p2p_8_the_queue_is_bounded_in_bytes() {
         let outbox = Outbox::new(100, 30, None);
         outbox.open();
         for number in 0..3 {
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_8_what_waits_for_all_strangers_is_bounded_until_it_is_written() {
+    fn p2p_8_messages_to_untrusted_peers_count_against_a_shared_quota_until_written() {
         const LONG: usize = 2 * FLOOR;
         let long = || Bytes::from(vec![1; LONG]);
         let quota = Arc::new(SharedQuota::new(2 * LONG));
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_8_a_crowd_that_does_not_read_keeps_no_other_stranger_from_ordinary_blocks() {
+    fn p2p_8_untrusted_peers_that_do_not_read_cannot_block_ordinary_blocks_to_others() {
         let quota = Arc::new(SharedQuota::new(FLOOR));
         let [hog, other] = [0, 1].map(|_| Outbox::new(9, 9 * FLOOR, Some(Arc::clone(&quota))));
         hog.open();
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_link_keeps_votes_alone() {
+    fn a_closed_outbox_keeps_and_accepts_only_votes() {
         let outbox = full_of(&[Vote, Block, Vote]);
         assert_eq!(outbox.close(), [Block]);
         assert!(!outbox.push(Block, message(5)).queued);

@@ -6,10 +6,11 @@
 //! nodes stays in use. If that address fails, every second attempt uses the signed address, in case the
 //! member has moved.
 //!
-//! If there are two connections to one peer, [`connection_to_keep`] picks the connection to keep, and both sides make
-//! the same choice. The redundant connection stays open until the other side is certain to have the surviving
-//! connection. This is necessary because older releases send their gossip subscriptions only once, over the
-//! first connection. A side that lost its first connection before it had the second would forget them.
+//! If there are two connections to one peer, [`connection_to_keep`] picks the connection to keep, and both
+//! sides make the same choice. The redundant connection stays open until the other side is certain to have
+//! the surviving connection. This is necessary because older releases send their gossip subscriptions only
+//! once, over the first connection. A side that lost its first connection before it had the second would
+//! forget them.
 
 use super::config::{LearntPeer, NetworkLimits, REDIAL_MEMBER, REDIAL_RESERVED, Timeouts};
 use super::endpoint::Endpoint;
@@ -497,7 +498,7 @@ mod tests {
     /// When two nodes dial each other simultaneously, both keep the same connection, whichever of the two
     /// they see first.
     #[test]
-    fn simultaneous_dials_leave_the_one_of_the_smaller_name_on_both_sides() {
+    fn after_simultaneous_dials_both_sides_keep_the_connection_dialled_by_the_smaller_peer_id() {
         let now = Instant::now();
         for (local, remote) in [(SMALL, LARGE), (LARGE, SMALL)] {
             let of_small = connection(1, local == SMALL, now);
@@ -514,7 +515,7 @@ mod tests {
     }
 
     #[test]
-    fn the_one_that_does_not_stay_is_closed_once_both_sides_have_the_other() {
+    fn a_redundant_connection_is_closed_after_a_grace_period_or_with_the_kept_one() {
         let now = Instant::now();
         let staying = connection(1, true, now);
         let leaving = connection(2, false, now);
@@ -534,7 +535,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_comes_back_while_its_dead_connection_is_known_begins_afresh() {
+    fn a_peer_that_reconnects_beside_a_stale_connection_has_both_closed() {
         let now = Instant::now();
         let dead = connection(1, true, now);
         let back = connection(2, false, now + WINDOW * 3);
@@ -605,7 +606,7 @@ mod tests {
     }
 
     #[test]
-    fn members_are_dialled_where_they_say_they_are_unless_a_place_is_configured() {
+    fn members_are_dialled_at_their_announced_address_unless_one_is_configured() {
         let place = |port: u16| Endpoint::from(SocketAddr::from(([127, 0, 0, 1], port)));
         let member = |name, port| LearntPeer { name, endpoints: vec![place(port)], is_near: true };
         let source = Source::Member { is_near: true };
@@ -628,7 +629,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configured_member_that_moved_is_also_dialled_where_it_says_it_is() {
+    fn a_configured_member_that_moved_is_also_dialled_at_its_announced_address() {
         let place = |port: u16| Endpoint::from(SocketAddr::from(([127, 0, 0, 1], port)));
         let member = |port| LearntPeer { name: LARGE, endpoints: vec![place(port)], is_near: true };
         let mut peers = table(&[PeerAddress::new(LARGE, place(9))]);
@@ -646,7 +647,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connected_peer_is_not_dialled_and_a_stranger_is_forgotten() {
+    fn a_connected_peer_is_not_dialled_and_a_disconnected_untrusted_peer_is_forgotten() {
         let address = PeerAddress::new(LARGE, SocketAddr::from(([127, 0, 0, 1], 9)));
         let mut peers = table(&[address]);
         let now = Instant::now();

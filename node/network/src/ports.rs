@@ -60,14 +60,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_is_given_once() {
+    fn the_same_port_is_never_allocated_twice() {
         let given: std::collections::BTreeSet<_> = (0..200).map(|_| unused().unwrap()).collect();
         assert_eq!(given.len(), 200);
         assert!(given.iter().all(|address| (FIRST..FIRST + BLOCKS * BLOCK).contains(&address.port())));
     }
 
     #[test]
-    fn a_block_that_is_held_is_not_given_again() {
+    fn a_reserved_port_range_is_not_allocated_again() {
         let one = block().unwrap();
         let two = block().unwrap();
         assert_ne!(one, two);

@@ -11,7 +11,7 @@ use super::lookup::Lookup;
 use super::metrics::Metrics;
 use super::name;
 use super::peers::Peers;
-use super::repeats::RecentMessages;
+use super::recent_messages::RecentMessages;
 use super::swarm::{self, Stack, StackEvent};
 use crate::listen::{bind_alone, family_name, of_present_families};
 use libp2p::Swarm;

@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_2_nothing_is_kept_of_other_topics_and_of_what_is_too_long() {
+    fn p2p_2_oversized_messages_and_unknown_topics_are_rejected() {
         let filter = TopicFilter::new(&GENESIS);
         for topic in Topic::ALL {
             let hash = topic.topic(&GENESIS).hash();
@@ -411,7 +411,7 @@ mod tests {
     const UPKEEP: Cost = Cost { messages: 0, ..MESSAGE };
 
     #[test]
-    fn p2p_3_a_strangers_gossip_is_bounded_and_blamed_is_only_a_flood() {
+    fn p2p_3_an_untrusted_peers_gossip_is_rate_limited_and_only_a_flood_is_penalised() {
         let mut throttle = throttle(&[]);
         let peer = PeerId::random();
         let now = Instant::now();
@@ -435,7 +435,7 @@ mod tests {
     /// Checks that an honest peer under full load is never throttled. For two minutes, the peer sends 200
     /// transaction batches per second in separate frames, and as many announcements of other nodes' messages.
     #[test]
-    fn p2p_3_an_honest_stranger_under_full_load_is_heard() {
+    fn p2p_3_an_honest_untrusted_peer_is_not_throttled_under_full_load() {
         let mut throttle = throttle(&[]);
         let peer = PeerId::random();
         let mut now = Instant::now();
@@ -448,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn a7_strangers_together_are_bounded_and_none_is_blamed_or_kept_out_for_the_others() {
+    fn a7_untrusted_peers_share_a_rate_limit_and_none_is_penalised_or_locked_out_by_the_others() {
         let mut throttle = throttle(&[]);
         let now = Instant::now();
         let peers: Vec<PeerId> = (0..100).map(|_| PeerId::random()).collect();
@@ -481,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_of_strangers_takes_nothing_from_a_configured_peer() {
+    fn a_flood_from_untrusted_peers_does_not_reduce_a_configured_peers_allowance() {
         let friend = PeerId::random();
         let mut throttle = throttle(&[friend]);
         let now = Instant::now();

@@ -82,9 +82,10 @@ impl Pool {
         self.insert_tentatively(transaction, cost, arrival, account);
 
         // Capacity can be checked only after the insertion. A transaction's eviction rank depends on its
-        // sender's queue, and a replacement also changes the size of the mempool and the ranks of the sender's
-        // later transactions. If the newcomer would itself be evicted, the insertion is rolled back. Otherwise
-        // the mempool would exceed its limit, or a rejected replacement would remove the original transaction.
+        // sender's queue, and a replacement also changes the size of the mempool and the ranks of the
+        // sender's later transactions. If the newcomer would itself be evicted, the insertion is rolled back.
+        // Otherwise the mempool would exceed its limit, or a rejected replacement would remove the original
+        // transaction.
         let victims = match self.plan_eviction((sender, nonce)) {
             Ok(victims) => victims,
             Err(rank) => {

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_pays_too_little_waits_since_the_fee_fell() {
+    fn a_max_fee_is_sufficient_since_the_base_fee_last_fell_to_it() {
         let mut fee = BaseFee::new(10);
         let since = |fee: &BaseFee, max_fee| fee.affordable_since(max_fee).map(|since| since.0);
         assert_eq!((since(&fee, 9), since(&fee, 10)), (None, Some(0)));
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_remembered_is_bounded() {
+    fn the_base_fee_history_is_bounded() {
         let mut fee = BaseFee::new(1_000);
         (0..900).for_each(|time| fee.set(999 - u128::from(time), UnixMillis(time)));
         assert_eq!(fee.above.len(), FALLS);

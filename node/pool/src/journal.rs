@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn gen_13_compaction_bounds_the_file_and_keeps_what_waits() {
+    fn gen_13_compaction_bounds_the_file_and_keeps_pending_transactions() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("pool.log");
         let submitted = samples(3);

@@ -39,6 +39,7 @@ mod hold_back;
 pub mod journal;
 mod limits;
 mod listing;
+mod nonce_window;
 mod offers;
 mod pickup;
 mod queue;
@@ -51,7 +52,6 @@ mod turns;
 mod validation;
 pub mod verify;
 mod waiting;
-mod window;
 
 #[cfg(test)]
 mod tests;
@@ -66,13 +66,13 @@ use synod_types::{Address, Bytes, Height, TransactionId, U256, UnixMillis, Verif
 pub use limits::BlockRoom;
 pub use limits::{BlockCapacity, ChainRules, PoolLimits};
 pub use listing::Listed;
+pub use nonce_window::COMMON_WINDOW;
 pub use offers::{Offers, Selection};
 pub use pickup::{Due, Waits};
 pub use rejection::Rejection;
 pub use reset::{Changed, NewTip, ResetReport};
 pub use verify::Verdicts;
 pub use waiting::Waiting;
-pub use window::COMMON_WINDOW;
 
 use eviction::Tail;
 use fees::BaseFee;
@@ -181,7 +181,7 @@ pub struct Pool {
     /// The senders whose transactions must be gossiped again. Peers may drop a transaction whose nonce is too
     /// far ahead of its account's nonce, and a recent block has brought these senders' transactions back
     /// within that limit.
-    moved_up: BTreeMap<Address, window::MovedUp>,
+    moved_up: BTreeMap<Address, nonce_window::MovedUp>,
     turns: Turns,
     throttled: hold_back::Throttled,
     /// The time at which the chain tip last changed.

@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_on_its_way_is_counted_until_a_block_has_it_or_its_way_ends() {
+    fn a_proposed_transaction_counts_as_in_flight_until_it_is_included_or_its_payload_ends() {
         let one = B256::repeat_byte(1);
         let two = B256::repeat_byte(2);
         let id = |number| TransactionId(B256::repeat_byte(number));

@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_that_another_member_proposed_waits_once_more() {
+    fn a_proposal_by_another_member_restarts_the_pickup_delay_of_a_peers_transaction() {
         let of = |sender| Terms { sender, ..Terms::default() };
         let (mut pool, ids) = filled(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
         let waits = Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 };
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_whose_proposal_came_first_waits_as_a_proposed_one() {
+    fn a_transaction_that_arrives_after_another_member_proposed_it_is_delayed_as_already_proposed() {
         let mut pool = pool(PoolLimits::default());
         let transaction = verified(&Terms::default());
         pool.offered_elsewhere([transaction.id()], NOW);
@@ -221,7 +221,7 @@ mod tests {
     /// A node delays proposing transactions that came from peers. The same sender's later transactions must
     /// wait too, even if they were submitted locally.
     #[test]
-    fn a_transaction_behind_one_that_waits_is_not_counted() {
+    fn a_transaction_is_not_due_while_an_earlier_nonce_of_its_sender_is_delayed() {
         let of = |nonce| Terms { nonce, ..Terms::default() };
         let (pool, _) = filled(&[(of(0), Origin::Network), (of(1), Origin::Local)]);
         let waits = Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 };
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_was_set_back_makes_nothing_wait_for_long() {
+    fn setting_the_clock_back_does_not_delay_proposals_for_long() {
         let (pool, ids) = filled(&[(Terms::default(), Origin::Network)]);
         let before = UnixMillis(NOW.0 - 3_600_000);
         assert_eq!(selected(&pool, Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 }, before), ids);

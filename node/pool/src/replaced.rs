@@ -71,7 +71,7 @@ mod tests {
     use synod_types::{B256, U256};
 
     #[test]
-    fn the_newest_are_remembered_and_chains_are_followed() {
+    fn only_recent_replacements_are_kept_and_a_lookup_follows_them_to_the_latest() {
         let id = |number: usize| TransactionId(B256::from(U256::from(number)));
         let mut replaced = Replaced::default();
         (0..REMEMBERED + 1).for_each(|number| replaced.note(id(2 * number), id(2 * number + 1)));

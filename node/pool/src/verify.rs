@@ -386,14 +386,14 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_is_not_checked_while_its_first_check_runs() {
+    fn a_duplicate_transaction_reuses_the_verification_in_progress() {
         let verdicts = Verifier::start(1, CHAIN).unwrap().verify([batch(1), batch(1)].concat());
         let [first, second] = [0, 1].map(|at| verdicts[at].as_ref().unwrap().transaction());
         assert!(std::ptr::eq(first, second));
     }
 
     #[test]
-    fn many_transactions_wait_for_the_check_of_another_thread_and_a_few_do_not() {
+    fn only_a_large_batch_waits_for_another_thread_that_verifies_the_same_transactions() {
         let waits = |count: usize| {
             let verifier = Verifier::start(1, CHAIN).unwrap();
             let transactions = batch(count as u64);
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_queue_refuses_and_what_was_taken_is_answered() {
+    fn a_full_queue_rejects_new_jobs_and_completes_the_accepted_ones() {
         let verifier = Verifier::start(1, CHAIN).unwrap();
         let (hold, held) = bounded::<()>(0);
         let (entered, inside) = bounded(1);
@@ -453,7 +453,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_remembered_is_bounded_by_count_and_bytes() {
+    fn the_signature_cache_is_bounded_by_count_and_bytes() {
         let verified = batch(1).remove(0).verify(&CHAIN).unwrap();
         let mut remembered = Remembered::new(10, 1000);
         for number in 0..100 {

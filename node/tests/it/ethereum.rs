@@ -94,7 +94,7 @@ pub(crate) fn number(quantity: &Value) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ethereums_tools_find_what_they_ask_for() {
+async fn ethereum_tools_can_pay_simulate_calls_and_use_contracts_over_rpc() {
     let folder = folder_with(&genesis());
     let node = RunningNode::start(&miner(folder.path())).await;
     let tool = Tool(node.rpc.clone());

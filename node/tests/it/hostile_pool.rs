@@ -196,8 +196,12 @@ impl Scene {
 }
 
 #[test]
-fn s_b14_hostile_clients_break_neither_the_pool_nor_the_money() {
-    alone(module_path!(), "s_b14_hostile_clients_break_neither_the_pool_nor_the_money", hostile_clients);
+fn s_b14_hostile_clients_break_neither_the_mempool_nor_the_balance_invariants() {
+    alone(
+        module_path!(),
+        "s_b14_hostile_clients_break_neither_the_mempool_nor_the_balance_invariants",
+        hostile_clients,
+    );
 }
 
 fn hostile_clients() {

@@ -4,14 +4,14 @@
 
 mod ethereum;
 mod exhaustion;
+mod explorer;
 mod getwork;
 mod hostile_decoders;
 mod hostile_pool;
-mod page;
+mod mempool_sync;
 mod parity_traces;
 mod repair;
-mod solo;
+mod single_node;
 mod support;
 mod tools;
 mod unpaid_bytes;
-mod waiting;

@@ -164,7 +164,7 @@ async fn a_transaction_that_exceeds_the_limit_can_be_filtered_and_paged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_creation_that_halts_takes_no_place_on_a_page_for_its_address() {
+async fn a_halted_creation_does_not_count_towards_a_page_filtered_by_its_address() {
     let story = async |tool: &Tool| {
         // The constructor calls its own address twice, and then halts.
         let hash = send(tool, json!({ "data": "0x5f5f5f5f305afa5f5f5f5f305afafe" })).await;

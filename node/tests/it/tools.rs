@@ -59,7 +59,7 @@ pub(crate) async fn with_node(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_test_network_on_loopback_has_keys() {
+async fn only_a_test_network_on_loopback_signs_with_unlocked_accounts() {
     let typed = json!({ "types": { "A": [] }, "primaryType": "A", "domain": {}, "message": {} });
     let signing = [
         ("eth_sendTransaction", json!([{ "from": ME, "to": YOU }])),
@@ -96,7 +96,7 @@ async fn only_a_test_network_on_loopback_has_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pending_is_the_same_block_in_every_method() {
+async fn the_pending_tag_means_the_same_block_in_every_method() {
     with_node(genesis(), |_| (), async |tool| {
         let send = async |call: Value| tool.ask("eth_sendTransaction", json!([call])).await;
         let owner = third_party_key().address();
@@ -256,7 +256,7 @@ async fn a_block_is_traced_whole_and_shows_transactions_of_every_kind() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_of_the_specification_is_obeyed_or_refused_by_name() {
+async fn a_standard_request_field_is_honoured_or_rejected_with_an_error_that_names_it() {
     let simulation = |block: Value| json!([{ "blockStateCalls": [block] }]);
     let moved = json!({ NOBODY.to_string(): { "movePrecompileToAddress": YOU } });
     let story = async |tool: &Tool| {

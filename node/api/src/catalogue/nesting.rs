@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn depth_counts_and_breadth_does_not() {
+    fn nesting_depth_ignores_the_number_of_sibling_types() {
         assert_eq!(of_text(&format!("f({}bool)", "uint8[],".repeat(500))), 2);
         assert_eq!(of_text("(uint8[][],bool)[3]"), 4);
         assert!(of_text(&"(".repeat(50_000)) > DEEPEST && of_text(&"[]".repeat(50_000)) > DEEPEST);

@@ -86,7 +86,7 @@ fn safes_proxy_is_recognised_by_its_selector() {
 }
 
 #[test]
-fn other_code_with_a_delegate_call_may_forward() {
+fn only_a_real_delegatecall_instruction_marks_unknown_code_as_a_possible_proxy() {
     let may_forward = |code| {
         let view = identify_front(code);
         assert_eq!(view.layers.len(), 1, "{code}");
@@ -121,7 +121,7 @@ fn the_last_imported_build_with_equal_code_wins() {
 }
 
 #[test]
-fn contracts_with_equal_code_agree_if_their_functions_do() {
+fn contracts_with_equal_code_share_an_abi_only_if_their_signatures_match() {
     let agrees = |declaration| {
         let catalogue =
             catalogue_of(&[build("Shop", &["function buy(uint256 n)"]), build("Store", &[declaration])]);

@@ -215,7 +215,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_connection_that_was_idle_is_opened_anew() {
+    fn an_idle_connection_is_reopened_for_the_next_request() {
         let (url, node) = closing_node();
         let mut connection = Connection::open(&url, RequestTimeout::of(MINUTE)).unwrap();
         assert_eq!(connection.post(b"{}", RequestTimeout::of(MINUTE)).unwrap(), br#"{"result":1}"#);
@@ -225,7 +225,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_silent_server_is_left_at_the_deadline_or_when_the_caller_gives_up() {
+    fn a_request_to_a_silent_server_ends_on_timeout_or_cancellation() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = Url::at(listener.local_addr().unwrap(), "/");
         let late = post(&url, b"{}", RequestTimeout::of(Duration::from_millis(200)));
@@ -235,7 +235,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn no_connection_is_opened_for_a_token_beyond_loopback() {
+    fn an_access_token_is_never_sent_unencrypted_to_a_remote_host() {
         // This address leads to the listener, but is not loopback.
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = Url::parse(&format!("al:token@0.0.0.0:{}", listener.local_addr().unwrap().port())).unwrap();
@@ -245,13 +245,13 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_connection_that_stays_open_needs_a_length() {
+    fn a_keep_alive_response_without_content_length_is_rejected() {
         let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}";
         assert!(matches!(is_whole_and_kept(chunked), Err(HttpError::Answer(_))));
     }
 
     #[test]
-    fn answers_are_cut_where_their_head_says() {
+    fn a_response_yields_its_body_or_the_error_for_its_status_or_truncation() {
         let body = |text: &str| body_of(text.as_bytes().to_vec());
         assert_eq!(body("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}").unwrap(), b"{}");
         assert_eq!(body("HTTP/1.0 200 OK\r\n\r\n{}").unwrap(), b"{}");

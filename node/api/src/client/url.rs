@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn urls_are_read_strictly() {
+    fn valid_urls_are_parsed_and_malformed_ones_are_rejected() {
         let written = |text: &str| Url::parse(text).map(|url| url.to_string());
         assert_eq!(written("http://127.0.0.1:8545").unwrap(), "http://127.0.0.1:8545");
         assert_eq!(written("127.0.0.1:8545").unwrap(), "http://127.0.0.1:8545");
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn this_machine_has_several_names() {
+    fn localhost_aliases_count_as_the_same_node_but_other_hosts_and_ports_do_not() {
         let same =
             |left: &str, right: &str| Url::parse(left).unwrap().is_same_place(&Url::parse(right).unwrap());
         assert!(same("8545", "http://localhost:8545") && same("[::1]:8545", "127.0.0.1:8545/rpc"));

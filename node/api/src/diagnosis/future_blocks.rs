@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_out_is_offered_unless_most_peers_say_that_the_clock_is_behind() {
+    fn the_hint_suggests_set_aside_unless_most_peers_report_that_the_local_clock_is_behind() {
         for behind in [PeersOnClock::Behind, PeersOnClock::BehindEarlierPeers].map(hint) {
             assert!(behind.starts_with(SET_CLOCK) && !behind.contains("set-aside"), "{behind}");
         }

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_solo_node_needs_no_peer_but_hears_of_a_heavier_chain() {
+    fn a_solo_node_is_warned_of_a_heavier_chain_but_not_of_a_private_branch() {
         let of = |lead, private, solo: &[(&str, &str)]| {
             code(of_branch(&facts(
                 &[&[("peer_lead_blocks", lead), ("private_branch", private)], solo].concat(),

@@ -242,7 +242,7 @@ const TABLE: [Row; 18] = [
 ];
 
 #[test]
-fn each_fault_has_its_sentence_and_its_command() {
+fn each_network_fault_yields_one_warning_with_the_expected_message_and_hint() {
     for (command, happens, code, sentence, hint) in TABLE {
         let mut net = Net([0, 1, 2, 3].map(|number| Answer::Status(Box::new(node(number)))));
         assert!(net.diagnose().is_empty(), "a healthy network: {:?}", net.diagnose());
@@ -255,7 +255,7 @@ fn each_fault_has_its_sentence_and_its_command() {
 }
 
 #[test]
-fn mistakes_of_operators_are_named() {
+fn operator_mistakes_such_as_a_wrong_genesis_or_a_copied_data_directory_are_diagnosed() {
     type Mistake = (fn(&mut Net), &'static str);
     let rows: [Mistake; 7] = [
         (|net| net.0[3] = Answer::Foreign, "node3 has another genesis than node0"),
@@ -308,7 +308,7 @@ fn the_manual_names_each_fault() {
 }
 
 #[test]
-fn a_slow_moment_is_no_fault() {
+fn a_brief_slowdown_or_a_half_closed_connection_raises_no_warning() {
     let mut net = Net([0, 1, 2, 3].map(|number| Answer::Status(Box::new(node(number)))));
     *net.link(0, 1) = LinkView { answers: 4, answer_ms: 900, late: 2, damaged: 1, ..net.link(0, 1).clone() };
     // A connection that only one side has closed so far.
@@ -318,7 +318,7 @@ fn a_slow_moment_is_no_fault() {
 
 /// An operator asks one node. The other members' names come from the committee.
 #[test]
-fn a_single_node_names_its_own_links() {
+fn a_slow_link_is_diagnosed_from_the_status_of_a_single_node() {
     let mut one = node(0);
     one.links[2].answer_ms = 500;
     let witness = Witness { name: "node0".to_owned(), answer: Answer::Status(Box::new(one)) };
@@ -329,7 +329,7 @@ fn a_single_node_names_its_own_links() {
 }
 
 #[test]
-fn many_links_make_one_sentence() {
+fn many_slow_links_are_summarised_in_one_warning() {
     let mut net = Net([0, 1, 2, 3].map(|number| Answer::Status(Box::new(node(number)))));
     for (from, to) in [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)] {
         net.link(from, to).answer_ms = 400;

@@ -49,7 +49,7 @@ struct Case {
 const CALM: Case = Case { members: "mvvv", waited: None, head_age: 1_000, failed_leaders: 0, warnings: &[] };
 
 #[test]
-fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
+fn each_committee_problem_yields_the_expected_warning_and_hint() {
     let table = [
         CALM,
         // A busy committee always has waiting transactions.
@@ -205,7 +205,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
 
 /// A node that joined with one address is connected to one member.
 #[test]
-fn a_node_that_follows_blames_nobody_whom_it_does_not_know() {
+fn a_follower_does_not_report_members_as_offline_without_evidence() {
     let codes = |view: &CommitteeView| -> Vec<String> {
         let facts = CommitteeFacts {
             view,
@@ -246,7 +246,7 @@ fn a_follower_counts_only_one_side_of_a_partition() {
 }
 
 #[test]
-fn what_a_committee_still_bears_is_counted() {
+fn the_warning_states_how_many_more_member_failures_the_committee_tolerates() {
     let sentence = |members: &str, quorum| {
         let view = view(quorum, members);
         let facts = CommitteeFacts {
@@ -265,7 +265,7 @@ fn what_a_committee_still_bears_is_counted() {
 
 #[allow(deprecated)]
 #[test]
-fn a_clock_that_is_off_is_named_in_both_directions() {
+fn a_clock_that_is_ahead_or_behind_is_reported_with_its_offset() {
     assert!([0, -30, 599].into_iter().all(|ahead| of_clock(ahead, 5).is_none()));
     assert!(of_clock(-100, 120).is_none(), "their blocks are accepted all the same");
     let warning_at = |ahead| of_clock(ahead, 5).expect("it is off");

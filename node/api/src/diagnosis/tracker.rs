@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn new_advice_is_reported_but_a_new_number_is_not() {
+    fn a_warning_is_repeated_when_its_hint_changes_but_not_when_only_a_number_does() {
         let mut terminal = Terminal::new();
         let mut status = pow_status(&["chain_time"]);
         assert_eq!(terminal.watch(20, &status), ["+chain_time"]);
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_clock_has_not_ended_when_the_peers_have_left() {
+    fn a_clock_warning_is_not_cleared_while_the_node_has_no_peers() {
         let mut terminal = Terminal::new();
         assert_eq!(terminal.watch(20, &pow_status(&["clock"])), ["+clock"]);
         assert_eq!(terminal.watch(60, &StatusView { peers: 0, ..pow_status(&[]) }), ["+isolated"]);
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_download_holds_low_work_back() {
+    fn the_low_work_warning_is_suppressed_only_during_the_initial_download() {
         let mut terminal = Terminal::new();
         let later = pow_status(&["low_work", "peer_ahead", "clock"]);
         let facts = [(StatusView::FIRST_DOWNLOAD.to_owned(), "true".to_owned())].into();
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_invents_warnings_fills_no_memory() {
+    fn the_number_of_tracked_warnings_is_bounded() {
         let mut tracker = WarningTracker::immediate();
         let now = Instant::now();
         for number in 0..1_000 {

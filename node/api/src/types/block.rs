@@ -299,7 +299,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_block_is_named_by_tag_height_or_hash() {
+    fn a_block_reference_is_parsed_from_a_tag_height_or_hash() {
         let hash = BlockHash(B256::repeat_byte(7));
         for (json, reference) in [
             ("\"latest\"".to_owned(), BlockReference::Latest),
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn references_are_written_as_they_are_read() {
+    fn block_references_round_trip() {
         for reference in [BlockReference::Settled, BlockReference::Height(Height(3)), BlockReference::Genesis]
         {
             let json = serde_json::to_string(&reference).unwrap();

@@ -364,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn revert_data_is_put_in_words() {
+    fn revert_data_is_decoded_into_a_readable_reason() {
         assert_eq!(revert_reason(&error(b"too\x1b poor", 9)).unwrap(), "too  poor");
         assert_eq!(revert_reason(&error(b"cut off", 8)), None);
         assert_eq!(revert_reason(&error(b"", u64::MAX)), None);
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_may_be_empty_and_unknown_members_are_refused() {
+    fn requests_may_be_empty_and_unknown_fields_are_rejected() {
         assert_eq!(serde_json::from_str::<CallRequest>("{}").unwrap(), CallRequest::default());
         assert_eq!(serde_json::from_str::<LogsRequest>("{}").unwrap(), LogsRequest::default());
         assert!(serde_json::from_str::<CallRequest>("{\"gas\": 1}").is_err());

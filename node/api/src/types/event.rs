@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cursor_is_read_as_it_is_written() {
+    fn a_cursor_round_trips_through_its_text_form() {
         let cursor = Cursor { height: Height(9), hash: BlockHash::default() };
         assert_eq!(cursor.to_string().parse(), Ok(cursor));
         for text in ["", "9", ":", "9:", "x:0x00", "-1:0x00"] {

@@ -207,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rpc_6_names_are_stable_and_match_their_json() {
+    fn rpc_6_error_code_names_are_stable_and_match_their_json() {
         for code in ErrorCode::ALL {
             assert_eq!(serde_json::to_value(code).unwrap(), code.as_str());
             assert_eq!(code_named(code.as_str()), Some(*code));
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_survives_the_wire() {
+    fn a_refusal_round_trips_through_a_json_rpc_error() {
         let refusal = Refusal::new(ErrorCode::FeeTooLow, "the fee is too low")
             .hint("raise it")
             .details(serde_json::json!({"needed": "7"}));

@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn an_amount_without_digits_is_not_zero() {
+    fn an_amount_without_digits_is_rejected_instead_of_read_as_zero() {
         #[derive(Debug, Deserialize)]
         struct Payment {
             #[serde(with = "super::option")]

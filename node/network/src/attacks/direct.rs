@@ -46,7 +46,7 @@ async fn gen_6_bad_hellos_end_the_connection() {
 }
 
 #[tokio::test]
-async fn r14_a_peer_that_says_nothing_is_dropped_in_time() {
+async fn r14_a_peer_that_sends_no_hello_is_dropped_after_a_timeout() {
     let mut victim = Victim::with_short_clocks().await;
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let _silent = attacker.direct().await;
@@ -89,7 +89,7 @@ async fn a_second_direct_stream_is_reset_and_the_first_lives_on() {
 /// The node reads nothing, and the attacker writes as much as it can. The queue between them is bounded. When
 /// the node reads again, it finds everything that was accepted, in order.
 #[tokio::test]
-async fn p2p_8_a_flood_that_nobody_reads_stops_at_the_sender() {
+async fn p2p_8_backpressure_blocks_a_flooding_sender_while_the_node_does_not_read() {
     const FRAME: usize = 512 * 1024;
     let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::new().await;

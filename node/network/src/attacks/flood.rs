@@ -1,13 +1,14 @@
 //! Sends hundreds of thousands of hostile inputs over real connections to a victim in its own process
-//! (`apart`). The inputs are random or partly valid, and cover every layer and protocol. Several attackers
-//! run at once, and each reconnects with a new identity after it is dropped (P2P-1 to P2P-8, S-N4, R14).
+//! (`victim_process`). The inputs are random or partly valid, and cover every layer and protocol. Several
+//! attackers run at once, and each reconnects with a new identity after it is dropped (P2P-1 to P2P-8, S-N4,
+//! R14).
 //!
 //! `SYNOD_HOSTILE_INPUTS` sets the number of inputs. The honest peer must keep its connection, nothing may
 //! panic, and the victim's memory may grow by at most 64 MiB.
 
-use super::apart::VictimProcess;
 use super::gossip::{field, graft, ihave, iwant, number_field, prune, publish, subscribe, topic, varint};
 use super::layers::{header, try_instead_of_yamux};
+use super::victim_process::VictimProcess;
 use super::*;
 use crate::config::{MESSAGE_LIMIT, MIB, REQUEST_LIMIT};
 use crate::frame;
@@ -318,7 +319,7 @@ async fn try_write(attacker: &mut Attacker, stream: &mut (impl AsyncWrite + Unpi
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a7_a8_and_s_n4_hostile_inputs_over_the_network() {
+async fn a7_a8_and_s_n4_a_node_keeps_serving_in_bounded_memory_under_hostile_inputs() {
     let mut victim = VictimProcess::start().await;
     let total = inputs(3_000);
     let begun = Instant::now();
@@ -347,7 +348,7 @@ async fn a7_a8_and_s_n4_hostile_inputs_over_the_network() {
 /// Everything that would grow without limits: new messages without end, messages on topics without
 /// subscribers, long frames that stall, streams full of unread data. Each is sent as fast as possible.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a7_and_p2p_7_nothing_that_a_peer_says_piles_up() {
+async fn a7_and_p2p_7_floods_of_messages_frames_and_streams_use_bounded_memory() {
     let mut victim = VictimProcess::start().await;
     let to = victim.addresses[0].clone();
     let rounds = inputs(2_000).min(200_000);

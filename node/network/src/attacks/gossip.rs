@@ -200,7 +200,7 @@ async fn p2p_13_a_connection_whose_gossip_stream_has_failed_is_closed_without_a_
 }
 
 #[tokio::test]
-async fn p2p_2_and_3_invalid_messages_cost_the_peer_its_place() {
+async fn p2p_2_and_3_a_peer_that_gossips_invalid_messages_is_disconnected() {
     let mut victim = Victim::new().await;
     let mut raw = RawGossiper::joined(&mut victim).await;
     let culprit = PeerName::of(raw.attacker.swarm.local_peer_id()).unwrap();

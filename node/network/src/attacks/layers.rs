@@ -144,7 +144,7 @@ async fn p2p_6_half_open_handshakes_are_bounded_and_end() {
 }
 
 #[tokio::test]
-async fn p2p_6_strangers_find_no_place_where_reserved_peers_do() {
+async fn p2p_6_full_inbound_slots_reject_untrusted_peers_but_admit_reserved_ones() {
     let limits = NetworkLimits { inbound: 1, ..NetworkLimits::default() };
     let reserved = NetworkKey::from_bytes([3; 32]).name();
     let mut registry = Registry::default();

@@ -2,17 +2,17 @@
 //! data over them.
 //!
 //! The victim is a complete network instance on loopback. The long fuzzing runs (`flood`) put the victim in
-//! its own process (`apart`). After each attack, the victim must still serve an honest peer, must have
-//! dropped or rate-limited the attacker where the rules require it, and must not use much more memory than
-//! before.
+//! its own process (`victim_process`). After each attack, the victim must still serve an honest peer, must
+//! have dropped or rate-limited the attacker where the rules require it, and must not use much more memory
+//! than before.
 
-mod apart;
 mod direct;
 mod flood;
 pub(crate) mod gossip;
 mod layers;
-mod names;
 mod requests;
+mod unusual_peers;
+mod victim_process;
 
 use super::config::NetworkLimits;
 use super::frame::Hello;

@@ -66,7 +66,7 @@ async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
 }
 
 #[tokio::test]
-async fn p2p_5_a_question_that_is_too_long_is_not_read() {
+async fn p2p_5_an_oversized_request_is_not_read() {
     let mut victim = Victim::new().await;
     let (mut attacker, _direct) = Attacker::joined(&mut victim, &sync_name()).await;
     assert_eq!(ask(&mut attacker, &vec![0; REQUEST_LIMIT + 1]).await, None);
@@ -76,7 +76,7 @@ async fn p2p_5_a_question_that_is_too_long_is_not_read() {
 }
 
 #[tokio::test]
-async fn p2p_5_questions_that_never_come_hold_only_their_own_peers_places() {
+async fn p2p_5_idle_request_streams_occupy_only_their_own_peers_slots() {
     let mut victim = Victim::new().await;
     let (mut attacker, _direct) = Attacker::joined(&mut victim, &sync_name()).await;
     let mut held = Vec::new();
@@ -100,7 +100,7 @@ async fn p2p_5_questions_that_never_come_hold_only_their_own_peers_places() {
 /// that asks for more are read more slowly. Nothing is lost and nobody is blamed, because a new node fetches
 /// a long chain in this way.
 #[tokio::test]
-async fn p2p_5_direct_questions_beyond_the_allowance_wait_at_their_sender_and_none_is_lost() {
+async fn p2p_5_direct_requests_above_the_rate_limit_are_delayed_and_none_is_lost() {
     const QUERIES: u32 = 100;
     let limits =
         NetworkLimits { request_burst: 20, requests_per_second: 200, events: 8, ..Default::default() };

@@ -244,7 +244,8 @@ impl AddressBook {
     /// Adds an address that the peer `advertiser` advertised to the address book.
     ///
     /// Returns false if `advertiser` may not advertise such an address, as when a public peer advertises a
-    /// private one. Also returns false if the bucket for `advertiser`'s IP range is full of reachable addresses.
+    /// private one. Also returns false if the bucket for `advertiser`'s IP range is full of reachable
+    /// addresses.
     pub(super) fn add(&mut self, address: Address, advertiser: Address) -> bool {
         self.add_from(address, advertiser.as_origin())
     }

@@ -335,7 +335,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_public_peer_neither_hears_nor_names_a_private_address_even_through_a_host_name() {
+    async fn private_addresses_are_neither_sent_to_nor_accepted_from_a_public_peer_even_as_host_names() {
         let socket = |text: &str| text.parse::<SocketAddr>().unwrap();
         let announced = ["paris.example:1", "10.0.0.5:2"].map(|text| text.parse().unwrap());
         let own = own_addresses(&announced, &["10.0.0.5:3", "127.0.0.1:4"].map(socket), Scope::Public);

@@ -92,7 +92,7 @@ fn p2p_11_a_source_of_100_000_addresses_gets_a_quarter_of_the_slots() {
 }
 
 #[test]
-fn p2p_11_an_address_group_gets_one_slot_whoever_tells_of_it() {
+fn p2p_11_an_address_group_gets_one_slot_however_many_peers_advertise_it() {
     let mut book = honest_book();
     for number in 0..1_000 {
         book.add(peer(HOSTILE, number), peer(4 + number % 4, 0));

@@ -14,7 +14,7 @@ async fn node(seed: u8, peers: Vec<PeerAddress>, learns: bool) -> (Node, watch::
 }
 
 #[tokio::test]
-async fn peers_of_one_node_meet_as_strangers_and_one_that_does_not_learn_is_left_out() {
+async fn peers_of_one_node_connect_to_each_other_as_untrusted_unless_discovery_is_off() {
     let (founder, mut stored) = node(1, Vec::new(), true).await;
     let (mut apart, _) = node(2, founder.network.addresses(), false).await;
     apart.connected_to(1).await;

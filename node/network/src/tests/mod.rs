@@ -4,7 +4,7 @@
 //! Each test waits for events with a generous timeout instead of sleeping.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
-mod closed;
+mod closed_network;
 mod discovery;
 mod honest_load;
 mod outages;
@@ -292,7 +292,7 @@ async fn the_largest_block_reaches_everybody() {
 
 /// P2P-2: on a line of three, the one in the middle decides what the last one hears.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn p2p_2_nothing_travels_on_before_its_verdict() {
+async fn p2p_2_gossip_is_not_forwarded_before_it_is_validated() {
     let mut left = launch(configuration(1, Vec::new())).await;
     let mut middle = launch(configuration(2, left.network.addresses())).await;
     let mut right = launch(configuration(3, middle.network.addresses())).await;
@@ -328,7 +328,7 @@ impl io::Write for Lines {
 
 /// One thread for all tasks, so that the test's own log is everybody's.
 #[tokio::test]
-async fn gen_6_nodes_of_different_chains_part_with_a_clear_line() {
+async fn gen_6_nodes_of_different_chains_disconnect_and_log_the_reason() {
     let (lines, log) = plain::sync_channel(10_000);
     let lines = Lines(lines);
     let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || lines.clone()).finish();
@@ -387,7 +387,7 @@ async fn relay(mut inside: TcpStream, target: SocketAddr, mut wire: watch::Recei
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_proxy_between_two_nodes_can_part_them_and_they_heal() {
+async fn two_nodes_disconnect_when_their_link_is_cut_and_reconnect_when_it_returns() {
     let mut far = launch_with_keep_alive_timeout(1, Vec::new()).await;
     let name = far.network.name();
     let socket = far.network.listening()[0];
@@ -450,7 +450,7 @@ async fn exchange_and_count_disconnections(nodes: &mut [Node; 2], words: usize) 
 /// Gossip tells a peer what it subscribes to once, not once for each connection: of two connections neither may go before
 /// both sides have the other, or one of them waits in vain for what was said, and then gives the peer up.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_two_that_dial_each_other_neither_waits_in_vain_for_gossip() {
+async fn simultaneous_dials_lose_no_gossip_subscription_and_cause_no_disconnection() {
     let rounds = std::env::var("SYNOD_DIALS").map_or(2, |rounds| rounds.parse().unwrap());
     for round in 0..rounds {
         let sockets = [unused().unwrap(), unused().unwrap()];

@@ -22,7 +22,7 @@ async fn launch_witness(stalled: &Node) -> Node {
 }
 
 #[tokio::test]
-async fn every_change_reaches_a_peer_and_concerns_only_its_sender() {
+async fn every_change_of_stall_status_reaches_a_peer_and_applies_only_to_its_sender() {
     let (node, switch) = launch_stalled().await;
     let witness = launch_witness(&node).await;
     for is_stalled in [false, true, false] {
@@ -44,7 +44,7 @@ async fn a_notice_is_repeated_on_a_new_connection_and_ends_with_it() {
 }
 
 #[tokio::test]
-async fn a_stalled_node_refuses_only_seats_and_readiness() {
+async fn a_stalled_node_refuses_only_seat_and_readiness_requests() {
     let (mut node, _switch) = launch_stalled().await;
     let witness = launch_witness(&node).await;
     let name = node.network.name();

@@ -78,7 +78,7 @@ fn holds_except_under(mutant_id: &'static str, scenario: impl Fn() -> bool) {
 }
 
 #[test]
-fn a_deadline_must_outlast_the_payloads_in_flight() {
+fn a_transaction_that_would_expire_behind_the_payloads_in_flight_is_not_proposed() {
     holds_except_under("hold-no-deadline", || {
         let mut leader = Leader::new();
         leader.propose();
@@ -127,7 +127,7 @@ fn only_the_senders_own_fault_in_this_nodes_payload_throttles() {
 }
 
 #[test]
-fn with_several_proposers_a_throttled_senders_near_deadline_waits_for_a_pause() {
+fn with_several_proposers_a_throttled_senders_expiring_transaction_waits_until_the_chain_is_idle() {
     let mut leader = Leader::after_left_out(0, EXPIRED, true);
     leader.submit(replacement(Some(NEXT_HEIGHT + 1)));
     leader.move_tip(NOW);

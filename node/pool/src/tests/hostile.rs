@@ -97,8 +97,8 @@ fn s_b14_hostile_signers_cannot_break_the_bounds() {
 /// The memory of a full pool. Many senders with one small transaction each need the most.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "measures memory through /proc")]
-fn a7_a_full_pool_costs_a_few_times_its_bytes() {
-    alone(module_path!(), "a7_a_full_pool_costs_a_few_times_its_bytes", || {
+fn a7_a_full_mempool_uses_at_most_a_few_times_its_byte_limit_in_memory() {
+    alone(module_path!(), "a7_a_full_mempool_uses_at_most_a_few_times_its_byte_limit_in_memory", || {
         let limits = PoolLimits { bytes: 2 << 20, ..PoolLimits::default() };
         let rich = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
         let mut pool = pool(limits);

@@ -6,6 +6,6 @@ mod hold_back;
 mod hostile;
 mod model;
 mod properties;
-mod stories;
+mod scenarios;
 mod turns;
 mod without_fees;

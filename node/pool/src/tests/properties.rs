@@ -234,7 +234,7 @@ proptest! {
     /// After a new tip, the pool depends only on the tip and on what it held, not on how it hears of the
     /// changes.
     #[test]
-    fn pow_10_a_reset_twice_is_a_reset_once(acts in prop::collection::vec(act(), 1..40)) {
+    fn pow_10_a_reset_to_a_new_tip_is_idempotent(acts in prop::collection::vec(act(), 1..40)) {
         let mut pair = Pair::new(2_500);
         acts.into_iter().for_each(|act| pair.act(act));
         let view = pair.model.accounts.clone();

@@ -104,7 +104,7 @@ fn pbft_26_a_wait_counts_from_when_the_transaction_became_runnable() {
 }
 
 #[test]
-fn gen_16_a_leader_whose_line_has_the_opposite_order_serves_the_urged_sender_next() {
+fn gen_16_a_leader_serves_the_urged_sender_next_even_if_it_is_last_in_its_rotation() {
     holds_unless("gen-16-urge-ignored", || {
         let mut leader = Member::new((1..30).rev().map(|sender| of(sender, 0)));
         Member::new((1..30).map(|sender| of(sender, 0))).is_served_by(&mut leader)
@@ -128,7 +128,7 @@ fn gen_16_neither_a_rival_that_cannot_run_nor_a_full_pool_keeps_the_urged_transa
 }
 
 #[test]
-fn gen_16_a_member_has_one_place_at_the_front_however_often_it_urges() {
+fn gen_16_each_member_can_prioritise_only_one_sender_at_a_time() {
     let mut leader = Member::new((1..6).map(|sender| of(sender, 0)));
     for (member, sender) in [(2, 5), (1, 4), (2, 3)] {
         leader.pool.urged(member, &verified(&of(sender, 0)), NOW, &leader.accounts).unwrap();
@@ -140,7 +140,7 @@ fn gen_16_a_member_has_one_place_at_the_front_however_often_it_urges() {
 }
 
 #[test]
-fn pbft_19_payments_pass_a_crowd_that_declares_whole_blocks_within_two_payloads() {
+fn pbft_19_payments_are_proposed_within_two_payloads_despite_many_block_sized_transactions() {
     for earlier in 0..4 {
         holds_unless("pbft-19-no-weight", || {
             let mut leader = Member::new((1..30).map(|sender| heavy(sender, 0)));
@@ -162,7 +162,7 @@ fn pbft_19_a_crowd_of_payments_does_not_starve_an_older_heavy_transaction() {
 }
 
 #[test]
-fn gen_16_an_urged_transaction_weighs_nothing_but_those_behind_it_do() {
+fn gen_16_fair_queueing_ignores_the_gas_of_an_urged_transaction_but_not_of_its_successors() {
     let mut leader = Member::new([heavy(1, 0), of(2, 0), heavy(3, 0), heavy(3, 1), heavy(3, 2)]);
     let mut offers = Offers::default();
     leader.propose(&mut offers, 1);

@@ -91,7 +91,7 @@ impl AccountView for Listed {
 }
 
 #[test]
-fn new_rules_remove_what_no_block_could_take_and_price_the_rest_again() {
+fn a_rule_change_removes_invalid_transactions_and_reprices_the_rest() {
     let mut pool = free_pool(PoolLimits::default());
     let priced = |sender, gas| verified(&Terms { sender, gas, value: 0, ..Terms::default() });
     let [stays, denied, heavy] = [priced(1, 21_000), priced(2, 21_000), priced(3, 2_000_000)];

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};
 
-use super::twin::{Connection, GBT_REQUEST, GETWORK_REQUEST, Kind, Work};
+use super::emulator::{Connection, GBT_REQUEST, GETWORK_REQUEST, Kind, Work};
 use super::{Running, blocking};
 use crate::support::DEADLINE;
 
@@ -112,7 +112,7 @@ fn mutate(bytes: &mut Vec<u8>, random: &mut ChaCha20Rng, tokens: &[&[u8]]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nonsense_by_the_thousand_is_answered_or_dropped() {
+async fn fuzzed_requests_get_an_http_response_or_are_dropped_and_mine_no_block() {
     let node = Running::start().await;
     let address = node.address();
     blocking(move || {
@@ -166,7 +166,7 @@ async fn requests_beyond_the_bounds_are_refused_with_a_status() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_shows_no_password_keeps_no_miner_out() {
+async fn idle_unauthenticated_connections_do_not_lock_miners_out() {
     let node = Running::start().await;
     let address = node.address();
     blocking(move || {
@@ -193,7 +193,7 @@ async fn who_shows_no_password_keeps_no_miner_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn guessing_is_slow_and_disturbs_nobody_who_knows() {
+async fn password_guessing_is_rate_limited_without_affecting_an_authenticated_miner() {
     let node = Running::start().await;
     let address = node.address();
     blocking(move || {

@@ -1,18 +1,18 @@
 //! Tests a real in-process node with miners that speak only `getwork`.
 
+mod emulator;
 mod hostile;
-mod twin;
 
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
+use emulator::{Connection, Failed, GBT_REQUEST, GETWORK_REQUEST, Kind, Miner, Work};
 use serde_json::{Value, json};
 use synod_node::config::Config;
 use synod_node::getwork::{GetworkConfig, Password};
 use synod_types::address::format_address;
 use synod_types::{Address, Genesis, U256};
-use twin::{Connection, Failed, GBT_REQUEST, GETWORK_REQUEST, Kind, Miner, Work};
 
 use crate::support::{RunningNode, folder_with, follower, free_port, genesis, signed, transfer, until};
 
@@ -87,7 +87,7 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_miner_finds_blocks_that_pay_where_it_wants_them_to_pay() {
+async fn mined_blocks_pay_the_address_that_the_miner_gives_as_its_user_name() {
     let node = Running::start().await;
     let account = Address::repeat_byte(0x42);
     let address = node.address();
@@ -119,7 +119,7 @@ async fn a_miner_finds_blocks_that_pay_where_it_wants_them_to_pay() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_miners_of_different_makes_share_a_node_and_carry_its_transactions() {
+async fn two_different_miner_programs_share_a_node_and_mine_its_transactions() {
     let node = Running::start().await;
     let to = Address::repeat_byte(0x77);
     let submitted = node.call("synod_submit", vec![signed(&node.genesis, transfer(0, to))]).await;
@@ -191,7 +191,7 @@ async fn late_repeated_and_wrong_solutions_get_answers_that_miners_understand() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn miners_that_want_templates_learn_that_there_are_none() {
+async fn getblocktemplate_is_not_found_so_miners_fall_back_to_getwork() {
     let node = Running::start().await;
     let address = node.address();
     blocking(move || {

@@ -377,8 +377,8 @@ fn proof_view(account: &str) -> String {
 }
 
 #[test]
-fn cry_4_and_sto_9_hostile_bytes_are_refused_or_kept_exactly() {
-    alone(module_path!(), "cry_4_and_sto_9_hostile_bytes_are_refused_or_kept_exactly", || {
+fn cry_4_and_sto_9_hostile_bytes_are_rejected_or_round_trip_exactly() {
+    alone(module_path!(), "cry_4_and_sto_9_hostile_bytes_are_rejected_or_round_trip_exactly", || {
         let mut decoders = from_wires_and_disks();
         decoders.extend(committee::decoders());
         decoders.extend(from_people_and_clients());

@@ -74,7 +74,7 @@ fn p2p_11_an_address_that_was_never_reached_survives_hours_offline() {
 }
 
 #[test]
-fn p2p_11_two_halves_with_full_slots_merge() {
+fn p2p_11_a_partitioned_network_reconnects_although_both_halves_have_full_slots() {
     holds_except_under(&["peers-no-visits"], || {
         // Only the host behind NAT has both families, and either half can fill its slots.
         let both_families = Uplink { has_ipv6: true, ..Uplink::open(0) };
@@ -161,7 +161,7 @@ fn p2p_11_a_peer_is_followed_through_its_host_name_after_a_restart() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn random_networks_expose_forgotten_host_names_and_ignored_peers() {
+fn random_networks_catch_the_mutants_that_forget_host_names_or_ignore_peers() {
     for id in ["peers-forget-host-names", "peers-ignore-other-peer"] {
         let seed = (0..500).find(|seed| mutant::with(id, || random_network(*seed).is_err()));
         println!("{id}: seed {seed:?}");

@@ -77,7 +77,7 @@ fn an_account_that_delegates_has_one_transaction_in_a_block() {
 }
 
 #[test]
-fn a_nonce_that_an_authorization_used_names_no_replacement() {
+fn a_transaction_whose_nonce_an_authorization_used_is_dropped_without_a_recorded_replacement() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
     let first = verified(&Terms::default());
@@ -173,7 +173,7 @@ fn cry_3_a_replacement_pays_ten_percent_more_fee_and_tip() {
 }
 
 #[test]
-fn a_replacement_of_a_free_tip_must_offer_one() {
+fn replacing_a_transaction_with_a_zero_tip_requires_a_nonzero_tip() {
     let mut pool = pool(PoolLimits::default());
     let accounts = Accounts::rich();
     insert_new(&mut pool, &accounts, Terms { max_fee: 100, max_tip: 0, ..Terms::default() });
@@ -196,7 +196,7 @@ fn rpc_4_submitting_again_changes_nothing_but_may_make_it_local() {
 }
 
 #[test]
-fn cry_5_the_window_is_1024_nonces() {
+fn cry_5_only_the_next_1024_nonces_of_an_account_are_accepted() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
     accounts.set(1, 7, u128::MAX);
@@ -227,7 +227,7 @@ fn a_transaction_that_fits_no_block_is_refused_at_once() {
 }
 
 #[test]
-fn an_account_cannot_promise_its_money_twice() {
+fn a_transaction_is_rejected_if_pending_ones_already_use_the_balance() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::default();
     let one = 100 * 21_000 + 5;
@@ -288,7 +288,7 @@ fn a_pool_that_fills_for_the_second_time_evicts_what_stayed_from_the_first() {
 }
 
 #[test]
-fn promises_that_cannot_be_called_in_leave_first() {
+fn non_executable_transactions_are_evicted_first_whatever_their_fee() {
     let size = verified(&Terms::default()).transaction().to_bytes().len();
     let limits = PoolLimits { bytes: 3 * size, ..PoolLimits::default() };
     let mut pool = pool(limits);
@@ -303,7 +303,7 @@ fn promises_that_cannot_be_called_in_leave_first() {
 }
 
 #[test]
-fn each_waiting_transaction_says_why() {
+fn each_pending_transaction_reports_why_it_is_not_yet_included() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
     let turn = insert_new(&mut pool, &accounts, Terms::default());
@@ -327,7 +327,7 @@ fn each_waiting_transaction_says_why() {
 }
 
 #[test]
-fn a_transaction_waits_since_it_came_or_since_the_fee_fell_to_what_it_pays() {
+fn waiting_time_counts_from_arrival_or_from_when_the_base_fee_became_affordable() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
     let later = |seconds: u64| UnixMillis(NOW.0 + 1_000 * seconds);
@@ -398,7 +398,7 @@ fn pow_9_a_reorg_returns_transactions_in_nonce_order_and_drops_what_conflicts() 
 /// The losing branch held a payment, and a transaction that spends it. Both return, and the second waits for
 /// the first.
 #[test]
-fn pow_9_what_a_reverted_payment_funded_returns_and_waits_for_it() {
+fn pow_9_a_transaction_funded_by_a_reverted_payment_is_reinserted_and_waits_for_the_funds() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
     let payment = verified(&Terms { sender: 2, to: 1, value: 1 << 40, ..Terms::default() });
@@ -475,7 +475,7 @@ fn local_submissions_come_back_after_a_restart() {
 /// A sender may ask for a payment that another one has replaced. The pool names the replacement, whether it
 /// paid a higher fee in the pool or came in a block without being seen here before.
 #[test]
-fn cry_3_what_took_a_place_is_remembered() {
+fn cry_3_the_replacement_of_a_transaction_is_recorded_whether_pending_or_included() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
     let payments: Vec<_> = (0..3).map(|nonce| verified(&Terms { nonce, ..Terms::default() })).collect();

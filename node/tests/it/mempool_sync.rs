@@ -13,7 +13,7 @@ const PAYMENTS: u64 = 40;
 const DATA: usize = 100_000;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_comes_late_hears_of_all_that_waits() {
+async fn a_peer_that_connects_late_receives_all_pending_transactions() {
     let mut genesis = genesis(0x1f0f_ffff);
     let pow = ProofOfWork::of_new_network(Ordering::Pow, genesis.pow.bits);
     genesis.pow = ProofOfWork { spacing_seconds: 1, half_life_seconds: 4, ..pow };

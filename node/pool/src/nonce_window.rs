@@ -67,7 +67,7 @@ impl Pool {
 
     /// Handles the advance of a sender's account to `nonce`. Peers may have dropped transactions that were
     /// `COMMON_WINDOW` or more nonces ahead. Those that are now within this limit are treated as new
-    /// arrivals, so that they are sent to peers again. The caller must then call [`Self::settle`].
+    /// arrivals, so that they are sent to peers again. The caller must then call [`Self::reindex_sender`].
     pub(super) fn requeue_entries_entering_window(&mut self, sender: Address, nonce: u64, now: UnixMillis) {
         let Some(queue) = self.queues.get(&sender) else { return };
         let from = queue.account.nonce.saturating_add(COMMON_WINDOW).max(nonce);
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn transactions_that_moved_up_are_sent_again_twice() {
+    fn transactions_that_enter_the_nonce_window_are_resent_twice() {
         let mut pool = pool_after_inclusion(64);
         assert_eq!(pool.next_resend(), Some(after(60_040)));
         let mut resent = |millis, bytes| -> Vec<u64> {

@@ -1,6 +1,6 @@
-//! Runs the victim of the attack tests in its own process (`testing::apart`). The victim responds like a
-//! node, with the real decoders, and the test tells it when to measure its memory and when to exit. An honest
-//! peer checks that the victim still works.
+//! Runs the victim of the attack tests in its own process (`synod_hostile::apart`). The victim responds like
+//! a node, with the real decoders, and the test tells it when to measure its memory and when to exit. An
+//! honest peer checks that the victim still works.
 
 use super::*;
 use rand_chacha::ChaCha20Rng;
@@ -18,7 +18,7 @@ use synod_hostile::apart;
 pub(super) const HONEST: &[u8] = b"honest ";
 
 /// The victim, seen from outside, with its honest peer.
-pub(super) struct Apart {
+pub(super) struct VictimProcess {
     process: apart::Apart,
     pub(super) addresses: Vec<PeerAddress>,
     friend: Network,
@@ -26,18 +26,19 @@ pub(super) struct Apart {
     rounds: u32,
 }
 
-impl Apart {
+impl VictimProcess {
     pub(super) async fn start() -> Self {
-        let (process, at) = apart::Apart::start("attacks::apart::victim");
+        let (process, at) =
+            apart::Apart::start("attacks::victim_process::runs_the_victim_node_for_the_flood_tests");
         let addresses: Vec<PeerAddress> =
             at.split_whitespace().map(|address| address.parse().unwrap()).collect();
         let config = with_short_clocks(2, addresses[..1].to_vec());
         let (friend, mut friend_events) = start_for_test(config, &mut Registry::default()).await;
         connected(&mut friend_events).await;
-        let mut apart = Self { process, addresses, friend, friend_events, rounds: 0 };
-        apart.assert_serves_honest_peer().await;
-        apart.process.order("measure");
-        apart
+        let mut victim = Self { process, addresses, friend, friend_events, rounds: 0 };
+        victim.assert_serves_honest_peer().await;
+        victim.process.order("measure");
+        victim
     }
 
     /// The honest peer is still connected, and gets an answer.
@@ -116,10 +117,9 @@ impl VictimNode {
     }
 }
 
-/// The victim's own process.
 #[test]
 #[ignore = "the attacks start this test themselves, in a process of its own"]
-fn victim() {
+fn runs_the_victim_node_for_the_flood_tests() {
     if !apart::is_victim() {
         return;
     }

@@ -71,7 +71,7 @@ async fn query_with_retries(node: &RunningNode, method: &str, question: Value) -
 
 /// RPC-3, EVM-1, EVM-3: calls of hostile code end with an answer or an error, and the node keeps running.
 #[tokio::test(flavor = "multi_thread")]
-async fn questions_that_are_bombs_have_ends() {
+async fn calls_of_resource_exhausting_code_terminate_and_the_node_keeps_running() {
     let genesis = genesis(BITS);
     let folder = folder_with(&genesis);
     let config = follower(folder.path());
@@ -129,7 +129,7 @@ async fn questions_that_are_bombs_have_ends() {
 /// A subscriber receives the events that pass its filter, and no others. `synod_logs` returns past events in pages of
 /// at most 10,000, with a cursor (RPC-3).
 #[tokio::test(flavor = "multi_thread")]
-async fn a_subscriber_hears_what_contracts_say() {
+async fn a_subscriber_receives_contract_events() {
     let genesis = genesis(BITS);
     let folder = folder_with(&genesis);
     let config = miner(folder.path());

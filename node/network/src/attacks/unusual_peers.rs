@@ -39,7 +39,7 @@ async fn a_host_name_is_looked_up_again_at_each_dial() {
 /// A peer that offers only the old protocols is told apart from one that is busy or gone, and stays
 /// connected.
 #[tokio::test]
-async fn a_peer_of_an_older_release_is_not_asked_what_it_cannot_read() {
+async fn a_request_that_an_older_peer_lacks_fails_as_unsupported_and_keeps_the_connection() {
     let mut victim = Victim::new().await;
     let (mut old, _direct) = Attacker::joined(&mut victim, &Subject::Sync.name(&GENESIS)).await;
     let name = PeerName::of(old.swarm.local_peer_id()).unwrap();

@@ -37,7 +37,7 @@ async fn fetch(server: &WebServer, path: &str, headers: &str) -> String {
 const HOST: &str = "Host: 127.0.0.1:9100\r\n";
 
 #[tokio::test]
-async fn it_is_on_where_the_port_is_loopback_or_the_settings_say_so() {
+async fn the_explorer_is_served_by_default_only_on_loopback_and_a_setting_overrides_that() {
     for (listen, setting, is_on) in [
         ("127.0.0.1:0", None, true),
         ("0.0.0.0:0", None, false),
@@ -59,7 +59,7 @@ async fn it_is_on_where_the_port_is_loopback_or_the_settings_say_so() {
 }
 
 #[tokio::test]
-async fn foreign_names_and_other_pages_are_refused_and_monitors_are_not() {
+async fn unknown_hosts_and_foreign_origins_are_rejected_except_for_metrics() {
     let server = server("127.0.0.1:0", None, &["node.example"]).await;
     for (headers, expected) in [
         (HOST, "200"),
@@ -113,7 +113,7 @@ async fn the_browser_may_load_nothing_but_the_pages_own_files() {
 
 /// Wallets link to transactions and accounts as block explorers have them, and need the RPC's address.
 #[tokio::test]
-async fn wallets_on_the_same_machine_find_the_rpc_and_the_views() {
+async fn only_local_visitors_get_the_rpc_url_and_wallet_links_redirect_to_explorer_views() {
     let server = server("127.0.0.1:0", None, &["node.example"]).await;
     let own = fetch(&server, "/page/settings.json", HOST).await;
     assert!(own.contains("\"rpc\":\"http://127.0.0.1:8545\""), "{own}");
@@ -135,7 +135,7 @@ async fn wallets_on_the_same_machine_find_the_rpc_and_the_views() {
 }
 
 #[tokio::test]
-async fn local_names_are_served_only_where_the_page_may_send() {
+async fn account_names_are_served_only_to_local_visitors_of_a_test_network() {
     let network = tempfile::tempdir().unwrap();
     let mut config = Config { folder: network.path().join("node0"), ..Config::default() };
     config.web.listen = "127.0.0.1:0".parse().unwrap();
