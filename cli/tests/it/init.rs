@@ -305,10 +305,10 @@ fn an_invalid_committee_is_rejected_before_anything_is_written() {
     let member = format!("acme={}", "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29");
     let small_order = format!("acme=01{}", "00".repeat(31));
     let cases: &[(&str, u8, &[&str], &str, &str)] = &[
-        ("pbft", 3, &[], "bad_committee", "3·1 + 1 = 4"),
-        ("paxos", 1, &[], "bad_committee", "2·1 + 1 = 3"),
+        ("pbft", 3, &[], "bad_committee", "needs at least 4 members"),
+        ("paxos", 1, &[], "bad_committee", "needs at least 3 members"),
         ("paxos", 4, &[], "bad_committee", "use 3 or 5"),
-        ("zab", 2, &[], "bad_committee", "2·1 + 1 = 3"),
+        ("zab", 2, &[], "bad_committee", "needs at least 3 members"),
         ("pbft", 4, &["--mine", "1"], "no_mining", "--mine"),
         ("pbft", 4, &["--spacing", "5"], "no_mining", "--spacing"),
         ("paxos", 3, &["--difficulty", "1000"], "no_mining", "--difficulty"),

@@ -74,7 +74,7 @@ impl Options {
         let reason = match self.subject {
             _ if asked > nodes => format!("{name} is simulated with at most {nodes}"),
             Subject::Pbft | Subject::Bpcon => {
-                format!("{name} needs at least 3·1 + 1 = 4 members to tolerate one liar")
+                format!("{name} needs at least 4 members to tolerate one Byzantine member")
             }
             _ => format!("{name} needs at least {nodes}"),
         };

@@ -111,7 +111,7 @@ pub struct Quorums {
 pub enum QuorumError {
     /// The committee is too small to tolerate even one Byzantine member.
     #[error(
-        "{members} members survive f = ⌊({members} − 1) / 3⌋ = 0 liars: add {} more, since one liar needs 3·1 + 1 = 4 members",
+        "tolerating one Byzantine member needs at least 4 members, but the committee has {members}: add {} more",
         4 - members
     )]
     TooFewForLiars {

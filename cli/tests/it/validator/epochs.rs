@@ -32,7 +32,10 @@ fn members_are_added_and_removed_and_proofs_verify_across_all_epochs() {
     let rpc = net.rpc(2);
     net.pay(2);
     net.until_same_tip(&[0, 2, 3, 4]);
-    assert_eq!(net.assert_fails_with(&["validator", "remove", "4", "--rpc", &rpc], "3·1 + 1 = 4")["exit"], 3);
+    assert_eq!(
+        net.assert_fails_with(&["validator", "remove", "4", "--rpc", &rpc], "needs at least 4 members")["exit"],
+        3
+    );
 
     // A member that was down at the end of an epoch catches up, and votes in the current one.
     let again = net.json(&["validator", "add", "0", "--rpc", &rpc]);

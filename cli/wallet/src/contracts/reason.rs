@@ -7,10 +7,11 @@ use std::fmt;
 
 use alloy_dyn_abi::{DynSolType, DynSolValue};
 use alloy_json_abi::JsonAbi;
-use alloy_primitives::{U256, hex};
+use alloy_primitives::hex;
 use serde::Serialize;
 use serde_json::{Value, json};
 use synod_api::catalogue::standard_abi;
+use synod_api::types::describe_panic;
 
 use super::call;
 use super::show::{self, Titles};
@@ -86,7 +87,7 @@ impl Reason {
     /// Decodes the revert data of a transaction that the node executes natively instead of in a contract,
     /// such as a committee change.
     pub fn of_ledger(output: &[u8]) -> Self {
-        built_in(output).unwrap_or_else(|| unknown(output))
+        decode_built_in(output).unwrap_or_else(|| unknown(output))
     }
 
     /// Decodes the output of a reverted call. The ABIs are searched in order. Pass the called contract's ABI
@@ -101,14 +102,14 @@ impl Reason {
             let text = "the contract gives no reason".to_owned();
             return Self { name: None, arguments: Value::Null, text, abi_from_node: false };
         }
-        built_in(output)
+        decode_built_in(output)
             .or_else(|| interfaces.into_iter().find_map(|abi| declared(output, abi, titles)))
             .or_else(|| declared(output, standard_abi(), titles))
             .unwrap_or_else(|| unknown(output))
     }
 }
 
-fn built_in(output: &[u8]) -> Option<Reason> {
+fn decode_built_in(output: &[u8]) -> Option<Reason> {
     let (selector, data) = output.split_first_chunk::<4>()?;
     match *selector {
         ERROR => {
@@ -123,7 +124,7 @@ fn built_in(output: &[u8]) -> Option<Reason> {
         }
         PANIC => {
             let (code, _) = DynSolType::Uint(256).abi_decode(data).ok()?.as_uint()?;
-            let text = format!("panic 0x{code:02x}: {}", panic_words(code));
+            let text = format!("panic 0x{code:02x}: {}", describe_panic(code));
             Some(Reason {
                 name: Some("Panic".to_owned()),
                 arguments: json!([code.to_string()]),
@@ -132,23 +133,6 @@ fn built_in(output: &[u8]) -> Option<Reason> {
             })
         }
         _ => None,
-    }
-}
-
-/// Describes a panic code, following the Solidity documentation.
-fn panic_words(code: U256) -> &'static str {
-    match u64::try_from(code) {
-        Ok(0x00) => "a check that the compiler inserted",
-        Ok(0x01) => "an assertion failed",
-        Ok(0x11) => "an arithmetic overflow or underflow",
-        Ok(0x12) => "a division by zero",
-        Ok(0x21) => "a number that is not a value of its enum",
-        Ok(0x22) => "a badly encoded byte array in storage",
-        Ok(0x31) => "pop from an empty array",
-        Ok(0x32) => "an index beyond an array's end",
-        Ok(0x41) => "too much memory, or an array that is too large",
-        Ok(0x51) => "a call of an uninitialised function variable",
-        _ => "a code that Solidity does not document",
     }
 }
 
@@ -178,11 +162,11 @@ fn unknown(output: &[u8]) -> Reason {
 mod tests {
     use super::*;
     use alloy_dyn_abi::JsonAbiExt;
-    use alloy_primitives::Address;
+    use alloy_primitives::{Address, U256};
 
-    struct Nobody;
+    struct NoTitles;
 
-    impl Titles for Nobody {
+    impl Titles for NoTitles {
         fn title(&self, _address: Address) -> Option<String> {
             None
         }
@@ -194,7 +178,7 @@ mod tests {
 
     fn read(output: &[u8]) -> Reason {
         let other = JsonAbi::parse(["error Other(bool)"]).unwrap();
-        Reason::read(output, [&other, &abi()], &Nobody)
+        Reason::read(output, [&other, &abi()], &NoTitles)
     }
 
     fn with(selector: [u8; 4], value: &DynSolValue) -> Vec<u8> {
@@ -206,12 +190,12 @@ mod tests {
     }
 
     #[test]
-    fn the_three_kinds_of_reasons_are_read() {
+    fn error_strings_panics_and_custom_errors_are_decoded() {
         let text = DynSolValue::String("nothing to \"burn\"".to_owned());
         assert_eq!(read(&with(ERROR, &text)).to_string(), "\"nothing to \\\"burn\\\"\"");
         assert_eq!(
             read(&with(PANIC, &uint(0x11))).to_string(),
-            "panic 0x11: an arithmetic overflow or underflow"
+            "panic 0x11: arithmetic underflow or overflow"
         );
         let declared = abi().errors["TooLittle"][0].abi_encode_input(&[uint(4), uint(5)]).unwrap();
         let reason = read(&declared);
@@ -223,24 +207,24 @@ mod tests {
     }
 
     #[test]
-    fn every_panic_code_has_its_words() {
+    fn every_solidity_panic_code_has_a_description() {
         for code in [0x00, 0x01, 0x11, 0x12, 0x21, 0x22, 0x31, 0x32, 0x41, 0x51] {
-            let told = read(&with(PANIC, &uint(code))).to_string();
+            let message = read(&with(PANIC, &uint(code))).to_string();
             assert!(
-                told.starts_with(&format!("panic 0x{code:02x}: ")) && !told.contains("document"),
-                "{told}"
+                message.starts_with(&format!("panic 0x{code:02x}: ")) && !message.contains("unknown"),
+                "{message}"
             );
         }
-        assert!(read(&with(PANIC, &uint(0x99))).to_string().contains("does not document"));
+        assert!(read(&with(PANIC, &uint(0x99))).to_string().contains("unknown panic code"));
     }
 
     #[test]
-    fn anything_else_is_shown_as_it_is() {
+    fn unknown_revert_data_is_shown_as_hex() {
         assert_eq!(read(&[]).to_string(), "the contract gives no reason");
         let selector = abi().errors["TooLittle"][0].selector();
         for odd in [&[1][..], &[1, 2, 3, 4, 5], &ERROR, &[ERROR, [9; 4]].concat(), &PANIC, &selector[..]] {
-            let told = read(odd).to_string();
-            assert!(told.ends_with(&hex::encode_prefixed(odd)), "{told}");
+            let message = read(odd).to_string();
+            assert!(message.ends_with(&hex::encode_prefixed(odd)), "{message}");
         }
         assert!(read(&[7; 4_000]).to_string().len() < 250);
     }

@@ -68,7 +68,7 @@ fn pbft_1_a_byzantine_committee_of_three_is_rejected_with_an_explanation() {
     let refusal = Quorums::new(3, FaultModel::Byzantine).unwrap_err().to_string();
     assert_eq!(
         refusal,
-        "3 members survive f = ⌊(3 − 1) / 3⌋ = 0 liars: add 1 more, since one liar needs 3·1 + 1 = 4 members"
+        "tolerating one Byzantine member needs at least 4 members, but the committee has 3: add 1 more"
     );
     assert!(Quorums::new(0, FaultModel::Crash).is_err() && Quorums::new(65, FaultModel::Crash).is_err());
 }

@@ -331,25 +331,26 @@ pub fn revert_reason(output: &[u8]) -> Option<String> {
         return Some(text.chars().take(REASON_LIMIT).map(readable).collect());
     }
     if *selector == keccak256(b"Panic(uint256)")[..4] {
-        let code = word(0)?;
-        return Some(panic_meaning(u8::try_from(code).unwrap_or(0)).to_owned());
+        return Some(describe_panic(word(0)?).to_owned());
     }
     None
 }
 
-/// Returns the meaning of a Solidity panic code.
-fn panic_meaning(code: u8) -> &'static str {
-    match code {
-        0x01 => "an assertion failed",
-        0x11 => "arithmetic overflow or underflow",
-        0x12 => "division by zero",
-        0x21 => "a number that is no member of its enumeration",
-        0x22 => "a storage array is encoded wrongly",
-        0x31 => "an empty array has no last item",
-        0x32 => "an index is beyond its array",
-        0x41 => "too much memory",
-        0x51 => "a call of a function that was never set",
-        _ => "the contract panicked",
+/// Describes a Solidity panic code in the compiler's own terms, so that users can search for the text.
+#[doc(hidden)]
+pub fn describe_panic(code: U256) -> &'static str {
+    match u8::try_from(code) {
+        Ok(0x00) => "generic compiler inserted panic",
+        Ok(0x01) => "assertion failed",
+        Ok(0x11) => "arithmetic underflow or overflow",
+        Ok(0x12) => "division or modulo by zero",
+        Ok(0x21) => "enum conversion error",
+        Ok(0x22) => "invalid encoding in storage",
+        Ok(0x31) => "empty array pop",
+        Ok(0x32) => "array out of bounds access",
+        Ok(0x41) => "too large allocation or too large array",
+        Ok(0x51) => "calling invalid internal function",
+        _ => "unknown panic code",
     }
 }
 
@@ -369,7 +370,7 @@ mod tests {
         assert_eq!(revert_reason(&error(b"cut off", 8)), None);
         assert_eq!(revert_reason(&error(b"", u64::MAX)), None);
         let panic = [&keccak256(b"Panic(uint256)")[..4], &U256::from(0x11).to_be_bytes::<32>()].concat();
-        assert_eq!(revert_reason(&panic).unwrap(), "arithmetic overflow or underflow");
+        assert_eq!(revert_reason(&panic).unwrap(), "arithmetic underflow or overflow");
         assert_eq!(revert_reason(&panic[..30]), None);
         assert_eq!(revert_reason(b"\x01\x02\x03\x04"), None);
         assert_eq!(revert_reason(b""), None);

@@ -46,7 +46,7 @@ pub use committee::{
 pub use console::CONSOLE_ADDRESS;
 pub use contract::{
     CallRequest, CallView, CodeView, EstimateView, HaltKind, LogItem, LogsFilter, LogsPage, LogsRequest,
-    StorageView, TraceView, TracedCall, revert_reason,
+    StorageView, TraceView, TracedCall, describe_panic, revert_reason,
 };
 pub use effects::{ConsoleMessage, ConsoleOutput, InnerPayment, MAX_IMPLEMENTATIONS, TraceEffects};
 pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOutcome};

@@ -217,6 +217,6 @@ fn a_member_whose_block_log_is_damaged_fetches_what_is_lost_and_votes() {
 fn fewer_than_four_members_are_rejected_with_the_3f_plus_1_formula() {
     let home = support::Home::new();
     let refused = home.run(&["testnet", "up", "--nodes", "3", "--json"]);
-    assert!(refused.code != 0 && refused.stderr.contains("3·1 + 1 = 4"), "{refused:?}");
+    assert!(refused.code != 0 && refused.stderr.contains("needs at least 4 members"), "{refused:?}");
     assert!(refused.stderr.contains("--ordering paxos"), "{refused:?}");
 }
