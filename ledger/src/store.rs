@@ -242,17 +242,17 @@ mod failure_tests {
 
     /// Returns a store with one valid page, and the list in which its failure callback records errors.
     fn store(folder: &Path) -> (SledPages, Arc<Mutex<Vec<StoreError>>>) {
-        let heard = Arc::new(Mutex::new(Vec::new()));
-        let told = heard.clone();
+        let failures = Arc::new(Mutex::new(Vec::new()));
+        let reported = failures.clone();
         let pages = SledPages::open(folder).unwrap();
-        pages.first_failure.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
+        pages.first_failure.arm(Alarm::new(move |error| reported.lock().unwrap().push(error.clone())));
         pages.write(vec![(b"good".to_vec(), Some(b"page".to_vec()))]).unwrap();
-        (pages, heard)
+        (pages, failures)
     }
 
     /// Checks that opening a store waits for an earlier store in the same directory to be dropped (STO-8).
     #[test]
-    fn sto_8_a_store_that_is_being_dropped_is_waited_for() {
+    fn sto_8_opening_waits_for_a_store_that_is_being_dropped() {
         let home = tempfile::tempdir().unwrap();
         let folder = home.path().join("index");
         let (pages, _) = store(&folder);
@@ -269,35 +269,35 @@ mod failure_tests {
     }
 
     #[test]
-    fn sto_5_a_failure_before_the_alarm_was_armed_sounds_it_then() {
+    fn sto_5_an_earlier_failure_is_reported_when_the_callback_is_registered() {
         let home = tempfile::tempdir().unwrap();
         let pages = SledPages::open(&home.path().join("index")).unwrap();
         pages.db.insert(b"rotten", b"no checksum fits this").unwrap();
         let failure = pages.page(b"rotten").unwrap_err();
-        let heard = Arc::new(Mutex::new(Vec::new()));
-        let told = heard.clone();
-        pages.first_failure.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
-        assert_eq!(*heard.lock().unwrap(), [failure]);
+        let failures = Arc::new(Mutex::new(Vec::new()));
+        let reported = failures.clone();
+        pages.first_failure.arm(Alarm::new(move |error| reported.lock().unwrap().push(error.clone())));
+        assert_eq!(*failures.lock().unwrap(), [failure]);
     }
 
     #[test]
-    fn sto_5_the_mutant_that_goes_on_after_a_failure_dies() {
-        let sound = sto_5_the_first_failure_sounds_the_alarm_and_is_the_last_answer;
+    fn sto_5_the_mutant_that_continues_after_a_failure_is_detected() {
+        let sound = sto_5_the_first_failure_is_reported_once_and_fails_all_later_calls;
         let died = std::panic::catch_unwind(|| mutant::with("sto-5-go-on", sound));
         assert!(died.is_err() || !cfg!(feature = "mutants"));
     }
 
     #[test]
-    fn sto_5_the_first_failure_sounds_the_alarm_and_is_the_last_answer() {
+    fn sto_5_the_first_failure_is_reported_once_and_fails_all_later_calls() {
         let home = tempfile::tempdir().unwrap();
         let folder = home.path().join("index");
-        let (pages, heard) = store(&folder);
+        let (pages, failures) = store(&folder);
         assert_eq!(pages.page(b"good").unwrap(), Some(b"page".to_vec()));
         pages.db.insert(b"rotten", b"no checksum fits this").unwrap();
         let failure = pages.page(b"rotten").unwrap_err();
         assert_eq!(pages.page(b"good"), Err(failure.clone()));
         assert_eq!(pages.write(Vec::new()), Err(failure.clone()));
-        assert_eq!(*heard.lock().unwrap(), std::slice::from_ref(&failure));
+        assert_eq!(*failures.lock().unwrap(), std::slice::from_ref(&failure));
         // The failure is recorded for the next process, until the directory is replaced.
         assert_eq!(noted_failure(&folder), Some(StoreError::Failed(failure.to_string())));
         forget_failure(&folder).unwrap();
@@ -308,10 +308,10 @@ mod failure_tests {
     #[test]
     fn sto_5_a_panic_inside_the_store_is_a_failure() {
         let home = tempfile::tempdir().unwrap();
-        let (pages, heard) = store(&home.path().join("index"));
+        let (pages, failures) = store(&home.path().join("index"));
         let failed: Result<(), _> = pages.run(|_| panic!("inside sled"));
         assert_eq!(failed, Err(StoreError::Failed("it panicked".to_owned())));
-        assert_eq!(heard.lock().unwrap().len(), 1);
+        assert_eq!(failures.lock().unwrap().len(), 1);
         assert!(pages.keys(b"").is_err());
     }
 }

@@ -26,7 +26,7 @@ from oracle import RECOVERY_SECONDS, Violation
 
 # `suspicion_deadline` in consensus/core/src/views/timers.rs: four timeouts of 0.4 s, which a leader can stretch to 0.8 s.
 SUSPICION_SECONDS = 4 * 0.8
-# `end_of_turn` in the same file.
+# `max_transaction_wait_deadline` in the same file.
 TURN_SECONDS = 30
 # `HOLD` and `LOAD` in node/src/driver/intake/direct.rs.
 HOLD_SECONDS = 1.5

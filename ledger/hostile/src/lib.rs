@@ -15,8 +15,6 @@
 
 #[doc(hidden)]
 pub mod victim_process;
-#[doc(hidden)]
-pub use victim_process as apart;
 
 use std::io::Write;
 use std::time::{Duration, Instant};

@@ -19,13 +19,13 @@ const START: Duration = Duration::from_secs(60);
 
 /// A handle to the child process that a test sends hostile input to (the victim). Dropping the handle kills
 /// the process, even if the test panics.
-pub struct Apart {
+pub struct VictimProcess {
     child: Child,
     stdin: Option<ChildStdin>,
     stdout: Option<BufReader<ChildStdout>>,
 }
 
-impl Apart {
+impl VictimProcess {
     /// Runs the ignored test `test` in a child process, as the target of hostile input. Returns a handle to
     /// the process and the address at which it listens.
     pub fn start(test: &str) -> (Self, String) {
@@ -42,7 +42,7 @@ impl Apart {
         let mut child = command.spawn().unwrap();
         let stdin = child.stdin.take();
         let stdout = child.stdout.take().unwrap();
-        let mut apart = Self { child, stdin, stdout: None };
+        let mut victim = Self { child, stdin, stdout: None };
         let (announcer, announced) = mpsc::sync_channel(1);
         std::thread::spawn(move || {
             let mut stdout = BufReader::new(stdout);
@@ -50,10 +50,10 @@ impl Apart {
         });
         match announced.recv_timeout(START) {
             Ok((Some(at), stdout)) => {
-                apart.stdout = Some(stdout);
-                (apart, at)
+                victim.stdout = Some(stdout);
+                (victim, at)
             }
-            Ok((None, _)) => panic!("the victim does not start: {}", apart.child.wait().unwrap()),
+            Ok((None, _)) => panic!("the victim does not start: {}", victim.child.wait().unwrap()),
             Err(_) => panic!("the victim does not start within {START:?}"),
         }
     }
@@ -75,7 +75,7 @@ impl Apart {
     }
 }
 
-impl Drop for Apart {
+impl Drop for VictimProcess {
     fn drop(&mut self) {
         // Both fail if the process has ended and was waited for.
         let _ = self.child.kill();
@@ -115,5 +115,5 @@ fn child_that_exits_without_printing_an_address() {}
 #[test]
 #[should_panic(expected = "the victim does not start: exit status: 0")]
 fn start_panics_with_the_exit_status_if_the_child_exits_before_it_is_ready() {
-    Apart::start("victim_process::child_that_exits_without_printing_an_address");
+    VictimProcess::start("victim_process::child_that_exits_without_printing_an_address");
 }

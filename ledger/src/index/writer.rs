@@ -88,9 +88,8 @@ impl Writer {
         }
         let job = std::mem::take(&mut self.waiting);
         // While the backlog is small, keep queueing instead of waiting for a busy writer.
-        if let Some((jobs, _)) =
-            self.thread.as_ref().filter(|_| !is_heavy && blocks < self.every.blocks * BACKLOG_LIMIT)
-        {
+        let is_small = !is_heavy && blocks < self.every.blocks * BACKLOG_LIMIT;
+        if is_small && let Some((jobs, _)) = &self.thread {
             match jobs.try_send(job) {
                 Err(TrySendError::Full(refused)) => self.waiting = refused,
                 _ => self.weight = 0,

@@ -46,7 +46,9 @@ pub struct Prefetcher(Arc<Queue>);
 impl Prefetcher {
     /// Starts loading the senders, recipients and access lists of `transactions`.
     pub fn hint<'a>(&self, transactions: impl IntoIterator<Item = &'a VerifiedTransaction>) {
-        self.hint_bodies(&mut transactions.into_iter().map(|one| (one.sender(), one.body())));
+        self.hint_bodies(
+            &mut transactions.into_iter().map(|transaction| (transaction.sender(), transaction.body())),
+        );
     }
 
     /// Like [`Self::hint`], for transactions that are each given as a sender and a body.

@@ -177,7 +177,8 @@ fn race_suspended_prefetches() {
     for now in 0..300 {
         let count = 1 + pair.choices.below(4);
         let transactions = pair.payments(count);
-        let keys: Vec<_> = transactions.iter().map(|one| Name::Account(one.sender()).key()).collect();
+        let keys: Vec<_> =
+            transactions.iter().map(|transaction| Name::Account(transaction.sender()).key()).collect();
         let mut tree = pair.ledger.tree.lock();
         suspended.push((now + pair.choices.below(40), tree.trie.gaps(&keys), tree.cache.stored().unwrap()));
         for (_, gaps, stored) in suspended.extract_if(.., |(due, ..)| *due == now) {
@@ -381,9 +382,10 @@ fn a_failed_database_stops_the_ledger_and_does_not_leave_it_waiting_for_workers(
     assert!(catch_unwind(AssertUnwindSafe(|| stored.differs())).is_err());
     let keys: Vec<_> = (0..50).map(B256::repeat_byte).collect();
     let transactions = pair.payments(20);
-    pair.ledger
-        .workers
-        .load_entries(transactions.iter().map(|one| (one.sender(), one.body())), &pair.ledger.state.cache());
+    pair.ledger.workers.load_entries(
+        transactions.iter().map(|transaction| (transaction.sender(), transaction.body())),
+        &pair.ledger.state.cache(),
+    );
     assert!(
         catch_unwind(AssertUnwindSafe(|| pair.ledger.workers.load_paths(&keys, &pair.ledger.tree))).is_err()
     );

@@ -104,7 +104,15 @@ pub(super) fn perform(work: Work, tree: &SharedTree) -> Vec<Work> {
     match work {
         Work::Block(bytes) => {
             let Ok(block) = Block::from_bytes(&bytes) else { return Vec::new() };
-            divide(names_in(&mut block.transactions.iter().map(|one| (one.sender(), one.body()))), tree)
+            divide(
+                names_in(
+                    &mut block
+                        .transactions
+                        .iter()
+                        .map(|transaction| (transaction.sender(), transaction.body())),
+                ),
+                tree,
+            )
         }
         Work::Names(names) => divide(names, tree),
         Work::Entries(entries) => {

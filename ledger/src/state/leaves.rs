@@ -77,7 +77,7 @@ fn batch(
     let keys = account_keys(&mut diff.accounts.iter().map(|change| &change.address));
     let accounts = diff.accounts.iter().map(&account);
     let values = account_hashes(&mut accounts.clone());
-    let values = accounts.zip(values).map(|(one, value)| (!one.is_empty()).then_some(value));
+    let values = accounts.zip(values).map(|(account, value)| (!account.is_empty()).then_some(value));
     let accounts = keys.into_iter().zip(values).map(|(key, value)| Change { key, value });
     let records = diff.records.iter().map(|change| Change {
         key: record_key(&change.key),

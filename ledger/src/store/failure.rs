@@ -96,10 +96,12 @@ impl FirstFailure {
     /// Runs a store operation and records its error. If the store has already failed, returns that failure
     /// instead.
     pub(crate) fn run<T>(&self, call: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
-        match self.failure.get().filter(|_| !mutant!("sto-5-go-on")) {
-            Some(failure) => Err(failure.clone()),
-            None => self.watch(call()),
+        if let Some(failure) = self.failure.get()
+            && !mutant!("sto-5-go-on")
+        {
+            return Err(failure.clone());
         }
+        self.watch(call())
     }
 
     /// Returns `result`, and marks the store as failed if it is an error.
@@ -110,7 +112,9 @@ impl FirstFailure {
     /// Records `error` unless the store has already failed, and returns the store's first failure.
     pub(crate) fn fail(&self, error: StoreError) -> StoreError {
         if self.failure.set(error.clone()).is_ok() {
-            if let Some(note) = self.note.as_ref().filter(|_| error != StoreError::Full) {
+            if error != StoreError::Full
+                && let Some(note) = &self.note
+            {
                 // If even this file cannot be written, the next startup has to detect the damage by itself.
                 let _unwritten = std::fs::write(note, error.to_string());
             }

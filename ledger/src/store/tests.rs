@@ -16,7 +16,7 @@ fn page(number: u64, length: usize) -> Write {
 /// A leaf of neighbouring keys with the longest values must not become a blob, because sled never syncs
 /// blobs. (With sled's default segment size, this test finds some.)
 #[test]
-fn sto_3_the_largest_values_beside_each_other_make_no_blob() {
+fn sto_3_adjacent_values_of_the_maximum_size_create_no_blob_file() {
     let home = tempfile::tempdir().unwrap();
     let folder = home.path().join("index");
     let pages = SledPages::open(&folder).unwrap();
@@ -30,7 +30,7 @@ fn sto_3_the_largest_values_beside_each_other_make_no_blob() {
 }
 
 #[test]
-fn sto_3_a_value_above_the_limit_is_refused_and_ends_the_store() {
+fn sto_3_a_value_above_the_limit_is_rejected_and_fails_the_store() {
     let home = tempfile::tempdir().unwrap();
     let pages = SledPages::open(&home.path().join("index")).unwrap();
     pages.write(vec![page(1, VALUE_LIMIT)]).unwrap();
@@ -58,7 +58,7 @@ fn sto_7_replaced_pages_do_not_grow_the_file_without_end() {
 }
 
 #[test]
-fn sto_7_all_pages_stand_in_one_tree() {
+fn sto_7_all_pages_are_stored_in_one_sled_tree() {
     let home = tempfile::tempdir().unwrap();
     let pages = SledPages::open(&home.path().join("index")).unwrap();
     pages.write((0..100).map(|number| page(number, 100)).collect()).unwrap();

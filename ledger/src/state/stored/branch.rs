@@ -86,7 +86,10 @@ pub(super) fn links_from(above: Prefix, page: &[u8], key: B256) -> impl Iterator
 fn decode_link(above: Prefix, bits: u8, bytes: &[u8]) -> Option<Link> {
     let mut input = Input(bytes);
     let [more, kind] = input.array()?;
-    let width = 1 << 8_u8.checked_sub(more).filter(|_| more > 0)?;
+    if !(1..=8).contains(&more) {
+        return None;
+    }
+    let width = 1 << (8 - more);
     if !bits.is_multiple_of(width) || kind > u8::from(more == 8) {
         return None;
     }

@@ -32,9 +32,10 @@ pub(super) enum Key {
 impl From<&Link> for Key {
     fn from(link: &Link) -> Self {
         let hash = u64::from_le_bytes(*link.hash.first_chunk().expect("eight of 32 bytes"));
-        match link.is_branch {
-            true => Self::Branch { hash: hash as u32, depth: link.prefix.length, pack: link.pack },
-            false => Self::Bucket { hash, depth: link.prefix.length },
+        if link.is_branch {
+            Self::Branch { hash: hash as u32, depth: link.prefix.length, pack: link.pack }
+        } else {
+            Self::Bucket { hash, depth: link.prefix.length }
         }
     }
 }
@@ -42,7 +43,7 @@ impl From<&Link> for Key {
 /// The location of a cached page: a memory buffer (chunk) and a byte range in it. The range holds the page's
 /// hash, key prefix and content.
 #[derive(Debug, Clone, Copy)]
-struct Place {
+struct Location {
     chunk: u32,
     start: u32,
     end: u32,
@@ -50,7 +51,7 @@ struct Place {
     is_used: bool,
 }
 
-impl Place {
+impl Location {
     fn range(&self) -> Range<usize> {
         self.start as usize..self.end as usize
     }
@@ -65,7 +66,7 @@ struct Chunk {
 
 #[derive(Debug, Default)]
 pub(super) struct Cache {
-    index: HashMap<Key, Place>,
+    index: HashMap<Key, Location>,
     chunks: Vec<Chunk>,
     /// The indexes of the cache's memory buffers (`chunks`), oldest first. New pages are added to the last
     /// buffer.
@@ -73,45 +74,45 @@ pub(super) struct Cache {
     /// The total size of the cached branch pages, in bytes.
     branch_bytes: usize,
     bucket_bytes: usize,
-    room_bytes: usize,
+    capacity_bytes: usize,
     /// The nominal size of each chunk, or 0 if the cache is disabled.
     chunk_bytes: usize,
 }
 
 impl Cache {
-    pub(super) fn new(room_bytes: usize) -> Self {
-        Self { room_bytes, chunk_bytes: CHUNK_BYTES.min(room_bytes / 4), ..Self::default() }
+    pub(super) fn new(capacity_bytes: usize) -> Self {
+        Self { capacity_bytes, chunk_bytes: CHUNK_BYTES.min(capacity_bytes / 4), ..Self::default() }
     }
 
     /// Changes the size up to which the cache may grow. Chunks that it already has stay.
-    pub(super) fn set_room(&mut self, room_bytes: usize) {
-        self.room_bytes = room_bytes.max(self.chunk_bytes);
+    pub(super) fn set_capacity(&mut self, capacity_bytes: usize) {
+        self.capacity_bytes = capacity_bytes.max(self.chunk_bytes);
     }
 
     pub(super) fn get(&mut self, link: &Link) -> Option<&[u8]> {
-        let place = self.index.get_mut(&link.into())?;
-        place.is_used = true;
-        let bytes = &self.chunks[place.chunk as usize].bytes[place.range()];
+        let location = self.index.get_mut(&link.into())?;
+        location.is_used = true;
+        let bytes = &self.chunks[location.chunk as usize].bytes[location.range()];
         bytes.strip_prefix(link.hash.as_slice())?.strip_prefix(link.prefix.bytes())
     }
 
     pub(super) fn put(&mut self, link: &Link, page: &[u8]) {
         let key = Key::from(link);
-        self.forget(key);
-        let Some(chunk) = self.chunk_with_room() else { return };
+        self.remove(key);
+        let Some(chunk) = self.chunk_with_space() else { return };
         let Chunk { bytes, pages } = &mut self.chunks[chunk as usize];
         let start = bytes.len() as u32;
         bytes.extend_from_slice(link.hash.as_slice());
         bytes.extend_from_slice(link.prefix.bytes());
         bytes.extend_from_slice(page);
         pages.push((key, start));
-        let place = Place { chunk, start, end: bytes.len() as u32, is_used: false };
-        self.index.insert(key, place);
-        *self.bytes_of(key) += place.range().len();
+        let location = Location { chunk, start, end: bytes.len() as u32, is_used: false };
+        self.index.insert(key, location);
+        *self.bytes_of(key) += location.range().len();
     }
 
-    pub(super) fn forget(&mut self, key: Key) {
-        *self.bytes_of(key) -= self.index.remove(&key).map_or(0, |place| place.range().len());
+    pub(super) fn remove(&mut self, key: Key) {
+        *self.bytes_of(key) -= self.index.remove(&key).map_or(0, |location| location.range().len());
     }
 
     fn bytes_of(&mut self, kind: Key) -> &mut usize {
@@ -126,13 +127,13 @@ impl Cache {
     ///
     /// If the current buffer is full, the cache allocates another, provided that its size limit allows it and
     /// the existing buffers are nearly full. Otherwise it makes space by compacting the oldest buffers.
-    fn chunk_with_room(&mut self) -> Option<u32> {
+    fn chunk_with_space(&mut self) -> Option<u32> {
         let size = self.chunk_bytes;
         if size == 0 {
             return None;
         }
         while self.order.back().is_none_or(|last| self.chunks[*last as usize].bytes.len() >= size) {
-            if self.allocated_bytes() + size <= self.room_bytes && self.is_nearly_full() {
+            if self.allocated_bytes() + size <= self.capacity_bytes && self.is_nearly_full() {
                 self.order.push_back(self.chunks.len() as u32);
                 self.chunks
                     .push(Chunk { bytes: Vec::with_capacity(size + OVERHANG_BYTES), pages: Vec::new() });
@@ -163,16 +164,16 @@ impl Cache {
         let keeps_all = !self.is_nearly_full();
         let mut end = 0;
         for (key, start) in std::mem::take(&mut self.chunks[chunk as usize].pages) {
-            let is_here = |place: &&mut Place| place.chunk == chunk && place.start == start;
-            let Some(place) = self.index.get_mut(&key).filter(is_here) else { continue };
-            if place.is_used || keeps_all || (keeps_branches && matches!(key, Key::Branch { .. })) {
+            let is_here = |location: &&mut Location| location.chunk == chunk && location.start == start;
+            let Some(location) = self.index.get_mut(&key).filter(is_here) else { continue };
+            if location.is_used || keeps_all || (keeps_branches && matches!(key, Key::Branch { .. })) {
                 let Chunk { bytes, pages } = &mut self.chunks[chunk as usize];
-                bytes.copy_within(place.range(), end as usize);
+                bytes.copy_within(location.range(), end as usize);
                 pages.push((key, end));
-                *place = Place { chunk, start: end, end: end + place.end - start, is_used: false };
-                end = place.end;
+                *location = Location { chunk, start: end, end: end + location.end - start, is_used: false };
+                end = location.end;
             } else {
-                self.forget(key);
+                self.remove(key);
             }
         }
         self.chunks[chunk as usize].bytes.truncate(end as usize);

@@ -76,12 +76,13 @@ impl Store {
             return Ok(read(page));
         }
         self.counters.pages_missed.fetch_add(1, Ordering::Relaxed);
-        let page = match link.is_branch {
-            true => branch::encode(link.prefix, &self.load_branch(link)?),
-            false => self.load(link, |bytes| {
+        let page = if link.is_branch {
+            branch::encode(link.prefix, &self.load_branch(link)?)
+        } else {
+            self.load(link, |bytes| {
                 let bucket = Bucket::of(link.prefix, &bucket::decode(link.prefix, bytes)?);
                 (bucket.hash() == link.hash).then_some(bucket.0)
-            })?,
+            })?
         };
         self.cache().put(link, &page);
         Ok(read(&page))
@@ -193,7 +194,7 @@ impl Version {
     fn newest(store: &Arc<Store>, manifest: Manifest) -> Arc<Self> {
         let version = Self { store: Arc::clone(store), manifest };
         let shares = version.shares();
-        store.cache().set_room(shares.pages + shares.page_copies);
+        store.cache().set_capacity(shares.pages + shares.page_copies);
         Arc::new(version)
     }
 
@@ -298,9 +299,10 @@ impl Version {
                     return Some(Ok(entry));
                 }
                 let link = ahead.pop()?;
-                let loaded = match link.is_branch {
-                    true => self.store.load_branch(&link).map(|links| ahead.extend(links.iter().rev())),
-                    false => self.store.load_entries(&link).map(|entries| open = entries.into_iter()),
+                let loaded = if link.is_branch {
+                    self.store.load_branch(&link).map(|links| ahead.extend(links.iter().rev()))
+                } else {
+                    self.store.load_entries(&link).map(|entries| open = entries.into_iter())
                 };
                 if let Err(error) = loaded {
                     return Some(Err(error));
@@ -369,6 +371,6 @@ fn stop(error: &StoreError) -> ! {
 
 /// Removes and returns the leading elements of `all` for which `belongs` is true.
 fn take_while<'a, T>(all: &mut &'a [T], belongs: impl Fn(&T) -> bool) -> &'a [T] {
-    let count = all.iter().take_while(|one| belongs(one)).count();
+    let count = all.iter().take_while(|element| belongs(element)).count();
     all.split_off(..count).unwrap_or_default()
 }

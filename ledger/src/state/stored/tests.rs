@@ -75,7 +75,7 @@ fn live_pages(version: &Version) -> Vec<(Link, Vec<u8>)> {
 }
 
 #[test]
-fn a_cold_trie_has_the_roots_and_proofs_of_a_whole_one() {
+fn a_partly_loaded_trie_has_the_roots_and_proofs_of_a_complete_one() {
     let addresses = addresses();
     for seed in 0..8 {
         let mut choices = Choices::new(seed);
@@ -163,7 +163,7 @@ fn sto_7_cleaning_bounds_the_packs_and_loses_nothing() {
 }
 
 #[test]
-fn the_cache_keeps_what_fits_and_what_is_used_and_never_gives_another_page() {
+fn the_page_cache_keeps_used_pages_and_never_returns_a_wrong_one() {
     let link =
         |number: u16| Link { hash: B256::right_padding_from(&number.to_be_bytes()), ..Link::default() };
     let page = |number: u16| number.to_be_bytes().repeat(34);
@@ -184,7 +184,7 @@ fn the_cache_keeps_what_fits_and_what_is_used_and_never_gives_another_page() {
 }
 
 #[test]
-fn emptied_branches_in_one_pack_are_not_taken_for_each_other() {
+fn the_cache_distinguishes_emptied_branches_of_one_pack() {
     let emptied = |bits| Link {
         prefix: Prefix::of(&B256::repeat_byte(bits), 8),
         is_branch: true,
@@ -220,7 +220,7 @@ fn write_format_1(version: &Version, into: &dyn Pages) {
 }
 
 #[test]
-fn a_store_of_format_1_works_as_it_is_until_a_start_has_room_to_copy_it() {
+fn a_store_of_format_1_is_usable_and_is_migrated_at_startup() {
     let home = tempfile::tempdir().unwrap();
     let addresses = addresses();
     let mut whole = Trie::default();
@@ -248,7 +248,7 @@ fn a_store_of_format_1_works_as_it_is_until_a_start_has_room_to_copy_it() {
 
 /// STO-7: sled's file shrinks only at its end.
 #[test]
-fn sto_7_a_start_copies_a_swollen_store() {
+fn sto_7_startup_compacts_a_bloated_store() {
     let home = tempfile::tempdir().unwrap();
     let folder = home.path().to_owned();
     let mut whole = Trie::default();
@@ -266,8 +266,8 @@ fn sto_7_a_start_copies_a_swollen_store() {
 }
 
 #[test]
-fn sto_9_hostile_bytes_in_a_page_are_refused_or_kept_exactly() {
-    alone(module_path!(), "sto_9_hostile_bytes_in_a_page_are_refused_or_kept_exactly", || {
+fn sto_9_malformed_pages_are_rejected_or_round_trip_exactly() {
+    alone(module_path!(), "sto_9_malformed_pages_are_rejected_or_round_trip_exactly", || {
         let pages = Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap());
         let versions = Versions::open(pages.clone(), B256::ZERO, 0).unwrap();
         publish(

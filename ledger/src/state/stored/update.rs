@@ -124,7 +124,9 @@ impl Update<'_> {
             generation: versions.newest().map_or(0, |newest| newest.manifest.generation),
             packs,
         };
-        if let Some(before) = versions.newest().filter(|_| mutant!("sto-2-head-apart")) {
+        if mutant!("sto-2-head-apart")
+            && let Some(before) = versions.newest()
+        {
             versions.pages().write(vec![(pack::key(before.manifest.top.pack), None)])?;
         }
         versions.install(manifest, self.replaced)?;
@@ -312,9 +314,9 @@ impl Update<'_> {
 
     fn write_batch(&mut self) -> Result<(), StoreError> {
         self.batch_bytes = 0;
-        match self.batch.is_empty() {
-            true => Ok(()),
-            false => self.versions.store.pages.write(std::mem::take(&mut self.batch)),
+        if self.batch.is_empty() {
+            return Ok(());
         }
+        self.versions.store.pages.write(std::mem::take(&mut self.batch))
     }
 }

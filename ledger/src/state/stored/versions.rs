@@ -82,7 +82,7 @@ impl Versions {
     pub(crate) fn sweep(&self) -> Result<(), StoreError> {
         let mut older = self.older();
         while let Some(oldest) = older.versions.pop_front_if(|oldest| oldest.version.strong_count() == 0) {
-            oldest.pages.into_iter().for_each(|key| self.store.cache().forget(key));
+            oldest.pages.into_iter().for_each(|key| self.store.cache().remove(key));
         }
         let Some(newest) = self.newest() else { return Ok(()) };
         let needed = older.versions.front().map_or(newest.manifest.packs.first, |oldest| oldest.first_pack);

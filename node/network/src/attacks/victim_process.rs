@@ -12,14 +12,14 @@ use synod_types::{Transaction, codec};
 use tokio::sync::mpsc;
 
 use crate::{Demerit, Verdict};
-use synod_hostile::apart;
+use synod_hostile::victim_process;
 
 /// The start of an honest message, which the victim sends back.
 pub(super) const HONEST: &[u8] = b"honest ";
 
 /// The victim, seen from outside, with its honest peer.
 pub(super) struct VictimProcess {
-    process: apart::Apart,
+    process: victim_process::VictimProcess,
     pub(super) addresses: Vec<PeerAddress>,
     friend: Network,
     friend_events: NetworkEvents,
@@ -28,8 +28,9 @@ pub(super) struct VictimProcess {
 
 impl VictimProcess {
     pub(super) async fn start() -> Self {
-        let (process, at) =
-            apart::Apart::start("attacks::victim_process::runs_the_victim_node_for_the_flood_tests");
+        let (process, at) = victim_process::VictimProcess::start(
+            "attacks::victim_process::runs_the_victim_node_for_the_flood_tests",
+        );
         let addresses: Vec<PeerAddress> =
             at.split_whitespace().map(|address| address.parse().unwrap()).collect();
         let config = with_short_clocks(2, addresses[..1].to_vec());
@@ -120,7 +121,7 @@ impl VictimNode {
 #[test]
 #[ignore = "the attacks start this test themselves, in a process of its own"]
 fn runs_the_victim_node_for_the_flood_tests() {
-    if !apart::is_victim() {
+    if !victim_process::is_victim() {
         return;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
@@ -132,7 +133,7 @@ fn runs_the_victim_node_for_the_flood_tests() {
         let config = NetworkConfig { listen, ..with_short_clocks(1, Vec::new()) };
         let (network, mut events) = start_for_test(config, &mut Registry::default()).await;
         let addresses: Vec<String> = network.addresses().iter().map(ToString::to_string).collect();
-        apart::announce(&addresses.join(" "));
+        victim_process::announce(&addresses.join(" "));
         let (orders, mut ordered) = mpsc::channel(4);
         std::thread::spawn(move || {
             for line in std::io::stdin().lines() {

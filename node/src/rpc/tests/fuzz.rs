@@ -18,7 +18,7 @@ use super::serve_limited;
 use crate::mempool::fixture::{Terms, signed};
 use crate::rpc::limits::Rate;
 use crate::testing::DEADLINE;
-use synod_hostile::apart::{self, Apart};
+use synod_hostile::victim_process::{self, VictimProcess};
 
 const ATTACKERS: u64 = 4;
 /// Calls that are written before the first answer is read.
@@ -30,7 +30,7 @@ const STEP: Duration = Duration::from_secs(DEADLINE.as_secs() - 10);
 #[test]
 #[ignore = "the attacks start it themselves, in a process of its own"]
 fn victim() {
-    if !apart::is_victim() {
+    if !victim_process::is_victim() {
         return;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
@@ -43,7 +43,7 @@ fn victim() {
         (server, address)
     });
     let memory = Memory::start();
-    apart::announce(&address.to_string());
+    victim_process::announce(&address.to_string());
     let what = std::io::stdin().lines().next().unwrap().unwrap();
     memory.check(&what);
     // Connections are not waited for: whoever attacked may still hold some.
@@ -205,7 +205,7 @@ impl Attacker {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn a7_a8_and_r17_hostile_inputs_to_the_rpc() {
-    let (server, at) = Apart::start("rpc::tests::fuzz::victim");
+    let (server, at) = VictimProcess::start("rpc::tests::fuzz::victim");
     let total = inputs(6_000);
     let begun = Instant::now();
     let address = at.parse().unwrap();

@@ -14,7 +14,7 @@
 //! to them instead, in pieces of the same size, and are resent after a while.
 //!
 //! A peer with a lower per-sender limit drops the end of a sender's long queue. The mempool signals when such
-//! a peer can accept more (`node/pool/src/window.rs`). These transactions are pushed without a request,
+//! a peer can accept more (`node/pool/src/nonce_window.rs`). These transactions are pushed without a request,
 //! because the leader timeout is shorter than the polling interval.
 //!
 //! Announcing a transaction that stays pending for more than a second costs 40 bytes for each peer.
