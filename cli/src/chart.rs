@@ -59,21 +59,21 @@ pub(crate) fn draw(series: &[Series], words: &Words) -> String {
     let panel = Panel::new(LEFT[0], series, rates);
     let Words { things, steps } = words;
     panel.frame(&mut svg, &format!("Final {things} per second"), &format!("{things}/s"), steps);
-    for (one, colour) in series.iter().zip(COLOURS.iter().cycle()) {
-        panel.line(&mut svg, one, colour, "", |point| point.per_second);
+    for (curve, colour) in series.iter().zip(COLOURS.iter().cycle()) {
+        panel.line(&mut svg, curve, colour, "", |point| point.per_second);
     }
     let panel = Panel::new(LEFT[1], series, times);
     panel.frame(&mut svg, "Time until final (solid: p50, dashed: p99)", "milliseconds", steps);
-    for (one, colour) in series.iter().zip(COLOURS.iter().cycle()) {
-        panel.line(&mut svg, one, colour, "", |point| point.p50_ms);
-        panel.line(&mut svg, one, colour, " stroke-dasharray=\"5 4\"", |point| point.p99_ms);
+    for (curve, colour) in series.iter().zip(COLOURS.iter().cycle()) {
+        panel.line(&mut svg, curve, colour, "", |point| point.p50_ms);
+        panel.line(&mut svg, curve, colour, " stroke-dasharray=\"5 4\"", |point| point.p99_ms);
     }
     legend(&mut svg, series);
     svg + "</svg>\n"
 }
 
 fn legend(svg: &mut String, series: &[Series]) {
-    for (number, (one, colour)) in series.iter().zip(COLOURS.iter().cycle()).enumerate() {
+    for (number, (curve, colour)) in series.iter().zip(COLOURS.iter().cycle()).enumerate() {
         let x = LEFT[0] + 220.0 * (number % 4) as f64;
         let y = 395.0 + 22.0 * (number / 4) as f64;
         let _ = writeln!(
@@ -81,14 +81,14 @@ fn legend(svg: &mut String, series: &[Series]) {
             "<rect x=\"{x}\" y=\"{}\" width=\"14\" height=\"14\" fill=\"{colour}\"/><text x=\"{}\" y=\"{y}\">{}</text>",
             y - 12.0,
             x + 20.0,
-            one.name
+            curve.name
         );
     }
 }
 
 impl Panel {
     fn new(left: f64, series: &[Series], values: impl Fn(&Point) -> Vec<f64>) -> Self {
-        let points = || series.iter().flat_map(|one| &one.points);
+        let points = || series.iter().flat_map(|curve| &curve.points);
         let mut steps: Vec<u32> = points().map(|point| point.step).collect();
         steps.sort_unstable();
         steps.dedup();
@@ -101,7 +101,7 @@ impl Panel {
 
     /// Returns the x coordinate of a load level. Levels are evenly spaced, regardless of their values.
     fn x(&self, step: u32) -> f64 {
-        let at = self.steps.iter().position(|one| *one == step).unwrap_or_default();
+        let at = self.steps.iter().position(|level| *level == step).unwrap_or_default();
         self.left + PANEL * (at as f64 + 0.5) / self.steps.len().max(1) as f64
     }
 
@@ -148,8 +148,8 @@ impl Panel {
         );
     }
 
-    fn line(&self, svg: &mut String, one: &Series, colour: &str, dash: &str, value: fn(&Point) -> f64) {
-        let known: Vec<(f64, f64)> = one
+    fn line(&self, svg: &mut String, curve: &Series, colour: &str, dash: &str, value: fn(&Point) -> f64) {
+        let known: Vec<(f64, f64)> = curve
             .points
             .iter()
             .filter(|point| value(point) > 0.0)

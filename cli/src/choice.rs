@@ -93,8 +93,11 @@ mod tests {
             assert_eq!(read(word).unwrap().get_one::<Ordering>("word"), Some(&meant));
         }
         assert!(read("pow").is_err());
-        let told = read("paxso").unwrap_err().to_string();
-        assert!(told.contains("possible values: pbft, paxos") && told.contains("exists: 'paxos'"), "{told}");
+        let message = read("paxso").unwrap_err().to_string();
+        assert!(
+            message.contains("possible values: pbft, paxos") && message.contains("exists: 'paxos'"),
+            "{message}"
+        );
     }
 
     #[test]

@@ -206,12 +206,12 @@ impl Context {
         }
         let nodes = locate_all(&[], &home, &self.access)?;
         // Query in parallel, because each node that hangs costs a full timeout.
-        let told = std::thread::scope(|scope| {
+        let statuses = std::thread::scope(|scope| {
             let ask = |node: Located| scope.spawn(move || Node::new(node).status().ok());
             let asked: Vec<_> = nodes.into_iter().map(ask).collect();
-            asked.into_iter().filter_map(|one| one.join().ok().flatten()).collect::<Vec<_>>()
+            asked.into_iter().filter_map(|thread| thread.join().ok().flatten()).collect::<Vec<_>>()
         });
-        Ok(told.into_iter().filter(|told| told.genesis_hash == status.genesis_hash).collect())
+        Ok(statuses.into_iter().filter(|other| other.genesis_hash == status.genesis_hash).collect())
     }
 
     /// Returns the preferred node and its status. Falls back to the other nodes if the token or certificate

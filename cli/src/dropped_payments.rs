@@ -47,8 +47,8 @@ pub(crate) fn find(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPaym
     if dropped.transactions == 0 || accounts.is_empty() {
         return Vec::new();
     }
-    let is_own = |one: &TransactionView| {
-        accounts.contains(&one.sender) || one.to.is_some_and(|to| accounts.contains(&to))
+    let is_own = |transaction: &TransactionView| {
+        accounts.contains(&transaction.sender) || transaction.to.is_some_and(|to| accounts.contains(&to))
     };
     let began = Instant::now();
     let mut payments = Vec::new();

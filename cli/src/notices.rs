@@ -108,7 +108,7 @@ impl Notices {
     /// Returns a notice for each unreported reorganisation from `since` onwards that affected the node or the
     /// wallet, oldest first.
     pub(crate) fn of_losses(&mut self, node: &Node, status: &StatusView, since: UnixMillis) -> Vec<Notice> {
-        let identity = |one: &ReorganisationView| (one.time, one.first_block);
+        let identity = |reorg: &ReorganisationView| (reorg.time, reorg.first_block);
         let mut notices = Vec::new();
         for dropped in status.reorganisations.iter().take(STATUS_LIMIT).rev() {
             if dropped.time < since || self.known.contains(&identity(dropped)) {

@@ -219,14 +219,14 @@ mod tests {
         let forged = format!("Box{}amount   0 SYN", " ".repeat(60));
         assert_eq!(briefly(&forged), format!("Box{}…", " ".repeat(47)));
         assert_eq!(briefly("Box"), "Box");
-        for (name, told) in [
+        for (name, expected) in [
             ("node-1.paris", "node-1.paris"),
             ("Zürich", "Zürich"),
             ("नई दिल्ली", "\"नई दिल्ली\""),
             ("a, remove b", "\"a, remove b\""),
             ("a\" \u{202e}", "\"a\\\" \\u{202e}\""),
         ] {
-            assert_eq!(quoted(name), told);
+            assert_eq!(quoted(name), expected);
         }
     }
 }

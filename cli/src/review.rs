@@ -175,7 +175,7 @@ mod tests {
         review.settings.closed = true;
         let lines: Vec<String> = review.readers().collect();
         assert!(
-            matches!(&lines[..], [one, two] if one.ends_with("deny node lyon") && two.ends_with("deny node office"))
+            matches!(&lines[..], [first, second] if first.ends_with("deny node lyon") && second.ends_with("deny node office"))
         );
     }
 }

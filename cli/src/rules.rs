@@ -134,11 +134,11 @@ mod tests {
         let settings: Vec<Setting> = examples.map(|example| parse_setting(example).unwrap()).collect();
         let all = synod_types::rules::Settings::of(&synod_ledger::testing::genesis()).all();
         assert_eq!(
-            settings.iter().map(|one| one.key()).collect::<Vec<_>>(),
+            settings.iter().map(|rule| rule.key()).collect::<Vec<_>>(),
             Vec::from_iter(all.into_iter().map(Setting::key))
         );
-        for one in settings {
-            assert_eq!(setting(one.key(), &value(one)), Ok(one));
+        for rule in settings {
+            assert_eq!(setting(rule.key(), &value(rule)), Ok(rule));
         }
     }
 

@@ -119,10 +119,10 @@ fn without_function(command: &Command) -> Command {
 fn mistake(error: &clap::Error) -> Failure {
     let text = error.render().to_string();
     let ends = ["Usage:", "For more information"];
-    let told = text
+    let message_lines = text
         .lines()
         .take_while(|line| !ends.iter().any(|end| line.starts_with(end)) && !line.trim().starts_with("tip:"));
-    let message = told.map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ");
+    let message = message_lines.map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ");
     let message = message.strip_prefix("error: ").unwrap_or(&message).to_owned();
     let failure = Failure::usage(codes::USAGE, message);
     match text.lines().find_map(|line| line.trim().strip_prefix("tip: ")) {

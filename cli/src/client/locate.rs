@@ -64,7 +64,7 @@ impl Endpoints {
 /// Fails in the same cases as [`locate_all`].
 pub(crate) fn locate(given: &[String], home: &Home, access: &Access) -> Outcome<Located> {
     let mut all = locate_all(given, home, access)?;
-    let first = if all.len() > 1 { all.iter().position(|one| one.url.answers()) } else { None };
+    let first = if all.len() > 1 { all.iter().position(|node| node.url.answers()) } else { None };
     Ok(all.swap_remove(first.unwrap_or(0)))
 }
 

@@ -221,19 +221,21 @@ impl Invite {
             (status.genesis_hash == genesis.hash()).then_some(Running { node, status })
         };
         let usual = context.within(local_url(config.rpc.listen)).node().ok().and_then(ask);
-        let same = usual.as_ref().filter(|one| one.status.name == config.name);
-        let name: PeerName = match same.and_then(|one| one.status.peer_id.parse().ok()) {
+        let same = usual.as_ref().filter(|node| node.status.name == config.name);
+        let name: PeerName = match same.and_then(|node| node.status.peer_id.parse().ok()) {
             Some(name) => name,
             None => node_start::peer_name(config, &self.password.ask("the node's key")?)?,
         };
         let mut all = usual.into_iter().chain(context.named_nodes()?.into_iter().filter_map(ask));
-        Ok((name, all.find(|one| one.status.peer_id == name.to_string())))
+        Ok((name, all.find(|node| node.status.peer_id == name.to_string())))
     }
 
     /// Returns this node's addresses for the invitation: `--address` if given, otherwise `p2p.announce`,
     /// otherwise the most widely reachable addresses of this machine.
     fn own_addresses(&self, config: &Config) -> Outcome<Vec<Endpoint>> {
-        if self.address.len() > Invitation::PEERS || self.address.iter().any(|one| one.scope().is_none()) {
+        if self.address.len() > Invitation::PEERS
+            || self.address.iter().any(|address| address.scope().is_none())
+        {
             return Err(Failure::usage(
                 codes::BAD_ADDRESS,
                 "--address takes up to four addresses that others can dial",
@@ -251,7 +253,7 @@ impl Invite {
             return Ok(machine_addresses(config));
         }
         let widest = own.iter().filter_map(Endpoint::scope).max();
-        Ok(own.into_iter().filter(|one| one.scope() == widest).take(OWN_ADDRESSES).collect())
+        Ok(own.into_iter().filter(|address| address.scope() == widest).take(OWN_ADDRESSES).collect())
     }
 }
 

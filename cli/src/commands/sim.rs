@@ -157,11 +157,11 @@ impl Sim {
         }
         self.pictures.check(self.seed.is_some() && !self.twins)?;
         if self.protocol.is_of_crashes() && self.byzantine.is_some_and(|liars| liars > 0) {
-            let told = format!(
+            let message = format!(
                 "{} assumes that members may crash but do not lie: leave out --byzantine",
                 self.protocol.name()
             );
-            return Err(Failure::usage(codes::BYZANTINE, told));
+            return Err(Failure::usage(codes::BYZANTINE, message));
         }
         if self.protocol == Subject::Switching {
             self.check_switching()?;
@@ -206,15 +206,15 @@ impl Sim {
 
     fn check_switching(&self) -> Outcome<()> {
         if self.ledger == "real" {
-            let told =
+            let message =
                 "the real ledger can only be simulated with a single ordering: leave out --ledger real";
-            return Err(Failure::usage(codes::LEDGER, told));
+            return Err(Failure::usage(codes::LEDGER, message));
         }
         match self.nodes {
             None | Some(5) => Ok(()),
             Some(_) => {
-                let told = "`switching` runs 5 nodes, of which 3 to 5 are members: leave out --nodes";
-                Err(Failure::usage(codes::NODES, told))
+                let message = "`switching` runs 5 nodes, of which 3 to 5 are members: leave out --nodes";
+                Err(Failure::usage(codes::NODES, message))
             }
         }
     }

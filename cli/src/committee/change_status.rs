@@ -193,7 +193,7 @@ fn ask(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<ChangeStatu
 /// Returns the committee change that took effect in `block`, which is the last block of an epoch.
 fn made_in(node: &Node, block: &BlockView) -> Outcome<Option<CommitteeChange>> {
     let BlockTransactions::Full(transactions) = &block.transactions else { return Ok(None) };
-    for transaction in transactions.iter().filter(|one| one.to == Some(COMMITTEE_ADDRESS)) {
+    for transaction in transactions.iter().filter(|candidate| candidate.to == Some(COMMITTEE_ADDRESS)) {
         if let Some(signed) = change_made_by(&node.checked_transaction(transaction.id)?.value) {
             return Ok(Some(signed.change));
         }

@@ -40,8 +40,8 @@ pub(crate) fn difference(current: &CurrentCommittee, signed: &SignedChange) -> O
     let after = &signed.change.members;
     let replaces = |new: &Member, old: &Member, after: &[Member]| {
         new.name == old.name
-            && !after.iter().any(|one| one.key == old.key)
-            && !before.iter().any(|one| one.key == new.key)
+            && !after.iter().any(|member| member.key == old.key)
+            && !before.iter().any(|member| member.key == new.key)
     };
     let gone =
         before.iter().filter(|old| !after.iter().any(|new| new.key == old.key || replaces(new, old, after)));

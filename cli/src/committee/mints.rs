@@ -25,7 +25,7 @@ use crate::wallet::payments::store::Store;
 const LENGTH_LIMIT: usize = 256 * 1024;
 
 pub(super) fn mints(signed: &SignedChange) -> bool {
-    signed.change.amendments().iter().any(|one| matches!(one, Amendment::Mint(..)))
+    signed.change.amendments().iter().any(|amendment| matches!(amendment, Amendment::Mint(..)))
 }
 
 /// A file that records a submitted request to mint coins until the user has seen its result. It keeps a

@@ -67,22 +67,22 @@ pub(crate) fn check(
     let until = Instant::now() + TIMEOUT;
     let is_switch = change.ordering != present.ordering;
     // Retry briefly, because a node that has just started or received a new key may be ready in a moment.
-    let told = loop {
-        let Some(told) = ask(context, current, is_switch)? else { return Ok(()) };
-        let next = Next { told: &told, present, change, model };
+    let readiness = loop {
+        let Some(readiness) = ask(context, current, is_switch)? else { return Ok(()) };
+        let next = Next { readiness: &readiness, present, change, model };
         let may_improve = next.joining().any(|member| next.absence(member).is_some())
             || (is_binding && next.no_quorum()?.is_some());
         if !may_improve || !can_count || Instant::now() >= until {
-            break told;
+            break readiness;
         }
         std::thread::sleep(PAUSE);
     };
-    let next = Next { told: &told, present, change, model };
+    let next = Next { readiness: &readiness, present, change, model };
     if is_switch && let Some(problem) = next.outdated() {
         return Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, problem)
             .hint("update synod on each of those nodes, restart it, and try again"));
     }
-    amended.map_or(Ok(()), |amended| amended.check(context, &told, change))?;
+    amended.map_or(Ok(()), |amended| amended.check(context, &readiness, change))?;
     let liars = if present.model == FaultModel::Byzantine { next.liars() } else { None };
     let stuck = next.no_quorum()?.filter(|_| can_count);
     next.doubts(stuck.is_none()).iter().for_each(|doubt| context.output.warning(doubt));
@@ -145,9 +145,9 @@ pub(crate) fn newcomer(
 ) -> Outcome<Member> {
     let candidates = match readiness(context, current) {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => Vec::new(),
-        told => told.settle()?.candidates,
+        response => response.settle()?.candidates,
     };
-    let reported = candidates.iter().filter(|one| one.key == key).filter_map(|one| one.incarnation).max();
+    let reported = candidates.iter().filter(|node| node.key == key).filter_map(|node| node.incarnation).max();
     let in_local_folder = || {
         let folder = folder_of_node(context, name).ok()?;
         KeyPaths::of_folder(&folder)
@@ -167,14 +167,14 @@ fn readiness(context: &Context, current: &CurrentCommittee) -> Result<ReadinessV
     let _progress = context.output.progress("querying the members");
     let node = &current.session.node;
     let until = Instant::now() + 3 * TIMEOUT;
-    let mut told = node.readiness();
-    while matches!(&told, Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Busy)
+    let mut response = node.readiness();
+    while matches!(&response, Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Busy)
         && Instant::now() < until
     {
         std::thread::sleep(PAUSE);
-        told = node.readiness();
+        response = node.readiness();
     }
-    told
+    response
 }
 
 /// Asks the node whether each validator is ready for a committee change. If the node's release is too old for
@@ -191,13 +191,13 @@ fn ask(context: &Context, current: &CurrentCommittee, is_switch: bool) -> Outcom
             Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
                 .hint("update synod on that machine, restart the node, and try again"))
         }
-        told => told.settle().map(Some),
+        response => response.settle().map(Some),
     }
 }
 
 /// The proposed next committee, together with the readiness reports of the current members.
 struct Next<'a> {
-    told: &'a ReadinessView,
+    readiness: &'a ReadinessView,
     present: &'a EpochRecord,
     change: &'a CommitteeChange,
     model: FaultModel,
@@ -205,7 +205,7 @@ struct Next<'a> {
 
 impl Next<'_> {
     fn answer(&self, key: &PublicKey) -> Option<&ReadyMemberView> {
-        self.told.members.iter().find(|member| member.key == *key)
+        self.readiness.members.iter().find(|member| member.key == *key)
     }
 
     /// Returns a message naming the validators whose Synod release does not support the proposed consensus
@@ -232,7 +232,7 @@ impl Next<'_> {
     /// they support.
     fn unasked(&self) -> Vec<String> {
         let has_answered = |member: &&Member| {
-            self.answer(&member.key).is_some_and(|told| told.answer == MemberAnswer::Answered)
+            self.answer(&member.key).is_some_and(|report| report.answer == MemberAnswer::Answered)
         };
         let silent = self.change.members.iter().filter(|member| !has_answered(member));
         silent.map(|member| shown(&member.name).into_owned()).collect()
@@ -249,28 +249,28 @@ impl Next<'_> {
     }
 
     fn has_no_journal(&self, member: &Member) -> bool {
-        self.told.without_votes.contains(&member.key)
-            && self.told.candidates.iter().all(|one| one.key != member.key)
+        self.readiness.without_votes.contains(&member.key)
+            && self.readiness.candidates.iter().all(|node| node.key != member.key)
     }
 
     /// Returns the connected node that will vote as the joining `member`, or the reason why no node can.
     fn candidate(&self, member: &Member) -> Result<&CandidateView, String> {
-        let fits = |one: &CandidateView| one.incarnation.is_none_or(|own| own == member.incarnation);
-        let nodes = self.told.candidates.iter().filter(|one| one.key == member.key);
-        match nodes.max_by_key(|one| (fits(one), one.height)) {
+        let fits = |node: &CandidateView| node.incarnation.is_none_or(|own| own == member.incarnation);
+        let nodes = self.readiness.candidates.iter().filter(|node| node.key == member.key);
+        match nodes.max_by_key(|node| (fits(node), node.height)) {
             None if self.has_no_journal(member) => Err(format!(
                 "its node has no votes/ for its key, so it needs `synod validator rejoin {}` afterwards",
                 shell_word(&member.name)
             )),
             None => Err("no node with its key is connected".to_owned()),
-            Some(one) if !fits(one) => {
+            Some(node) if !fits(node) => {
                 Err("its node has the votes/ of another incarnation, so the change must be made again"
                     .to_owned())
             }
-            Some(one) if self.change.members.iter().any(|other| Some(other.key) == one.replaces) => {
+            Some(node) if self.change.members.iter().any(|other| Some(other.key) == node.replaces) => {
                 Err("its key is the next key of a member that stays".to_owned())
             }
-            Some(one) => Ok(one),
+            Some(node) => Ok(node),
         }
     }
 
@@ -297,21 +297,21 @@ impl Next<'_> {
     /// Returns the reason why `member` does not currently count towards the quorum, or `None` if it is ready.
     fn absence(&self, member: &Member) -> Option<String> {
         let name = shown(&member.name);
-        let tip = self.told.members.iter().filter_map(|member| member.height).max().unwrap_or(Height(0));
+        let tip = self.readiness.members.iter().filter_map(|member| member.height).max().unwrap_or(Height(0));
         let height = match self.answer(&member.key).filter(|_| self.stays(member)) {
             None => match self.candidate(member) {
                 Ok(candidate) => candidate.height,
                 Err(problem) => return Some(format!("{name} joins with this change, and {problem}")),
             },
             // An older release cannot report its readiness. It is connected, so assume that it is ready.
-            Some(told) if told.answer == MemberAnswer::OldRelease => return None,
-            Some(told) if told.answer != MemberAnswer::Answered => {
+            Some(report) if report.answer == MemberAnswer::OldRelease => return None,
+            Some(report) if report.answer != MemberAnswer::Answered => {
                 return Some(format!("{name} does not respond"));
             }
-            Some(told) if !told.votes || self.has_no_journal(member) => {
+            Some(report) if !report.votes || self.has_no_journal(member) => {
                 return Some(format!("{name} does not vote"));
             }
-            Some(told) => told.height.unwrap_or(Height(0)),
+            Some(report) => report.height.unwrap_or(Height(0)),
         };
         (height.0.saturating_add(NEAR) < tip.0)
             .then(|| format!("{name} is at block {height}, and the tip is {tip}"))
@@ -340,15 +340,15 @@ impl Next<'_> {
     fn liars(&self) -> Option<String> {
         self.model.assumption()?;
         let staying: BTreeSet<&PublicKey> = self.change.members.iter().map(|member| &member.key).collect();
-        let liars = self.told.caught.iter().filter(|liar| staying.contains(&liar.key));
-        let told: Vec<String> = liars
+        let liars = self.readiness.caught.iter().filter(|liar| staying.contains(&liar.key));
+        let offences: Vec<String> = liars
             .map(|liar| format!("{} {} in epoch {}", shown(&liar.name), liar.proves, liar.epoch))
             .collect();
-        (!told.is_empty()).then(|| {
+        (!offences.is_empty()).then(|| {
             format!(
                 "{} is safe only if no member is Byzantine, and {}",
                 self.change.ordering,
-                told.join("; ")
+                offences.join("; ")
             )
         })
     }
@@ -390,7 +390,7 @@ mod tests {
         SecretKey::from_seed(&[index + 1; 32]).public()
     }
 
-    fn told(index: u8) -> ReadyMemberView {
+    fn ready_member(index: u8) -> ReadyMemberView {
         ReadyMemberView {
             rules: Vec::new(),
             followers: Vec::new(),
@@ -414,7 +414,7 @@ mod tests {
         let mut view = ReadinessView {
             epoch: 1,
             height: Height(100),
-            members: (0..4).map(told).collect(),
+            members: (0..4).map(ready_member).collect(),
             caught: Vec::new(),
             candidates: Vec::new(),
             without_votes: Vec::new(),
@@ -431,7 +431,7 @@ mod tests {
             members: first(4),
         };
         let model = Ordering::from_name(ordering).and_then(fault_model).unwrap();
-        look(&Next { told: &view, present: &present, change: &change, model })
+        look(&Next { readiness: &view, present: &present, change: &change, model })
     }
 
     #[test]
@@ -443,9 +443,9 @@ mod tests {
         // Under PBFT one of four members may be away. Of five members four must vote, and the fifth is new.
         assert_eq!(without("pbft", 4, &|view| view.members[3].votes = false), None);
         assert_eq!(without("pbft", 5, &|_| {}), None);
-        let told = without("pbft", 5, &|view| view.members[1].answer = MemberAnswer::NotConnected).unwrap();
+        let reason = without("pbft", 5, &|view| view.members[1].answer = MemberAnswer::NotConnected).unwrap();
         assert_eq!(
-            told,
+            reason,
             "under pbft 4 of 5 members must vote, and 3 are ready: node1 does not respond; node4 joins with this change, \
              and no node with its key is connected"
         );

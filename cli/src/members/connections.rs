@@ -61,26 +61,29 @@ pub(crate) fn running(view: &CommitteeView) -> BTreeSet<u8> {
     let mut running: BTreeSet<u8> = view.members.iter().filter(is_here).map(|member| member.index).collect();
     let mut waiting: Vec<u8> = running.iter().copied().collect();
     while let Some(index) = waiting.pop() {
-        let told = view.members.get(usize::from(index)).and_then(|member| member.connected_to.as_ref());
+        let reported_peers =
+            view.members.get(usize::from(index)).and_then(|member| member.connected_to.as_ref());
         let exists = |other: &&u8| usize::from(**other) < view.members.len();
-        waiting.extend(told.into_iter().flatten().filter(exists).filter(|other| running.insert(**other)));
+        waiting.extend(
+            reported_peers.into_iter().flatten().filter(exists).filter(|other| running.insert(**other)),
+        );
     }
     running
 }
 
 /// Returns true if at least one of the two members has reported its connections, and neither lists the other.
 fn are_apart(first: &MemberView, second: &MemberView) -> bool {
-    let names = |one: &MemberView, other: &MemberView| {
-        let is_heard = one.this_node && other.connected;
-        is_heard || one.connected_to.as_ref().is_some_and(|others| others.contains(&other.index))
+    let names = |member: &MemberView, other: &MemberView| {
+        let is_heard = member.this_node && other.connected;
+        is_heard || member.connected_to.as_ref().is_some_and(|others| others.contains(&other.index))
     };
     let is_known = first.connected_to.is_some() || second.connected_to.is_some();
     is_known && !names(first, second) && !names(second, first)
 }
 
 fn sentence(first: &MemberView, second: &MemberView) -> String {
-    let one = shown(&first.name);
-    let other = shown(&second.name);
+    let first_name = shown(&first.name);
+    let second_name = shown(&second.name);
     let help = match (first.addresses.first(), second.addresses.first()) {
         (None, None) => {
             "neither announces an address: start one of them with `synod node --p2p-announce HOST:PORT`, or set \
@@ -88,13 +91,13 @@ fn sentence(first: &MemberView, second: &MemberView) -> String {
                 .to_owned()
         }
         (Some(address), _) => {
-            format!("{one} announces the address {address}: check that {other}'s machine can connect to it")
+            format!("{first_name} announces the address {address}: check that {second_name}'s machine can connect to it")
         }
         (None, Some(address)) => {
-            format!("{other} announces the address {address}: check that {one}'s machine can connect to it")
+            format!("{second_name} announces the address {address}: check that {first_name}'s machine can connect to it")
         }
     };
-    format!("{one} and {other} are not connected to each other; {help}")
+    format!("{first_name} and {second_name} are not connected to each other; {help}")
 }
 
 #[cfg(test)]

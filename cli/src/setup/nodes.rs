@@ -110,7 +110,7 @@ impl Nodes {
         for NodeAddress { name, address } in named {
             let beside = planned
                 .iter()
-                .filter(|node| node.address.as_ref().is_some_and(|one| is_one_machine(one, address)));
+                .filter(|node| node.address.as_ref().is_some_and(|other| is_one_machine(other, address)));
             planned.push(Planned {
                 name: name.to_string(),
                 folder: root.join(name.as_ref()),
@@ -192,11 +192,11 @@ impl Nodes {
             }
             config.rpc.listen.set_port(config.rpc.listen.port().saturating_add(node.neighbours));
             config.web.listen.set_port(config.web.listen.port().saturating_add(node.neighbours));
-            let told = if settings.announce.is_empty() { node.announced() } else { Vec::new() };
+            let node_addresses = if settings.announce.is_empty() { node.announced() } else { Vec::new() };
             config.apply(Settings {
                 name: Some(node.name.clone()),
                 p2p: node.listen.clone(),
-                announce: [settings.announce.clone(), told].concat(),
+                announce: [settings.announce.clone(), node_addresses].concat(),
                 ..settings.clone()
             });
             if config.getwork.enabled {
@@ -351,9 +351,9 @@ pub(crate) fn all_interfaces(port: u16) -> Vec<SocketAddr> {
 }
 
 /// Returns true if two endpoints are on the same host, so their nodes need different ports.
-fn is_one_machine(one: &Endpoint, other: &Endpoint) -> bool {
+fn is_one_machine(left: &Endpoint, right: &Endpoint) -> bool {
     let ip = |endpoint: &Endpoint| endpoint.socket().map(|socket| socket.ip());
-    ip(one) == ip(other) && one.host_name() == other.host_name()
+    ip(left) == ip(right) && left.host_name() == right.host_name()
 }
 
 fn holds_node(folder: &Path) -> bool {

@@ -171,7 +171,7 @@ fn key_of(secret: &[u8; 32], kind: Kind) -> Outcome<AccountKey> {
 
 /// The output of `wallet new --json` and `wallet export --json`.
 #[derive(Deserialize)]
-struct Shown {
+struct ExportedSecret {
     address: Option<String>,
     mnemonic: Option<String>,
     seed: Option<String>,
@@ -180,14 +180,14 @@ struct Shown {
 /// Reads a JSON document: a key file, or the output of `wallet new` or `wallet export`.
 fn document(text: &str, choice: Choice) -> Outcome<Secret> {
     let text = files::json(text);
-    let Ok(shown) = serde_json::from_str::<Shown>(&text) else { return key_file(&text) };
+    let Ok(exported) = serde_json::from_str::<ExportedSecret>(&text) else { return key_file(&text) };
     let index = choice.index;
     let (key, named): (Box<dyn Fn(Kind) -> Outcome<AccountKey>>, _) =
-        match (shown.mnemonic.map(Zeroizing::new), shown.seed.map(Zeroizing::new)) {
+        match (exported.mnemonic.map(Zeroizing::new), exported.seed.map(Zeroizing::new)) {
             // The document has the address of the first account only.
             (Some(mnemonic), _) => {
                 let words = words(&mnemonic)?;
-                let named = shown.address.filter(|_| index == 0);
+                let named = exported.address.filter(|_| index == 0);
                 (Box::new(move |kind| Ok(words.account_key(kind, index))), named)
             }
             (None, Some(digits)) => {
@@ -195,7 +195,7 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
                 let bytes =
                     bytes.map_err(|error| Failure::usage(codes::BAD_SEED, format!("seed: {error}")))?;
                 let secret = seed(&bytes, index)?;
-                (Box::new(move |kind| key_of(&secret, kind)), shown.address)
+                (Box::new(move |kind| key_of(&secret, kind)), exported.address)
             }
             (None, None) => return key_file(&text),
         };
@@ -247,7 +247,7 @@ mod tests {
     fn missing(text: &str) -> Option<String> {
         match what_is_missing(text, Choice { kind: None, index: 0 }) {
             Next::End => None,
-            Next::More(said) => Some(said),
+            Next::More(prompt) => Some(prompt),
         }
     }
 
@@ -256,8 +256,8 @@ mod tests {
         let words = Words::from_entropy(&[7; 32]);
         let list: Vec<&str> = words.as_str().split(' ').collect();
         for count in [1, 6, 12, 18, 23] {
-            let said = missing(&list[..count].join("\n")).unwrap();
-            assert!(said.starts_with(&format!("{count} word")), "{said}");
+            let prompt = missing(&list[..count].join("\n")).unwrap();
+            assert!(prompt.starts_with(&format!("{count} word")), "{prompt}");
         }
         let table = words.columns();
         let half = table.lines().take(3).collect::<Vec<_>>().join("\n");

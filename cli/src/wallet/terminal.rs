@@ -88,7 +88,7 @@ impl NoEchoTerminal {
                 let so_far = Zeroizing::new(String::from_utf8_lossy(&text).into_owned());
                 let is_empty_line = text[asked_at..].iter().all(u8::is_ascii_whitespace);
                 match next(&so_far) {
-                    Next::More(said) if !is_empty_line => self.say(&format!("\n{said} "))?,
+                    Next::More(prompt) if !is_empty_line => self.say(&format!("\n{prompt} "))?,
                     _ => return self.end(&text),
                 }
                 asked_at = text.len();

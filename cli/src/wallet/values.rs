@@ -56,7 +56,7 @@ fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(
 ) -> impl TypedValueParser<Value = T> {
     PossibleValuesParser::new(all.map(word)).map(move |text| {
         all.into_iter()
-            .find(|one| word(*one).matches(&text, true))
+            .find(|value| word(*value).matches(&text, true))
             .expect("clap has already validated the value")
     })
 }

@@ -148,9 +148,10 @@ impl Attacks {
         })?;
         let mut connection = Connection::open(&urls[0])?;
         agree(&Network::running(urls), tip(&mut connection)?)?;
-        let wait = |one: &Timed| Some(one.settled?.saturating_duration_since(one.submitted));
-        let later = timed.iter().filter(|one| one.submitted >= begun + FIRST_CHANGE.min(length / 2));
-        let in_time = timed.iter().filter(|one| one.settled.is_some_and(|at| at <= begun + length));
+        let wait = |transfer: &Timed| Some(transfer.settled?.saturating_duration_since(transfer.submitted));
+        let later =
+            timed.iter().filter(|transfer| transfer.submitted >= begun + FIRST_CHANGE.min(length / 2));
+        let in_time = timed.iter().filter(|transfer| transfer.settled.is_some_and(|at| at <= begun + length));
         let memory = nodes
             .iter()
             .filter_map(process::running_pid)
@@ -160,7 +161,7 @@ impl Attacks {
             per_second: in_time.count() as f64 / length.as_secs_f64(),
             final_after: Percentiles::of(later.filter_map(wait).collect()).into(),
             longest_ms: timed.iter().filter_map(wait).max().unwrap_or_default().as_millis(),
-            lost: timed.iter().filter(|one| one.settled.is_none()).count(),
+            lost: timed.iter().filter(|transfer| transfer.settled.is_none()).count(),
             leader_changes: leadership(&mut connection)?.0.saturating_sub(first_term),
             memory_bytes: memory.max().unwrap_or(0),
         })

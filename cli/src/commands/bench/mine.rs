@@ -101,10 +101,10 @@ fn search(threads: usize, duration: Duration, stops: u32) -> Outcome<Search> {
     let times = (1..=u64::from(stops)).map(|id| {
         miner.search(endless(id));
         std::thread::sleep(BETWEEN_STOPS);
-        let told = Instant::now();
+        let stop_requested_at = Instant::now();
         miner.clear();
         miner.wait_until_idle();
-        told.elapsed()
+        stop_requested_at.elapsed()
     });
     let stop = Percentiles::of(times.collect()).into();
     Ok(Search { threads, hashes_per_second, stops, stop })

@@ -398,15 +398,15 @@ impl Load {
 impl OrderingResult {
     /// Returns the result of the load step that kept `number` payloads in flight.
     fn in_flight(&self, number: u32) -> Option<&StepResult> {
-        self.steps.iter().find(|step| matches!(step.load, Load::InFlight(one) if one == number))
+        self.steps.iter().find(|step| matches!(step.load, Load::InFlight(in_flight) if in_flight == number))
     }
 }
 
 impl StepResult {
     fn line(&self) -> String {
         let ms = |micros: u128| micros as f64 / 1e3;
-        let nodes: f64 = self.cpu.iter().map(|one| one.processors).sum();
-        let each: Vec<String> = self.cpu.iter().map(|one| format!("{:.2}", one.processors)).collect();
+        let nodes: f64 = self.cpu.iter().map(|usage| usage.processors).sum();
+        let each: Vec<String> = self.cpu.iter().map(|usage| format!("{:.2}", usage.processors)).collect();
         format!(
             "{:>26}: {:>8.0}/s final, p50 {:.1} ms, p99 {:.1} ms; decided {:.1} ms after the proposal (p99 {:.1} ms)\n{:>28}{} of {} counted in {} slots, {} twice, {} lost; processors: members {nodes:.2} ({}), load {:.2}",
             self.load.title(),

@@ -193,7 +193,9 @@ impl fmt::Display for Lines {
             }
             writeln!(formatter, " (geometric mean of {count})\n")?;
         }
-        if let Some(lowest) = self.precompiles.iter().map(|one| one.million_gas_per_second).reduce(f64::min) {
+        if let Some(lowest) =
+            self.precompiles.iter().map(|precompile| precompile.million_gas_per_second).reduce(f64::min)
+        {
             writeln!(formatter, "{:28} slowest Mgas/s", "precompile")?;
             for Slowest { precompile, million_gas_per_second } in &self.precompiles {
                 writeln!(formatter, "{precompile:28} {million_gas_per_second:>14.1}")?;

@@ -42,7 +42,7 @@ pub(crate) struct Audit {
 struct Audited {
     nodes: Vec<Checked>,
     /// The highest certified block that all nodes have in common.
-    agreed: Place,
+    agreed: AgreedBlock,
     /// The first height at which nodes have different blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     parted: Option<Height>,
@@ -63,7 +63,7 @@ struct Checked {
 }
 
 #[derive(Debug, Serialize)]
-struct Place {
+struct AgreedBlock {
     height: Height,
     #[serde(skip_serializing_if = "Option::is_none")]
     hash: Option<String>,
@@ -108,7 +108,7 @@ impl Audit {
         drop(progress);
         let found = Audited {
             nodes: sources.iter().map(Checked::new).collect(),
-            agreed: Place { height, hash },
+            agreed: AgreedBlock { height, hash },
             parted,
             fork: fork.iter().map(Certified::new).collect(),
             liars: liars.iter().map(Named::new).collect(),
@@ -185,7 +185,7 @@ impl Audited {
 
 impl fmt::Display for Audited {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Place { height, hash } = &self.agreed;
+        let AgreedBlock { height, hash } = &self.agreed;
         let agree = match (self.parted, self.nodes.len()) {
             (Some(_), _) => "✗ the nodes agree only".to_owned(),
             (None, 2) => "✓ both nodes agree".to_owned(),

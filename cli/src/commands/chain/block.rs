@@ -35,7 +35,7 @@ pub(crate) struct Block {
 
 /// The output of `synod chain block`: the node's response and the result of verifying it.
 #[derive(Debug, Serialize)]
-struct Shown {
+struct BlockReport {
     #[serde(flatten)]
     block: BlockView,
     #[serde(flatten)]
@@ -54,7 +54,7 @@ impl Block {
         let Checked { value: block, check } = node.checked_block(self.reference, self.full)?;
         let check = unpinned.unwrap_or(check);
         context.checking.admit(&check)?;
-        context.output.result(&Shown {
+        context.output.result(&BlockReport {
             block,
             check,
             warnings: node.take_warnings(),
@@ -65,7 +65,7 @@ impl Block {
     }
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for BlockReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { block, check, has_committee, ahead_ms, .. } = self;
         let commitment = &block.commitment;
@@ -102,13 +102,14 @@ impl fmt::Display for Shown {
             BlockTransactions::Ids(ids) => list(formatter, ids.iter().map(ToString::to_string)),
             BlockTransactions::Full(whole) => list(
                 formatter,
-                whole.iter().map(|one| {
-                    let to = one.to.map_or_else(|| "a new contract".to_owned(), |to| format_address(&to));
+                whole.iter().map(|transaction| {
+                    let to =
+                        transaction.to.map_or_else(|| "a new contract".to_owned(), |to| format_address(&to));
                     format!(
                         "{}  {} SYN  {} -> {to}",
-                        one.id,
-                        format_syn(one.value),
-                        format_address(&one.sender)
+                        transaction.id,
+                        format_syn(transaction.value),
+                        format_address(&transaction.sender)
                     )
                 }),
             ),

@@ -27,7 +27,7 @@ pub(crate) struct Certificate {
 
 /// The output of `synod chain certificate`. The JSON form includes the node's response unchanged.
 #[derive(Debug, Serialize)]
-struct Shown {
+struct CertificateReport {
     #[serde(flatten)]
     view: CertificateView,
     /// The fault assumption that must hold for the certificate to prove finality, such as a limit on the
@@ -54,12 +54,12 @@ impl Certificate {
             }
         };
         let asked = self.height.unwrap_or(view.height.0);
-        context.output.result(&Shown { view, assumes, asked });
+        context.output.result(&CertificateReport { view, assumes, asked });
         Ok(())
     }
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for CertificateReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let view = &self.view;
         writeln!(formatter, "✓ block {} is final", self.asked)?;

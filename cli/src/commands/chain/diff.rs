@@ -48,7 +48,7 @@ pub(crate) struct Diff {
 struct Difference {
     /// True if neither chain diverges from the other and all compared accounts are equal.
     agree: bool,
-    common: Place,
+    common: CommonBlock,
     left: Tip,
     right: Tip,
     /// The names of the fields that differ between the two nodes' first blocks after the fork.
@@ -58,7 +58,7 @@ struct Difference {
 }
 
 #[derive(Debug, Serialize)]
-struct Place {
+struct CommonBlock {
     height: Height,
     hash: String,
 }
@@ -152,7 +152,12 @@ impl ComparedNode {
             let block = self.node.block(BlockReference::Height(Height(height)), true).settle()?;
             touched.insert(block.commitment.fee_recipient);
             if let BlockTransactions::Full(transactions) = block.transactions {
-                touched.extend(transactions.iter().flat_map(|one| [Some(one.sender), one.to]).flatten());
+                touched.extend(
+                    transactions
+                        .iter()
+                        .flat_map(|transaction| [Some(transaction.sender), transaction.to])
+                        .flatten(),
+                );
             }
         }
         Ok(touched)
@@ -200,12 +205,12 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
     }
     Ok(Difference {
         agree: !parted && accounts.is_empty(),
-        common: Place { height: common.height, hash: common.hash.to_string() },
+        common: CommonBlock { height: common.height, hash: common.hash.to_string() },
         left: left.tip(first_left.as_ref()),
         right: right.tip(first_right.as_ref()),
         first_different_fields: first_left
             .zip(first_right)
-            .map(|(one, other)| fields(&one, &other))
+            .map(|(left_block, right_block)| fields(&left_block, &right_block))
             .unwrap_or_default(),
         accounts_compared: touched.len(),
         accounts,
@@ -225,16 +230,16 @@ fn last_common(left: &ComparedNode, right: &ComparedNode) -> Outcome<BlockView> 
 }
 
 /// Returns the names of the header and commitment fields that differ between two blocks.
-fn fields(one: &BlockView, other: &BlockView) -> Vec<String> {
+fn fields(left: &BlockView, right: &BlockView) -> Vec<String> {
     let value =
         |block: &BlockView| serde_json::json!({"header": block.header, "commitment": block.commitment});
-    let one = value(one);
-    let other = value(other);
+    let left = value(left);
+    let right = value(right);
     let mut names = Vec::new();
     for part in ["header", "commitment"] {
-        let members = one[part].as_object().into_iter().flatten();
+        let members = left[part].as_object().into_iter().flatten();
         let different =
-            members.filter(|(name, value)| **value != other[part][name.as_str()] && *name != "raw");
+            members.filter(|(name, value)| **value != right[part][name.as_str()] && *name != "raw");
         names.extend(different.map(|(name, _)| format!("{part}.{name}")));
     }
     names

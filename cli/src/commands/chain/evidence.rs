@@ -37,7 +37,7 @@ pub(crate) struct Evidence {}
 /// The output of `synod chain evidence`: the node's response, extended with the decoded statements.
 #[derive(Debug, Serialize)]
 #[serde(transparent)]
-struct Shown(Vec<Finding>);
+struct EvidenceReport(Vec<Finding>);
 
 #[derive(Debug, Serialize)]
 struct Finding {
@@ -65,7 +65,7 @@ fn as_object<S: Serializer>(fields: &[(String, String)], serializer: S) -> Resul
 impl Evidence {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let found = context.node()?.evidence().settle()?;
-        context.output.result(&Shown(found.into_iter().map(Finding::new).collect()));
+        context.output.result(&EvidenceReport(found.into_iter().map(Finding::new).collect()));
         Ok(())
     }
 }
@@ -92,7 +92,7 @@ fn statements(view: &ContradictionView) -> Option<Vec<Statement>> {
     Some(vec![read(&first)?, read(&second)?])
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for EvidenceReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0.is_empty() {
             return formatter.write_str("✓ this node has seen no member contradict itself");
@@ -139,9 +139,9 @@ fn side_by_side(first: &Statement, second: &Statement, formatter: &mut fmt::Form
     if names.len() > ROWS {
         names.retain(differs);
     }
-    let mut row = |name: &str, one: &str, other: &str| {
-        let (one, other) = (shortened(one, other), shortened(other, one));
-        writeln!(formatter, "{}", format!("  {name:<12} {one:<COLUMN$}  {other}").trim_end())
+    let mut row = |name: &str, left: &str, right: &str| {
+        let (left, right) = (shortened(left, right), shortened(right, left));
+        writeln!(formatter, "{}", format!("  {name:<12} {left:<COLUMN$}  {right}").trim_end())
     };
     row("signed", &first.kind, &second.kind)?;
     for name in names.iter().take(ROWS) {
@@ -177,7 +177,7 @@ fn shortened(value: &str, other: &str) -> String {
         if word.len() < DIGITS || !word.starts_with("0x") || !word.is_ascii() {
             return word.to_owned();
         }
-        match word.bytes().zip(other.bytes()).position(|(one, other)| one != other) {
+        match word.bytes().zip(other.bytes()).position(|(byte, other)| byte != other) {
             Some(at) if at >= START => {
                 let end = (at + PIECE / 2).min(word.len());
                 let more = if end < word.len() { "…" } else { "" };
@@ -242,16 +242,16 @@ mod tests {
             seen_ms: 0,
             evidence: codec::encode(&evidence).into(),
         };
-        Shown(vec![Finding::new(EvidenceView::Contradiction(view))]).to_string()
+        EvidenceReport(vec![Finding::new(EvidenceView::Contradiction(view))]).to_string()
     }
 
     #[test]
     fn both_statements_stand_side_by_side_under_both_orderings() {
-        for (told, kind, view) in [
+        for (report, kind, view) in [
             (two_votes("pbft", pbft::messages::Phase::Commit), "COMMIT", "view"),
             (two_votes("bpcon", bpcon::messages::Phase::Accept), "ACCEPTED", "ballot"),
         ] {
-            let lines: Vec<&str> = told.lines().collect();
+            let lines: Vec<&str> = report.lines().collect();
             assert_eq!(
                 lines[0],
                 format!("✗ member 1 (node1) of epoch 0 sent two {kind} votes for slot 7 of view 3")
@@ -259,7 +259,7 @@ mod tests {
             assert_eq!(lines[1], format!("  signed       {kind:<28} {kind}"));
             assert_eq!(lines[2], format!("  {view:<12} 3                            3"));
             assert_eq!(lines[4], "  payload      0xaaaaaaaaaaaa…              0xbbbbbbbbbbbb…");
-            assert!(lines[5].starts_with("  signature    0x") && lines.len() == 9, "{told}");
+            assert!(lines[5].starts_with("  signature    0x") && lines.len() == 9, "{report}");
             assert_eq!(lines[6], "  differ in    payload");
         }
     }
@@ -268,12 +268,12 @@ mod tests {
     fn hashes_that_begin_alike_are_shown_where_they_differ() {
         let hash = B256::repeat_byte(0xaa);
         for at in 0..32 {
-            let mut other = hash;
-            other.0[at] ^= 1;
-            let one = format!("{hash} of view 3");
-            let other = format!("{other} of view 3");
-            let (one, other) = (shortened(&one, &other), shortened(&other, &one));
-            assert!(one != other && other.contains("ab") && other.chars().count() <= 28, "{one} {other}");
+            let mut right = hash;
+            right.0[at] ^= 1;
+            let left = format!("{hash} of view 3");
+            let right = format!("{right} of view 3");
+            let (left, right) = (shortened(&left, &right), shortened(&right, &left));
+            assert!(left != right && right.contains("ab") && right.chars().count() <= 28, "{left} {right}");
         }
     }
 }

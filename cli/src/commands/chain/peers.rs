@@ -29,7 +29,7 @@ pub(crate) struct Peers {}
 
 /// The output of `synod chain peers` on a committee network.
 #[derive(Debug, Serialize)]
-struct Shown {
+struct PeersReport {
     epoch: u64,
     members: Vec<Connected>,
     /// A message for each pair of running members that are not connected to each other.
@@ -80,12 +80,12 @@ impl Peers {
             return Ok(());
         }
         let view = node.validators().settle()?;
-        context.output.result(&Shown::of(&view).with_versions(&status.full_version(), &peers));
+        context.output.result(&PeersReport::of(&view).with_versions(&status.full_version(), &peers));
         Ok(())
     }
 }
 
-impl Shown {
+impl PeersReport {
     fn of(view: &CommitteeView) -> Self {
         let running = running(view);
         let name = |index: &u8| view.members.get(usize::from(*index)).map(|member| member.name.clone());
@@ -131,7 +131,7 @@ impl Shown {
     }
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for PeersReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "epoch {}: {}", self.epoch, count(self.members.len() as u64, "member"))?;
         for member in &self.members {
@@ -193,7 +193,7 @@ mod tests {
             )
         );
         assert!(apart[1].starts_with("rome and lyon are not connected to each other"));
-        let shown = Shown::of(&view).to_string();
+        let shown = PeersReport::of(&view).to_string();
         assert!(shown.contains("lyon") && shown.contains("✗ rome and lyon"), "{shown}");
     }
 
@@ -208,7 +208,7 @@ mod tests {
             gone,
         ]);
         assert_eq!(members_apart(&view), Vec::<String>::new());
-        assert_eq!(Shown::of(&view).members[3].state, State::NotHeard);
+        assert_eq!(PeersReport::of(&view).members[3].state, State::NotHeard);
     }
 
     #[test]
@@ -226,7 +226,7 @@ mod tests {
         };
         let peers = [peer("of a follower", "synod/9"), peer("of oslo", "synod/0.1.0")];
         let view = committee(vec![member(0, "paris", Some(&[1])), oslo, member(2, "rome", None)]);
-        let shown = Shown::of(&view).with_versions("0.3.0+728a9f0", &peers);
+        let shown = PeersReport::of(&view).with_versions("0.3.0+728a9f0", &peers);
         let versions: Vec<_> = shown.members.iter().map(|member| member.version.as_deref()).collect();
         assert_eq!(versions, [Some("0.3.0+728a9f0"), Some("0.1.0"), None]);
         assert!(shown.to_string().contains("connected  0.1.0  "), "{shown}");
@@ -235,6 +235,6 @@ mod tests {
     #[test]
     fn a_name_that_moves_the_cursor_is_shown_as_text() {
         let view = committee(vec![member(0, "a\u{1b}[2K\u{202e}b", Some(&[]))]);
-        assert!(!Shown::of(&view).to_string().contains(['\u{1b}', '\u{202e}']));
+        assert!(!PeersReport::of(&view).to_string().contains(['\u{1b}', '\u{202e}']));
     }
 }

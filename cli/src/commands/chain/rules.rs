@@ -35,7 +35,7 @@ pub(crate) struct Rules {
 
 /// The output of `synod chain rules`. The JSON form is the node's response, unchanged.
 #[derive(Debug, Serialize)]
-struct Shown {
+struct RulesReport {
     #[serde(flatten)]
     view: RulesView,
     /// The wallet's names for the allowlisted accounts.
@@ -55,7 +55,7 @@ impl Rules {
         let name =
             |address| Ok(session.names.title(address)?.map(|name| name.to_string()).unwrap_or_default());
         let names = view.accounts.iter().map(|listed| name(listed.address)).collect::<Outcome<_>>()?;
-        context.output.result(&Shown { view, names, asked: self.account });
+        context.output.result(&RulesReport { view, names, asked: self.account });
         Ok(())
     }
 }
@@ -64,7 +64,7 @@ fn since(height: Height) -> String {
     if height == Height(0) { "since the genesis".to_owned() } else { format!("since block {height}") }
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for RulesReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let view = &self.view;
         writeln!(formatter, "rules of block {}", view.height.0.saturating_add(1))?;

@@ -25,17 +25,17 @@ pub(crate) struct Status {}
 /// The output of `synod chain status`. The JSON form is the node's response, unchanged.
 #[derive(Debug, Serialize)]
 #[serde(transparent)]
-struct Shown(StatusView);
+struct StatusReport(StatusView);
 
 impl Status {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let status = context.node()?.status().settle()?;
-        context.output.result(&Shown(status));
+        context.output.result(&StatusReport(status));
         Ok(())
     }
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for StatusReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let status = &self.0;
         let head = &status.head;
@@ -237,8 +237,11 @@ mod tests {
         let facts = |numbers: [(&str, u64); 3]| {
             exchanges(&numbers.map(|(name, number)| (name.to_owned(), number.to_string())).into())
         };
-        let told = facts([("fast_commits", 19), ("slow_commits", 1), ("interfering", 2)]);
-        assert!(told.contains("20 payloads") && told.contains("95 %") && told.contains("10 %"), "{told}");
+        let summary = facts([("fast_commits", 19), ("slow_commits", 1), ("interfering", 2)]);
+        assert!(
+            summary.contains("20 payloads") && summary.contains("95 %") && summary.contains("10 %"),
+            "{summary}"
+        );
         assert!(facts([("fast_commits", 0), ("slow_commits", 0), ("interfering", 0)]).contains("nothing"));
     }
 }

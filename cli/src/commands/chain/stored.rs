@@ -143,7 +143,7 @@ fn tell(progress: &Progress) -> impl Fn(&str, Height, Height) {
 /// Wraps the result of a check, export or import to give it a human-readable `Display` form.
 #[derive(Serialize)]
 #[serde(transparent)]
-struct Told<T>(T);
+struct StoredChainReport<T>(T);
 
 impl Check {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
@@ -161,7 +161,7 @@ impl Check {
             progress.say(format!("checking {name}/, {done} of {all}"));
         });
         drop(progress);
-        let checked = Told(checked.map_err(|error| failure(&error.into()))?);
+        let checked = StoredChainReport(checked.map_err(|error| failure(&error.into()))?);
         context.output.result(&checked);
         let Some(first) = checked.0.damaged.first() else { return Ok(()) };
         let hint = match (first.block, first.file.as_str()) {
@@ -206,11 +206,12 @@ impl Check {
             None => nearby
                 .iter()
                 .filter_map(|file| read_genesis_file(file).ok())
-                .find(|one| one.hash() == network),
+                .find(|genesis| genesis.hash() == network),
         };
         let progress = context.output.progress("checking");
-        let checked =
-            Told(check_archive(path, genesis.as_ref(), &tell(&progress)).map_err(|error| failure(&error))?);
+        let checked = StoredChainReport(
+            check_archive(path, genesis.as_ref(), &tell(&progress)).map_err(|error| failure(&error))?,
+        );
         drop(progress);
         if !checked.0.is_proven && checked.0.first <= checked.0.last {
             context.output.warning(match genesis {
@@ -234,7 +235,7 @@ impl Check {
     }
 }
 
-impl fmt::Display for Told<ArchiveCheck> {
+impl fmt::Display for StoredChainReport<ArchiveCheck> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ArchiveCheck { first, last, is_cut, .. } = self.0;
         let blocks = if last < first { "no blocks".to_owned() } else { format!("blocks {first} to {last}") };
@@ -243,7 +244,7 @@ impl fmt::Display for Told<ArchiveCheck> {
     }
 }
 
-impl fmt::Display for Told<FolderCheck> {
+impl fmt::Display for StoredChainReport<FolderCheck> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let FolderCheck { first, last, snapshots, damaged } = &self.0;
         for damage in damaged {
@@ -302,7 +303,7 @@ impl Export {
                 exported.first
             ));
         }
-        context.output.result(&Told(exported));
+        context.output.result(&StoredChainReport(exported));
         Ok(())
     }
 }
@@ -330,7 +331,7 @@ fn other_branch_hint(folder: &Path, archive: &Path, is_longer: bool) -> String {
     )
 }
 
-impl fmt::Display for Told<Exported> {
+impl fmt::Display for StoredChainReport<Exported> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Exported { blocks, first, last, bytes, .. } = self.0;
         if last < first {
@@ -369,12 +370,12 @@ impl Import {
                  there",
             );
         }
-        context.output.result(&Told(imported));
+        context.output.result(&StoredChainReport(imported));
         Ok(())
     }
 }
 
-impl fmt::Display for Told<Imported> {
+impl fmt::Display for StoredChainReport<Imported> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Imported { newer, older, base_height, height, .. } = self.0;
         let older = if older > 0 { format!(" and {}", count(older, "older one")) } else { String::new() };

@@ -22,11 +22,11 @@ pub(crate) struct Validators {}
 /// The output of `synod chain validators`. The JSON form is the node's response, unchanged.
 #[derive(Debug, Serialize)]
 #[serde(transparent)]
-struct Shown(CommitteeView);
+struct CommitteeReport(CommitteeView);
 
 impl Validators {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        context.output.result(&Shown(context.node()?.validators().settle()?));
+        context.output.result(&CommitteeReport(context.node()?.validators().settle()?));
         Ok(())
     }
 }
@@ -37,7 +37,7 @@ pub(super) fn assumption(ordering: &str) -> Option<&'static str> {
     Ordering::from_name(ordering).and_then(fault_model)?.assumption()
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for CommitteeReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let view = &self.0;
         write!(

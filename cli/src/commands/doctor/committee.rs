@@ -68,7 +68,7 @@ pub(super) fn examine(
     let mut concerns = concerns(&view, status);
     let cause = network_concerns
         .iter()
-        .find(|one| [codes::OTHER_GENESIS, codes::TWO_MACHINES].contains(&one.code.as_str()));
+        .find(|concern| [codes::OTHER_GENESIS, codes::TWO_MACHINES].contains(&concern.code.as_str()));
     let specific_hint = match cause {
         Some(cause) => Some(cause.hint.as_str()),
         None if are_missing_members_running(&view, witnesses) => Some(
@@ -112,9 +112,11 @@ fn byzantine_members(
     evidence: &[EvidenceView],
 ) -> Vec<(String, String)> {
     let misbehaviour_of = |member: &MemberView| {
-        let proven = evidence.iter().find_map(|one| match one {
-            EvidenceView::Contradiction(one) if (one.epoch, one.member) == (view.epoch, member.index) => {
-                Some(format!(": it {}; `synod chain evidence` shows the proof", shown(&one.proves)))
+        let proven = evidence.iter().find_map(|item| match item {
+            EvidenceView::Contradiction(proof)
+                if (proof.epoch, proof.member) == (view.epoch, member.index) =>
+            {
+                Some(format!(": it {}; `synod chain evidence` shows the proof", shown(&proof.proves)))
             }
             _ => None,
         });

@@ -28,8 +28,8 @@ pub(super) fn warnings(status: &StatusView) -> impl Iterator<Item = String> {
 
 /// Returns a warning about the deepest recent reorganisation that affected the node, if any.
 pub(super) fn reorganisation(status: &StatusView) -> Option<String> {
-    let affecting: Vec<_> = status.reorganisations.iter().filter(|one| one.affects_node()).collect();
-    let deepest = affecting.iter().rev().max_by_key(|one| one.blocks)?;
+    let affecting: Vec<_> = status.reorganisations.iter().filter(|reorg| reorg.affects_node()).collect();
+    let deepest = affecting.iter().rev().max_by_key(|reorg| reorg.blocks)?;
     let age = duration(status.clock.seconds().saturating_sub(deepest.time.seconds()));
     Some(match affecting.len() - 1 {
         0 => format!("{age} ago, {deepest}"),

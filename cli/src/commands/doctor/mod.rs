@@ -93,23 +93,25 @@ impl Doctor {
         warnings.extend(cache::warnings(&witnesses));
         let now = now();
         let mut network_concerns = of_network(&witnesses, &names, now);
-        let is_down =
-            |name: &str| witnesses.iter().any(|one| one.name == name && matches!(one.answer, Answer::Nobody));
-        let fork = match network_concerns.iter().find(|one| one.code == codes::FORK) {
+        let is_down = |name: &str| {
+            witnesses.iter().any(|witness| witness.name == name && matches!(witness.answer, Answer::Nobody))
+        };
+        let fork = match network_concerns.iter().find(|concern| concern.code == codes::FORK) {
             Some(reported) => Some(reported.clone()),
             None => folders::fork(context, is_down),
         };
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
-            network_concerns.retain(|one| one.code != codes::NODE_DOWN);
+            network_concerns.retain(|concern| concern.code != codes::NODE_DOWN);
         }
         // Being absent from a closed network's allowlist is fatal only if the node has no connection at all.
         let is_connected = status.links.iter().any(|link| link.connected);
         let own_refusal = not_listed(status);
         let allowlist_rejection =
-            network_concerns.iter().find(|one| !is_connected && Some(*one) == own_refusal.as_ref());
+            network_concerns.iter().find(|concern| !is_connected && Some(*concern) == own_refusal.as_ref());
         let latest = latest_status(&witnesses, status);
-        let hash_split = network_concerns.iter().chain(&status.concerns).find(|one| one.code == HASH_SPLIT);
+        let hash_split =
+            network_concerns.iter().chain(&status.concerns).find(|concern| concern.code == HASH_SPLIT);
         // The most serious problem comes first. The first one that was found becomes the diagnosis.
         let ranked_problems = [
             fork,
@@ -121,8 +123,8 @@ impl Doctor {
             of_wall_clock(latest, now),
         ];
         let diagnosis = ranked_problems.into_iter().flatten().next();
-        let others = network_concerns.iter().filter(|one| Some(*one) != diagnosis.as_ref());
-        warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
+        let others = network_concerns.iter().filter(|concern| Some(*concern) != diagnosis.as_ref());
+        warnings.extend(others.map(|concern| format!("{}; {}", concern.sentence, concern.hint)));
         let history_from = history_from(&witnesses, status);
         if history_from > 1 {
             warnings.push(format!(

@@ -41,8 +41,9 @@ pub(super) fn query_all(
     loop {
         let (witnesses, denials) = ask(&nodes, &answering.status)?;
         let found = of_network(&witnesses, names, now());
-        let are_apart =
-            found.iter().any(|one| matches!(one.code.as_str(), codes::APART | codes::ONE_WAY | codes::SPLIT));
+        let are_apart = found
+            .iter()
+            .any(|concern| matches!(concern.code.as_str(), codes::APART | codes::ONE_WAY | codes::SPLIT));
         if begun.elapsed() >= CONNECT_GRACE_PERIOD || !are_apart {
             warnings.extend(denials);
             return Ok(witnesses);
@@ -75,7 +76,7 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Vec<
             scope.spawn(move || node.status_within(TIMEOUT))
         };
         let asked: Vec<_> = nodes.iter().map(|(_, node)| ask(node)).collect();
-        asked.into_iter().map(|one| one.join()).collect::<Vec<_>>()
+        asked.into_iter().map(|thread| thread.join()).collect::<Vec<_>>()
     });
     let mut witnesses = Vec::with_capacity(nodes.len());
     let mut denials = Vec::new();

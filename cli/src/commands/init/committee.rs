@@ -75,7 +75,8 @@ impl CommitteeOptions {
             .hint("add --ordering pbft, or another ordering that uses a committee"));
         };
         let own = own.map(|(name, key)| Member { name: name.to_owned(), key });
-        let named = self.members.iter().map(|one| Member { name: one.name.to_string(), key: one.key });
+        let named =
+            self.members.iter().map(|member| Member { name: member.name.to_string(), key: member.key });
         let members: Vec<Member> = own.chain(named).collect();
         check(members.len(), ordering, model)?;
         Ok(members)
@@ -148,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_size_is_refused_with_its_arithmetic() {
-        let told = |members, ordering| {
+        let rejection = |members, ordering| {
             let model = fault_model(ordering).unwrap();
             check(members, ordering, model).err().map(|failure| failure.to_string())
         };
@@ -162,16 +163,16 @@ mod tests {
             (2, Ordering::EPaxos, "2·1 + 1 = 3"),
             (8, Ordering::EPaxos, "8 − 1 = 7 members must give the same answer"),
         ] {
-            assert!(told(members, ordering).unwrap().contains(part), "{members}");
+            assert!(rejection(members, ordering).unwrap().contains(part), "{members}");
         }
         for (members, ordering) in [(4, Ordering::Pbft), (6, Ordering::Pbft), (3, Ordering::Paxos)] {
-            assert_eq!(told(members, ordering), None, "{members}");
+            assert_eq!(rejection(members, ordering), None, "{members}");
         }
         for members in [4, 5, 7, 8, 9] {
-            assert_eq!(told(members, Ordering::FastPaxos), None, "{members}");
+            assert_eq!(rejection(members, Ordering::FastPaxos), None, "{members}");
         }
         for members in 3..=7 {
-            assert_eq!(told(members, Ordering::EPaxos), None, "{members}");
+            assert_eq!(rejection(members, Ordering::EPaxos), None, "{members}");
         }
     }
 }

@@ -189,11 +189,11 @@ impl NetworkOptions {
             return Ok((of_difficulty(U256::from(hashes)), None));
         }
         let progress = context.output.progress("measuring this machine's hash rate");
-        let one = measure(Kernel::best(), 1, CALIBRATION).per_second().max(1.0);
+        let rate_per_thread = measure(Kernel::best(), 1, CALIBRATION).per_second().max(1.0);
         drop(progress);
-        let hashes = (one * miners as f64 * f64::from(spacing)).clamp(2.0, 1e18);
+        let hashes = (rate_per_thread * miners as f64 * f64::from(spacing)).clamp(2.0, 1e18);
         let threads = if miners == 1 { "one thread".to_owned() } else { format!("{miners} threads") };
-        let measured = format!("for {threads} at this machine's {}", hash_rate(one as u64));
+        let measured = format!("for {threads} at this machine's {}", hash_rate(rate_per_thread as u64));
         Ok((of_difficulty(U256::from(hashes as u64)), Some(measured)))
     }
 }

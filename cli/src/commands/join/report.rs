@@ -152,7 +152,7 @@ impl State {
         } else if let Some(Concern { sentence, hint, .. }) = status.isolation() {
             let tried: String = joined.peers.iter().map(|peer| format!("\n  tried {peer}")).collect();
             ("alone", format!("{sentence}\n  {hint}{tried}"))
-        } else if let Some(clock) = status.concerns.iter().find(|one| one.code == CLOCK) {
+        } else if let Some(clock) = status.concerns.iter().find(|concern| concern.code == CLOCK) {
             repeats_warning = true;
             ("behind", format!("{}\n  {}", clock.sentence, clock.hint))
         } else if let Some(sync) = &status.syncing {
@@ -222,8 +222,8 @@ impl EarningsPoll {
 pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Receiver<()>) {
     let progress = output.progress("starting the node");
     let mut seen = "";
-    let mut told = "";
-    let mut told_at = Instant::now();
+    let mut printed_event = "";
+    let mut printed_at = Instant::now();
     let mut notices = Notices::default();
     let mut earnings = EarningsPoll::default();
     while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
@@ -234,16 +234,16 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
         // A node briefly appears ready between its first connection and the first headers, so wait for two
         // polls that agree.
         let is_steady = std::mem::replace(&mut seen, state.event) == state.event;
-        let is_new = state.event != told;
-        let is_due = told_at.elapsed() >= LINES;
-        let must_tell = match state.event {
+        let is_new = state.event != printed_event;
+        let is_due = printed_at.elapsed() >= LINES;
+        let must_print = match state.event {
             "alone" | "behind" => is_new && is_due && is_steady,
             "syncing" => is_new || is_due,
             _ => is_new && is_steady,
         };
-        if must_tell {
-            told = state.event;
-            told_at = Instant::now();
+        if must_print {
+            printed_event = state.event;
+            printed_at = Instant::now();
             if output.is_json() || !state.repeats_warning {
                 // Ignore write errors: the node must keep running even if its output is closed.
                 progress.aside(|| drop(output.result_and_stay(&state)));
@@ -256,7 +256,7 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
         for notice in notices.of_port_mapping(&status).into_iter().chain(warnings).chain(losses) {
             progress.aside(|| drop(output.result_and_stay(&notice)));
         }
-        if matches!(told, "ready" | "alone")
+        if matches!(printed_event, "ready" | "alone")
             && let Some(earned) = earnings.changed(node, joined)
         {
             progress.aside(|| drop(output.result_and_stay(&earned)));

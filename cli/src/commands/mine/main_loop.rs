@@ -38,7 +38,7 @@ pub(super) struct MiningLoop<'a> {
     progress: Progress,
     begun: Instant,
     ticked: Snapshot,
-    told: Instant,
+    progress_printed_at: Instant,
     first_extra_nonce: u64,
     jobs: u64,
     /// The block template being mined, with the index of the node that provided it.
@@ -75,7 +75,7 @@ impl<'a> MiningLoop<'a> {
             progress: context.output.progress("waiting for a template"),
             begun: Instant::now(),
             ticked: miner.snapshot(),
-            told: Instant::now(),
+            progress_printed_at: Instant::now(),
             first_extra_nonce,
             jobs: 0,
             template: None,
@@ -284,8 +284,8 @@ impl<'a> MiningLoop<'a> {
             )
         });
         self.progress.say(going.to_string());
-        if self.context.output.is_json() && self.told.elapsed() >= LINES {
-            self.told = Instant::now();
+        if self.context.output.is_json() && self.progress_printed_at.elapsed() >= LINES {
+            self.progress_printed_at = Instant::now();
             self.context.output.line(&going);
         }
     }

@@ -122,7 +122,7 @@ impl ChangePassword {
                 sealed.push((path, file));
             }
         }
-        sealed.sort_by(|(one, _), (other, _)| one.cmp(other));
+        sealed.sort_by(|(left, _), (right, _)| left.cmp(right));
         if sealed.is_empty() {
             return Err(Failure::failed(
                 codes::NO_PASSWORD,

@@ -64,12 +64,13 @@ impl Generals {
             )));
         }
         let army = draw(generals, traitors, seed);
-        let mut told = Vec::new();
+        let mut passed_orders = Vec::new();
         let run = if is_signed { signed::run } else { oral::run };
-        let decisions =
-            run(&army, m, &mut Choices::seeded(seed), &mut |message| told.push(PassedOrder::new(message)));
-        told.sort_by(|one, other| {
-            one.path.len().cmp(&other.path.len()).then_with(|| one.path.cmp(&other.path))
+        let decisions = run(&army, m, &mut Choices::seeded(seed), &mut |message| {
+            passed_orders.push(PassedOrder::new(message))
+        });
+        passed_orders.sort_by(|left, right| {
+            left.path.len().cmp(&right.path.len()).then_with(|| left.path.cmp(&right.path))
         });
         let broken = army.broken(&decisions);
         context.output.result(&Story {
@@ -79,7 +80,7 @@ impl Generals {
             seed,
             order: army.order.to_string(),
             rounds: m + 1,
-            messages: told,
+            messages: passed_orders,
             decisions: decisions.iter().map(|(general, order)| (general.0, order.to_string())).collect(),
             broken,
         });
@@ -141,8 +142,8 @@ impl Story {
         for message in messages {
             receivers.entry(message.order.as_deref().unwrap_or("nothing")).or_default().push(message.to);
         }
-        let said = receivers.iter().map(|(order, to)| format!("{order} → {}", self.names(to)));
-        format!("{}: {}", self.names(&messages[0].path), said.collect::<Vec<_>>().join(", "))
+        let orders = receivers.iter().map(|(order, to)| format!("{order} → {}", self.names(to)));
+        format!("{}: {}", self.names(&messages[0].path), orders.collect::<Vec<_>>().join(", "))
     }
 }
 
@@ -155,7 +156,7 @@ impl fmt::Display for Story {
             "\"0 2 1: attack → 3\" means: 1 tells 3 that 2 told him that 0 ordered to attack."
         )?;
         let mut round = 0;
-        for messages in self.messages.chunk_by(|one, next| one.path == next.path) {
+        for messages in self.messages.chunk_by(|message, next| message.path == next.path) {
             if messages[0].path.len() > round {
                 round = messages[0].path.len();
                 writeln!(formatter, "\nround {round}")?;

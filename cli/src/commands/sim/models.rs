@@ -97,8 +97,8 @@ impl fmt::Display for Table {
         for timing in Timing::ALL {
             write!(formatter, "{:<18}", timing.name())?;
         }
-        let is_one_load = |one: &(Cell, Found), next: &(Cell, Found)| {
-            (one.0.protocol(), one.0.load()) == (next.0.protocol(), next.0.load())
+        let is_one_load = |previous: &(Cell, Found), next: &(Cell, Found)| {
+            (previous.0.protocol(), previous.0.load()) == (next.0.protocol(), next.0.load())
         };
         for load in self.rows.chunk_by(is_one_load) {
             write!(formatter, "\n{:<12}{:<13}", load[0].0.protocol(), load[0].0.load())?;

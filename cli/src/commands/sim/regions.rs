@@ -84,7 +84,7 @@ impl Regions {
             progress.say(ordering);
             let load = Load { in_flight: 1, pause_ms: PAUSE_MS, interference_ppm: 0, payments };
             let Some(measured) = measure(*subject, load) else { continue };
-            let Measured { leader, times_us, .. } = measured.map_err(|told| violated(1, &told))?;
+            let Measured { leader, times_us, .. } = measured.map_err(|violation| violated(1, &violation))?;
             let p50_ms = times_us.iter().map(|times| percentile_ms(times, 50)).collect();
             found.orderings.push(Row { ordering, leader, p50_ms });
         }
@@ -98,7 +98,7 @@ impl Regions {
                     payments,
                 };
                 let Some(measured) = measure(subject, load) else { continue };
-                let measured = measured.map_err(|told| violated(1, &told))?;
+                let measured = measured.map_err(|violation| violated(1, &violation))?;
                 found.interference.push(Step::new(subject, percent, &measured));
             }
         }

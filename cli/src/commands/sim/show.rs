@@ -72,12 +72,12 @@ impl Show {
             // Print the steps before the failing line, so that the script's author sees the state at that
             // point.
             if !context.output.is_json() && !story.acts.is_empty() {
-                context.output.result(&Told { story: &story, is_whole: false });
+                context.output.result(&StoryText { story: &story, is_whole: false });
             }
             return Err(refused(name, &refusal));
         }
         self.pictures.draw(std::slice::from_ref(&story), context)?;
-        context.output.result(&Told { story: &story, is_whole: true });
+        context.output.result(&StoryText { story: &story, is_whole: true });
         match story.unmet.first() {
             Some(first) if known.is_some() => Err(violated(story.unmet.len(), first)),
             _ => Ok(()),
@@ -178,7 +178,7 @@ struct Listed {
 
 impl fmt::Display for List {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for scenes in self.scenes.chunk_by(|one, next| one.subject == next.subject) {
+        for scenes in self.scenes.chunk_by(|scene, next| scene.subject == next.subject) {
             writeln!(formatter, "{}", scenes[0].subject)?;
             scenes.iter().try_for_each(|scene| writeln!(formatter, "  {:<22}{}", scene.name, scene.title))?;
         }
@@ -203,7 +203,7 @@ impl fmt::Display for Script<'_> {
 }
 
 #[derive(Serialize)]
-struct Told<'a> {
+struct StoryText<'a> {
     #[serde(flatten)]
     story: &'a Story,
     /// True if the script was played to its end.
@@ -224,7 +224,7 @@ fn hang(formatter: &mut fmt::Formatter<'_>, first: &str, indent: usize, text: &s
     Ok(())
 }
 
-impl fmt::Display for Told<'_> {
+impl fmt::Display for StoryText<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { story, is_whole } = self;
         hang(formatter, "", 0, &story.title)?;

@@ -193,20 +193,20 @@ struct Row {
 
 impl Row {
     fn new(node: NodeStatus, answer: Result<StatusView, CallError>) -> Self {
-        let (told, reason) = match answer {
+        let (status, reason) = match answer {
             _ if node.state == "stopped" => (None, None),
-            Ok(mut told) => {
-                let reason = told.reason.take();
-                (Some(told), reason)
+            Ok(mut status) => {
+                let reason = status.reason.take();
+                (Some(status), reason)
             }
             Err(CallError::Denied(denied)) => {
                 (None, Some(format!("{denied}; {}", denied.next_step().unwrap_or_default())))
             }
             Err(error) => (None, Some(Failure::from(error).to_string())),
         };
-        let head = told.as_ref().map(|told| &told.head);
+        let head = status.as_ref().map(|status| &status.head);
         let (height, block_hash) = head.map(|head| (head.height.0, head.hash.to_string())).unzip();
-        Self { node, height, block_hash, peers: told.map(|told| told.peers.into()), reason }
+        Self { node, height, block_hash, peers: status.map(|status| status.peers.into()), reason }
     }
 }
 
@@ -244,7 +244,7 @@ pub(super) fn ask_all(
     };
     std::thread::scope(|scope| {
         let asked: Vec<_> = nodes.iter().map(|node| scope.spawn(move || ask(node))).collect();
-        asked.into_iter().map(|one| one.join().expect("asking does not panic")).collect()
+        asked.into_iter().map(|thread| thread.join().expect("asking does not panic")).collect()
     })
 }
 

@@ -126,8 +126,8 @@ pub(super) fn wallet_paths(testnet: &Testnet, context: &Context) -> Outcome<Vec<
 
 fn list(testnet: &Testnet, context: &Context) -> Outcome<()> {
     let mut snapshots = Vec::new();
-    for one in testnet.snapshots().map_err(failure)? {
-        match one {
+    for snapshot in testnet.snapshots().map_err(failure)? {
+        match snapshot {
             Ok(saved) => snapshots.push(Row { saved }),
             Err(error) => context.output.warning(error),
         }

@@ -55,8 +55,8 @@ impl Time {
         // Nodes that do not respond are ignored, because they read the new time when they resume.
         let first_below = |ahead_ms: u64| -> Outcome<Option<String>> {
             let lags = |status: &StatusView| status.test_time.is_none_or(|time| time.ahead_ms < ahead_ms);
-            let mut told = statuses(endpoints.nodes.clone(), context)?.into_iter();
-            Ok(told.find(|(_, status)| is_own(status) && lags(status)).map(|(node, _)| node.name))
+            let mut node_statuses = statuses(endpoints.nodes.clone(), context)?.into_iter();
+            Ok(node_statuses.find(|(_, status)| is_own(status) && lags(status)).map(|(node, _)| node.name))
         };
         let restart = "start the nodes again: synod testnet down && synod testnet up";
         if let Some(by) = self.by {
@@ -96,18 +96,18 @@ impl Time {
             }
         }
         let time = UnixMillis(date::now().0.saturating_add(ahead_ms));
-        context.output.result(&Shown { time, ahead_ms });
+        context.output.result(&TimeReport { time, ahead_ms });
         Ok(())
     }
 }
 
 #[derive(Serialize)]
-struct Shown {
+struct TimeReport {
     time: UnixMillis,
     ahead_ms: u64,
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for TimeReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "the network's time is {},", date::exact(self.time))?;
         let mut rest = self.ahead_ms;

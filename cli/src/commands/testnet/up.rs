@@ -132,7 +132,7 @@ impl Up {
             ports::first_ports(made)[*kind] == *port
                 && listen::bind((Ipv4Addr::LOCALHOST, *port).into()).is_err()
         };
-        let Some((_, flag, port, has)) = missed(flags, &endpoints).find(|one| !is_lost(one)) else {
+        let Some((_, flag, port, has)) = missed(flags, &endpoints).find(|mismatch| !is_lost(mismatch)) else {
             return Ok(wanted);
         };
         let all: Vec<String> =
@@ -158,8 +158,8 @@ impl Up {
         let mut free = made.consortium.free;
         let mut fork = made.fork.unwrap_or_default();
         let mut code_bytes = made.code_bytes.unwrap_or(DEFAULT_CODE_BYTES);
-        let told = statuses(endpoints.nodes.clone(), context)?;
-        if let Some((node, status)) = told.into_iter().max_by_key(|(_, status)| status.head.height) {
+        let node_statuses = statuses(endpoints.nodes.clone(), context)?;
+        if let Some((node, status)) = node_statuses.into_iter().max_by_key(|(_, status)| status.head.height) {
             endpoints.ordering = status.ordering;
             if let Ok(rules) = client(&node)?.rules(None, None) {
                 closed = rules.settings.closed;

@@ -57,7 +57,7 @@ fn genesis_hash(text: &str) -> Result<B256, String> {
 }
 
 #[derive(Debug, Serialize)]
-struct Shown {
+struct NetworkReport {
     network: Option<Network>,
 }
 
@@ -98,7 +98,7 @@ impl PinnedNetwork {
         if let Some(earlier) = self.link.as_ref().or(self.separate.as_ref()) {
             self.decide(context, earlier)?;
         }
-        context.output.result(&Shown { network: pin.read()? });
+        context.output.result(&NetworkReport { network: pin.read()? });
         Ok(())
     }
 
@@ -137,7 +137,7 @@ impl PinnedNetwork {
     }
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for NetworkReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.network {
             Some(network) => write!(formatter, "{}\n  genesis  {}", network.title(), network.genesis_hash),

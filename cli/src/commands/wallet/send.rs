@@ -221,8 +221,9 @@ fn reasons(account: &AccountView, view: &TransactionStatusView) -> Vec<String> {
         (account.immature, "are mining rewards that cannot be spent yet"),
         (account.balance - unused, "came from other transactions"),
     ];
-    let told = |(amount, why): (U256, &str)| (!amount.is_zero()).then(|| format!("{} {why}", Wei(amount)));
-    parts.into_iter().filter_map(told).collect()
+    let describe_part =
+        |(amount, why): (U256, &str)| (!amount.is_zero()).then(|| format!("{} {why}", Wei(amount)));
+    parts.into_iter().filter_map(describe_part).collect()
 }
 
 impl fmt::Display for Emptied {

@@ -104,12 +104,16 @@ impl Amended {
     pub(in crate::committee) fn check(
         &self,
         context: &Context,
-        told: &ReadinessView,
+        readiness: &ReadinessView,
         change: &CommitteeChange,
     ) -> Outcome<()> {
-        let stays = |told: &&ReadyMemberView| change.members.iter().any(|member| member.key == told.key);
-        let (absent, asked): (Vec<_>, Vec<_>) =
-            told.members.iter().filter(stays).partition(|member| member.answer == MemberAnswer::NotConnected);
+        let stays =
+            |reported: &&ReadyMemberView| change.members.iter().any(|member| member.key == reported.key);
+        let (absent, asked): (Vec<_>, Vec<_>) = readiness
+            .members
+            .iter()
+            .filter(stays)
+            .partition(|member| member.answer == MemberAnswer::NotConnected);
         for name in self.amendments.iter().map(Amendment::name) {
             let lacking: Vec<_> =
                 asked.iter().copied().filter(|member| !member.rules.contains(&name)).collect();

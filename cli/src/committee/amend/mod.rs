@@ -146,7 +146,7 @@ impl Request {
 /// `allow account` without `--deploy` would let the account deploy.
 fn news(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>> {
     let is_repeated =
-        |(at, one): &(usize, &Setting)| settings[..*at].iter().any(|other| other.key() == one.key());
+        |(at, setting): &(usize, &Setting)| settings[..*at].iter().any(|other| other.key() == setting.key());
     if let Some((_, repeated)) = settings.iter().enumerate().find(is_repeated) {
         return Err(Failure::usage(codes::REPEATED_RULE, format!("{} is given twice", repeated.key())));
     }

@@ -45,11 +45,11 @@ impl Follower {
         let settled = Arc::new(Mutex::new(Vec::new()));
         let stop = Arc::new(AtomicBool::new(false));
         let socket = subscribe(url).map_err(failed)?;
-        let told = Arc::clone(&settled);
+        let shared_blocks = Arc::clone(&settled);
         let stopped = Arc::clone(&stop);
         let thread = std::thread::Builder::new()
             .name("follower".to_owned())
-            .spawn(move || follow(socket, &told, &stopped))
+            .spawn(move || follow(socket, &shared_blocks, &stopped))
             .map_err(|error| failed(error.into()))?;
         Ok(Self { settled, stop, thread: Some(thread) })
     }

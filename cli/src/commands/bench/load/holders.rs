@@ -92,9 +92,9 @@ pub(crate) fn recoveries_per_second(terms: &Terms) -> f64 {
     let sign = |nonce| signed(&key, nonce, Some(Address::ZERO), transfer_data(Address::ZERO, 1), terms);
     let transactions: Vec<_> = (0..COUNT).map(sign).collect();
     let begun = Instant::now();
-    for one in &transactions {
-        let sender = EthereumTransaction::from_raw(one.raw().clone()).map(|read| read.sender());
-        assert_eq!(sender.ok(), Some(one.sender()), "it was just signed");
+    for transaction in &transactions {
+        let sender = EthereumTransaction::from_raw(transaction.raw().clone()).map(|read| read.sender());
+        assert_eq!(sender.ok(), Some(transaction.sender()), "it was just signed");
     }
     COUNT as f64 / begun.elapsed().as_secs_f64()
 }

@@ -110,8 +110,8 @@ impl StepResult {
     /// Formats the measurements for the terminal.
     pub(crate) fn line(&self) -> String {
         let ms = |micros: u128| micros as f64 / 1e3;
-        let nodes: f64 = self.cpu.iter().map(|one| one.processors).sum();
-        let each: Vec<String> = self.cpu.iter().map(|one| format!("{:.2}", one.processors)).collect();
+        let nodes: f64 = self.cpu.iter().map(|usage| usage.processors).sum();
+        let each: Vec<String> = self.cpu.iter().map(|usage| format!("{:.2}", usage.processors)).collect();
         let cpu = if each.is_empty() {
             format!("load {:.2}", self.load_cpu)
         } else {
@@ -230,17 +230,17 @@ impl Step<'_> {
         agree(self.network, counted.heights.iter().max().copied().unwrap_or_default())?;
         // A transaction counts as final when the node that received it reports its block, as a client would
         // see it.
-        let told: Vec<HashMap<u64, Instant>> = followers
+        let reported_at: Vec<HashMap<u64, Instant>> = followers
             .iter()
-            .map(|follower| follower.settled().into_iter().map(|one| (one.height, one.at)).collect())
+            .map(|follower| follower.settled().into_iter().map(|block| (block.height, block.at)).collect())
             .collect();
         let mut times = Vec::with_capacity(self.ids.len());
         let mut lone = Vec::new();
         let mut steady = 0_u32;
         for (number, lane) in self.lanes.iter().enumerate() {
-            let told = &told[number % nodes.len()];
+            let reported_at = &reported_at[number % nodes.len()];
             for item in lane {
-                let Some(at) = told.get(&counted.heights[item.number as usize]) else { continue };
+                let Some(at) = reported_at.get(&counted.heights[item.number as usize]) else { continue };
                 steady += u32::from((from..to).contains(at));
                 if begun + item.due >= from {
                     let times = if item.number < self.first_lone { &mut times } else { &mut lone };

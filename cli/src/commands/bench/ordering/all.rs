@@ -49,7 +49,8 @@ impl OrderingBench {
         let loads: Vec<Load> = self.in_flight.iter().map(|number| Load::InFlight(*number)).collect();
         let (committees, others): (Vec<Ordering>, Vec<Ordering>) =
             Ordering::ALL.into_iter().partition(|ordering| ordering.has_committee());
-        let orderings = committees.into_iter().map(|one| self.measure_one(scratch, one, &loads, progress));
+        let orderings =
+            committees.into_iter().map(|ordering| self.measure_one(scratch, ordering, &loads, progress));
         let orderings = orderings.collect::<Outcome<Vec<OrderingResult>>>()?;
         let beside = self.beside.measure(&self.in_flight, self.length, progress)?;
         if let Some(path) = &self.svg {
@@ -72,9 +73,9 @@ fn series(orderings: &[OrderingResult]) -> Vec<chart::Series> {
         let p99_ms = ms(step.final_after.p99);
         Some(chart::Point { step: in_flight, per_second: step.committed_per_second, p50_ms, p99_ms })
     };
-    let line = |one: &OrderingResult| chart::Series {
-        name: format!("{}, {} members", one.protocol, one.members),
-        points: one.steps.iter().filter_map(point).collect(),
+    let line = |result: &OrderingResult| chart::Series {
+        name: format!("{}, {} members", result.protocol, result.members),
+        points: result.steps.iter().filter_map(point).collect(),
     };
     orderings.iter().map(line).collect()
 }
@@ -86,23 +87,23 @@ impl AllResult {
             "", "members", "in flight", "final/s", "p50 ms", "p95 ms", "p99 ms"
         );
         text += &format!("{:68} {:>8} {:>8} {:>9} {:>7}\n", "", "payloads", "messages", "KiB", "syncs");
-        for one in &self.orderings {
-            for step in &one.steps {
+        for result in &self.orderings {
+            for step in &result.steps {
                 // Writing to a String cannot fail.
-                let _ = writeln!(text, "{:<10} {:>7} {}", one.protocol.name(), one.members, row(step));
+                let _ = writeln!(text, "{:<10} {:>7} {}", result.protocol.name(), result.members, row(step));
             }
         }
         text.extend(self.beside.iter().map(OtherSystemResult::rows));
         text += &ratios(&self.orderings, &self.beside);
-        for one in &self.orderings {
-            if let Some(gap) = &one.leader_killed {
-                let _ = writeln!(text, "{}: {}", one.protocol, gap.line());
+        for result in &self.orderings {
+            if let Some(gap) = &result.leader_killed {
+                let _ = writeln!(text, "{}: {}", result.protocol, gap.line());
             }
         }
         for LeftOut { ordering, reason } in &self.left_out {
             let _ = writeln!(text, "{ordering} is left out: {reason}");
         }
-        let synced = self.orderings.iter().all(|one| one.synced);
+        let synced = self.orderings.iter().all(|result| result.synced);
         let _ = write!(
             text,
             "payloads of {PAYLOAD} bytes, each timed from when it was due until it was final, {}; {}",
@@ -124,7 +125,7 @@ fn row(step: &StepResult) -> String {
             format!("{:>8.1} {:>8.1} {kib:>9.1} {:>7.2}", cost.payloads, cost.messages, cost.syncs)
         },
     );
-    let each: Vec<String> = step.cpu.iter().map(|one| format!("{:.2}", one.processors)).collect();
+    let each: Vec<String> = step.cpu.iter().map(|usage| format!("{:.2}", usage.processors)).collect();
     format!(
         "{number:>9} {:>10.0} {:>8.2} {:>8.2} {:>8.2} {cost}   {}",
         step.committed_per_second,

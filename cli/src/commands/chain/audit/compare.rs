@@ -42,27 +42,27 @@ pub(super) fn extent(sources: &[Source]) -> Outcome<Extent> {
     Ok(whole)
 }
 
-fn extent_of_two(one: &Source, other: &Source) -> Outcome<Extent> {
+fn extent_of_two(left: &Source, right: &Source) -> Outcome<Extent> {
     let mut low = 0;
-    let mut high = one.tip().min(other.tip()).0.saturating_add(1);
+    let mut high = left.tip().min(right.tip()).0.saturating_add(1);
     while low + 1 < high {
         let middle = low + (high - low) / 2;
-        match common_from(one, other, Height(middle))? {
+        match common_from(left, right, Height(middle))? {
             Some((height, true)) => low = height.0,
             _ => high = middle,
         }
     }
-    let parted = common_from(one, other, Height(high))?.map(|(height, _)| height);
+    let parted = common_from(left, right, Height(high))?.map(|(height, _)| height);
     Ok(Extent { agreed: Height(low), parted })
 }
 
 /// Returns the lowest height at or above `height` at which both audited nodes have a block, and whether the
 /// two blocks are equal. A node may lack blocks if its data directory is damaged or it started from a
 /// snapshot.
-fn common_from(one: &Source, other: &Source, mut height: Height) -> Outcome<Option<(Height, bool)>> {
+fn common_from(left: &Source, right: &Source, mut height: Height) -> Outcome<Option<(Height, bool)>> {
     loop {
-        let Some((at, ours)) = one.block_from(height)? else { return Ok(None) };
-        let Some((there, theirs)) = other.block_from(at)? else { return Ok(None) };
+        let Some((at, ours)) = left.block_from(height)? else { return Ok(None) };
+        let Some((there, theirs)) = right.block_from(at)? else { return Ok(None) };
         if at == there {
             return Ok(Some((at, ours == theirs)));
         }
@@ -106,7 +106,9 @@ pub(super) fn contradictions(sources: &[Source], parted: Option<Height>) -> Outc
     for source in sources {
         let mut next = parted.unwrap_or_else(|| source.certified().min(source.tip()));
         for _ in 0..PLACES {
-            let Some(found) = source.certificates_from(next)?.first().map(|one| one.statement.height) else {
+            let Some(found) =
+                source.certificates_from(next)?.first().map(|certificate| certificate.statement.height)
+            else {
                 break;
             };
             heights.insert(found);

@@ -71,9 +71,10 @@ impl Reorganisation {
             reorganisation.dropped_transactions.extend(record.shown.into_iter().map(dropped));
         }
         let dropped = &mut reorganisation.dropped_transactions;
-        let ids: Vec<TransactionId> = dropped.iter().take(MAX_BURST).map(|one| one.transaction.id).collect();
-        for (one, view) in dropped.iter_mut().zip(node.transactions(&ids).unwrap_or_default()) {
-            one.status = Some(view.status);
+        let ids: Vec<TransactionId> =
+            dropped.iter().take(MAX_BURST).map(|entry| entry.transaction.id).collect();
+        for (entry, view) in dropped.iter_mut().zip(node.transactions(&ids).unwrap_or_default()) {
+            entry.status = Some(view.status);
         }
         reorganisation
     }

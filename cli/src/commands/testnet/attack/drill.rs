@@ -38,7 +38,7 @@ pub(super) fn run(
     force: bool,
 ) -> Outcome<()> {
     let progress = context.output.progress("looking for the leader");
-    let mut shown = Shown { drills: Vec::new() };
+    let mut shown = DrillReport { drills: Vec::new() };
     for kind in kinds {
         let liar = leader(testnet)?;
         guard::check(testnet, &liar, force)?;
@@ -138,7 +138,7 @@ fn until(what: &str, holds: impl Fn() -> Outcome<bool>) -> Outcome<()> {
 /// The results of all attacks. The text form is only a summary, because each attack's result is printed as
 /// soon as it ends.
 #[derive(Serialize)]
-struct Shown {
+struct DrillReport {
     drills: Vec<Drill>,
 }
 
@@ -158,7 +158,7 @@ struct Drill {
     seen: Seen,
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for DrillReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let payments: u64 = self.drills.iter().map(|drill| drill.paid.payments).sum();
         let slowest = self.drills.iter().map(|drill| drill.paid.longest_wait_ms).max().unwrap_or(0);

@@ -52,7 +52,7 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
     let (snapshot, tip) = save(testnet, context)?;
     progress.say("deciding one block with each side");
     let height = Height(tip + 1);
-    let (one, other) = honest.split_at(honest.len() / 2);
+    let (first_half, second_half) = honest.split_at(honest.len() / 2);
     let decide = |payer: u8, side: &[Endpoint]| {
         testnet.down(false).map_err(failure)?;
         for node in liars.iter().chain(side) {
@@ -63,7 +63,7 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
         let certificate = client(&side[0])?.certificate(Some(BlockReference::Height(height))).settle()?;
         Ok::<_, Failure>(Final::new(&side[0], certificate, &members))
     };
-    let blocks = decide(0, one).and_then(|first| Ok([first, decide(1, other)?]));
+    let blocks = decide(0, first_half).and_then(|first| Ok([first, decide(1, second_half)?]));
     testnet.down(false).map_err(failure)?;
     for liar in liars {
         void_votes(&liar.folder).map_err(|error| Failure::failed(codes::FILE, error.to_string()))?;
@@ -98,7 +98,7 @@ fn voter(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
 /// Saves a snapshot of the network under an unused name. Returns the name and the chain's height.
 fn save(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
     let taken: Vec<String> =
-        testnet.snapshots().map_err(failure)?.into_iter().flatten().map(|one| one.name).collect();
+        testnet.snapshots().map_err(failure)?.into_iter().flatten().map(|snapshot| snapshot.name).collect();
     let mut names = (1..=taken.len() + 1).map(|number| format!("before-split-{number}"));
     let name = names.find(|name| !taken.contains(name)).expect("there is one name more than snapshots");
     let saved = testnet.save(&name, &scope(&wallet_paths(testnet, context)?)).map_err(failure)?;

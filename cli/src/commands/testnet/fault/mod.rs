@@ -32,8 +32,8 @@ use self::kinds::{
     Bandwidth, Clock, Corrupt, Crash, Cut, Delay, Disk, Duplicate, Heal, Lasting, Loss, Partition, Pause,
     Reorder, Show, Where,
 };
-use self::place::Places;
-use self::show::Shown;
+use self::place::Topology;
+use self::show::FaultsReport;
 use super::failure;
 use super::leader::{LEADER, leader_number};
 use crate::context::Context;
@@ -70,12 +70,12 @@ impl Fault {
         let root = testnet.root();
         let endpoints = read_endpoints(root).map_err(failure)?.nodes;
         let network = Folder::read_network(root).map_err(failure)?;
-        let mut places = Places::new(endpoints.len(), &network.links);
+        let mut topology = Topology::new(endpoints.len(), &network.links);
         if self.node_arguments().iter().any(|argument| argument.contains(LEADER)) {
-            places.leader = Some(leader_number(testnet, context)?);
+            topology.leader = Some(leader_number(testnet, context)?);
         }
         let replaced = self.replaced();
-        let order = self.order(&places, &endpoints, network.options.ordering.has_committee())?;
+        let order = self.order(&topology, &endpoints, network.options.ordering.has_committee())?;
         let control = testnet.fault_control().map_err(failure)?;
         let ask = |order: &Order| proxy::command(control, order).map_err(failure);
         // Note which nodes are down, so that `heal` can wait until they are ready again.
@@ -90,7 +90,7 @@ impl Fault {
         let still = resting(&answer, &endpoints);
         let healed = before.iter().filter(|node| !still.contains(node));
         wait_for(&healed.filter_map(|node| endpoints.get(*node)).collect::<Vec<_>>());
-        context.output.result(&Shown::new(answer, &places));
+        context.output.result(&FaultsReport::new(answer, &topology));
         Ok(())
     }
 
@@ -129,9 +129,9 @@ impl Fault {
     }
 
     /// Converts the command-line arguments into a request to the proxy process that injects the faults.
-    fn order(self, places: &Places, endpoints: &[Endpoint], has_committee: bool) -> Outcome<Order> {
+    fn order(self, topology: &Topology, endpoints: &[Endpoint], has_committee: bool) -> Outcome<Order> {
         let links = |name, effect, wanted: Where, lasting| -> Outcome<Order> {
-            Ok(begin(name, effect, places.links(&wanted.places)?, Vec::new(), lasting))
+            Ok(begin(name, effect, topology.links(&wanted.places)?, Vec::new(), lasting))
         };
         let nodes = |name, effect, nodes, lasting| Ok(begin(name, effect, Vec::new(), nodes, lasting));
         match self {
@@ -139,10 +139,10 @@ impl Fault {
             Self::Show(_) => Ok(Order::Show),
             Self::Partition(Partition { groups, hold, lasting }) => {
                 let effect = if hold { Effect::Hold } else { Effect::Cut };
-                Ok(begin("partition", effect, places.between(&groups)?, Vec::new(), lasting))
+                Ok(begin("partition", effect, topology.between(&groups)?, Vec::new(), lasting))
             }
             Self::Cut(Cut { places: wanted, hold, lasting }) => {
-                let wanted = places.links(&wanted)?;
+                let wanted = topology.links(&wanted)?;
                 // A TCP connection cannot be closed in only one direction, so a one-way cut holds the data
                 // back instead.
                 let is_one_way = wanted.iter().any(|(from, to)| !wanted.contains(&(*to, *from)));
@@ -167,22 +167,22 @@ impl Fault {
             )
             .hint("create a network with a committee, or try `synod testnet fault loss` and `delay`")),
             Self::Duplicate(Duplicate { percent, nodes: wanted, lasting }) => {
-                nodes("duplicate", Effect::Duplicate(percent), places.nodes_or_all(&wanted)?, lasting)
+                nodes("duplicate", Effect::Duplicate(percent), topology.nodes_or_all(&wanted)?, lasting)
             }
             Self::Reorder(Reorder { percent, nodes: wanted, lasting }) => {
-                nodes("reorder", Effect::Reorder(percent), places.nodes_or_all(&wanted)?, lasting)
+                nodes("reorder", Effect::Reorder(percent), topology.nodes_or_all(&wanted)?, lasting)
             }
             Self::Pause(Pause { nodes: wanted, lasting }) => {
-                nodes("pause", Effect::Pause, running(places.nodes(&wanted)?, endpoints)?, lasting)
+                nodes("pause", Effect::Pause, running(topology.nodes(&wanted)?, endpoints)?, lasting)
             }
             Self::Crash(Crash { nodes: wanted, lasting }) => {
-                nodes("crash", Effect::Crash, running(places.nodes(&wanted)?, endpoints)?, lasting)
+                nodes("crash", Effect::Crash, running(topology.nodes(&wanted)?, endpoints)?, lasting)
             }
             Self::Clock(Clock { offset, nodes: wanted, lasting }) => {
-                nodes("clock", Effect::Clock(offset), places.nodes(&wanted)?, lasting)
+                nodes("clock", Effect::Clock(offset), topology.nodes(&wanted)?, lasting)
             }
             Self::Disk(Disk { nodes: wanted, lasting }) => {
-                nodes("disk", Effect::Disk, places.nodes(&wanted)?, lasting)
+                nodes("disk", Effect::Disk, topology.nodes(&wanted)?, lasting)
             }
         }
     }

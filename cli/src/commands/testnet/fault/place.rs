@@ -11,7 +11,7 @@ use crate::failure::{Failure, Outcome};
 
 /// The nodes and links of the test network into which faults can be injected.
 #[derive(Debug)]
-pub(super) struct Places {
+pub(super) struct Topology {
     nodes: usize,
     /// The number of the node that `leader` stands for, if an argument uses that word.
     pub(super) leader: Option<usize>,
@@ -19,7 +19,7 @@ pub(super) struct Places {
     links: BTreeSet<(usize, usize)>,
 }
 
-impl Places {
+impl Topology {
     pub(super) fn new(nodes: usize, links: &[Link]) -> Self {
         Self { nodes, leader: None, links: links.iter().map(|link| (link.from, link.to)).collect() }
     }
@@ -46,19 +46,20 @@ impl Places {
 
     fn link(&self, text: &str) -> Outcome<Vec<(usize, usize)>> {
         let pair = text.split_once(['-', ':', '>']);
-        let Some((one, other)) = pair else {
+        let Some((first, second)) = pair else {
             let node = self.node(text)?;
             let own = self.links.iter().copied().filter(|(from, to)| *from == node || *to == node);
             return self.proxied(own.collect(), node);
         };
-        let one = self.node(one)?;
-        let other = self.node(other)?;
-        if one == other {
+        let first = self.node(first)?;
+        let second = self.node(second)?;
+        if first == second {
             return Err(wrong(format!("{text:?} is not a link: it needs two nodes")));
         }
-        let links = if text.contains('-') { vec![(one, other), (other, one)] } else { vec![(one, other)] };
+        let links =
+            if text.contains('-') { vec![(first, second), (second, first)] } else { vec![(first, second)] };
         let known = links.into_iter().filter(|link| self.links.contains(link)).collect();
-        self.proxied(known, one.max(other))
+        self.proxied(known, first.max(second))
     }
 
     /// Returns `links`, or fails if the list is empty. An empty list means that the connections of `node`

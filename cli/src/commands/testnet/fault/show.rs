@@ -6,11 +6,11 @@ use std::fmt;
 use serde::Serialize;
 use synod_testnet::proxy::{Answer, Effect, Fault, Rule};
 
-use super::place::Places;
+use super::place::Topology;
 
 /// The active faults, printed as text or as JSON.
 #[derive(Debug, Serialize)]
-pub(super) struct Shown {
+pub(super) struct FaultsReport {
     /// The directed network links that are cut, stalled or delayed, as `(from node, to node, effect)`.
     rules: Vec<(usize, usize, Rule)>,
     faults: Vec<Fault>,
@@ -18,15 +18,15 @@ pub(super) struct Shown {
     places: Vec<String>,
 }
 
-impl Shown {
-    pub(super) fn new(answer: Answer, places: &Places) -> Self {
+impl FaultsReport {
+    pub(super) fn new(answer: Answer, topology: &Topology) -> Self {
         let Answer { rules, faults, .. } = answer;
-        let places = faults.iter().map(|fault| place(fault, places)).collect();
+        let places = faults.iter().map(|fault| place(fault, topology)).collect();
         Self { rules, faults, places }
     }
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for FaultsReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.faults.is_empty() {
             return formatter.write_str("no faults: all links and nodes work");
@@ -68,11 +68,11 @@ fn amount(effect: Effect) -> String {
 }
 
 /// Formats a fault's nodes or links in the syntax of the command line.
-fn place(fault: &Fault, places: &Places) -> String {
+fn place(fault: &Fault, topology: &Topology) -> String {
     if fault.links.is_empty() {
         return fault.nodes.iter().map(|node| format!("node{node}")).collect::<Vec<_>>().join(" ");
     }
-    if places.are_all(&fault.links) {
+    if topology.are_all(&fault.links) {
         return "all links".to_owned();
     }
     let links: BTreeSet<_> = fault.links.iter().copied().collect();

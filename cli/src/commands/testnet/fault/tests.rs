@@ -5,16 +5,16 @@
 use synod_testnet::plan::Link;
 use synod_testnet::proxy::{Answer, Effect, Fault};
 
-use super::place::{Places, offset};
-use super::show::Shown;
+use super::place::{Topology, offset};
+use super::show::FaultsReport;
 
 /// Four nodes, and one that joined later.
-fn places() -> Places {
+fn topology() -> Topology {
     let address = ([127, 0, 0, 1], 1).into();
     let pairs = (0..4).flat_map(|from| (0..4).filter(move |to| *to != from).map(move |to| (from, to)));
     let links: Vec<Link> =
         pairs.map(|(from, to)| Link { from, to, listen: address, target: address }).collect();
-    Places::new(5, &links)
+    Topology::new(5, &links)
 }
 
 fn texts(line: &str) -> Vec<String> {
@@ -24,7 +24,7 @@ fn texts(line: &str) -> Vec<String> {
 #[test]
 fn groups_cut_the_links_between_them() {
     let pairs = |line: &str| -> Vec<(usize, usize)> {
-        let links = places().between(&texts(line)).unwrap();
+        let links = topology().between(&texts(line)).unwrap();
         assert!(links.iter().all(|(from, to)| links.contains(&(*to, *from))), "both directions");
         links.into_iter().filter(|(from, to)| from < to).collect()
     };
@@ -33,22 +33,22 @@ fn groups_cut_the_links_between_them() {
     assert_eq!(pairs("0,1,2 2,3"), [(0, 3), (1, 3)], "a bridge");
     assert_eq!(pairs("0,1 1,2 2,3 3,0"), [(0, 2), (1, 3)], "a ring");
     for wrong in ["0,0 1", "0 5", "a 1", "0, 1", "0,1,2,3 0"] {
-        assert!(places().between(&texts(wrong)).is_err(), "{wrong}");
+        assert!(topology().between(&texts(wrong)).is_err(), "{wrong}");
     }
 }
 
 #[test]
 fn links_are_read_in_both_directions_or_one() {
-    let links = |line: &str| places().links(&texts(line)).unwrap();
+    let links = |line: &str| topology().links(&texts(line)).unwrap();
     assert_eq!(links("0-1"), [(0, 1), (1, 0)]);
     assert_eq!(links("0:1 2>3"), [(0, 1), (2, 3)]);
     assert_eq!(links("node0-node1 0-1"), [(0, 1), (1, 0)]);
     assert_eq!(links("2"), [(0, 2), (1, 2), (2, 0), (2, 1), (2, 3), (3, 2)]);
     assert_eq!(links("").len(), 12);
     for wrong in ["1-1", "0-", "0-1-2", "-1", "4", "0-4", "9"] {
-        assert!(places().links(&texts(wrong)).is_err(), "{wrong}");
+        assert!(topology().links(&texts(wrong)).is_err(), "{wrong}");
     }
-    let without_proxy = Places::new(4, &[]);
+    let without_proxy = Topology::new(4, &[]);
     assert!(without_proxy.links(&[]).is_err_and(|error| error.code() == "no_proxy"));
     assert_eq!(without_proxy.nodes_or_all(&[]).unwrap(), [0, 1, 2, 3]);
 }
@@ -69,7 +69,7 @@ fn faults_are_shown_as_they_are_written() {
     let fault = |name: &str, effect, line: &str, ends_in_ms| Fault {
         name: name.to_owned(),
         effect,
-        links: places().links(&texts(line)).unwrap(),
+        links: topology().links(&texts(line)).unwrap(),
         nodes: Vec::new(),
         ends_in_ms,
     };
@@ -86,7 +86,7 @@ fn faults_are_shown_as_they_are_written() {
         },
     ];
     let answer = Answer { rules: Vec::new(), faults, refused: None };
-    let shown = Shown::new(answer, &places()).to_string();
+    let shown = FaultsReport::new(answer, &topology()).to_string();
     let words: Vec<String> =
         shown.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
     let expected = [

@@ -185,7 +185,7 @@ fn skip_later(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
 fn waiting(node: &Node, address: Address) -> Outcome<Vec<PoolEntry>> {
     let mut entries = node.pool(Some(address)).settle()?.entries;
     let others = node.pool(None).settle()?.entries;
-    entries.extend(others.into_iter().filter(|one| one.to == Some(address) && one.sender != address));
+    entries.extend(others.into_iter().filter(|entry| entry.to == Some(address) && entry.sender != address));
     Ok(entries)
 }
 

@@ -274,21 +274,24 @@ fn runs<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
 fn changed_amounts(list: &List<'_>, due: &[&Entry], has_run_name: bool) -> Option<String> {
     let payee = |payment: &RunPayment<'_>| (payment.transfer.token, payment.transfer.to);
     let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.payment)).collect();
-    let is_listed = |one: &RunPayment<'_>| {
-        [None, Some(one.key)].iter().any(|key| claimed.contains(&(one.transfer, *key)))
+    let is_listed = |payment: &RunPayment<'_>| {
+        [None, Some(payment.key)].iter().any(|key| claimed.contains(&(payment.transfer, *key)))
     };
-    let last: HashMap<_, _> = list.bound().map(|one| (payee(&one), &one.origin.run)).collect();
-    let is_recent = |one: &RunPayment<'_>| {
-        let is_of_last_run = !has_run_name && *last[&payee(one)] == one.origin.run;
-        is_of_last_run || one.origin.run == list.origin.run || one.status == Status::Pending
+    let last: HashMap<_, _> = list.bound().map(|payment| (payee(&payment), &payment.origin.run)).collect();
+    let is_recent = |payment: &RunPayment<'_>| {
+        let is_of_last_run = !has_run_name && *last[&payee(payment)] == payment.origin.run;
+        is_of_last_run || payment.origin.run == list.origin.run || payment.status == Status::Pending
     };
-    let unlisted: HashMap<_, _> =
-        list.bound().filter(|one| !is_listed(one) && is_recent(one)).map(|one| (payee(&one), one)).collect();
+    let unlisted: HashMap<_, _> = list
+        .bound()
+        .filter(|payment| !is_listed(payment) && is_recent(payment))
+        .map(|payment| (payee(&payment), payment))
+        .collect();
     let changed = due
         .iter()
         .filter_map(|entry| Some((entry.row, *unlisted.get(&(entry.transfer.token, entry.transfer.to))?)));
     let (rows, earlier): (Vec<usize>, Vec<RunPayment<'_>>) = changed.unzip();
-    let waits = earlier.iter().any(|one| one.status == Status::Pending);
+    let waits = earlier.iter().any(|payment| payment.status == Status::Pending);
     (!rows.is_empty()).then(|| {
         let rows = ranges(rows);
         let runs = runs(earlier.into_iter());

@@ -283,9 +283,10 @@ fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
     let Some(all) = sent.iter().map(inclusion).collect::<Option<Vec<_>>>() else {
         return format!("✓ {amount} in {}, submitted", count(sent.len() as u64, "row"));
     };
-    let (Some(first), Some(last)) =
-        (all.iter().min_by_key(|one| one.height), all.iter().max_by_key(|one| one.height))
-    else {
+    let (Some(first), Some(last)) = (
+        all.iter().min_by_key(|inclusion| inclusion.height),
+        all.iter().max_by_key(|inclusion| inclusion.height),
+    ) else {
         return "nothing was paid now".to_owned();
     };
     let blocks = match first.height == last.height {

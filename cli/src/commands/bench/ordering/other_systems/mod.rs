@@ -111,11 +111,11 @@ fn step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> 
     let shares: Vec<u32> =
         (0..lanes).map(|lane| in_flight / lanes + u32::from(lane < in_flight % lanes)).collect();
     let written = drive(address, &shares, window)?;
-    let acknowledged: u64 = written.iter().map(|one| one.steady).sum();
+    let acknowledged: u64 = written.iter().map(|writes| writes.steady).sum();
     Ok(OtherSystemStep {
         in_flight,
         committed_per_second: acknowledged as f64 / steady.as_secs_f64(),
-        final_after: Percentiles::of(written.into_iter().flat_map(|one| one.times).collect()).into(),
+        final_after: Percentiles::of(written.into_iter().flat_map(|writes| writes.times).collect()).into(),
     })
 }
 
@@ -161,10 +161,10 @@ impl OtherSystemResult {
 /// at the lowest load.
 pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult]) -> String {
     let mut text = String::new();
-    let steps = || beside.iter().flat_map(|one| one.steps.iter().map(move |step| (one.name, step)));
+    let steps = || beside.iter().flat_map(|system| system.steps.iter().map(move |step| (system.name, step)));
     let by_rate = |at: u32| {
         let there = steps().filter(|(_, step)| step.in_flight == at);
-        there.max_by(|one, other| one.1.committed_per_second.total_cmp(&other.1.committed_per_second))
+        there.max_by(|left, right| left.1.committed_per_second.total_cmp(&right.1.committed_per_second))
     };
     let by_time = |at: u32| {
         steps().filter(|(_, step)| step.in_flight == at).min_by_key(|(_, step)| step.final_after.p50)
@@ -176,10 +176,10 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult])
             "at {} in flight, relative to the {:.0}/s of {name}:",
             best.in_flight, best.committed_per_second
         );
-        for one in orderings {
-            if let Some(step) = one.in_flight(best.in_flight) {
+        for ordering in orderings {
+            if let Some(step) = ordering.in_flight(best.in_flight) {
                 let ratio = step.committed_per_second / best.committed_per_second.max(f64::MIN_POSITIVE);
-                let _ = write!(text, " {} {ratio:.2}", one.protocol);
+                let _ = write!(text, " {} {ratio:.2}", ordering.protocol);
             }
         }
         text.push('\n');
@@ -192,9 +192,9 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult])
             best.in_flight,
             p50 / 1e3
         );
-        for one in orderings {
-            if let Some(step) = one.in_flight(best.in_flight) {
-                let _ = write!(text, " {} {:.2}", one.protocol, step.final_after.p50 as f64 / p50);
+        for ordering in orderings {
+            if let Some(step) = ordering.in_flight(best.in_flight) {
+                let _ = write!(text, " {} {:.2}", ordering.protocol, step.final_after.p50 as f64 / p50);
             }
         }
         text.push('\n');
