@@ -17,7 +17,7 @@ use crate::client::access::Access;
 use crate::client::checks::Checking;
 use crate::client::local_node::{LocalNode, switch_command};
 use crate::client::locate::{Located, endpoints, locate, locate_all};
-use crate::client::{CallError, Node, Settle};
+use crate::client::{CallError, Node};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::home::Home;
 use crate::output::Output;
@@ -221,13 +221,13 @@ impl Context {
         let node = self.node()?;
         let others: Vec<Node> = self.nodes()?.into_iter().filter(|other| other.url() != node.url()).collect();
         if others.is_empty() {
-            let status = node.status().settle()?;
+            let status = node.status()?;
             return Ok((node, status));
         }
         let failure = match node.status_within(TIMEOUT) {
             Err(CallError::Silent(failure) | CallError::Denied(failure)) => failure,
             answer => {
-                let status = answer.settle()?;
+                let status = answer?;
                 return Ok((node, status));
             }
         };

@@ -11,7 +11,7 @@ use synod_node::identity::{self, KeyPaths, Password};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange};
 use synod_types::{Address, B256, PublicKey, SecretKey};
 
-use crate::client::{CallError, Settle};
+use crate::client::CallError;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::members::too_many;
@@ -64,7 +64,7 @@ impl CurrentCommittee {
             if !view.ends || begun.elapsed() > TIMEOUT {
                 return Self::of(session, view);
             }
-            session.node.pause(PAUSE).settle()?;
+            session.node.pause(PAUSE)?;
         }
     }
 
@@ -105,7 +105,7 @@ impl CurrentCommittee {
         let begun = Instant::now();
         loop {
             let session = context.session()?;
-            let known = session.node.read_index().settle()?.height;
+            let known = session.node.read_index()?.height;
             let view = Self::committee(&session)?;
             if view.height >= known && !view.ends {
                 return Self::of(session, view);
@@ -132,7 +132,7 @@ impl CurrentCommittee {
                 Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
                     .hint("update synod on that machine, restart the node, and try again"))
             }
-            rules => rules.settle(),
+            rules => rules.map_err(Failure::from),
         }
     }
 

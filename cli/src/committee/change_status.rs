@@ -13,7 +13,7 @@ use synod_types::committee::{
 use synod_types::{Epoch, Height};
 
 use super::change::CurrentCommittee;
-use crate::client::{Node, Settle};
+use crate::client::Node;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::effect::change_made_by;
 
@@ -159,7 +159,7 @@ fn ask(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<ChangeStatu
             ChangeStatus::Ahead(present.epoch)
         });
     }
-    let pruned = node.status().settle()?.base_height;
+    let pruned = node.status()?.base_height;
     let mut at = present.base;
     let mut repeated = None;
     // Walk backwards through the last block of each epoch, until reaching the epoch that the change was

@@ -25,7 +25,7 @@ use synod_types::{Height, PublicKey};
 
 use super::amend::consequences::{Amended, review};
 use super::change::{CurrentCommittee, folder_of_node, ordering_of};
-use crate::client::{CallError, Settle};
+use crate::client::CallError;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_word, shown};
@@ -145,7 +145,7 @@ pub(crate) fn newcomer(
 ) -> Outcome<Member> {
     let candidates = match readiness(context, current) {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => Vec::new(),
-        response => response.settle()?.candidates,
+        response => response?.candidates,
     };
     let reported = candidates.iter().filter(|node| node.key == key).filter_map(|node| node.incarnation).max();
     let in_local_folder = || {
@@ -191,7 +191,7 @@ fn ask(context: &Context, current: &CurrentCommittee, is_switch: bool) -> Outcom
             Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
                 .hint("update synod on that machine, restart the node, and try again"))
         }
-        response => response.settle().map(Some),
+        response => Ok(Some(response?)),
     }
 }
 

@@ -19,7 +19,6 @@ use super::amend::consequences::Amended;
 use super::change::CurrentCommittee;
 use super::change_status::{unless_pending, unless_without_effect};
 use super::mints::{SentMint, mints};
-use crate::client::Settle;
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
@@ -267,7 +266,7 @@ impl SubmissionOptions {
     /// Warns about members that are still disconnected after they have had time to dial a new member.
     fn tell_apart(&self, context: &Context) -> Outcome<()> {
         let time_limit = CONNECT_GRACE_PERIOD.min(self.send.waiting.committee_timeout());
-        let ask = || context.session()?.node.validators().settle();
+        let ask = || context.session()?.node.validators().map_err(Failure::from);
         let progress = context.output.progress("checking the connections between members");
         let apart = members_that_stay_apart(ask, time_limit, REPORTS)?;
         drop(progress);
@@ -280,7 +279,7 @@ impl SubmissionOptions {
         let _progress = context.output.progress("waiting for the next epoch");
         let until = Instant::now() + self.send.waiting.committee_timeout();
         loop {
-            let asked = current.session.node.checked_validators().settle();
+            let asked = current.session.node.checked_validators().map_err(Failure::from);
             let Checked { value: view, check } = asked.map_err(Failure::with_payment_in_flight)?;
             if view.epoch > ending.0 && !matches!(check, Check::Unproven(_)) {
                 return Ok(view);

@@ -13,7 +13,7 @@ use synod_vm::Halt;
 use synod_vm::fork::Fork;
 
 use super::payment::Payment;
-use crate::client::{Settle, refused_locally};
+use crate::client::refused_locally;
 use crate::console;
 use crate::context::{Context, Session};
 use crate::contract::reason::Reason;
@@ -55,7 +55,7 @@ impl Trial<'_> {
             Some(limit) => Ok(limit),
             None if !view.succeeded => self.with_room(view.gas_used),
             None => {
-                let estimate = self.session.node.estimate_gas(&request).settle()?;
+                let estimate = self.session.node.estimate_gas(&request)?;
                 // The state may have changed between the two calls.
                 self.with_room(estimate.gas.unwrap_or(view.gas_used))
             }
@@ -69,7 +69,7 @@ impl Trial<'_> {
     /// Fails if the transaction would fail, unless `force` is set.
     fn call(&self, request: &CallRequest) -> Outcome<Option<CallView>> {
         let progress = self.context.output.progress("simulating the transaction");
-        let tried = self.session.node.call_contract(request).settle();
+        let tried = self.session.node.call_contract(request).map_err(Failure::from);
         drop(progress);
         let view = match tried {
             Err(failure) if failure.code() == codes::LIMIT_EXCEEDED => {
@@ -137,8 +137,8 @@ impl Trial<'_> {
 
     /// Adds a 20% margin to a gas estimate, capped at the network's gas limit for a transaction.
     fn with_room(&self, gas: u64) -> Outcome<u64> {
-        let head = self.session.node.block(BlockReference::Latest, false).settle()?;
-        let cap = self.session.node.fees().settle()?.transaction_gas;
+        let head = self.session.node.block(BlockReference::Latest, false)?;
+        let cap = self.session.node.fees()?.transaction_gas;
         let most = cap.unwrap_or(head.commitment.gas_limit).0.max(gas);
         Ok(gas.saturating_add(gas / 5).min(most).max(TRANSFER_GAS))
     }
@@ -244,7 +244,7 @@ pub(crate) fn demand_success(
     force: bool,
 ) -> Outcome<()> {
     let is_new = || {
-        let view = session.node.transaction(id).settle()?;
+        let view = session.node.transaction(id)?;
         Ok::<_, Failure>(view.status == TransactionStatus::Unknown)
     };
     if !is_call(session, transaction)? || !is_new()? {
@@ -341,8 +341,8 @@ pub(crate) fn demand_gas_offline(
 /// Fails if the node does not respond.
 pub(crate) fn runs_code(session: &Session, address: Address) -> Outcome<bool> {
     let is_in = |fork| Fork::named(fork).precompile(&address).is_some();
-    let is_built_in = is_in(ForkName::NEWEST) && is_in(session.node.fees().settle()?.fork);
-    Ok(is_built_in || session.node.account(address).settle()?.code_hash.is_some())
+    let is_built_in = is_in(ForkName::NEWEST) && is_in(session.node.fees()?.fork);
+    Ok(is_built_in || session.node.account(address)?.code_hash.is_some())
 }
 
 /// Builds the error for an address that should hold a contract but has no code.

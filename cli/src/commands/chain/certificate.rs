@@ -8,7 +8,6 @@ use synod_api::types::{BlockReference, CertificateView};
 use synod_types::Height;
 
 use super::validators::assumption;
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
 
@@ -42,13 +41,13 @@ impl Certificate {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let at = self.height.map(|height| BlockReference::Height(Height(height)));
         let node = context.node()?;
-        let view = node.certificate(at).settle()?;
+        let view = node.certificate(at)?;
         let assumes = match &view.weakest {
             Some(weakest) => Some(weakest.assumes.clone()),
             // Nodes of the first release do not report the assumption. They could not change their ordering,
             // so derive it from the current one.
             None => {
-                let present = node.validators().settle()?;
+                let present = node.validators()?;
                 let is_present = present.epoch == view.position.epoch.0;
                 assumption(&present.ordering).filter(|_| is_present).map(ToOwned::to_owned)
             }

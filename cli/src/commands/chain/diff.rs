@@ -15,8 +15,8 @@ use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::{Address, B256, BlockHash, Height};
 
+use crate::client::Node;
 use crate::client::locate::locate_named;
-use crate::client::{Node, Settle};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, row};
@@ -101,7 +101,7 @@ impl Diff {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let left = ComparedNode::new(&self.left, context)?;
         let right = ComparedNode::new(&self.right, context)?;
-        let hashes = (left.node.status().settle()?.genesis_hash, right.node.status().settle()?.genesis_hash);
+        let hashes = (left.node.status()?.genesis_hash, right.node.status()?.genesis_hash);
         if hashes.0 != hashes.1 {
             return Err(Failure::new(
                 Exit::Verification,
@@ -137,19 +137,19 @@ impl ComparedNode {
     fn new(text: &str, context: &Context) -> Outcome<Self> {
         let (name, located) = locate_named(text, &context.home()?, &context.access)?;
         let node = Node::new(located);
-        let head = node.status().settle()?.head;
+        let head = node.status()?.head;
         Ok(Self { name, node, height: head.height, hash: head.hash })
     }
 
     fn block(&self, height: Height) -> Outcome<BlockView> {
-        self.node.block(BlockReference::Height(height), false).settle()
+        Ok(self.node.block(BlockReference::Height(height), false)?)
     }
 
     /// Returns the senders, recipients and fee recipients of this node's blocks at `heights`.
     fn touched(&self, heights: std::ops::RangeInclusive<u64>) -> Outcome<BTreeSet<Address>> {
         let mut touched = BTreeSet::new();
         for height in heights {
-            let block = self.node.block(BlockReference::Height(Height(height)), true).settle()?;
+            let block = self.node.block(BlockReference::Height(Height(height)), true)?;
             touched.insert(block.commitment.fee_recipient);
             if let BlockTransactions::Full(transactions) = block.transactions {
                 touched.extend(
@@ -195,7 +195,7 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
     let mut accounts = Vec::new();
     for address in &touched {
         let holds = |side: &ComparedNode, at: Height| {
-            side.node.account_at(*address, BlockReference::Height(at)).settle().map(Holding::from)
+            side.node.account_at(*address, BlockReference::Height(at)).map(Holding::from)
         };
         let left = holds(left, at_left)?;
         let right = holds(right, at_right)?;

@@ -11,7 +11,6 @@ use synod_consensus::statement::{Described, describe};
 use synod_consensus::views::evidence::STATEMENT_LIMIT;
 use synod_types::codec;
 
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::{count, shown};
@@ -64,7 +63,7 @@ fn as_object<S: Serializer>(fields: &[(String, String)], serializer: S) -> Resul
 
 impl Evidence {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let found = context.node()?.evidence().settle()?;
+        let found = context.node()?.evidence()?;
         context.output.result(&EvidenceReport(found.into_iter().map(Finding::new).collect()));
         Ok(())
     }

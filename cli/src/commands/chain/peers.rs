@@ -11,7 +11,6 @@ use serde::Serialize;
 use synod_api::types::{CommitteeView, MemberView, PeerView};
 
 use super::connections::{Connections, clock_offset};
-use crate::client::Settle;
 use crate::context::{Context, has_committee};
 use crate::failure::Outcome;
 use crate::members::connections::{members_apart, running};
@@ -73,13 +72,13 @@ enum State {
 impl Peers {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let node = context.node()?;
-        let status = node.status().settle()?;
-        let peers = node.peers().settle()?;
+        let status = node.status()?;
+        let peers = node.peers()?;
         if !has_committee(&status) {
             context.output.result(&Connections::new(&status, peers));
             return Ok(());
         }
-        let view = node.validators().settle()?;
+        let view = node.validators()?;
         context.output.result(&PeersReport::of(&view).with_versions(&status.full_version(), &peers));
         Ok(())
     }

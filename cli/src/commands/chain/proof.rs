@@ -12,7 +12,6 @@ use synod_client::check::proofs;
 use synod_types::address::format_address;
 use synod_types::{BlockHash, Bytes, Height, TransactionId};
 
-use crate::client::Settle;
 use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
@@ -103,7 +102,7 @@ impl Proof {
     fn fetch(&self, session: &Session) -> Outcome<Fetched> {
         let Some(id) = self.payment else {
             let account = session.names.account(self.account.as_deref().unwrap_or_default())?;
-            let proof = session.node.proof(account.address).settle()?;
+            let proof = session.node.proof(account.address)?;
             let text = pretty(&proof);
             let subject = Subject::Address(format_address(&account.address));
             let ProofView { height, block_hash, certificate, .. } = proof;

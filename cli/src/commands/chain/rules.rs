@@ -10,7 +10,6 @@ use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::rules::Role;
 
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::shown;
@@ -51,7 +50,7 @@ impl Rules {
         let session = context.session()?;
         let only = self.account.as_deref().map(|account| session.names.account(account)).transpose()?;
         let parent = self.at.map(|height| BlockReference::Height(Height(height.saturating_sub(1))));
-        let view = session.node.rules(only.map(|account| account.address), parent).settle()?;
+        let view = session.node.rules(only.map(|account| account.address), parent)?;
         let name =
             |address| Ok(session.names.title(address)?.map(|name| name.to_string()).unwrap_or_default());
         let names = view.accounts.iter().map(|listed| name(listed.address)).collect::<Outcome<_>>()?;

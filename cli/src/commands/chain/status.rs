@@ -9,7 +9,6 @@ use synod_api::types::StatusView;
 use synod_types::amount::format_gwei;
 use synod_types::{U256, UnixMillis};
 
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::formats::{ago, hash_rate};
@@ -29,7 +28,7 @@ struct StatusReport(StatusView);
 
 impl Status {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let status = context.node()?.status().settle()?;
+        let status = context.node()?.status()?;
         context.output.result(&StatusReport(status));
         Ok(())
     }

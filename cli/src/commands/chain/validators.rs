@@ -9,7 +9,6 @@ use synod_types::address::format_address;
 use synod_types::committee::fault_model;
 use synod_types::genesis::Ordering;
 
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::{count, shown};
@@ -26,7 +25,7 @@ struct CommitteeReport(CommitteeView);
 
 impl Validators {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        context.output.result(&CommitteeReport(context.node()?.validators().settle()?));
+        context.output.result(&CommitteeReport(context.node()?.validators()?));
         Ok(())
     }
 }

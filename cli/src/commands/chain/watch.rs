@@ -36,7 +36,7 @@ use self::filter::Filter;
 use self::history::History;
 use self::lines::{Line, Printer};
 use crate::client::checks::CheckFlags;
-use crate::client::{CallError, Settle, interrupt};
+use crate::client::{CallError, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::reader::end_with_reader;
@@ -81,7 +81,7 @@ impl Watch {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let (connection, status) = Connection::open(context)?;
         let filter = Filter::resolve([self.account, self.contract].concat(), &connection.names(context)?)?;
-        let history = History::ending_at(&connection.node, &status, connection.tip(&status)).settle()?;
+        let history = History::ending_at(&connection.node, &status, connection.tip(&status))?;
         interrupt::arm();
         end_with_reader();
         let mut feed = (self.failed_calls || !context.output.is_json()).then(FailedCallFeed::new);

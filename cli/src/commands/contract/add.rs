@@ -8,7 +8,6 @@ use synod_api::codes;
 use synod_types::address::format_address;
 
 use super::{ContractSession, interface_of};
-use crate::client::Settle;
 use crate::context::Context;
 use crate::contract::artifact::Artifact;
 use crate::failure::{Failure, Outcome};
@@ -46,7 +45,7 @@ impl Add {
         contracts.book.demand_free(&name, &contracts.session.names)?;
         let address = contracts.session.names.account(&self.address)?.address;
         let abi = self.artifact.as_deref().map(interface_of).transpose()?;
-        if contracts.session.node.code(address).settle()?.code.is_empty() {
+        if contracts.session.node.code(address)?.code.is_empty() {
             context.output.warning(format_args!("there is no contract at {} yet", format_address(&address)));
         }
         let added = Added { name: name.to_string(), address: format_address(&address) };

@@ -11,7 +11,6 @@ use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
 use super::{Asked, ContractSession, Found, Target, proxy};
-use crate::client::Settle;
 use crate::console;
 use crate::context::Context;
 use crate::contract::interface::functions;
@@ -85,7 +84,7 @@ impl CallCommand {
             data: asked.data.clone(),
             ..CallRequest::default()
         };
-        let view = contracts.session.node.call_contract(&request).settle()?;
+        let view = contracts.session.node.call_contract(&request)?;
         console::print_simulated(&context.output, &view.console, !view.succeeded);
         if !view.succeeded {
             return Err(undone(&view, &found, contracts.decoder(context, None)));

@@ -14,7 +14,7 @@ use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, L
 use synod_types::{B256, Height};
 
 use super::{ContractSession, Found, Target, proxy};
-use crate::client::{CallError, Settle, interrupt};
+use crate::client::{CallError, interrupt};
 use crate::context::{Context, Session};
 use crate::contract::event::selectors;
 use crate::decoder::{Decoder, EventLine, UpgradeTracker};
@@ -93,7 +93,7 @@ impl Events {
             return printer.follow();
         }
         // The node caps the range at its tip.
-        printer.print_new(Height(self.to_block.unwrap_or(u64::MAX))).settle()
+        printer.print_new(Height(self.to_block.unwrap_or(u64::MAX))).map_err(Failure::from)
     }
 
     fn filter(&self, found: &Found) -> Outcome<LogsFilter> {
@@ -122,7 +122,7 @@ struct EventPrinter<'a> {
 
 impl EventPrinter<'_> {
     fn follow(&mut self) -> Outcome<()> {
-        self.poll().settle()?;
+        self.poll()?;
         interrupt::arm();
         end_with_reader();
         let mut failures = 0;

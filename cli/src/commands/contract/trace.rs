@@ -11,7 +11,6 @@ use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 
 use super::{ContractSession, interface_of};
-use crate::client::Settle;
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::decoder::{Callee, CodeMatch, DecodedCall, Decoder, Emitter, EventLine};
@@ -63,7 +62,7 @@ impl Trace {
         let contracts = ContractSession::open(context)?;
         let more: Vec<JsonAbi> =
             self.abi.iter().map(|artifact| interface_of(artifact)).collect::<Outcome<_>>()?;
-        let trace = contracts.session.node.trace(self.id).settle()?;
+        let trace = contracts.session.node.trace(self.id)?;
         let decoder = contracts.decoder(context, Some(trace.height)).with_abis(&more);
         let decoded = (0..trace.calls.len()).map(|index| decode(&trace.calls, index, &decoder)).collect();
         context.output.result(&Traced { trace, decoded, code_matches: decoder.take_code_matches() });

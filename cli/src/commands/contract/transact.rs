@@ -15,7 +15,6 @@ use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 
 use super::ContractSession;
-use crate::client::Settle;
 use crate::console;
 use crate::context::Context;
 use crate::contract::reason::Reason;
@@ -174,7 +173,7 @@ impl<'a> Transact<'a> {
     /// Decodes the receipt. The messages, and the reason for a VM halt, are available only from a trace.
     fn effects(&self, view: &TransactionStatusView) -> Effects {
         let Some(receipt) = &view.receipt else { return Effects::default() };
-        let trace = self.contracts.session.node.trace(view.id).settle();
+        let trace = self.contracts.session.node.trace(view.id).map_err(Failure::from);
         let mut effects = Effects { trace_problem: console::trace_problem(&trace), ..Effects::default() };
         let trace = trace.ok();
         let for_target = self.contracts.decoder(self.context, view.height).with_abis(self.abi);

@@ -10,9 +10,8 @@ use synod_types::committee::{Quorums, fault_model};
 use synod_types::genesis::Ordering;
 
 use super::{HealthyReport, check_synced_and_ready, concern_failure, folders, now};
-use crate::client::Settle;
 use crate::context::{Answering, Context};
-use crate::failure::Outcome;
+use crate::failure::{Failure, Outcome};
 use crate::members::connections::members_that_stay_apart;
 use crate::output::{shell_word, shown};
 
@@ -36,7 +35,7 @@ pub(super) fn examine(
 ) -> Outcome<HealthyReport> {
     let status = &answering.status;
     check_synced_and_ready(status)?;
-    let mut view = answering.node.validators().settle()?;
+    let mut view = answering.node.validators()?;
     mark_if_not_voting(&mut view, status, true);
     // A member that lost its vote journal appears offline to other members, so use its own status.
     for witness in witnesses {
@@ -48,7 +47,7 @@ pub(super) fn examine(
     // relayed reports.
     let is_witness = |name: &str| witnesses.iter().any(|witness| witness.name == name);
     if !view.members.iter().all(|member| is_witness(&member.name)) {
-        let query_committee = || answering.node.validators().settle();
+        let query_committee = || answering.node.validators().map_err(Failure::from);
         warnings.extend(members_that_stay_apart(query_committee, CONNECT_GRACE_PERIOD, Duration::ZERO)?);
     }
     // Do not warn twice about a clock that was already compared with this machine's.

@@ -18,7 +18,7 @@ use synod_types::address::address_of;
 use synod_types::amount::SYN;
 
 use super::payer::payer;
-use crate::client::{Settle, interrupt};
+use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::mining::on_demand;
@@ -82,7 +82,7 @@ fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let key = AccountKey::Native(key);
     let wallet = context.wallet()?;
     let lock = locks::lock(&wallet, &session.network, address, &session.node, &context.output)?;
-    let account = session.node.account(address).settle()?;
+    let account = session.node.account(address)?;
     let mut used = account.pending_nonce..account.pending_nonce;
     let height = send_empty_payments(session, context, &key, &account, blocks, &mut used.end);
     // A damaged journal must not keep the network from producing blocks. Its account's next payment reports it.
@@ -105,10 +105,10 @@ fn send_empty_payments(
     let mut height = begin;
     let progress = context.output.progress(bar(0, blocks, "block"));
     while height < begin + blocks {
-        let fees = FeeOptions::default().decide(Some(&session.node.fees().settle()?), TRANSFER_GAS)?;
+        let fees = FeeOptions::default().decide(Some(&session.node.fees()?), TRANSFER_GAS)?;
         let payment = Unsigned::new(account.address, *next_nonce, Call::empty(account.address), &fees);
         let record = signing::sign(payment, &session.network, key)?;
-        session.node.submit(&record.raw).settle()?;
+        session.node.submit(&record.raw)?;
         *next_nonce += 1;
         height = included(session, &record)?;
         progress.say(bar(height.saturating_sub(begin), blocks, "block"));
@@ -120,7 +120,7 @@ fn send_empty_payments(
 fn included(session: &Session, record: &Signed) -> Outcome<u64> {
     let begun = Instant::now();
     loop {
-        let view = session.node.transaction(record.id).settle()?;
+        let view = session.node.transaction(record.id)?;
         if let (TransactionStatus::Included, true, Some(height)) = (view.status, view.settled, view.height) {
             return Ok(height.0);
         }
@@ -130,7 +130,7 @@ fn included(session: &Session, record: &Signed) -> Outcome<u64> {
                 .hint("run `synod doctor` to find the cause")
                 .details(serde_json::json!({"id": record.id.to_string()})));
         }
-        session.node.pause(COMMITTEE_LOOK).settle()?;
+        session.node.pause(COMMITTEE_LOOK)?;
     }
 }
 
@@ -141,7 +141,7 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let begin = if is_on_demand { catch_up(session, &nodes, context)? } else { session.status.head.height.0 };
     let progress = context.output.progress(bar(0, blocks, "block"));
     loop {
-        let status = session.node.status().settle()?;
+        let status = session.node.status()?;
         if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == codes::CHAIN_TIME) {
             return Err(Failure::failed(codes::CHAIN_TIME, shown(&ahead.sentence)).hint(shown(&ahead.hint)));
         }
@@ -153,7 +153,7 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
         if is_on_demand {
             on_demand::extend(&session.node)?;
         } else {
-            session.node.pause(MINED_LOOK).settle()?;
+            session.node.pause(MINED_LOOK)?;
         }
     }
 }
@@ -163,7 +163,7 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
 fn catch_up(session: &Session, nodes: &[StatusView], context: &Context) -> Outcome<u64> {
     let started = Instant::now();
     loop {
-        let status = session.node.status().settle()?;
+        let status = session.node.status()?;
         let Some(ahead) = nodes.iter().find(|node| node.head.height > status.head.height) else {
             return Ok(status.head.height.0);
         };
@@ -174,7 +174,7 @@ fn catch_up(session: &Session, nodes: &[StatusView], context: &Context) -> Outco
             ));
             return Ok(status.head.height.0);
         }
-        session.node.pause(MINED_LOOK).settle()?;
+        session.node.pause(MINED_LOOK)?;
     }
 }
 

@@ -11,7 +11,6 @@ use synod_types::amount::{SYN, parse_amount};
 use synod_types::{Bytes, U256};
 
 use super::payer::payer;
-use crate::client::Settle;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::{Trial, runs_code};
@@ -74,7 +73,7 @@ impl Faucet {
         };
         let mut sent = payment.make(&intent, || gas(&payment, &signer.account(), &to, self.amount))?;
         let (view, paid) = payment.watch(&mut sent)?;
-        let balance = Wei(session.node.account(to.address).settle()?.balance);
+        let balance = Wei(session.node.account(to.address)?.balance);
         payment.report(&mut sent, &Given { paid, balance })?;
         match view.receipt {
             Some(receipt) if !receipt.succeeded => Err(Failure::new(

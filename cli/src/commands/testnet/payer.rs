@@ -5,7 +5,6 @@ use synod_api::types::AccountView;
 use synod_testnet::accounts::dev_accounts;
 use synod_types::rules::Who;
 
-use crate::client::Settle;
 use crate::context::Session;
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -30,7 +29,7 @@ pub(super) fn payer(
     let mut unlisted = None;
     for number in numbers {
         let Some((_, address)) = accounts.get(usize::from(number)) else { continue };
-        if !fits(&session.node.account(*address).settle()?) {
+        if !fits(&session.node.account(*address)?) {
             continue;
         }
         // A node of an earlier release cannot report chain rules, and lets every account send.

@@ -21,7 +21,7 @@ use synod_testnet::rival::RivalNode;
 use synod_types::{B256, BlockHash, Height, TransactionId, UnixMillis};
 
 use super::nodes::{self, ask_all, located};
-use crate::client::{Node, Settle, interrupt};
+use crate::client::{Node, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::on_demand;
@@ -99,7 +99,8 @@ impl Reorg {
             .hint(anew("--ordering pow --mine 0")));
         };
         let node = client(&running[source], context)?;
-        let block_at = |height| node.block(BlockReference::Height(Height(height)), false).settle();
+        let block_at =
+            |height| node.block(BlockReference::Height(Height(height)), false).map_err(Failure::from);
         let dropped: Vec<BlockView> =
             (fork_height + 1..=tip.height.0).map(block_at).collect::<Outcome<_>>()?;
 
@@ -108,7 +109,7 @@ impl Reorg {
         drop(progress);
         interrupt::arm();
         let hash = mine_branch(branch, &dropped, &node, context)?;
-        if node.status().settle()?.head.hash != tip.hash {
+        if node.status()?.head.hash != tip.hash {
             return Err(Failure::failed(
                 codes::STILL_MINING,
                 "the chain grew while the competing branch was mined, so nothing was changed",
@@ -169,7 +170,7 @@ fn agreed_statuses(running: &[Endpoint], context: &Context) -> Outcome<Vec<Statu
     loop {
         let responses = running.iter().zip(ask_all(running, nodes::TIMEOUT, context)?);
         let statuses =
-            responses.map(|(node, response)| response.settle().map_err(|error| error.at(&node.name)));
+            responses.map(|(node, response)| response.map_err(|error| Failure::from(error).at(&node.name)));
         let statuses: Vec<StatusView> = statuses.collect::<Outcome<_>>()?;
         if let Some(miner) = statuses.iter().find(|status| status.mining.is_some()) {
             let message = format!("{} mines continuously, and would race the competing branch", miner.name);
@@ -206,7 +207,7 @@ fn mine_branch(
         append(block.time, block.header.bits)?;
         progress.say(bar(done, total, "block"));
     }
-    let next = node.template(reward_to, None).settle()?;
+    let next = node.template(reward_to, None)?;
     append(UnixMillis(u64::from(next.min_time) * 1000), next.bits)
 }
 
@@ -226,7 +227,7 @@ fn wait_for_block(running: &[Endpoint], height: Height, hash: BlockHash, context
                 )
                 .hint(format!("`synod testnet logs {}` may show why", endpoint.name)));
             }
-            node.pause(POLL).settle()?;
+            node.pause(POLL)?;
         }
     }
     Ok(())
@@ -241,7 +242,7 @@ impl DroppedBlock {
         let mut transactions = Vec::new();
         if let BlockTransactions::Ids(ids) = &block.transactions {
             for &id in ids {
-                transactions.push(DroppedTransaction { id, status: node.transaction(id).settle()?.status });
+                transactions.push(DroppedTransaction { id, status: node.transaction(id)?.status });
             }
         }
         Ok(Self { height: block.height, hash: block.hash, ethereum_hash: block.hash.0, transactions })

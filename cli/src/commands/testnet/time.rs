@@ -13,7 +13,6 @@ use synod_types::UnixMillis;
 
 use super::failure;
 use super::nodes::statuses;
-use crate::client::Settle;
 use crate::context::Context;
 use crate::date;
 use crate::failure::{Failure, Outcome};
@@ -45,7 +44,7 @@ impl Time {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let endpoints = testnet.endpoints().map_err(failure)?;
         let is_own = |status: &StatusView| status.genesis_hash.to_string() == endpoints.genesis_hash;
-        if !context.named_nodes()?.is_empty() && !is_own(&context.node()?.status().settle()?) {
+        if !context.named_nodes()?.is_empty() && !is_own(&context.node()?.status()?) {
             return Err(Failure::failed(
                 codes::NO_TESTNET,
                 "that node does not belong to the local test network",

@@ -8,7 +8,6 @@ use synod_api::codes;
 use synod_types::B256;
 
 use super::source::Source;
-use crate::client::Settle;
 use crate::client::checks::Checking;
 use crate::client::local_node::LocalNode;
 use crate::context::Context;
@@ -73,10 +72,11 @@ impl PinnedNetwork {
                 Some(recorded) => failure.hint(recorded.advice()),
                 None => failure,
             };
-            let mut status = node.status().settle().map_err(|failure| match failure.exit() {
-                Exit::Unreachable => with_advice(failure),
-                _ => failure,
-            })?;
+            let mut status =
+                node.status().map_err(Failure::from).map_err(|failure| match failure.exit() {
+                    Exit::Unreachable => with_advice(failure),
+                    _ => failure,
+                })?;
             if status.genesis_hash == hash && context.checking != Checking::Off {
                 // Take the chain id and the test network flag from the verified genesis, not from the node's
                 // status.

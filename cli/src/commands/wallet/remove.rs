@@ -10,7 +10,6 @@ use synod_types::Address;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
@@ -89,7 +88,7 @@ pub(super) fn stored_key(names: &Names, text: &str) -> Outcome<StoredKey> {
 /// payments.
 fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     let session = context.session()?;
-    let account = session.node.account(address).settle()?;
+    let account = session.node.account(address)?;
     let coins = account.balance.saturating_add(account.immature).saturating_add(account.pending_in);
     let tokens = Holdings::ask(&session, &Token::in_book(&session)?, address, BlockReference::Latest)?;
     tokens.failure.map_or(Ok(()), Err)?;

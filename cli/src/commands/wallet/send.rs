@@ -15,7 +15,6 @@ use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
 use super::sweep::Sweep;
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::{payment_gas, request_for, token_gas, token_warning};
@@ -170,7 +169,7 @@ impl Sending<'_> {
             let request = request_for(self.from.address, &transfer);
             let force = self.command.force;
             let gas = token_gas(&self.payment, request.clone(), &self.command.options.fees, force)?;
-            let warning = match self.payment.session.node.call_contract(&request).settle() {
+            let warning = match self.payment.session.node.call_contract(&request).map_err(Failure::from) {
                 Err(failure) if force && failure.code() == codes::LIMIT_EXCEEDED => None,
                 trial => token_warning(token, &transfer, &trial?, force)?,
             };

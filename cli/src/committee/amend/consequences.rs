@@ -16,7 +16,6 @@ use synod_types::amount::format_syn;
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange};
 use synod_types::rules::{Amendment, Role, RuleError, Setting, Who};
 
-use crate::client::Settle;
 use crate::committee::change::CurrentCommittee;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -42,7 +41,7 @@ pub(in crate::committee) fn review(
         Err(failure) if failure.code() == codes::OLD_RELEASE => return Ok(Vec::new()),
         rules => rules?,
     };
-    let members = current.session.node.validators().settle()?.members.into_iter();
+    let members = current.session.node.validators()?.members.into_iter();
     let leaving = members.filter(|old| change.members.iter().all(|member| member.key != old.key));
     let mut review = Review {
         settings: rules.settings,
@@ -245,7 +244,7 @@ impl Amended {
             return refused(problem.to_owned(), "pay --from a native account");
         }
         let needed = cost_of_change(before) + cost_of_change(after);
-        let balance = current.session.node.account(payer.account().address).settle()?.balance;
+        let balance = current.session.node.account(payer.account().address)?.balance;
         if balance < needed {
             let problem = format!(
                 "the paying account has {} SYN, and needs {} at the new fees",

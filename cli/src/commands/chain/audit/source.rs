@@ -10,7 +10,7 @@ use synod_node::home::GENESIS_FILE;
 use synod_types::{Address, B256, BlockHash, Genesis, Height};
 
 use crate::client::locate::locate_named;
-use crate::client::{CallError, Node, Settle};
+use crate::client::{CallError, Node};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
@@ -44,7 +44,7 @@ impl Source {
             return Self::read(name, &folder);
         }
         let node = Node::new(located);
-        let status = Box::new(node.status().settle()?);
+        let status = Box::new(node.status()?);
         if status.ordering == "pow" {
             return Err(no_committee(&name));
         }
@@ -71,7 +71,7 @@ impl Source {
     /// Returns the genesis of the audited node's network.
     pub(super) fn genesis(&self) -> Outcome<Genesis> {
         match &self.kind {
-            Kind::Node(node, _) => Genesis::from_json(&node.genesis().settle()?.to_string())
+            Kind::Node(node, _) => Genesis::from_json(&node.genesis()?.to_string())
                 .map_err(|error| Failure::failed(codes::BAD_GENESIS, format!("{}: {error}", self.name))),
             Kind::Folder(chain) => Ok(chain.genesis().clone()),
         }
@@ -111,7 +111,7 @@ impl Source {
                 if height > status.head.height {
                     return Ok(None);
                 }
-                let block = node.block(BlockReference::Height(height), false).settle()?;
+                let block = node.block(BlockReference::Height(height), false)?;
                 Ok(Some((height, block.hash)))
             }
         }

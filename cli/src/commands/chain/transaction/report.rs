@@ -14,11 +14,11 @@ use super::activity::ContractActivity;
 use super::cause::Explanation;
 use super::delegations::Delegations;
 use super::token_events::TokenEvents;
+use crate::client::Node;
 use crate::client::checks::{or_not_checked, remark};
-use crate::client::{Node, Settle};
 use crate::date;
 use crate::decoder::{Callee, CodeMatch, Decoder};
-use crate::failure::Outcome;
+use crate::failure::{Failure, Outcome};
 use crate::formats::finality_words;
 use crate::home::Home;
 use crate::output::row;
@@ -70,7 +70,7 @@ pub(in crate::commands::chain) fn trace(
 ) -> Option<Outcome<TraceView>> {
     let receipt = view.receipt.as_ref()?;
     let may_have_run_code = !receipt.succeeded || receipt.gas_used.0 != TRANSFER_GAS;
-    may_have_run_code.then(|| node.trace(view.id).settle())
+    may_have_run_code.then(|| node.trace(view.id).map_err(Failure::from))
 }
 
 impl Reporter<'_> {

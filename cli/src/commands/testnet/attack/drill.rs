@@ -17,7 +17,6 @@ use synod_testnet::soak::leads;
 use super::payments::{Paid, pay};
 use super::witness::{Seen, Witness};
 use super::{begin, client, end, failure, guard, is_voting};
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
@@ -106,10 +105,8 @@ fn catch_up(testnet: &Testnet, absent: &Endpoint, other: &Endpoint) -> Outcome<u
     let goal = client(other)?.status();
     let begun = Instant::now();
     testnet.start(&absent.name).map_err(failure)?;
-    let goal = goal.settle()?.settled_height;
-    until(&format!("{} to catch up", absent.name), || {
-        client(absent)?.status().settle().map(|status| status.settled_height >= goal)
-    })?;
+    let goal = goal?.settled_height;
+    until(&format!("{} to catch up", absent.name), || Ok(client(absent)?.status()?.settled_height >= goal))?;
     Ok(begun.elapsed().as_millis() as u64)
 }
 
@@ -119,9 +116,7 @@ fn restore(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
     // The payments do not use this account, so their nonces cannot conflict.
     let from = format!("dev{}", DEV_ACCOUNTS - 1);
     testnet.synod(&["validator", "rejoin", &liar.name, "--from", &from, "--json"]).map_err(failure)?;
-    until(&format!("{} to vote again", liar.name), || {
-        client(liar)?.status().settle().map(|status| is_voting(&status.facts))
-    })
+    until(&format!("{} to vote again", liar.name), || Ok(is_voting(&client(liar)?.status()?.facts)))
 }
 
 fn until(what: &str, holds: impl Fn() -> Outcome<bool>) -> Outcome<()> {

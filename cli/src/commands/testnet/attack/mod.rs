@@ -29,7 +29,7 @@ use super::failure;
 use super::leader::find_node;
 use super::nodes::client;
 use crate::choice::attacks;
-use crate::client::{CallError, Settle, interrupt};
+use crate::client::interrupt;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -134,7 +134,7 @@ fn begin(testnet: &Testnet, liar: &Endpoint, kind: Attack) -> Outcome<()> {
         }
         Err(error) => {
             end(testnet, liar)?;
-            Err::<(), CallError>(error).settle()
+            Err(Failure::from(error))
         }
     }
 }

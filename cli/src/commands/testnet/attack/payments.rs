@@ -16,7 +16,7 @@ use synod_types::address::address_of;
 use synod_types::{SecretKey, Transaction, TransactionId};
 
 use super::client;
-use crate::client::{CallError, Node, Settle};
+use crate::client::{CallError, Node};
 use crate::failure::{Failure, Outcome};
 
 /// The numbers of the dev accounts that send the payments: `dev4` to `dev7`.
@@ -87,15 +87,15 @@ impl Payer {
     fn new(account: u8, node: &Endpoint, leader: &Endpoint) -> Outcome<Self> {
         let node = client(node)?;
         let leader = client(leader)?;
-        Ok(Self { key: dev_key(account), network: node.status().settle()?, node, leader })
+        Ok(Self { key: dev_key(account), network: node.status()?, node, leader })
     }
 
     fn nonce(&self) -> Outcome<u64> {
-        Ok(self.node.account(address_of(&self.key.public())).settle()?.pending_nonce)
+        Ok(self.node.account(address_of(&self.key.public()))?.pending_nonce)
     }
 
     fn sign(&self, nonce: u64) -> Outcome<(TransactionId, Transaction)> {
-        let fees = self.node.fees().settle()?;
+        let fees = self.node.fees()?;
         let fee = fees.next_base_fee.max(fees.base_fee).saturating_mul(4) + fees.suggested_tip;
         let chain = self.network.chain_id;
         let genesis = self.network.genesis_hash;
@@ -143,7 +143,7 @@ impl Payer {
             if self.node.transaction(id).is_ok_and(|view| view.settled) {
                 return Ok(Some(begun.elapsed()));
             }
-            self.node.pause(PAUSE).settle()?;
+            self.node.pause(PAUSE)?;
         }
         Ok(None)
     }

@@ -22,7 +22,6 @@ use synod_types::{BlockHash, Bytes, Height};
 use super::super::snapshot::{scope, wallet_paths};
 use super::payments::pay_once;
 use super::{client, failure, guard, is_voting};
-use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
@@ -60,7 +59,7 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
             testnet.start(&node.name).map_err(failure)?;
         }
         pay_once(payer, &side[0])?;
-        let certificate = client(&side[0])?.certificate(Some(BlockReference::Height(height))).settle()?;
+        let certificate = client(&side[0])?.certificate(Some(BlockReference::Height(height)))?;
         Ok::<_, Failure>(Final::new(&side[0], certificate, &members))
     };
     let blocks = decide(0, first_half).and_then(|first| Ok([first, decide(1, second_half)?]));
@@ -84,7 +83,7 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
 fn voter(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
     let node = testnet.find(name).map_err(failure)?;
     guard::check(testnet, &node, true)?;
-    if is_voting(&client(&node)?.status().settle()?.facts) && !synod_node::driver::has_lied(&node.folder) {
+    if is_voting(&client(&node)?.status()?.facts) && !synod_node::driver::has_lied(&node.folder) {
         return Ok(node);
     }
     Err(Failure::new(

@@ -19,7 +19,7 @@ use synod_api::types::{HistoryItem, HistoryKinds, HistoryPage, PoolEntry};
 use synod_types::address::format_address;
 use synod_types::{Address, Height};
 
-use crate::client::{Node, Settle};
+use crate::client::Node;
 use crate::context::Context;
 use crate::date::{self, Period};
 use crate::failure::{Failure, Outcome};
@@ -153,7 +153,7 @@ impl History {
         let mut gathered: Option<HistoryPage> = None;
         let mut room = self.limit;
         while room > 0
-            && let Some(mut page) = pages.next(room).settle()?
+            && let Some(mut page) = pages.next(room)?
         {
             let is_last = page.items.last().is_some_and(|item| date::millis(item.time) < period.start);
             page.items.retain(|item| period.contains(&date::millis(item.time)));
@@ -172,7 +172,7 @@ fn skip_later(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
         page.next_cursor.is_some() && page.items.iter().all(|item| date::millis(item.time) >= end)
     };
     let mut ahead = pages.clone();
-    while ahead.next(PAGE).settle()?.is_some_and(is_later) {
+    while ahead.next(PAGE)?.is_some_and(is_later) {
         *pages = ahead.clone();
     }
     Ok(())
@@ -183,8 +183,8 @@ fn skip_later(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
 /// Some incoming transactions may be missing: the node lists all transactions of one sender, but only the
 /// first thousand of the whole mempool.
 fn waiting(node: &Node, address: Address) -> Outcome<Vec<PoolEntry>> {
-    let mut entries = node.pool(Some(address)).settle()?.entries;
-    let others = node.pool(None).settle()?.entries;
+    let mut entries = node.pool(Some(address))?.entries;
+    let others = node.pool(None)?.entries;
     entries.extend(others.into_iter().filter(|entry| entry.to == Some(address) && entry.sender != address));
     Ok(entries)
 }

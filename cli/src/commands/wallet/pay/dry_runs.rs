@@ -12,7 +12,7 @@ use synod_vm::fork::Fork;
 
 use super::Paying;
 use crate::client::batch::BATCH;
-use crate::client::{CallError, Settle, refused_locally};
+use crate::client::{CallError, refused_locally};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::{payment_gas, request_for, token_gas, token_warning};
 use crate::table::{Faults, ranges};
@@ -59,7 +59,7 @@ impl Paying<'_> {
         }
         let rules = match self.payment.session.node.rules(Some(account.address), None) {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => return Ok(()),
-            rules => rules.settle()?,
+            rules => rules?,
         };
         let settings = &rules.settings;
         let next = Height(rules.height.0.saturating_add(1));
@@ -117,7 +117,7 @@ impl Paying<'_> {
         let mut contracts = BTreeSet::new();
         for (done, group) in (0..).step_by(BATCH).zip(recipients.chunks(BATCH)) {
             progress.say(format!("checking {}", bar(done, recipients.len() as u64, "recipient")));
-            for account in session.node.accounts(group).settle()? {
+            for account in session.node.accounts(group)? {
                 let is_built_in = Fork::named(ForkName::NEWEST).precompile(&account.address).is_some();
                 if account.code_hash.is_some()
                     || is_built_in
@@ -148,7 +148,7 @@ impl Paying<'_> {
             progress.say(format!("simulating {}", bar(done, due.len() as u64, "row")));
             let requests: Vec<CallRequest> =
                 group.iter().map(|entry| request_for(from, &entry.transfer)).collect();
-            let views = session.node.calls(&requests, BlockReference::Latest).settle()?;
+            let views = session.node.calls(&requests, BlockReference::Latest)?;
             for ((entry, request), view) in group.iter().zip(requests).zip(views) {
                 let tried = if view.succeeded || self.command.force {
                     token_warning(token, &entry.transfer, &view, self.command.force)

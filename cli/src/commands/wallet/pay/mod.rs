@@ -25,7 +25,7 @@ use synod_types::hash::sha256;
 use self::out::ResultsFile;
 use self::results::Results;
 use self::summary::Summary;
-use crate::client::{Settle, interrupt};
+use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, in_quotes};
@@ -171,7 +171,7 @@ impl Paying<'_> {
         let mut list = List::new(entries, payer, origin);
 
         let progress = context.output.progress("checking the rows");
-        let account = session.node.account(from.address).settle()?;
+        let account = session.node.account(from.address)?;
         let repeated = list.recognise(command.scope(), &command.file).map_err(explain)?;
         if command.options.retry_now {
             list.plan_early_retries();
