@@ -33,7 +33,10 @@ pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> O
 
 /// Describes whether the node has received connections from outside, and the state of its port mapping.
 pub(crate) fn sentence(status: &StatusView) -> Option<String> {
-    let reach = status.reach.as_ref().filter(|_| !status.testnet)?;
+    if status.testnet {
+        return None;
+    }
+    let reach = status.reach.as_ref()?;
     let reached = reached(reach, status.peers);
     // If the node announces an address or has public inbound peers, the operator has opened the port
     // manually.
@@ -117,7 +120,10 @@ fn reached(reach: &ReachView, peers: u32) -> String {
 /// separately.
 pub(crate) fn warning(status: &StatusView) -> Option<&'static str> {
     let votes = status.facts.get("votes").is_some_and(|votes| votes == "true");
-    let reach = status.reach.as_ref().filter(|_| !status.testnet && !votes)?;
+    if status.testnet || votes {
+        return None;
+    }
+    let reach = status.reach.as_ref()?;
     match status.peers {
         1 => Some(
             "this node depends on one peer, and is isolated if that peer leaves; more nodes should \

@@ -116,7 +116,8 @@ impl Review {
     /// Returns a warning for each removed validator whose node stays on the peer allowlist of a permissioned
     /// network. Such a node can still connect and read the chain.
     fn readers(&self) -> impl Iterator<Item = String> {
-        self.nodes.iter().filter(|_| self.settings.closed).filter_map(|(listed, id)| {
+        let allowlist = if self.settings.closed { Some(&self.nodes) } else { None };
+        allowlist.into_iter().flatten().filter_map(|(listed, id)| {
             let (member, _) = self.leaving.iter().find(|(name, peer)| name == listed || *peer == Some(id.to_string()))?;
             Some(format!(
                 "the node of {} is still listed, so it reads this closed network without a member's key; to end that, \

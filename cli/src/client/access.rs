@@ -55,7 +55,9 @@ impl Access {
     /// # Errors
     /// Fails if either file is unreadable or invalid, or if the token would cross a network unencrypted.
     pub(crate) fn apply(&self, mut url: Url) -> Outcome<Url> {
-        if let Some(path) = given(self.rpc_ca.as_ref()).filter(|_| url.is_secure()) {
+        if let Some(path) = given(self.rpc_ca.as_ref())
+            && url.is_secure()
+        {
             url = url.with_roots(self.roots.get_or_init(|| read_roots(&path)).clone()?);
         }
         if !url.has_credentials()

@@ -327,7 +327,11 @@ fn warn_of_missing_families(context: &Context, own: &[Endpoint], listeners: &[So
 fn members(node: &Node) -> Vec<PeerAddress> {
     let is_open = node.rules(None, None).is_ok_and(|rules| !rules.settings.closed);
     let peers = node.peers().unwrap_or_default();
-    let members = node.validators().into_iter().filter(|_| is_open).flat_map(|view| view.members);
+    let committee = node.validators();
+    if !is_open {
+        return Vec::new();
+    }
+    let members = committee.into_iter().flat_map(|view| view.members);
     let members = members.filter_map(|member| {
         let peer = peers.iter().find(|peer| Some(&peer.peer_id) == member.peer_id.as_ref())?;
         let scope = peer.address.parse::<Endpoint>().ok()?.scope()?;

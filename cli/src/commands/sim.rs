@@ -545,7 +545,7 @@ impl fmt::Display for One {
             report.options.seed,
             count(report.nodes as u64, "node")
         )?;
-        let healed = report.healed_height.filter(|_| !report.faults.is_empty());
+        let healed = if report.faults.is_empty() { None } else { report.healed_height };
         writeln!(
             formatter,
             "ran       {} events in {} s of virtual time, {}{}",

@@ -254,10 +254,8 @@ impl Approvers {
             context.output.note(format_args!("signing: {what}"));
         }
         let testnet = current.session.network.testnet;
-        let folders = match self.folders.is_empty() && testnet {
-            true => local_folders(context)?,
-            false => self.folders.clone(),
-        };
+        let folders =
+            if self.folders.is_empty() && testnet { local_folders(context)? } else { self.folders.clone() };
         for folder in folders {
             let failed = |message: String| Failure::failed(codes::VALIDATOR_KEY, message);
             let paths = KeyPaths::of_folder(&folder);

@@ -84,7 +84,8 @@ pub(crate) fn check(
     }
     amended.map_or(Ok(()), |amended| amended.check(context, &readiness, change))?;
     let liars = if present.model == FaultModel::Byzantine { next.liars() } else { None };
-    let stuck = next.no_quorum()?.filter(|_| can_count);
+    let quorum_problem = next.no_quorum()?;
+    let stuck = if can_count { quorum_problem } else { None };
     next.doubts(stuck.is_none()).iter().for_each(|doubt| context.output.warning(doubt));
     let findings = [
         (
@@ -298,7 +299,8 @@ impl Next<'_> {
     fn absence(&self, member: &Member) -> Option<String> {
         let name = shown(&member.name);
         let tip = self.readiness.members.iter().filter_map(|member| member.height).max().unwrap_or(Height(0));
-        let height = match self.answer(&member.key).filter(|_| self.stays(member)) {
+        let report = if self.stays(member) { self.answer(&member.key) } else { None };
+        let height = match report {
             None => match self.candidate(member) {
                 Ok(candidate) => candidate.height,
                 Err(problem) => return Some(format!("{name} joins with this change, and {problem}")),

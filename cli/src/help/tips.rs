@@ -118,9 +118,7 @@ pub(crate) fn for_command(mut error: clap::Error, command: &Command, words: &[St
 
 fn places(command: &Command, word: &str) -> Vec<String> {
     let parts = command.get_subcommands().filter(|part| !part.is_hide_set());
-    let below = parts.flat_map(|part| match part.get_name() == word {
-        true => vec![word.to_owned()],
-        false => places(part, word),
-    });
+    let below = parts
+        .flat_map(|part| if part.get_name() == word { vec![word.to_owned()] } else { places(part, word) });
     below.map(|rest| format!("{} {rest}", command.get_name())).collect()
 }

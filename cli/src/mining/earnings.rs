@@ -50,8 +50,11 @@ impl Earnings {
             item.height > after && matches!(item.kind, HistoryKind::Reward | HistoryKind::Tips)
         });
         let newest = mined.clone().next().map_or(after, |item| item.height);
-        let mature_height =
-            fact("settled_depth").filter(|_| !immature.is_zero()).map(|depth| newest.0.saturating_add(depth));
+        let mature_height = if immature.is_zero() {
+            None
+        } else {
+            fact("settled_depth").map(|depth| newest.0.saturating_add(depth))
+        };
         let blocks = mature_height.map(|height| height.saturating_sub(page.height.0));
         Some(Self {
             earned: Wei(mined.fold(U256::ZERO, |sum, item| sum.saturating_add(item.value))),

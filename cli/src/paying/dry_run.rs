@@ -128,10 +128,11 @@ impl Trial<'_> {
         if runs_code(self.session, to.address)? {
             return Ok(());
         }
-        match self.force {
-            true => self.context.output.warning(no_code(self.session, to, self.book)),
-            false => return Err(unless_forced(no_code(self.session, to, self.book))),
+        let failure = no_code(self.session, to, self.book);
+        if !self.force {
+            return Err(unless_forced(failure));
         }
+        self.context.output.warning(failure);
         Ok(())
     }
 
@@ -176,10 +177,12 @@ pub(crate) fn payment_gas(
         // Funds sent to a contract address without code are lost. Allow that only on a test network, and only
         // once the deployment has executed, so that no code can still appear.
         let is_created = creation(session, to, book).is_some_and(|(_, is_included)| is_included);
-        match force || is_created && session.network.testnet {
-            true => context.output.warning(no_code(session, to, book)),
-            false => return Err(unless_forced(no_code(session, to, book))),
+        let may_send = force || is_created && session.network.testnet;
+        let failure = no_code(session, to, book);
+        if !may_send {
+            return Err(unless_forced(failure));
         }
+        context.output.warning(failure);
     }
     Ok(TRANSFER_GAS)
 }
@@ -384,11 +387,10 @@ pub(crate) fn unless_forced(failure: Failure) -> Failure {
 }
 
 fn would_fail(reason: &Reason, is_limited: bool) -> Failure {
-    let hint = match is_limited {
-        true => {
-            "nothing was sent; try a higher --gas-limit, or send it anyway with --force, and lose the fee if it fails"
-        }
-        false => "nothing was sent; --force sends it anyway, but if it fails, the fee is lost",
+    let hint = if is_limited {
+        "nothing was sent; try a higher --gas-limit, or send it anyway with --force, and lose the fee if it fails"
+    } else {
+        "nothing was sent; --force sends it anyway, but if it fails, the fee is lost"
     };
     Failure::new(Exit::Refused, codes::WOULD_FAIL, format!("this would fail: {reason}"))
         .hint(hint)

@@ -474,10 +474,7 @@ impl fmt::Display for Paid {
                     None => "? unclear:",
                 };
                 let settled = self.status == "settled";
-                let depth = match self.is_certified {
-                    true => "final".to_owned(),
-                    false => depth_words(depth, settled),
-                };
+                let depth = if self.is_certified { "final".to_owned() } else { depth_words(depth, settled) };
                 writeln!(formatter, "{mark} {title}, in block {height}, {depth}")?;
             }
             _ if self.status == "unknown" => {

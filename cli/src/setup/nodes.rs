@@ -308,7 +308,9 @@ impl Configured {
             };
             write(CONFIG_FILE, config.to_toml(), config.getwork.enabled)?;
             write(GENESIS_FILE, genesis.to_json() + "\n", false)?;
-            warnings.extend(config.warnings(genesis).into_iter().filter(|_| index == 0));
+            if index == 0 {
+                warnings.extend(config.warnings(genesis));
+            }
             let name = keys.peer;
             made.push(MadeNode {
                 name: config.name.clone(),

@@ -49,11 +49,10 @@ pub(crate) struct Choice {
 pub(crate) fn what_is_missing(text: &str, choice: Choice) -> Next {
     if text.contains('{') {
         let document = serde_json::from_str::<IgnoredAny>(&files::json(text));
-        return match document.is_err_and(|error| error.is_eof()) {
-            true => Next::More(
-                "The JSON document is incomplete. Type the rest, or press Enter to stop:".to_owned(),
-            ),
-            false => Next::End,
+        return if document.is_err_and(|error| error.is_eof()) {
+            Next::More("The JSON document is incomplete. Type the rest, or press Enter to stop:".to_owned())
+        } else {
+            Next::End
         };
     }
     if let Some(digits) = digits(text).filter(|digits| *digits < SEED_DIGITS) {
@@ -187,7 +186,7 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
             // The document has the address of the first account only.
             (Some(mnemonic), _) => {
                 let words = words(&mnemonic)?;
-                let named = exported.address.filter(|_| index == 0);
+                let named = if index == 0 { exported.address } else { None };
                 (Box::new(move |kind| Ok(words.account_key(kind, index))), named)
             }
             (None, Some(digits)) => {

@@ -129,7 +129,7 @@ impl Attacks {
         }
         // False sync responses only matter to a member that lags, so one honest member is stopped for a
         // while.
-        let absent = nodes.last().filter(|_| attack == Some(Attack::LyingSync));
+        let absent = if attack == Some(Attack::LyingSync) { nodes.last() } else { None };
         let loaded = &urls[..urls.len() - usize::from(absent.is_some())];
         let begun = Instant::now();
         let length = self.length;

@@ -186,10 +186,13 @@ impl Transfers {
         }
         let terms = Terms::of(&status, &mut connection)?;
         progress.say("funding the paying accounts");
-        let funded = |count, recipients: u32| match self.token {
-            true => Holders::funded(count, &terms, &network).map(Senders::Token),
-            false => Payers::funded(count, &terms, &network)
-                .map(|payers| Senders::Native(payers.paying(recipients))),
+        let funded = |count, recipients: u32| {
+            if self.token {
+                Holders::funded(count, &terms, &network).map(Senders::Token)
+            } else {
+                Payers::funded(count, &terms, &network)
+                    .map(|payers| Senders::Native(payers.paying(recipients)))
+            }
         };
         let mut payers = funded(self.senders, accounts)?;
         if accounts > 0 {
@@ -200,8 +203,8 @@ impl Transfers {
         }
         // Every node verifies every signature, and the local nodes share this machine's cores.
         let read_limit = || {
-            let readings = (0..READINGS).filter(|_| named.is_empty());
-            readings
+            let readings = if named.is_empty() { READINGS } else { 0 };
+            (0..readings)
                 .map(|_| checks_per_second(self.token, &terms) / network.nodes.len() as f64)
                 .collect::<Vec<_>>()
         };
@@ -307,9 +310,12 @@ impl Transfers {
 /// as `bench verify` does.
 fn checks_per_second(token: bool, terms: &Terms) -> f64 {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    let measure = || match token {
-        true => holders::recoveries_per_second(terms),
-        false => synod_ledger::bench::verifications_per_second(1_024, 8),
+    let measure = || {
+        if token {
+            holders::recoveries_per_second(terms)
+        } else {
+            synod_ledger::bench::verifications_per_second(1_024, 8)
+        }
     };
     std::thread::scope(|scope| {
         let threads: Vec<_> = (0..cores).map(|_| scope.spawn(measure)).collect();

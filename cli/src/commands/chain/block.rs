@@ -89,14 +89,11 @@ impl fmt::Display for BlockReport {
         writeln!(formatter, "  gas      {used} of {limit}, base fee {base_fee} gwei")?;
         writeln!(formatter, "  size     {} bytes", block.size)?;
         writeln!(formatter, "  state    {}", commitment.state_root)?;
-        match has_committee {
-            true => {
-                let Position { epoch, slot } = commitment.position;
-                writeln!(formatter, "  slot     {slot} of epoch {epoch}")?;
-            }
-            false => {
-                writeln!(formatter, "  bits     {:#010x}, nonce {}", block.header.bits, block.header.nonce)?;
-            }
+        if *has_committee {
+            let Position { epoch, slot } = commitment.position;
+            writeln!(formatter, "  slot     {slot} of epoch {epoch}")?;
+        } else {
+            writeln!(formatter, "  bits     {:#010x}, nonce {}", block.header.bits, block.header.nonce)?;
         }
         match &block.transactions {
             BlockTransactions::Ids(ids) => list(formatter, ids.iter().map(ToString::to_string)),

@@ -49,7 +49,7 @@ impl Certificate {
             None => {
                 let present = node.validators()?;
                 let is_present = present.epoch == view.position.epoch.0;
-                assumption(&present.ordering).filter(|_| is_present).map(ToOwned::to_owned)
+                if is_present { assumption(&present.ordering).map(ToOwned::to_owned) } else { None }
             }
         };
         let asked = self.height.unwrap_or(view.height.0);

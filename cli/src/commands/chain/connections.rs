@@ -20,7 +20,7 @@ pub(super) struct Connections {
 
 impl Connections {
     pub(super) fn new(status: &StatusView, peers: Vec<PeerView>) -> Self {
-        let isolation = status.isolation().filter(|_| peers.is_empty());
+        let isolation = if peers.is_empty() { status.isolation() } else { None };
         Self { peers, isolated: isolation.is_some(), isolation }
     }
 }

@@ -98,11 +98,11 @@ impl PeersReport {
                 (_, _, true) => State::Elsewhere,
                 _ => State::NotHeard,
             },
-            connected_to: member
-                .connected_to
-                .as_ref()
-                .filter(|_| running.contains(&member.index))
-                .map(|others| others.iter().filter_map(name).collect()),
+            connected_to: if running.contains(&member.index) {
+                member.connected_to.as_ref().map(|others| others.iter().filter_map(name).collect())
+            } else {
+                None
+            },
             addresses: member.addresses.clone(),
             peer_id: member.peer_id.clone(),
             version: None,

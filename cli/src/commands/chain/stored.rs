@@ -88,8 +88,11 @@ pub(crate) struct Import {
 /// of a node on the local network.
 pub(super) fn node_folder(named: &Path, context: &Context) -> Outcome<PathBuf> {
     let testnet = context.home()?.testnet();
-    let beside =
-        named.parent().filter(|_| named.ends_with("node.toml")).map(|folder| Path::new(".").join(folder));
+    let beside = if named.ends_with("node.toml") {
+        named.parent().map(|folder| Path::new(".").join(folder))
+    } else {
+        None
+    };
     let local = [testnet.join(named), testnet.join(format!("node{}", named.display()))];
     let mut candidates = [named.to_owned()].into_iter().chain(beside).chain(local);
     candidates
@@ -318,11 +321,10 @@ fn other_branch_hint(folder: &Path, archive: &Path, is_longer: bool) -> String {
             .with_added_extension(archive.extension().unwrap_or_default())
     };
     let unused = (2..u32::MAX).map(numbered).find(|path| !path.exists()).unwrap_or_default();
-    let cause = match is_longer {
-        true => {
-            "if the node is still catching up, repeat this command later. Otherwise a reorganisation has dropped"
-        }
-        false => "a reorganisation has dropped",
+    let cause = if is_longer {
+        "if the node is still catching up, repeat this command later. Otherwise a reorganisation has dropped"
+    } else {
+        "a reorganisation has dropped"
     };
     format!(
         "{cause} the archive's last blocks, so export the whole chain to a new file: `synod chain export {} {}`",

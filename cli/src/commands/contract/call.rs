@@ -118,9 +118,10 @@ fn undone(view: &CallView, found: &Found, decoder: Decoder<'_>) -> Failure {
 
 /// Fails if the called account has no code. Every call to such an account succeeds with empty output.
 fn demand_code(found: &Found, contracts: &ContractSession) -> Outcome<()> {
-    match runs_code(&contracts.session, found.account.address)? {
-        true => Ok(()),
-        false => Err(no_code(&contracts.session, &found.account, &contracts.book)),
+    if runs_code(&contracts.session, found.account.address)? {
+        Ok(())
+    } else {
+        Err(no_code(&contracts.session, &found.account, &contracts.book))
     }
 }
 
@@ -148,9 +149,10 @@ impl Answer {
 
 impl fmt::Display for Answer {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.texts.is_empty() {
-            true => formatter.write_str("✓ the call would succeed; it returns nothing"),
-            false => formatter.write_str(&self.texts.join("\n")),
+        if self.texts.is_empty() {
+            formatter.write_str("✓ the call would succeed; it returns nothing")
+        } else {
+            formatter.write_str(&self.texts.join("\n"))
         }
     }
 }

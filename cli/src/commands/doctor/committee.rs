@@ -132,9 +132,10 @@ fn removal_advice(view: &CommitteeView, member_name: &str) -> String {
     let model = Ordering::from_name(&view.ordering).and_then(fault_model);
     let member_name = shell_word(member_name);
     let replace = format!("`synod validator replace {member_name}` replaces it with a new key");
-    match model.is_some_and(|model| Quorums::new(view.members.len() - 1, model).is_ok()) {
-        true => format!("`synod validator remove {member_name}` removes it, and {replace}"),
-        false => replace,
+    if model.is_some_and(|model| Quorums::new(view.members.len() - 1, model).is_ok()) {
+        format!("`synod validator remove {member_name}` removes it, and {replace}")
+    } else {
+        replace
     }
 }
 

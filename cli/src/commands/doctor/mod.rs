@@ -250,11 +250,12 @@ fn check_synced_and_ready(status: &StatusView) -> Outcome<()> {
                 sync.waiting_for
             ),
         )
-        .hint(match has_committee(status) {
-            true => format!(
+        .hint(if has_committee(status) {
+            format!(
                 "{wait}. If it makes no progress, check its peers, and the MTU of its link (`ping -M do -s 1472 HOST`)"
-            ),
-            false => format!("{wait}. If it makes no progress, {}", crate::reach::ASK_FOR_BLOCKS),
+            )
+        } else {
+            format!("{wait}. If it makes no progress, {}", crate::reach::ASK_FOR_BLOCKS)
         }));
     }
     // Problems that stop the committee are diagnosed separately.

@@ -113,7 +113,8 @@ fn number(json: &RawValue) -> Option<U256> {
     let text = json.get().trim_matches('"');
     match text.strip_prefix("0x").or(text.strip_prefix("0X")) {
         Some(hex) => digits(hex, 16),
-        None => digits(text, 10).filter(|_| !text.is_empty()),
+        None if text.is_empty() => None,
+        None => digits(text, 10),
     }
 }
 
@@ -124,7 +125,7 @@ fn word(text: &str) -> Option<B256> {
 
 fn digits(text: &str, radix: u32) -> Option<U256> {
     let is_plain = text.chars().all(|digit| digit.is_digit(radix));
-    U256::from_str_radix(text, u64::from(radix)).ok().filter(|_| is_plain)
+    if is_plain { U256::from_str_radix(text, u64::from(radix)).ok() } else { None }
 }
 
 fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Outcome<T> {

@@ -186,9 +186,10 @@ impl Join {
             .with_keys(genesis.ordering.has_committee(), &self.password)?
             .configure(settings, genesis)?;
         nodes.demand_free()?;
-        let password = match nodes.need_password() {
-            true => self.password.choose(nodes.whose(), &context.output)?,
-            false => self.password.ask(nodes.whose())?,
+        let password = if nodes.need_password() {
+            self.password.choose(nodes.whose(), &context.output)?
+        } else {
+            self.password.ask(nodes.whose())?
         };
         nodes.write(genesis, Some(&password))?;
         Ok(password)

@@ -92,7 +92,7 @@ impl Joined {
             rpc: local_url(config.rpc.listen),
             page: local_url(config.web.listen),
             switch_wallet: None,
-            reward_to: config.mining.reward_to.filter(|_| !genesis.ordering.has_committee()),
+            reward_to: if genesis.ordering.has_committee() { None } else { config.mining.reward_to },
             folder: config.folder.clone(),
         }
     }

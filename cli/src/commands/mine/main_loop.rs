@@ -159,7 +159,8 @@ impl<'a> MiningLoop<'a> {
 
     fn solve(&mut self, solution: &Solution) -> Outcome<()> {
         let is_current = solution.job == JobId(self.jobs);
-        let Some((node, template)) = self.template.take_if(|_| is_current) else {
+        let solved = if is_current { self.template.take() } else { None };
+        let Some((node, template)) = solved else {
             self.miss("a new block arrived first".to_owned());
             return Ok(());
         };

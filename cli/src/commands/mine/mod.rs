@@ -79,12 +79,13 @@ impl Mine {
                 "a committee orders this network ({}), so there is nothing to mine",
                 session.status.ordering
             );
-            let hint = match session.network.testnet {
-                true => format!(
+            let hint = if session.network.testnet {
+                format!(
                     "payments become final without mining; for a mined network, {}",
                     anew("--ordering pow")
-                ),
-                false => "payments become final without mining; members earn the tips".to_owned(),
+                )
+            } else {
+                "payments become final without mining; members earn the tips".to_owned()
             };
             return Err(Failure::failed(codes::NO_MINING, message).hint(hint));
         }

@@ -60,10 +60,10 @@ impl ChangePassword {
         // instead, because an interrupted run may already have re-encrypted the keys.
         let opened: Vec<_> =
             sealed.iter().map(|(path, file)| open(path, file, &old)).collect::<Outcome<_>>()?;
-        let new = match opened.iter().any(Option::is_some) || self.passwords.has_new_file() {
-            true => self.passwords.choose(KEYS, &context.output)?,
-            false => return Err(wrong_password(&sealed[0].0)),
-        };
+        if opened.iter().all(Option::is_none) && !self.passwords.has_new_file() {
+            return Err(wrong_password(&sealed[0].0));
+        }
+        let new = self.passwords.choose(KEYS, &context.output)?;
         let in_use = KeyPaths::of_folder(&self.folder).all();
         let mut keys = Vec::new();
         for ((path, file), key) in sealed.iter().zip(opened) {
@@ -137,12 +137,11 @@ impl ChangePassword {
     /// rotation, a running node decrypts the new validator key with the password that it was started with,
     /// and renames its key files.
     fn demand_stopped(&self) -> Outcome<()> {
-        match self.folder.join("lock").exists() && home::is_locked(&self.folder) {
-            true => {
-                Err(Failure::failed(codes::LOCKED, format!("a node is running in {}", self.folder.display()))
-                    .hint("stop the node, change the password, and start the node with the new password"))
-            }
-            false => Ok(()),
+        if self.folder.join("lock").exists() && home::is_locked(&self.folder) {
+            Err(Failure::failed(codes::LOCKED, format!("a node is running in {}", self.folder.display()))
+                .hint("stop the node, change the password, and start the node with the new password"))
+        } else {
+            Ok(())
         }
     }
 }

@@ -62,9 +62,10 @@ impl Mine {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         interrupt::arm();
-        let height = match session.network_has_committee() {
-            true => order(&session, context, self.blocks)?,
-            false => wait(&session, context, self.blocks)?,
+        let height = if session.network_has_committee() {
+            order(&session, context, self.blocks)?
+        } else {
+            wait(&session, context, self.blocks)?
         };
         context.output.result(&Made { blocks: self.blocks, height });
         Ok(())

@@ -156,9 +156,10 @@ impl Flags {
                 ..old.consortium.clone()
             },
         };
-        match ordering.has_committee() {
-            true => Options { mining_threads: 0, ..options },
-            false => Options { heartbeat: Span::default(), consortium: Consortium::default(), ..options },
+        if ordering.has_committee() {
+            Options { mining_threads: 0, ..options }
+        } else {
+            Options { heartbeat: Span::default(), consortium: Consortium::default(), ..options }
         }
     }
 

@@ -133,7 +133,10 @@ type Shares = Vec<(Address, U256)>;
 /// account receives all contract balances instead.
 fn share(found: &CertifiedBalances, heir: Option<Address>) -> (Shares, Shares) {
     let mut balances = found.accounts.clone();
-    let Some(heir) = heir.filter(|_| !found.contracts.is_empty()) else {
+    if found.contracts.is_empty() {
+        return (balances, Vec::new());
+    }
+    let Some(heir) = heir else {
         return (balances, found.contracts.clone());
     };
     let inherited = sum(&found.contracts);

@@ -150,7 +150,8 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
 fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<(PublicKey, PathBuf)> {
     let paths = KeyPaths::of_folder(folder);
     let failed = |error: identity::IdentityError| Failure::failed(codes::VALIDATOR_KEY, error.to_string());
-    let genesis = read_genesis(folder).ok().filter(|_| paths.node().exists()).ok_or_else(|| {
+    let genesis = if paths.node().exists() { read_genesis(folder).ok() } else { None };
+    let genesis = genesis.ok_or_else(|| {
         Failure::usage(codes::NO_FOLDER, format!("{} is not a node's data directory", folder.display())).hint(
             "if the member has lost its data directory, `synod init FOLDER --genesis genesis.json` \
                  creates a new one with a new key",

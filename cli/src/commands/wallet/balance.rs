@@ -203,10 +203,12 @@ impl fmt::Display for Held {
         for (index, (title, Wei(amount), sign)) in lines.into_iter().enumerate() {
             if index == 0 || !amount.is_zero() {
                 write!(formatter, "  {title:<10} {:>width$} SYN", format!("{sign}{}", format_syn(amount)))?;
-                match self.maturity.filter(|_| title == "immature") {
-                    Some(maturity) => writeln!(formatter, "  {maturity}")?,
-                    None => writeln!(formatter)?,
+                if title == "immature"
+                    && let Some(maturity) = self.maturity
+                {
+                    write!(formatter, "  {maturity}")?;
                 }
+                writeln!(formatter)?;
             }
         }
         for line in &self.token_lines {

@@ -146,9 +146,10 @@ impl Entry {
 impl fmt::Display for Changed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Entry { name, address, .. } = &self.contact;
-        match self.removed {
-            true => write!(formatter, "✓ removed {name}, which was {address}"),
-            false => write!(formatter, "✓ {name} is {address}"),
+        if self.removed {
+            write!(formatter, "✓ removed {name}, which was {address}")
+        } else {
+            write!(formatter, "✓ {name} is {address}")
         }
     }
 }

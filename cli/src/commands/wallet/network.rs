@@ -42,7 +42,8 @@ pub(crate) struct PinnedNetwork {
 
 fn short_hash(text: &str) -> Result<String, String> {
     let digits = text.trim().trim_start_matches("0x").to_ascii_lowercase();
-    let short = digits.get(..8).filter(|_| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
+    let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    let short = if is_hex { digits.get(..8) } else { None };
     short
         .map(str::to_owned)
         .ok_or_else(|| "give at least the first eight hex digits of the genesis hash".to_owned())

@@ -151,7 +151,9 @@ fn already_included(
     let mut payer = payment.reader()?;
     payer.synchronise_for_listing()?;
     let is_recorded = payer.store.slot(nonce)?.is_some_and(|slot| slot.attempt_with_id(id).is_some());
-    let Some(current) = payer.store.locate_current(id)?.filter(|_| is_recorded) else {
+    let current = payer.store.locate_current(id)?;
+    let current = if is_recorded { current } else { None };
+    let Some(current) = current else {
         return Ok(failure(message).hint(look_up));
     };
     let record = payer.journal().record(current);
@@ -246,7 +248,7 @@ fn explain_loss(
         payment.session.node.warn(warning);
     }
     let needs_decision = matches!(status, Status::Ambiguous(_) | Status::Unknown);
-    let error = PaymentError::of_status(journal, original).filter(|_| needs_decision);
+    let error = if needs_decision { PaymentError::of_status(journal, original) } else { None };
     Err(error.map_or(failure, |error| Rerun::Cancels.explain(error)))
 }
 

@@ -63,9 +63,10 @@ impl Sweep<'_> {
         // subtract the real fee.
         let gas = gas_for(after_fee(TRANSFER_GAS)?.min(self.limit))?;
         let value = after_fee(gas)?.min(self.limit);
-        let action = match value == self.limit {
-            true => "send all that the account could spend when this payment began",
-            false => "send all that the account can spend",
+        let action = if value == self.limit {
+            "send all that the account could spend when this payment began"
+        } else {
+            "send all that the account can spend"
         };
         let intent = Intent {
             signer: self.signer,

@@ -93,7 +93,9 @@ impl Members {
                     leader = leader.or(view.leads.then_some(at));
                 }
             }
-            if let Some(leader) = leader.filter(|_| connected == self.urls.len()) {
+            if let Some(leader) = leader
+                && connected == self.urls.len()
+            {
                 self.leader = leader;
                 return Ok(());
             }

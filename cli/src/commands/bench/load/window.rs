@@ -49,7 +49,10 @@ pub(crate) fn keep(
     loop {
         let now = Instant::now();
         let mut items = Vec::new();
-        for (payer, nonce) in free.drain(..).filter(|_| now < end) {
+        if now >= end {
+            free.clear();
+        }
+        for (payer, nonce) in free.drain(..) {
             let to = payers[(payer + 1) % payers.len()].1;
             let (id, transfer) = terms.transfer(&payers[payer].0, nonce, to, U256::ONE);
             in_flight.insert(id, (payer, nonce, now));

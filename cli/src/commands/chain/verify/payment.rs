@@ -46,7 +46,9 @@ pub(super) fn write_payment(payment: &ProvenPayment, formatter: &mut fmt::Format
     };
     let from = format_address(&payment.transaction.sender);
     let called = recipient(payment.transaction.to);
-    match payment.intended_recipient().filter(|_| payment.transaction.value.is_zero()) {
+    let token_recipient =
+        if payment.transaction.value.is_zero() { payment.intended_recipient() } else { None };
+    match token_recipient {
         Some(to) => {
             writeln!(formatter, "{mark} {from} {verb} {} in the token {called}", format_address(&to))?;
         }

@@ -76,10 +76,14 @@ fn place(fault: &Fault, topology: &Topology) -> String {
         return "all links".to_owned();
     }
     let links: BTreeSet<_> = fault.links.iter().copied().collect();
-    let shown = links.iter().filter_map(|(from, to)| match links.contains(&(*to, *from)) {
-        true if from < to => Some(format!("{from}-{to}")),
-        true => None,
-        false => Some(format!("{from}:{to}")),
+    let shown = links.iter().filter_map(|(from, to)| {
+        if !links.contains(&(*to, *from)) {
+            Some(format!("{from}:{to}"))
+        } else if from < to {
+            Some(format!("{from}-{to}"))
+        } else {
+            None
+        }
     });
     shown.collect::<Vec<_>>().join(" ")
 }

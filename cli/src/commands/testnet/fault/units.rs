@@ -19,7 +19,7 @@ pub(super) fn kilobits(text: &str) -> Result<u64, &'static str> {
     let units =
         [("kbit", 1.0), ("kbit/s", 1.0), ("kbps", 1.0), ("mbit", 1e3), ("mbit/s", 1e3), ("mbps", 1e3)];
     // A capital B means bytes, so reject it instead of reading it as bits.
-    let bits = number(text, &units, 8..=10_000_000).filter(|_| !text.contains("Bps"));
+    let bits = if text.contains("Bps") { None } else { number(text, &units, 8..=10_000_000) };
     bits.ok_or("write a bandwidth such as 256kbit/s or 2Mbit/s, from 8 kbit/s to 10000 Mbit/s")
 }
 

@@ -56,9 +56,10 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
         _ => counterparty(book, is_out, other)?,
     };
     let session = book.session;
-    let depth = match session.network_has_committee() && item.height <= session.status.settled_height {
-        true => "final".to_owned(),
-        false => depth_words(item.depth, false),
+    let depth = if session.network_has_committee() && item.height <= session.status.settled_height {
+        "final".to_owned()
+    } else {
+        depth_words(item.depth, false)
     };
     let parts = [
         Some(format!("{} UTC  {amount}  {counterparty}", date::brief(item.time))),

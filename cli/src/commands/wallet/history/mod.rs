@@ -160,7 +160,7 @@ impl History {
             room = if is_last { 0 } else { room.saturating_sub(page.items.len() as u32) };
             let all = gathered.get_or_insert_with(|| HistoryPage { items: Vec::new(), ..page.clone() });
             all.items.append(&mut page.items);
-            all.next_cursor = page.next_cursor.filter(|_| !is_last);
+            all.next_cursor = if is_last { None } else { page.next_cursor };
         }
         Ok(gathered.expect("a history has a first page"))
     }

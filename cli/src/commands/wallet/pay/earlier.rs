@@ -37,7 +37,10 @@ impl Paying<'_> {
     /// user may have mistyped the `--run` name when trying to resume the earlier batch, and would then pay
     /// twice.
     pub(super) fn demand_no_pending_twin(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
-        let Some(name) = self.command.run.as_ref().filter(|_| list.is_new_run) else {
+        if !list.is_new_run {
+            return Ok(());
+        }
+        let Some(name) = self.command.run.as_ref() else {
             return Ok(());
         };
         let is_held = |payment: &RunPayment<'_>| payment.key.nonce < account.pending_nonce;
@@ -54,16 +57,14 @@ impl Paying<'_> {
         );
         // Suggest the other run's name only for the same file. With a different file, it would pay the new
         // rows in the wrong run.
-        let mut hint = match first.origin.list == list.origin.list {
-            true => format!(
-                "unless this money is owed twice, finish that run instead: `{}`",
-                this_command_with(run)
-            ),
-            false => format!(
+        let mut hint = if first.origin.list == list.origin.list {
+            format!("unless this money is owed twice, finish that run instead: `{}`", this_command_with(run))
+        } else {
+            format!(
                 "finish that run with its own file, and start this run only if it is a different \
                  list; `synod wallet runs {}` shows the pending run's rows",
                 shell_word(run)
-            ),
+            )
         };
         if !twins.iter().any(|(_, twin)| is_held(twin)) {
             hint += "; if you have abandoned that run, add --force, which gives up its equal rows";

@@ -122,7 +122,7 @@ impl Pay {
             context.output.note(token.decimals_line());
         }
         let first = table.rows.first().and_then(|row| row.token);
-        let main = first.filter(|_| table.rows.iter().all(|row| row.token == first));
+        let main = if table.rows.iter().all(|row| row.token == first) { first } else { None };
         let seen = suggested(&session.node)?;
         let fees = self.options.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let payment = self.options.payment(context, &session, signer.account().address)?;

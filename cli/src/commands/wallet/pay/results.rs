@@ -136,12 +136,16 @@ impl<'a> Overview<'a> {
     pub(super) fn new(paying: &Paying<'_>, list: &'a List<'_>, summary: &'a Summary<'_>) -> Self {
         let all = sums(list.entries.iter().map(|entry| entry.transfer));
         let total = all.get(&paying.main).copied().unwrap_or_default();
-        let shown = list.entries.iter().filter(|_| paying.payment.context.output.is_json());
+        let rows = if paying.payment.context.output.is_json() {
+            list.entries.iter().map(|entry| Line::new(paying, list, entry)).collect()
+        } else {
+            Vec::new()
+        };
         Self {
             from: format_address(&paying.signer.account().address),
             run: &list.origin.run,
             token: paying.assets.of(paying.main).token().map(|token| token.amount(total)),
-            rows: shown.map(|entry| Line::new(paying, list, entry)).collect(),
+            rows,
             total: total.to_string(),
             totals: paying.assets.totals(&all),
             again: summary.repeated,
@@ -289,9 +293,10 @@ fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
     ) else {
         return "nothing was paid now".to_owned();
     };
-    let blocks = match first.height == last.height {
-        true => format!("block {}", first.height),
-        false => format!("blocks {} to {}", first.height, last.height),
+    let blocks = if first.height == last.height {
+        format!("block {}", first.height)
+    } else {
+        format!("blocks {} to {}", first.height, last.height)
     };
     let session = paying.payment.session;
     let depth = session.node.transaction(last.id).ok().and_then(|view| view.depth).unwrap_or(1);
