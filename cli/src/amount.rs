@@ -9,7 +9,7 @@ const VALUE_NAMES: [&str; 2] = ["AMOUNT", "FEE"];
 
 /// Returns true if the last command-line argument in `words` is the value of a flag that takes an amount. The
 /// flags of `command` and of all its subcommands are considered.
-pub(crate) fn follows_flag(command: &Command, words: &[String]) -> bool {
+pub(crate) fn ends_with_amount_flag_value(command: &Command, words: &[String]) -> bool {
     let flag = match words {
         [.., last] if last.starts_with("--") => last.split('=').next(),
         [.., flag, _] => Some(flag.as_str()),
@@ -19,11 +19,11 @@ pub(crate) fn follows_flag(command: &Command, words: &[String]) -> bool {
 }
 
 fn has_flag(command: &Command, flag: &str) -> bool {
-    amounts(command).any(|argument| argument.get_long() == Some(flag))
+    amount_arguments(command).any(|argument| argument.get_long() == Some(flag))
         || command.get_subcommands().any(|part| has_flag(part, flag))
 }
 
-fn amounts(command: &Command) -> impl Iterator<Item = &clap::Arg> {
+fn amount_arguments(command: &Command) -> impl Iterator<Item = &clap::Arg> {
     command.get_arguments().filter(|argument| {
         argument
             .get_value_names()
@@ -33,11 +33,15 @@ fn amounts(command: &Command) -> impl Iterator<Item = &clap::Arg> {
 
 /// Returns a warning for each amount on the command line whose decimal point may have been meant as a
 /// thousands separator.
-pub(crate) fn doubts(command: &Command, matches: &ArgMatches) -> Vec<String> {
-    let typed = amounts(command).filter_map(|argument| matches.get_raw(argument.get_id().as_str())).flatten();
+pub(crate) fn decimal_point_warnings(command: &Command, matches: &ArgMatches) -> Vec<String> {
+    let typed = amount_arguments(command)
+        .filter_map(|argument| matches.get_raw(argument.get_id().as_str()))
+        .flatten();
     let mut found: Vec<String> = typed.filter_map(|amount| doubt(amount.to_str()?)).collect();
     if let Some((name, matches)) = matches.subcommand() {
-        found.extend(command.find_subcommand(name).into_iter().flat_map(|part| doubts(part, matches)));
+        found.extend(
+            command.find_subcommand(name).into_iter().flat_map(|part| decimal_point_warnings(part, matches)),
+        );
     }
     found
 }

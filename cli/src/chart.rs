@@ -7,7 +7,7 @@
 use std::fmt::Write as _;
 
 /// The labels of a chart.
-pub(crate) struct Words {
+pub(crate) struct ChartLabels {
     /// The plural noun for what the chart's throughput counts, such as "transfers".
     pub(crate) things: &'static str,
     /// The label of the horizontal axis, such as "payloads in flight".
@@ -48,7 +48,7 @@ struct Panel {
 }
 
 /// Renders the chart as an SVG document.
-pub(crate) fn draw(series: &[Series], words: &Words) -> String {
+pub(crate) fn draw(series: &[Series], words: &ChartLabels) -> String {
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" font-family=\"sans-serif\" font-size=\"13\">\n\
          <style>text{{fill:#222}}.axis{{stroke:#222;fill:none}}.grid{{stroke:#8884;fill:none}}\
@@ -57,22 +57,22 @@ pub(crate) fn draw(series: &[Series], words: &Words) -> String {
     let rates = |point: &Point| vec![point.per_second];
     let times = |point: &Point| vec![point.p50_ms, point.p99_ms];
     let panel = Panel::new(LEFT[0], series, rates);
-    let Words { things, steps } = words;
-    panel.frame(&mut svg, &format!("Final {things} per second"), &format!("{things}/s"), steps);
+    let ChartLabels { things, steps } = words;
+    panel.draw_frame(&mut svg, &format!("Final {things} per second"), &format!("{things}/s"), steps);
     for (curve, colour) in series.iter().zip(COLOURS.iter().cycle()) {
-        panel.line(&mut svg, curve, colour, "", |point| point.per_second);
+        panel.draw_curve(&mut svg, curve, colour, "", |point| point.per_second);
     }
     let panel = Panel::new(LEFT[1], series, times);
-    panel.frame(&mut svg, "Time until final (solid: p50, dashed: p99)", "milliseconds", steps);
+    panel.draw_frame(&mut svg, "Time until final (solid: p50, dashed: p99)", "milliseconds", steps);
     for (curve, colour) in series.iter().zip(COLOURS.iter().cycle()) {
-        panel.line(&mut svg, curve, colour, "", |point| point.p50_ms);
-        panel.line(&mut svg, curve, colour, " stroke-dasharray=\"5 4\"", |point| point.p99_ms);
+        panel.draw_curve(&mut svg, curve, colour, "", |point| point.p50_ms);
+        panel.draw_curve(&mut svg, curve, colour, " stroke-dasharray=\"5 4\"", |point| point.p99_ms);
     }
-    legend(&mut svg, series);
+    draw_legend(&mut svg, series);
     svg + "</svg>\n"
 }
 
-fn legend(svg: &mut String, series: &[Series]) {
+fn draw_legend(svg: &mut String, series: &[Series]) {
     for (number, (curve, colour)) in series.iter().zip(COLOURS.iter().cycle()).enumerate() {
         let x = LEFT[0] + 220.0 * (number % 4) as f64;
         let y = 395.0 + 22.0 * (number / 4) as f64;
@@ -110,7 +110,7 @@ impl Panel {
         BOTTOM - (BOTTOM - TOP) * share.clamp(0.0, 1.0)
     }
 
-    fn frame(&self, svg: &mut String, title: &str, unit: &str, steps: &str) {
+    fn draw_frame(&self, svg: &mut String, title: &str, unit: &str, steps: &str) {
         let left = self.left;
         let right = self.left + PANEL;
         let middle = self.left + PANEL / 2.0;
@@ -148,7 +148,14 @@ impl Panel {
         );
     }
 
-    fn line(&self, svg: &mut String, curve: &Series, colour: &str, dash: &str, value: fn(&Point) -> f64) {
+    fn draw_curve(
+        &self,
+        svg: &mut String,
+        curve: &Series,
+        colour: &str,
+        dash: &str,
+        value: fn(&Point) -> f64,
+    ) {
         let known: Vec<(f64, f64)> = curve
             .points
             .iter()
@@ -177,14 +184,14 @@ mod tests {
     }
 
     #[test]
-    fn more_is_higher_and_what_was_not_measured_is_not_drawn() {
+    fn higher_values_are_drawn_higher_and_unmeasured_points_are_omitted() {
         let points = vec![point(1, 900.0), point(64, 0.0), point(256, 90_000.0)];
         let series = [Series { name: "pbft, 4 members".to_owned(), points }];
         let panel = Panel::new(0.0, &series, |point| vec![point.per_second]);
         assert_eq!((panel.low, panel.high), (2, 5));
         assert!(panel.y(90_000.0) < panel.y(900.0), "upwards is less");
         assert!(panel.x(1) < panel.x(64) && panel.x(64) < panel.x(256));
-        let svg = draw(&series, &Words { things: "payloads", steps: "payloads in flight" });
+        let svg = draw(&series, &ChartLabels { things: "payloads", steps: "payloads in flight" });
         assert_eq!(svg.matches("<polyline").count(), 3, "{svg}");
         assert_eq!(svg.matches("<circle").count(), 2 + 3 + 3, "{svg}");
         assert!(svg.contains("pbft, 4 members") && svg.contains("payloads in flight"), "{svg}");

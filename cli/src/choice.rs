@@ -27,7 +27,7 @@ fn with_alias(name: PossibleValue) -> PossibleValue {
 }
 
 /// Returns a parser for attack names. The help text describes each attack.
-pub(crate) fn attacks() -> Choice<Attack> {
+pub(crate) fn attack_parser() -> Choice<Attack> {
     one_of(Attack::ALL, |attack| PossibleValue::new(attack.name()).help(attack.does()))
 }
 
@@ -37,17 +37,17 @@ pub(crate) fn word_of(words: impl IntoIterator<Item = &'static str>) -> Choice<S
 }
 
 /// Returns a parser for the name of any ordering (consensus protocol).
-pub(crate) fn orderings() -> Choice<Ordering> {
+pub(crate) fn ordering_parser() -> Choice<Ordering> {
     one_of(Ordering::ALL, Ordering::name)
 }
 
 /// Returns a parser for the name of an EVM fork.
-pub(crate) fn forks() -> Choice<ForkName> {
+pub(crate) fn fork_parser() -> Choice<ForkName> {
     one_of(ForkName::ALL, ForkName::name)
 }
 
 /// Returns a parser for the name of a committee-based consensus protocol, which excludes proof of work.
-pub(crate) fn committees() -> Choice<Ordering> {
+pub(crate) fn committee_ordering_parser() -> Choice<Ordering> {
     one_of(Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee()), Ordering::name)
 }
 
@@ -82,8 +82,9 @@ mod tests {
     }
 
     #[test]
-    fn a_name_in_any_letter_case_is_its_own_value_and_a_slip_is_refused() {
-        let read = |word| command_with(committees(), false).try_get_matches_from(["synod", word]);
+    fn names_parse_case_insensitively_and_a_typo_is_rejected_with_a_suggestion() {
+        let read =
+            |word| command_with(committee_ordering_parser(), false).try_get_matches_from(["synod", word]);
         for (word, meant) in [
             ("ZAB", Ordering::Zab),
             ("Fast-Paxos", Ordering::FastPaxos),
@@ -101,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn every_list_of_words_takes_capitals() {
+    fn every_argument_with_fixed_values_accepts_upper_case() {
         fn walk(command: &Command, tried: &mut usize) {
             for argument in command.get_arguments().filter(|argument| argument.get_action().takes_values()) {
                 for name in argument.get_possible_values() {

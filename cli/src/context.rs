@@ -15,7 +15,7 @@ pub(crate) use synod_wallet::session::{Session, has_committee};
 
 use crate::client::access::Access;
 use crate::client::checks::Checking;
-use crate::client::local_node::{LocalNode, switch_command};
+use crate::client::local_node::{LocalNode, switch_network_command};
 use crate::client::locate::{Located, endpoints, locate, locate_all};
 use crate::client::{CallError, Node};
 use crate::failure::{Exit, Failure, Outcome};
@@ -44,7 +44,7 @@ pub(crate) struct Context {
 
 /// A node that has responded to a status request. It may belong to any network.
 #[derive(Debug)]
-pub(crate) struct Answering {
+pub(crate) struct RespondingNode {
     /// The RPC client for the node.
     pub(crate) node: Node,
     /// The node's response to `synod_status`.
@@ -63,7 +63,7 @@ pub(crate) struct Reading {
     pub(crate) unpinned: Option<Check>,
 }
 
-impl Answering {
+impl RespondingNode {
     /// Fetches the genesis document of the node's network.
     ///
     /// # Errors
@@ -82,7 +82,7 @@ impl Answering {
             "{url} is an address of your own test network, but another network answers there: {}",
             network.title()
         );
-        let switch = switch_command(network.genesis_hash, None);
+        let switch = switch_network_command(network.genesis_hash, None);
         let hint = if LocalNode::of(network.genesis_hash).is_some() {
             format!(
                 "you have set up a node of that network; switch the wallet to it with `{switch}`, or return to the \
@@ -118,7 +118,7 @@ impl Context {
     }
 
     /// Returns a context with muted output, for running a nested command against the node at `rpc`.
-    pub(crate) fn within(&self, rpc: String) -> Self {
+    pub(crate) fn nested_for_node(&self, rpc: String) -> Self {
         Self::new(self.output.muted(), vec![rpc], self.access.clone(), self.checking)
     }
 
@@ -176,21 +176,21 @@ impl Context {
     ///
     /// # Errors
     /// Fails if no node responds.
-    pub(crate) fn answering(&self) -> Outcome<Answering> {
-        let (node, status) = self.first_answer()?;
-        let Some(own) = endpoints(&self.home()?)?.filter(|own| own.lists(node.url())) else {
-            return Ok(Answering { node, status, own_genesis: None });
+    pub(crate) fn responding_node(&self) -> Outcome<RespondingNode> {
+        let (node, status) = self.first_responding_node()?;
+        let Some(own) = endpoints(&self.home()?)?.filter(|own| own.has_node_at(node.url())) else {
+            return Ok(RespondingNode { node, status, own_genesis: None });
         };
         let is_own = |status: &StatusView| status.genesis_hash.to_string() == own.genesis_hash;
         if !is_own(&status) {
             for other in self.nodes()?.into_iter().filter(|other| other.url() != node.url()) {
                 if let Some(status) = other.status().ok().filter(&is_own) {
-                    return Ok(Answering { node: other, status, own_genesis: None });
+                    return Ok(RespondingNode { node: other, status, own_genesis: None });
                 }
             }
         }
         let own_genesis = (!is_own(&status)).then_some(own.genesis_hash);
-        Ok(Answering { node, status, own_genesis })
+        Ok(RespondingNode { node, status, own_genesis })
     }
 
     /// Returns the status of each responding node of the local test network. The list is empty if `status`
@@ -198,7 +198,7 @@ impl Context {
     ///
     /// # Errors
     /// Fails if `endpoints.json` is damaged.
-    pub(crate) fn own_nodes(&self, status: &StatusView) -> Outcome<Vec<StatusView>> {
+    pub(crate) fn testnet_statuses(&self, status: &StatusView) -> Outcome<Vec<StatusView>> {
         let home = self.home()?;
         let genesis = status.genesis_hash.to_string();
         if endpoints(&home)?.is_none_or(|own| own.genesis_hash != genesis) {
@@ -217,7 +217,7 @@ impl Context {
     /// Returns the preferred node and its status. Falls back to the other nodes if the token or certificate
     /// is not accepted, or if the node accepts the connection but never responds, as a suspended process
     /// does.
-    fn first_answer(&self) -> Outcome<(Node, StatusView)> {
+    fn first_responding_node(&self) -> Outcome<(Node, StatusView)> {
         let node = self.node()?;
         let others: Vec<Node> = self.nodes()?.into_iter().filter(|other| other.url() != node.url()).collect();
         if others.is_empty() {
@@ -242,11 +242,11 @@ impl Context {
     /// Fails if no node responds, or if the node belongs to a different network.
     pub(crate) fn session(&self) -> Outcome<Session> {
         let home = self.home()?;
-        let answering = self.answering()?;
+        let answering = self.responding_node()?;
         let foreign_network = answering.foreign_network_error();
         let pin = Pin::new(&home.wallet());
-        let Answering { node, mut status, .. } = self.prefer_pinned(answering)?;
-        let mut node = self.start_checks(node, &mut status)?;
+        let RespondingNode { node, mut status, .. } = self.prefer_pinned(answering)?;
+        let mut node = self.start_verification(node, &mut status)?;
         if self.named_nodes()?.len() > 1 {
             node.use_all(&mut status);
         }
@@ -266,7 +266,7 @@ impl Context {
                 .note(format_args!("the local network was reset; the wallet now uses {}", network.title()));
         }
         if !node.checks_answers() {
-            self.checking.admit(&Check::Skipped)?;
+            self.checking.require_proof_if_checked(&Check::Skipped)?;
         }
         if !has_committee(&status) {
             crate::notices::warn_of_new_losses(&node, &status, &home);
@@ -297,18 +297,18 @@ impl Context {
     /// # Errors
     /// Fails if no node responds.
     pub(crate) fn reading(&self) -> Outcome<Reading> {
-        let (node, status) = self.first_answer()?;
-        let Answering { node, mut status, .. } =
-            self.prefer_pinned(Answering { node, status, own_genesis: None })?;
+        let (node, status) = self.first_responding_node()?;
+        let RespondingNode { node, mut status, .. } =
+            self.prefer_pinned(RespondingNode { node, status, own_genesis: None })?;
         for warning in crate::notices::settlement_warnings(&status) {
             // The client has no observer yet, so it only stores the warning for the JSON result.
             node.warn(warning.clone());
             self.output.warning(warning);
         }
-        let (node, unpinned) = match self.pinned() {
+        let (node, unpinned) = match self.pinned_genesis_hash() {
             _ if self.checking == Checking::Off => (node, None),
-            Some(hash) if hash == status.genesis_hash => (self.start_checks(node, &mut status)?, None),
-            _ if self.would_adopt(&status) => (self.start_checks(node, &mut status)?, None),
+            Some(hash) if hash == status.genesis_hash => (self.start_verification(node, &mut status)?, None),
+            _ if self.would_adopt_testnet(&status) => (self.start_verification(node, &mut status)?, None),
             Some(_) => (node, Some("the node belongs to another network than the wallet")),
             None => (
                 node,
@@ -318,7 +318,9 @@ impl Context {
             ),
         };
         let unpinned = unpinned.map(|reason| Check::Unproven(reason.to_owned()));
-        if let Some(Err(failure)) = unpinned.as_ref().map(|check| self.checking.admit(check)) {
+        if let Some(Err(failure)) =
+            unpinned.as_ref().map(|check| self.checking.require_proof_if_checked(check))
+        {
             return Err(failure.hint("take the genesis hash from a source that you trust, and run `synod wallet network --accept HASH`"));
         }
         Ok(Reading { node, status, unpinned })
@@ -343,7 +345,7 @@ impl Context {
             Err(failure) if lacks_data(&failure) && self.rpc.len() > 1 => failure,
             result => return result,
         };
-        let network = self.prefer_pinned(self.answering()?)?.status.genesis_hash;
+        let network = self.prefer_pinned(self.responding_node()?)?.status.genesis_hash;
         for url in &self.rpc {
             let other = Self::new(self.output, vec![url.clone()], self.access.clone(), self.checking);
             if !other.node()?.status_within(TIMEOUT).is_ok_and(|status| status.genesis_hash == network) {
@@ -359,21 +361,22 @@ impl Context {
 
     /// Returns true if `status` is from the user's own test network, and the wallet is not bound to a real network.
     /// The test network's genesis hash comes from a local file, so it needs no confirmation.
-    fn would_adopt(&self, status: &StatusView) -> bool {
+    fn would_adopt_testnet(&self, status: &StatusView) -> bool {
         let Ok(home) = self.home() else { return false };
         let Ok(Some(own)) = endpoints(&home) else { return false };
         let Ok(pinned) = Pin::new(&home.wallet()).read() else { return false };
         own.genesis_hash == status.genesis_hash.to_string() && pinned.is_none_or(|network| network.testnet)
     }
 
-    fn pinned(&self) -> Option<B256> {
+    fn pinned_genesis_hash(&self) -> Option<B256> {
         Some(Pin::new(&self.wallet().ok()?).read().ok()??.genesis_hash)
     }
 
     /// Prefers a node on the network whose genesis hash the wallet trusts. Returns `first` unless it is on
     /// another network and one of the `--rpc` nodes is on the trusted network.
-    fn prefer_pinned(&self, first: Answering) -> Outcome<Answering> {
-        let Some(pinned) = self.pinned().filter(|hash| *hash != first.status.genesis_hash) else {
+    fn prefer_pinned(&self, first: RespondingNode) -> Outcome<RespondingNode> {
+        let Some(pinned) = self.pinned_genesis_hash().filter(|hash| *hash != first.status.genesis_hash)
+        else {
             return Ok(first);
         };
         for node in self.named_nodes()?.into_iter().filter(|other| other.url() != first.node.url()) {
@@ -385,13 +388,13 @@ impl Context {
                     first.node.url(),
                     node.url()
                 ));
-                return Ok(Answering { node, status, own_genesis: None });
+                return Ok(RespondingNode { node, status, own_genesis: None });
             }
         }
         Ok(first)
     }
 
-    fn start_checks(&self, node: Node, status: &mut StatusView) -> Outcome<Node> {
+    fn start_verification(&self, node: Node, status: &mut StatusView) -> Outcome<Node> {
         let home = self.home()?;
         let mut node = node.with_fallbacks(locate_all(&self.rpc, &home, &self.access)?, self.output);
         if self.checking != Checking::Off {
@@ -416,7 +419,7 @@ impl Context {
             .hint("add --yes to confirm"));
         }
         let mut stderr = std::io::stderr();
-        let prompt = crate::output::fitted(&format!("{question} [y/N]"), &stderr);
+        let prompt = crate::output::wrap_for_terminal(&format!("{question} [y/N]"), &stderr);
         let asked = write!(stderr, "{prompt} ").and_then(|()| stderr.flush());
         let mut answer = String::new();
         let read = asked.and_then(|()| std::io::stdin().lock().read_line(&mut answer));

@@ -66,7 +66,7 @@ pub(crate) fn find(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPaym
                 node.transaction(transaction.id).map_or(TransactionStatus::Unknown, |found| found.status);
             if status != TransactionStatus::Included
                 && accounts.contains(&transaction.sender)
-                && let Err(failure) = retract(node, &transaction)
+                && let Err(failure) = record_drop_in_journal(node, &transaction)
             {
                 node.warn(format!(
                     "do not send the dropped payment {} again, because the wallet cannot record the drop: \
@@ -125,7 +125,7 @@ impl fmt::Display for DroppedPayment {
 }
 
 /// Records the drop in the payment journal, so that repeating the payment's command does not pay twice.
-fn retract(node: &Node, transaction: &TransactionView) -> Outcome<()> {
+fn record_drop_in_journal(node: &Node, transaction: &TransactionView) -> Outcome<()> {
     let network = Network::from(&node.status()?);
     Store::retract(
         &Home::locate()?.wallet(),

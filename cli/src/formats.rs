@@ -6,7 +6,7 @@ use synod_types::UnixMillis;
 const SAFE_DEPTH: u64 = 6;
 
 /// Describes a mined block's depth, such as `1 of 6 confirmations`, `12 deep` or `settled (100 deep)`.
-pub(crate) fn depth_words(depth: u64, settled: bool) -> String {
+pub(crate) fn describe_depth(depth: u64, settled: bool) -> String {
     match depth {
         _ if settled => format!("settled ({depth} deep)"),
         0..SAFE_DEPTH => format!("{depth} of {SAFE_DEPTH} confirmations"),
@@ -16,11 +16,11 @@ pub(crate) fn depth_words(depth: u64, settled: bool) -> String {
 
 /// Describes a block's finality: `final` or `not final yet` under a committee, and its depth under proof of
 /// work.
-pub(crate) fn finality_words(depth: u64, settled: bool, has_committee: bool) -> String {
+pub(crate) fn describe_finality(depth: u64, settled: bool, has_committee: bool) -> String {
     match (has_committee, settled) {
         (true, true) => "final".to_owned(),
         (true, false) => "not final yet".to_owned(),
-        (false, _) => depth_words(depth, settled),
+        (false, _) => describe_depth(depth, settled),
     }
 }
 
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_have_one_decimal() {
+    fn hash_rates_are_formatted_with_one_decimal() {
         assert_eq!(hash_rate(999), "999 H/s");
         assert_eq!(hash_rate(33_290_000), "33.2 MH/s");
         assert_eq!(hash_rate(1_000), "1.0 kH/s");

@@ -20,13 +20,13 @@ fn every_command_and_flag_in_a_message_exists() {
     let mut commands = 0;
     synod.build();
     for path in ["cli", "node", "testnet", "ledger", "consensus"]
-        .map(|top| sources(&Path::new("..").join(top)))
+        .map(|top| source_files(&Path::new("..").join(top)))
         .concat()
     {
-        for text in messages(&std::fs::read_to_string(&path).unwrap()) {
+        for text in message_literals(&std::fs::read_to_string(&path).unwrap()) {
             commands += text.matches("synod ").count();
             faults.extend(
-                faults_in(&synod, owner(&synod, &path), &text)
+                faults_in(&synod, owning_command(&synod, &path), &text)
                     .iter()
                     .map(|it| format!("{}: {it}", path.display())),
             );
@@ -36,10 +36,10 @@ fn every_command_and_flag_in_a_message_exists() {
 }
 
 #[test]
-fn wrong_hints_are_found() {
+fn hints_with_unknown_commands_or_flags_are_detected() {
     let mut synod = Synod::command();
     synod.build();
-    let add = owner(&synod, Path::new("cli/src/commands/contract/add.rs"));
+    let add = owning_command(&synod, Path::new("cli/src/commands/contract/add.rs"));
     for hint in [
         "run `synod wallet restore`",
         "`synod walet list`",
@@ -74,7 +74,10 @@ fn faults_in(synod: &Command, owner: &Command, text: &str) -> Vec<String> {
         }
         let is_word = words.peek().is_some_and(|word| word.starts_with(char::is_lowercase));
         let is_unknown = is_word && command.has_subcommands() && command.get_positionals().next().is_none();
-        if is_unknown || flags(line).any(|flag| !has_flag(command, flag)) || (is_quoted && !parses(line)) {
+        if is_unknown
+            || flags(line).any(|flag| !has_flag(command, flag))
+            || (is_quoted && !is_accepted_by_parser(line))
+        {
             faults.push(line.to_owned());
         }
     }
@@ -90,7 +93,7 @@ fn faults_in(synod: &Command, owner: &Command, text: &str) -> Vec<String> {
 }
 
 /// A hint may leave arguments out, and has placeholders for values.
-fn parses(line: &str) -> bool {
+fn is_accepted_by_parser(line: &str) -> bool {
     let parsed = Synod::command().try_get_matches_from(line.split_whitespace());
     match parsed.err().map(|error| error.kind()) {
         Some(ErrorKind::UnknownArgument | ErrorKind::ArgumentConflict) => line.contains(['{', '…']),
@@ -116,7 +119,7 @@ fn has_flag(command: &Command, flag: &str) -> bool {
 }
 
 /// The group of commands whose code is in this file, or all of them. Shared code counts as that of its main user.
-fn owner<'a>(synod: &'a Command, path: &Path) -> &'a Command {
+fn owning_command<'a>(synod: &'a Command, path: &Path) -> &'a Command {
     let mut below = path.iter().skip_while(|part| *part != "cli").skip(2);
     let group = match below.next().and_then(|part| Path::new(part).file_stem()?.to_str()) {
         Some("commands") => below.next().and_then(|part| Path::new(part).file_stem()?.to_str()),
@@ -130,17 +133,17 @@ fn owner<'a>(synod: &'a Command, path: &Path) -> &'a Command {
     group.and_then(|group| synod.find_subcommand(group)).unwrap_or(synod)
 }
 
-fn sources(path: &Path) -> Vec<PathBuf> {
+fn source_files(path: &Path) -> Vec<PathBuf> {
     let name = path.file_name().unwrap().to_string_lossy();
     match path.read_dir() {
         _ if name.contains("tests") || name == "node_modules" => Vec::new(),
-        Ok(entries) => entries.flat_map(|entry| sources(&entry.unwrap().path())).collect(),
+        Ok(entries) => entries.flat_map(|entry| source_files(&entry.unwrap().path())).collect(),
         Err(_) => Vec::from_iter(name.ends_with(".rs").then(|| path.to_owned())),
     }
 }
 
 /// The string literals of more than one word, outside comments and tests.
-fn messages(source: &str) -> Vec<String> {
+fn message_literals(source: &str) -> Vec<String> {
     let mut rest = source.split("\nmod tests {").next().unwrap();
     let mut found = Vec::new();
     while let Some(letter) = rest.chars().next() {
@@ -153,7 +156,7 @@ fn messages(source: &str) -> Vec<String> {
         }
         let mut letters = rest[letter.len_utf8()..].chars();
         if letter == '"' {
-            found.push(literal(&mut letters));
+            found.push(read_string_literal(&mut letters));
         }
         rest = letters.as_str();
     }
@@ -161,7 +164,7 @@ fn messages(source: &str) -> Vec<String> {
     found
 }
 
-fn literal(letters: &mut std::str::Chars<'_>) -> String {
+fn read_string_literal(letters: &mut std::str::Chars<'_>) -> String {
     let mut text = String::new();
     while let Some(letter) = letters.next().filter(|letter| *letter != '"') {
         match (letter == '\\').then(|| letters.next()).flatten() {

@@ -136,7 +136,7 @@ enum Command {
 impl Command {
     /// Returns true if, without `--rpc`, the command should query the local node that `init` or `join` set up.
     /// `wallet network` should not, because it must be able to switch the wallet to a different network.
-    fn asks_local_node(&self) -> bool {
+    fn queries_local_node(&self) -> bool {
         !matches!(
             self,
             Self::Testnet(_)
@@ -164,7 +164,7 @@ pub fn run() -> ExitCode {
     };
     let mut rpc = synod.options.rpc;
     let names_no_node = rpc.iter().all(String::is_empty);
-    let prefers_local_node = names_no_node && synod.command.asks_local_node();
+    let prefers_local_node = names_no_node && synod.command.queries_local_node();
     let may_need_local_node =
         prefers_local_node || (names_no_node && matches!(synod.command, Command::Validator(_)));
     if prefers_local_node {
@@ -177,7 +177,7 @@ pub fn run() -> ExitCode {
     }
     let may_change_names =
         matches!(synod.command, Command::Wallet(_) | Command::Contract(_) | Command::Testnet(_));
-    let outcome = reporting_panic(|| match synod.command {
+    let outcome = run_catching_panic(|| match synod.command {
         Command::Wallet(command) => command.run(&context),
         Command::Chain(command) => command.run(&context),
         Command::Contract(command) => command.run(&context),
@@ -217,7 +217,7 @@ pub fn run() -> ExitCode {
 
 /// Runs `command` and converts a panic into an error message. If the ledger cannot read its database, it
 /// panics without printing anything, so the user would otherwise see no explanation.
-fn reporting_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
+fn run_catching_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
     catch_unwind(AssertUnwindSafe(command)).unwrap_or_else(|panic| {
         let message = format!("the command stopped unexpectedly: {}", panic_message(&*panic));
         Err(Failure::failed(codes::PANIC, message)
@@ -239,25 +239,25 @@ mod tests {
 
     #[test]
     fn a_silent_panic_becomes_a_failure_with_its_message() {
-        let outcome = reporting_panic(|| std::panic::resume_unwind(Box::new("no space left".to_owned())));
+        let outcome = run_catching_panic(|| std::panic::resume_unwind(Box::new("no space left".to_owned())));
         assert!(outcome.is_err_and(|failure| failure.to_string().contains("no space left")));
     }
 
     /// Every command's help text ends with an example.
     #[test]
     fn every_command_and_group_has_an_example() {
-        fn without(command: &clap::Command, path: &str, found: &mut Vec<String>) {
+        fn collect_without_example(command: &clap::Command, path: &str, found: &mut Vec<String>) {
             let path = format!("{path} {}", command.get_name());
             if command.is_hide_set() || command.get_name() == "help" {
                 return;
             }
-            command.get_subcommands().for_each(|part| without(part, &path, found));
+            command.get_subcommands().for_each(|part| collect_without_example(part, &path, found));
             if !command.get_after_help().is_some_and(|text| text.to_string().contains(&path[1..])) {
                 found.push(path);
             }
         }
         let mut found = Vec::new();
-        without(&Synod::command(), "", &mut found);
+        collect_without_example(&Synod::command(), "", &mut found);
         assert_eq!(found, Vec::<String>::new());
     }
 }

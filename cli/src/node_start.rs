@@ -56,7 +56,7 @@ pub(crate) fn failure(error: &RunError) -> Failure {
             return Failure::usage(codes::CONFIG, message)
                 .hint(format!("correct or unset the environment variable {variable}"));
         }
-        RunError::Config(_) | RunError::Logging(_) => return misconfigured(message),
+        RunError::Config(_) | RunError::Logging(_) => return config_failure(message),
         RunError::System(_) | RunError::Stopped(_) => return Failure::failed(codes::NODE, message),
         RunError::Forked(_) => {
             return Failure::new(Exit::Forked, codes::FORKED, message)
@@ -94,7 +94,7 @@ pub(crate) fn failure(error: &RunError) -> Failure {
             Failure::usage(codes::PASSWORD_NEEDED, message)
         }
         NodeError::Identity(_) => Failure::usage(codes::NODE_KEY, message),
-        NodeError::Config(_) | NodeError::Peer(_) => misconfigured(message),
+        NodeError::Config(_) | NodeError::Peer(_) => config_failure(message),
         NodeError::Network(_) | NodeError::Rpc(_) | NodeError::Getwork(_) | NodeError::Web(_) => {
             Failure::failed(codes::CANNOT_LISTEN, message)
         }
@@ -124,6 +124,6 @@ pub(crate) fn with_testnet_hint(failure: Failure, config: &Config) -> Failure {
     failure
 }
 
-fn misconfigured(message: String) -> Failure {
+fn config_failure(message: String) -> Failure {
     Failure::usage(codes::CONFIG, message).hint(CHECK)
 }

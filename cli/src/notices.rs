@@ -129,18 +129,18 @@ impl Notices {
 }
 
 /// Puts the node's data directory into the commands that its warnings suggest.
-pub(crate) fn name_directory(status: &mut StatusView, folder: &Path) {
+pub(crate) fn insert_data_directory(status: &mut StatusView, folder: &Path) {
     for concern in &mut status.concerns {
         concern.hint = with_data_directory(&concern.hint, folder);
     }
 }
 
-/// Calls [`name_directory`] if `node` is the one that `synod init` or `synod join` has set up on this machine.
-pub(crate) fn name_local_directory(status: &mut StatusView, node: &Node) {
+/// Calls [`insert_data_directory`] if `node` is the one that `synod init` or `synod join` has set up on this machine.
+pub(crate) fn insert_local_data_directory(status: &mut StatusView, node: &Node) {
     if status.concerns.iter().any(|concern| concern.code == codes::CHAIN_TIME)
         && let Some(folder) = LocalNode::of(status.genesis_hash).and_then(|local| local.folder_at(node.url()))
     {
-        name_directory(status, &folder);
+        insert_data_directory(status, &folder);
     }
 }
 

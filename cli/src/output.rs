@@ -77,7 +77,11 @@ impl Output {
     }
 
     fn render<T: Serialize + Display>(&self, result: &T) -> String {
-        if self.json { json_line(result) } else { fitted(&shown_lines(&result.to_string()), io::stdout()) }
+        if self.json {
+            json_line(result)
+        } else {
+            wrap_for_terminal(&shown_lines(&result.to_string()), io::stdout())
+        }
     }
 
     /// Prints one object of a JSON stream on its own line.
@@ -93,14 +97,14 @@ impl Output {
     /// Prints a note to stderr, unless `--json` was given.
     pub(crate) fn note(&self, note: impl Display) {
         if !self.json {
-            say(&fitted(&shown_lines(&note.to_string()), io::stderr()));
+            write_stderr_line(&wrap_for_terminal(&shown_lines(&note.to_string()), io::stderr()));
         }
     }
 
     /// Prints a warning to stderr, unless `--json` was given.
     pub(crate) fn warning(&self, warning: impl Display) {
         if !self.json {
-            self.marked("warning:", "1;33", &with_node_flags(&warning.to_string()));
+            self.print_labelled("warning:", "1;33", &with_node_flags(&warning.to_string()));
         }
     }
 
@@ -110,19 +114,19 @@ impl Output {
         if self.json {
             let mut object = failure.to_json();
             object["error"]["hint"] = hint.into();
-            return say(&shown_json(&object.to_string()));
+            return write_stderr_line(&shown_json(&object.to_string()));
         }
-        self.marked("error:", "1;31", &failure.to_string());
+        self.print_labelled("error:", "1;31", &failure.to_string());
         if let Some(hint) = &hint {
-            self.marked(" hint:", "1;36", hint);
+            self.print_labelled(" hint:", "1;36", hint);
         }
     }
 
     /// Prints a line to stderr that begins with a coloured label, such as `error:`.
-    fn marked(&self, mark: &str, style: &str, text: &str) {
+    fn print_labelled(&self, mark: &str, style: &str, text: &str) {
         // The colour codes take no columns, so they are added last.
-        let line = fitted(&format!("{mark} {}", shown_lines(text)), io::stderr());
-        say(&line.replacen(mark, &self.paint(mark, style), 1));
+        let line = wrap_for_terminal(&format!("{mark} {}", shown_lines(text)), io::stderr());
+        write_stderr_line(&line.replacen(mark, &self.paint(mark, style), 1));
     }
 
     /// Starts a spinner on stderr. The spinner is hidden if stderr is not a terminal.
@@ -175,9 +179,9 @@ fn is_dumb_terminal() -> bool {
 }
 
 /// Breaks long lines between words, if `stream` is a terminal.
-pub(crate) fn fitted(text: &str, stream: impl AsFd) -> String {
+pub(crate) fn wrap_for_terminal(text: &str, stream: impl AsFd) -> String {
     match wrap::terminal_columns(stream) {
-        Some(columns) => wrap::to_columns(text, columns),
+        Some(columns) => wrap::wrap_to_columns(text, columns),
         None => text.to_owned(),
     }
 }
@@ -193,14 +197,14 @@ fn write_out(to: &mut impl Write, text: &str) {
         Ok(()) => {}
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
         Err(error) => {
-            say(&format!("error: cannot write the output: {error}"));
+            write_stderr_line(&format!("error: cannot write the output: {error}"));
             std::process::exit(crate::failure::Exit::Failed as i32);
         }
     }
 }
 
 /// Writes a line to stderr, ignoring write errors.
-fn say(text: &str) {
+fn write_stderr_line(text: &str) {
     let _ = write_line(&mut io::stderr().lock(), text);
 }
 
@@ -215,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_forges_neither_the_next_line_nor_a_second_name() {
+    fn names_are_truncated_and_quoted_so_they_cannot_forge_a_line_or_a_second_name() {
         let forged = format!("Box{}amount   0 SYN", " ".repeat(60));
         assert_eq!(briefly(&forged), format!("Box{}…", " ".repeat(47)));
         assert_eq!(briefly("Box"), "Box");

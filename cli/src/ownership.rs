@@ -65,7 +65,7 @@ pub(crate) fn keeping_owner<T>(folder: &Path, write: impl FnOnce() -> Outcome<T>
     if user != ROOT {
         // On a file system without Unix modes the key is open to everybody, and ownership does not matter.
         if key.is_some_and(|key| key.mode() & 0o077 == 0) {
-            return Err(other_owner(folder, &owner));
+            return Err(other_owner_failure(folder, &owner));
         }
         return write();
     }
@@ -73,7 +73,7 @@ pub(crate) fn keeping_owner<T>(folder: &Path, write: impl FnOnce() -> Outcome<T>
     let directory = File::open(folder).map_err(|error| Failure::file(folder, &error))?;
     let before = owned_by_root(&directory).map_err(|error| Failure::file(folder, &error))?;
     let outcome = catch_unwind(AssertUnwindSafe(write));
-    let given = give_new_entries(&directory, &before, &owner);
+    let given = chown_new_entries(&directory, &before, &owner);
     let value = outcome.unwrap_or_else(|panic| resume_unwind(panic))?;
     given.map_err(|error| {
         let command = format!("chown -R {}:{} {}", owner.uid(), owner.gid(), shell_word(folder.display()));
@@ -98,7 +98,7 @@ pub(crate) fn copy_owner(file: &File, like: &Metadata) -> io::Result<()> {
     }
 }
 
-fn other_owner(folder: &Path, owner: &Metadata) -> Failure {
+fn other_owner_failure(folder: &Path, owner: &Metadata) -> Failure {
     let message = format!(
         "the node in {} belongs to user {}, who could not open the files that you write",
         folder.display(),
@@ -109,27 +109,27 @@ fn other_owner(folder: &Path, owner: &Metadata) -> Failure {
 
 /// Makes the Unix user who runs the node the owner of the data directory's new entries, and of those listed
 /// in `NODES_OWN`. Other entries that root already owned, such as a password file, stay with root.
-fn give_new_entries(directory: &File, before: &BTreeSet<CString>, owner: &Metadata) -> io::Result<()> {
+fn chown_new_entries(directory: &File, before: &BTreeSet<CString>, owner: &Metadata) -> io::Result<()> {
     let after = owned_by_root(directory)?;
     for name in names_in(directory)? {
         let is_new = after.contains(&name) && !before.contains(&name);
         let text = name.to_string_lossy();
         if is_new || NODES_OWN.contains(&text.split('.').next().unwrap_or_default()) {
-            give_tree(directory, &name, owner, DEPTH_LIMIT)?;
+            chown_tree(directory, &name, owner, DEPTH_LIMIT)?;
             if let Some(linked) = open_linked_store(directory, &name, owner) {
-                give_tree(&linked, c".", owner, DEPTH_LIMIT)?;
+                chown_tree(&linked, c".", owner, DEPTH_LIMIT)?;
             }
         }
     }
     Ok(())
 }
 
-fn give_tree(parent: &File, name: &CStr, owner: &Metadata, depth_left: usize) -> io::Result<()> {
+fn chown_tree(parent: &File, name: &CStr, owner: &Metadata, depth_left: usize) -> io::Result<()> {
     let Some(file) = open_entry(parent, name)? else { return Ok(()) };
     let metadata = file.metadata()?;
     if metadata.is_dir() && depth_left > 0 {
         for child in names_in(&file)? {
-            give_tree(&file, &child, owner, depth_left - 1)?;
+            chown_tree(&file, &child, owner, depth_left - 1)?;
         }
     }
     if metadata.uid() == ROOT && (metadata.is_dir() || metadata.nlink() == 1) {
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_on_another_disk_keeps_its_owner() {
+    fn new_files_in_a_symlinked_store_belong_to_the_nodes_user() {
         let Some((folder, disk)) = directory_of_service().zip(directory_of_service()) else { return };
         symlink(disk.path(), folder.path().join("blocks")).unwrap();
         let marker = folder.path().join("blocks/marker");

@@ -19,12 +19,12 @@ const BEHIND: u64 = 100;
 pub(crate) const ASK_FOR_BLOCKS: &str = "check this machine's clock; if it is right, the peers may have pruned the blocks, so ask for an invitation from a node that keeps everything";
 
 /// Returns the lowest chain height that any of the node's peers reports.
-pub(crate) fn lowest_peer(node: &Node) -> Option<Height> {
+pub(crate) fn lowest_peer_height(node: &Node) -> Option<Height> {
     node.peers().into_iter().flatten().filter_map(|peer| peer.height).min()
 }
 
 /// Returns a warning if the node lags far behind all its peers and is not syncing.
-pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> Option<String> {
+pub(crate) fn left_behind_warning(status: &StatusView, lowest_peer: Option<Height>) -> Option<String> {
     let height = status.head.height;
     let lowest = lowest_peer?;
     (status.syncing.is_none() && lowest.0.saturating_sub(height.0) > BEHIND)
@@ -32,12 +32,12 @@ pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> O
 }
 
 /// Describes whether the node has received connections from outside, and the state of its port mapping.
-pub(crate) fn sentence(status: &StatusView) -> Option<String> {
+pub(crate) fn describe_reachability(status: &StatusView) -> Option<String> {
     if status.testnet {
         return None;
     }
     let reach = status.reach.as_ref()?;
-    let reached = reached(reach, status.peers);
+    let reached = describe_inbound_peers(reach, status.peers);
     // If the node announces an address or has public inbound peers, the operator has opened the port
     // manually.
     let is_open = !reach.announce.is_empty() || reach.public_inbound_peers.is_some_and(|peers| peers > 0);
@@ -93,7 +93,7 @@ pub(crate) fn lost_port_warning(reach: &ReachView) -> Option<String> {
     ))
 }
 
-fn reached(reach: &ReachView, peers: u32) -> String {
+fn describe_inbound_peers(reach: &ReachView, peers: u32) -> String {
     let port = reach.listen.iter().find(|socket| !socket.ip().is_loopback()).map(|socket| socket.port());
     let inbound_peers = (peers as usize).saturating_sub(reach.outbound_peers);
     let is_current = reach.public_inbound_peers.unwrap_or(inbound_peers) > 0;
@@ -118,7 +118,7 @@ fn reached(reach: &ReachView, peers: u32) -> String {
 /// Returns a warning if this node has only one peer, or if none of its peers accepts connections, so that the
 /// network may depend on this node. Voting validators get no warning, because their connections are checked
 /// separately.
-pub(crate) fn warning(status: &StatusView) -> Option<&'static str> {
+pub(crate) fn connectivity_warning(status: &StatusView) -> Option<&'static str> {
     let votes = status.facts.get("votes").is_some_and(|votes| votes == "true");
     if status.testnet || votes {
         return None;

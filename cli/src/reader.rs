@@ -7,7 +7,7 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 
 /// Starts a thread that exits the process with code 0 when the reading end of standard output is closed.
-pub(crate) fn end_with_reader() {
+pub(crate) fn exit_when_stdout_closes() {
     let watcher = std::thread::Builder::new().name("reader".to_owned()).spawn(|| {
         let output = std::io::stdout();
         // No events need to be requested: `poll` always reports a closed pipe, and never returns for a

@@ -110,12 +110,12 @@ impl Review {
                 format_syn(needed)
             )
         });
-        poor.into_iter().chain(self.readers()).collect()
+        poor.into_iter().chain(self.removed_member_access_warnings()).collect()
     }
 
     /// Returns a warning for each removed validator whose node stays on the peer allowlist of a permissioned
     /// network. Such a node can still connect and read the chain.
-    fn readers(&self) -> impl Iterator<Item = String> {
+    fn removed_member_access_warnings(&self) -> impl Iterator<Item = String> {
         let allowlist = if self.settings.closed { Some(&self.nodes) } else { None };
         allowlist.into_iter().flatten().filter_map(|(listed, id)| {
             let (member, _) = self.leaving.iter().find(|(name, peer)| name == listed || *peer == Some(id.to_string()))?;
@@ -165,16 +165,16 @@ mod tests {
     }
 
     #[test]
-    fn a_leaving_member_is_found_in_the_list_by_its_name_or_its_peer_id() {
+    fn a_removed_member_still_on_a_closed_networks_allowlist_is_reported_by_name_or_peer_id() {
         let mut review = Review::of_genesis(&synod_ledger::testing::genesis());
         review.nodes = [("lyon", 1), ("office", 2), ("auditor", 3)]
             .map(|(name, id)| (name.to_owned(), NodeId([id; 32])))
             .into();
         review.leaving =
             vec![("lyon".to_owned(), None), ("oslo".to_owned(), Some(NodeId([2; 32]).to_string()))];
-        assert_eq!(review.readers().count(), 0, "everybody reads an open network");
+        assert_eq!(review.removed_member_access_warnings().count(), 0, "everybody reads an open network");
         review.settings.closed = true;
-        let lines: Vec<String> = review.readers().collect();
+        let lines: Vec<String> = review.removed_member_access_warnings().collect();
         assert!(
             matches!(&lines[..], [first, second] if first.ends_with("deny node lyon") && second.ends_with("deny node office"))
         );

@@ -29,31 +29,31 @@ pub(crate) const RULES: &str = "\
 /// Parses a chain rule given as `KEY=VALUE`. The value is validated independently of the other rules.
 pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
     let (key, value) = text.split_once('=').ok_or("write KEY=VALUE without spaces, such as closed=true")?;
-    setting(&key.trim().to_lowercase().replace('-', "_"), value)
+    parse_setting_value(&key.trim().to_lowercase().replace('-', "_"), value)
 }
 
 /// Parses and validates `value` for the chain rule named `key`.
-pub(crate) fn setting(key: &str, value: &str) -> Result<Setting, String> {
+pub(crate) fn parse_setting_value(key: &str, value: &str) -> Result<Setting, String> {
     let value = &value.trim().to_lowercase();
     let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
     let setting = match key {
-        "closed" => Setting::Closed(yes_or_no(value)?),
-        "free" => Setting::Free(yes_or_no(value)?),
-        "ethereum_transactions" => Setting::EthereumTransactions(yes_or_no(value)?),
-        "senders" => Setting::Senders(who(value)?),
-        "deployers" => Setting::Deployers(who(value)?),
+        "closed" => Setting::Closed(parse_yes_or_no(value)?),
+        "free" => Setting::Free(parse_yes_or_no(value)?),
+        "ethereum_transactions" => Setting::EthereumTransactions(parse_yes_or_no(value)?),
+        "senders" => Setting::Senders(parse_who(value)?),
+        "deployers" => Setting::Deployers(parse_who(value)?),
         "base_fee_floor" => match parse_fee(value)? {
             0 => return Err("for a network without fees, set free=true".to_owned()),
             wei => Setting::BaseFeeFloor(u64::try_from(wei).unwrap_or(u64::MAX)),
         },
-        "target_gas_per_second" => Setting::TargetGasPerSecond(number(value)?),
+        "target_gas_per_second" => Setting::TargetGasPerSecond(parse_number(value)?),
         "fee_period_ms" if value.ends_with(char::is_alphabetic) => {
-            Setting::FeePeriodMs(u64::try_from(duration::any(value)?.as_millis()).unwrap_or(u64::MAX))
+            Setting::FeePeriodMs(u64::try_from(duration::parse_any(value)?.as_millis()).unwrap_or(u64::MAX))
         }
-        "fee_period_ms" => Setting::FeePeriodMs(number(value)?),
-        "block_gas" => Setting::BlockGas(number(value)?),
+        "fee_period_ms" => Setting::FeePeriodMs(parse_number(value)?),
+        "block_gas" => Setting::BlockGas(parse_number(value)?),
         "block_bytes" => Setting::BlockBytes(small(value.parse::<Size>()?.0)),
-        "block_transactions" => Setting::BlockTransactions(small(number(value)?)),
+        "block_transactions" => Setting::BlockTransactions(small(parse_number(value)?)),
         "transaction_gas" => Setting::parse(key, &value.replace('_', ""))
             .ok_or("write a whole number in digits, such as 16777216, or none")?,
         "code_bytes" => Setting::CodeBytes(parse_code_bytes(value)?),
@@ -70,13 +70,13 @@ pub(crate) fn setting(key: &str, value: &str) -> Result<Setting, String> {
 
 /// Parses and checks a value of the rule `code_bytes`, such as `64KiB` or `65536`.
 pub(crate) fn parse_code_bytes(text: &str) -> Result<u32, String> {
-    let bytes = number(text).or_else(|_| text.parse::<Size>().map(|size| size.0))?;
+    let bytes = parse_number(text).or_else(|_| text.parse::<Size>().map(|size| size.0))?;
     let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
     Setting::CodeBytes(bytes).check().map_err(|error| error.to_string())?;
     Ok(bytes)
 }
 
-fn yes_or_no(value: &str) -> Result<bool, String> {
+fn parse_yes_or_no(value: &str) -> Result<bool, String> {
     match value {
         "true" | "yes" | "on" => Ok(true),
         "false" | "no" | "off" => Ok(false),
@@ -84,18 +84,18 @@ fn yes_or_no(value: &str) -> Result<bool, String> {
     }
 }
 
-fn who(value: &str) -> Result<Who, String> {
+fn parse_who(value: &str) -> Result<Who, String> {
     value
         .parse()
         .map_err(|()| "write all or listed; `synod validator allow account` lists an account".to_owned())
 }
 
-fn number(value: &str) -> Result<u64, String> {
+fn parse_number(value: &str) -> Result<u64, String> {
     value.replace('_', "").parse().map_err(|_| "write a whole number in digits, such as 30000000".to_owned())
 }
 
-/// Formats a rule's value with its unit, in the syntax that [`setting`] parses.
-pub(crate) fn value(setting: Setting) -> String {
+/// Formats a rule's value with its unit, in the syntax that [`parse_setting_value`] parses.
+pub(crate) fn format_value(setting: Setting) -> String {
     match setting {
         Setting::BaseFeeFloor(wei) => format!("{}gwei", format_gwei(U256::from(wei))),
         Setting::BlockBytes(bytes) | Setting::CodeBytes(bytes) => {
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_rule_of_the_help_is_read_as_it_is_shown() {
+    fn each_rule_in_the_help_round_trips_through_formatting_and_parsing() {
         let examples = RULES.lines().filter_map(|line| line.trim().split([' ', '|']).next());
         let settings: Vec<Setting> = examples.map(|example| parse_setting(example).unwrap()).collect();
         let all = synod_types::rules::Settings::of(&synod_ledger::testing::genesis()).all();
@@ -138,12 +138,12 @@ mod tests {
             Vec::from_iter(all.into_iter().map(Setting::key))
         );
         for rule in settings {
-            assert_eq!(setting(rule.key(), &value(rule)), Ok(rule));
+            assert_eq!(parse_setting_value(rule.key(), &format_value(rule)), Ok(rule));
         }
     }
 
     #[test]
-    fn values_as_people_write_them() {
+    fn rule_values_are_parsed_with_units_separators_and_any_letter_case() {
         for (text, meant) in [
             ("Block-Gas=30_000_000", Setting::BlockGas(30_000_000)),
             ("code_bytes=48KiB", Setting::CodeBytes(49_152)),

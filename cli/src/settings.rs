@@ -19,7 +19,7 @@ use crate::wallet::names::{Names, address_in};
 #[command(next_help_heading = "The node")]
 pub(crate) struct SettingsOptions {
     /// The node's name
-    #[arg(long, value_parser = new_name)]
+    #[arg(long, value_parser = parse_new_name)]
     pub(crate) name: Option<String>,
     /// Address to serve JSON-RPC on
     #[arg(long, value_name = "IP:PORT")]
@@ -58,7 +58,7 @@ pub(crate) struct SettingsOptions {
     #[arg(long, value_name = "IP:PORT")]
     getwork_listen: Option<SocketAddr>,
     /// The format of log lines
-    #[arg(long, value_name = "FORMAT", value_parser = log_format())]
+    #[arg(long, value_name = "FORMAT", value_parser = log_format_parser())]
     log_format: Option<LogFormat>,
     /// The log level, such as info or info,synod_network=debug
     #[arg(long, value_name = "LEVEL")]
@@ -69,7 +69,7 @@ pub(crate) struct SettingsOptions {
 ///
 /// # Errors
 /// Fails if the name contains a control character, or begins with `-` and would be mistaken for a flag.
-pub(crate) fn new_name(text: &str) -> Result<String, &'static str> {
+pub(crate) fn parse_new_name(text: &str) -> Result<String, &'static str> {
     if text.contains(char::is_control) {
         return Err("a name cannot hold a line break or another control character");
     }
@@ -79,7 +79,7 @@ pub(crate) fn new_name(text: &str) -> Result<String, &'static str> {
     Ok(text.to_owned())
 }
 
-fn log_format() -> Choice<LogFormat> {
+fn log_format_parser() -> Choice<LogFormat> {
     one_of(
         [LogFormat::Text, LogFormat::Json],
         |format| if format == LogFormat::Json { "json" } else { "text" },
@@ -88,7 +88,7 @@ fn log_format() -> Choice<LogFormat> {
 
 impl SettingsOptions {
     /// Returns the flags that apply only to proof-of-work networks, each with whether it was given.
-    pub(crate) fn of_mining(&self) -> [(&'static str, bool); 2] {
+    pub(crate) fn mining_flags(&self) -> [(&'static str, bool); 2] {
         [("--mine", self.mine.is_some()), ("--getwork-listen", self.getwork_listen.is_some())]
     }
 
@@ -98,7 +98,7 @@ impl SettingsOptions {
     /// # Errors
     /// Fails if the reward account does not exist, or is not allowed on this network.
     pub(crate) fn resolve(self, context: &Context, testnet: bool) -> Outcome<Settings> {
-        let reward_to = self.reward_to.map(|text| recipient(context, &text, testnet)).transpose()?;
+        let reward_to = self.reward_to.map(|text| resolve_recipient(context, &text, testnet)).transpose()?;
         Ok(Settings {
             name: self.name,
             threads: self.threads,
@@ -124,7 +124,7 @@ impl SettingsOptions {
 /// # Errors
 /// Fails if `text` names no account. Outside test networks, also fails for a test account whose private key
 /// is publicly known.
-pub(crate) fn recipient(context: &Context, text: &str, testnet: bool) -> Outcome<Address> {
+pub(crate) fn resolve_recipient(context: &Context, text: &str, testnet: bool) -> Outcome<Address> {
     // A literal address must work even without a home directory.
     let address = match address_in(text)? {
         Some(address) => address,
@@ -141,10 +141,10 @@ pub(crate) fn recipient(context: &Context, text: &str, testnet: bool) -> Outcome
 }
 
 /// Returns the account in `SYNOD_REWARD_TO`, validated in the same way as `--reward-to`.
-pub(crate) fn reward_variable(context: &Context, testnet: bool) -> Outcome<Option<Address>> {
+pub(crate) fn reward_account_from_env(context: &Context, testnet: bool) -> Outcome<Option<Address>> {
     let text = std::env::var("SYNOD_REWARD_TO").unwrap_or_default();
     Some(text.trim())
         .filter(|text| !text.is_empty())
-        .map(|text| recipient(context, text, testnet))
+        .map(|text| resolve_recipient(context, text, testnet))
         .transpose()
 }

@@ -18,7 +18,7 @@ pub(crate) fn failure(error: TestnetError) -> Failure {
         TestnetError::NotRunning => {
             Failure::failed(codes::NOT_RUNNING, message).hint("start it with `synod testnet up`")
         }
-        TestnetError::NoProxy => Failure::failed(codes::NO_PROXY, message).hint(anew("--faults")),
+        TestnetError::NoProxy => Failure::failed(codes::NO_PROXY, message).hint(reset_hint("--faults")),
         TestnetError::Committee(_) => Failure::failed(codes::TESTNET, message)
             .hint("with --ordering paxos, zab or pow, even a single node runs"),
         TestnetError::NotStopped { .. } => Failure::failed(codes::NOT_STOPPED, message),
@@ -50,7 +50,7 @@ pub(crate) fn failure(error: TestnetError) -> Failure {
 }
 
 /// Returns a hint to recreate the network with `synod testnet reset` and the given flags.
-pub(crate) fn anew(flags: &str) -> String {
+pub(crate) fn reset_hint(flags: &str) -> String {
     format!(
         "make a new one, which keeps the other options and deletes the chain: synod testnet reset {flags}"
     )

@@ -12,7 +12,7 @@ use synod_api::token::redacted;
 use crate::amount;
 use crate::failure::{Exit, Failure};
 use crate::help::{self, tips};
-use crate::output::{Output, fitted};
+use crate::output::{Output, wrap_for_terminal};
 use crate::wallet::terminal::DiscardInputGuard;
 
 /// Parses the command line, and prints any help text, version, usage error or warning about amounts.
@@ -23,7 +23,7 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
     let command = T::command();
     let parsed = read(&command, std::env::args_os().collect()).and_then(|matches| {
         let output = Output::new(matches.get_flag("json"));
-        amount::doubts(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
+        amount::decimal_point_warnings(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
         crate::node_flags::remember(&matches);
         T::from_arg_matches(&matches)
     });
@@ -46,7 +46,7 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
                 ExitCode::SUCCESS
             }
             _ if wants_json => {
-                Output::new(true).failure(&mistake(&error));
+                Output::new(true).failure(&usage_failure(&error));
                 Exit::Usage.into()
             }
             ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
@@ -55,11 +55,11 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
             }
             _ if redacted(&error.to_string()) != error.to_string() || has_escape => {
                 // clap's own message would reveal an RPC token, or pass an escape sequence to the terminal.
-                Output::new(false).failure(&mistake(&error));
+                Output::new(false).failure(&usage_failure(&error));
                 Exit::Usage.into()
             }
             _ => {
-                print_mistake(&error);
+                print_usage_error(&error);
                 Exit::Usage.into()
             }
         }
@@ -67,9 +67,9 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
 }
 
 /// Prints clap's error. It keeps its colours unless a line must be broken. A closed pipe is not an error here.
-fn print_mistake(error: &clap::Error) {
+fn print_usage_error(error: &clap::Error) {
     let text = error.render().to_string();
-    let broken = fitted(&text, std::io::stderr());
+    let broken = wrap_for_terminal(&text, std::io::stderr());
     let _ = if broken == text { error.print() } else { std::io::stderr().write_all(broken.as_bytes()) };
 }
 
@@ -88,7 +88,9 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
     let attempt = |words: Vec<String>| command.clone().try_get_matches_from(words);
     // At first, join units only after amount flags. Elsewhere, `100 SYN` may be two arguments: a token's
     // supply and its symbol.
-    let error = match attempt(amount::join_units(&words, |before| amount::follows_flag(command, before))) {
+    let error = match attempt(amount::join_units(&words, |before| {
+        amount::ends_with_amount_flag_value(command, before)
+    })) {
         Err(error) => error,
         matches => return matches,
     };
@@ -98,7 +100,7 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
         }
         ErrorKind::InvalidSubcommand => Err(tips::for_command(error, command, &words)),
         ErrorKind::MissingRequiredArgument => {
-            let relaxed = without_function(command).try_get_matches_from(&words);
+            let relaxed = with_optional_function_name(command).try_get_matches_from(&words);
             relaxed.map_err(|_| tips::for_missing_argument(error, &words))
         }
         _ => Err(error),
@@ -107,7 +109,7 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
 
 /// Returns a copy of the argument parser in which `contract call` does not require a function name. The
 /// command can then report a missing name itself, and list the contract's functions.
-fn without_function(command: &Command) -> Command {
+fn with_optional_function_name(command: &Command) -> Command {
     let relax = |argument: clap::Arg| {
         if argument.get_id() == "function" { argument.required(false) } else { argument }
     };
@@ -116,7 +118,7 @@ fn without_function(command: &Command) -> Command {
         .mut_subcommand("contract", |contract| contract.mut_subcommand("call", |call| call.mut_args(relax)))
 }
 
-fn mistake(error: &clap::Error) -> Failure {
+fn usage_failure(error: &clap::Error) -> Failure {
     let text = error.render().to_string();
     let ends = ["Usage:", "For more information"];
     let message_lines = text
@@ -144,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_unit_may_be_a_word_of_its_own() {
+    fn an_amounts_unit_is_accepted_as_a_separate_argument() {
         for (line, argument, values) in [
             ("synod wallet send --from a --to b 1 SYN", "amount", &["1 SYN"][..]),
             ("synod wallet send --from a 3 gwei --to wei --tip 1 gwei", "tip", &["1 gwei"]),
@@ -161,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn every_amount_gets_the_warning_about_its_point() {
+    fn every_amount_argument_warns_about_an_ambiguous_decimal_point() {
         for line in [
             "synod wallet send --from a --to b 1.000",
             "synod wallet send --from a --to b 1 --max-fee 1.000 gwei",
@@ -171,13 +173,13 @@ mod tests {
             "synod contract deploy 0x00 --from a --value 1.000",
             "synod init folder --reward 1.000",
         ] {
-            let doubts = amount::doubts(&Synod::command(), &read(line).unwrap());
+            let doubts = amount::decimal_point_warnings(&Synod::command(), &read(line).unwrap());
             assert!(doubts.len() == 1 && doubts[0].starts_with("the point in 1.000"), "{line}: {doubts:?}");
         }
     }
 
     #[test]
-    fn a_guessed_flag_gets_the_tip_that_fits_the_command() {
+    fn a_commonly_guessed_unknown_flag_gets_a_tip_that_fits_the_command() {
         for (line, meant) in [
             ("synod testnet up --block-time 2", "--heartbeat"),
             ("synod testnet reset --block-time=2", "--spacing"),
@@ -188,13 +190,16 @@ mod tests {
             ("synod chain status --port 9000", "--rpc 8546"),
         ] {
             let error = read(line).unwrap_err();
-            assert!(mistake(&error).next_step().is_some_and(|tip| tip.contains(meant)), "{line}: {error}");
+            assert!(
+                usage_failure(&error).next_step().is_some_and(|tip| tip.contains(meant)),
+                "{line}: {error}"
+            );
             assert!(!error.to_string().contains("--block-bytes"), "{error}");
         }
     }
 
     #[test]
-    fn a_command_in_the_wrong_place_is_shown_its_own() {
+    fn a_subcommand_under_the_wrong_parent_gets_the_correct_command_suggested() {
         for (line, meant) in [
             ("synod balance alice", "`synod wallet balance`"),
             ("synod send", "`synod wallet send` or `synod contract send`"),
@@ -205,7 +210,7 @@ mod tests {
             ("synod wallet create bob", "`synod wallet new`"),
             ("synod validator list", "`synod chain validators`"),
         ] {
-            let failure = mistake(&read(line).unwrap_err());
+            let failure = usage_failure(&read(line).unwrap_err());
             assert_eq!(failure.next_step(), Some(format!("did you mean {meant}?").as_str()));
         }
     }

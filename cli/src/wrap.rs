@@ -58,7 +58,7 @@ pub(crate) fn fill(words: &[impl AsRef<str>], width: usize) -> Vec<String> {
 
 /// Breaks the lines of `text` that a terminal of `columns` would break in the middle of a word. A word or a command
 /// that fits on no line stays whole, and the terminal wraps it, so that it can still be copied.
-pub(crate) fn to_columns(text: &str, columns: usize) -> String {
+pub(crate) fn wrap_to_columns(text: &str, columns: usize) -> String {
     let lines: Vec<String> = text.split('\n').map(|line| break_line(line, columns)).collect();
     lines.join("\n")
 }
@@ -156,21 +156,21 @@ mod tests {
     fn a_sentence_breaks_between_words_and_continues_below_its_label() {
         let hint = " hint: ask the node at http://127.0.0.1:8545 for 12.5 SYN, and wait";
         assert_eq!(
-            to_columns(hint, 38),
+            wrap_to_columns(hint, 38),
             " hint: ask the node at\n       http://127.0.0.1:8545 for\n       12.5 SYN, and wait"
         );
         assert_eq!(
-            to_columns("  reason   the stock is empty", 23),
+            wrap_to_columns("  reason   the stock is empty", 23),
             "  reason   the stock is\n           empty"
         );
-        assert_eq!(to_columns(hint, hint.len()), hint);
+        assert_eq!(wrap_to_columns(hint, hint.len()), hint);
     }
 
     #[test]
     fn breaking_loses_no_word_and_leaves_no_line_too_long() {
         let text = "warning: the wallet cannot tell whether `synod wallet send` has paid 1.25 SYN to alice or to bob";
         for columns in 19..text.len() {
-            let broken = to_columns(text, columns);
+            let broken = wrap_to_columns(text, columns);
             assert!(broken.lines().all(|line| line.len() <= columns), "{columns}: {broken}");
             assert!(broken.split_whitespace().eq(text.split_whitespace()), "{columns}: {broken}");
             assert!(broken.contains("`synod wallet send`") && broken.contains("1.25 SYN"), "{broken}");
@@ -180,26 +180,26 @@ mod tests {
     #[test]
     fn a_row_of_a_table_stays_whole_unless_the_margin_would_cut_its_hash() {
         let row = "node0  ready  block 12  follows the leader of the committee";
-        assert_eq!(to_columns(row, 40), row);
+        assert_eq!(wrap_to_columns(row, 40), row);
         let hash = format!("0x{}", "ab".repeat(32));
         let line = format!("to alice  block 1, final  {hash}\n");
-        assert_eq!(to_columns(&line, 80), format!("to alice  block 1, final\n    {hash}\n"));
-        assert_eq!(to_columns(&line, 100), line);
-        assert_eq!(to_columns(&line, 60), line, "the hash fits on no line");
+        assert_eq!(wrap_to_columns(&line, 80), format!("to alice  block 1, final\n    {hash}\n"));
+        assert_eq!(wrap_to_columns(&line, 100), line);
+        assert_eq!(wrap_to_columns(&line, 60), line, "the hash fits on no line");
     }
 
     #[test]
     fn a_command_moves_as_a_whole_and_gets_no_line_break() {
         let quoted = "the nodes have stopped; run `synod testnet up` now";
-        assert_eq!(to_columns(quoted, 40), "the nodes have stopped; run\n  `synod testnet up` now");
+        assert_eq!(wrap_to_columns(quoted, 40), "the nodes have stopped; run\n  `synod testnet up` now");
         let after_colon = "the nodes have stopped; run: synod testnet up";
-        assert_eq!(to_columns(after_colon, 40), "the nodes have stopped; run:\n  synod testnet up");
+        assert_eq!(wrap_to_columns(after_colon, 40), "the nodes have stopped; run:\n  synod testnet up");
         for bare in [
             "SYNOD_HOME=other synod chain tx 0x0123456789 --json",
             "  minerd -a sha256d -o http://127.0.0.1:9332 -u miner",
             "export PATH=\"/a directory with a long name/bin:$PATH\"",
         ] {
-            assert_eq!(to_columns(bare, 40), bare);
+            assert_eq!(wrap_to_columns(bare, 40), bare);
         }
     }
 }

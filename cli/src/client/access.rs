@@ -30,23 +30,23 @@ pub(crate) struct Access {
     #[arg(long, global = true, env = "SYNOD_RPC_CA", value_name = "FILE", display_order = 101)]
     rpc_ca: Option<OsString>,
     #[arg(skip)]
-    tokens: OnceLock<Outcome<Vec<Line>>>,
+    tokens: OnceLock<Outcome<Vec<TokenLine>>>,
     #[arg(skip)]
     roots: OnceLock<Outcome<Roots>>,
 }
 
 /// A line of the token file: the node's URL and its token. A token without a URL applies to every node.
-type Line = (Option<Url>, Credentials);
+type TokenLine = (Option<Url>, Credentials);
 
 impl Access {
     /// Returns true if the user specified a token file.
     pub(crate) fn has_token_file(&self) -> bool {
-        given(self.rpc_token_file.as_ref()).is_some()
+        non_empty_path(self.rpc_token_file.as_ref()).is_some()
     }
 
     /// Returns the path of the token file, if the user specified one.
     pub(crate) fn token_file(&self) -> Option<PathBuf> {
-        given(self.rpc_token_file.as_ref())
+        non_empty_path(self.rpc_token_file.as_ref())
     }
 
     /// Adds the token and the trusted certificates to `url`. A token in the URL takes precedence over the
@@ -55,7 +55,7 @@ impl Access {
     /// # Errors
     /// Fails if either file is unreadable or invalid, or if the token would cross a network unencrypted.
     pub(crate) fn apply(&self, mut url: Url) -> Outcome<Url> {
-        if let Some(path) = given(self.rpc_ca.as_ref())
+        if let Some(path) = non_empty_path(self.rpc_ca.as_ref())
             && url.is_secure()
         {
             url = url.with_roots(self.roots.get_or_init(|| read_roots(&path)).clone()?);
@@ -89,7 +89,7 @@ impl synod_client::node::Authorize for Access {
 
 /// Returns an option's value as a path, or `None` if it is empty. Containers and shells often pass an unset
 /// variable as an empty string.
-fn given(value: Option<&OsString>) -> Option<PathBuf> {
+fn non_empty_path(value: Option<&OsString>) -> Option<PathBuf> {
     value.filter(|value| !value.is_empty()).map(PathBuf::from)
 }
 
@@ -104,7 +104,7 @@ fn read_roots(path: &Path) -> Outcome<Roots> {
     Roots::from_pem(&text).map_err(|problem| failure(format!("{} {problem}", path.display())))
 }
 
-fn read_tokens(path: &Path) -> Outcome<Vec<Line>> {
+fn read_tokens(path: &Path) -> Outcome<Vec<TokenLine>> {
     let failure = |message: String| {
         Failure::usage(codes::BAD_TOKEN_FILE, message).hint(
             "set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with the token that `synod node \
@@ -114,11 +114,11 @@ fn read_tokens(path: &Path) -> Outcome<Vec<Line>> {
     let text =
         Zeroizing::new(files::read_text(path, TOKENS_LIMIT).map_err(|error| failure(error.to_string()))?);
     let read = |(number, line): (usize, std::borrow::Cow<'_, str>)| {
-        line_of(&line).ok_or_else(|| {
+        parse_token_line(&line).ok_or_else(|| {
             failure(format!("{}: line {number} is neither TOKEN nor URL TOKEN", path.display()))
         })
     };
-    let lines: Vec<Line> = files::entries(&text).map(read).collect::<Outcome<_>>()?;
+    let lines: Vec<TokenLine> = files::entries(&text).map(read).collect::<Outcome<_>>()?;
     match lines.iter().filter(|(node, _)| node.is_none()).count() {
         _ if lines.is_empty() => Err(failure(format!("{} has no token", path.display()))),
         0 | 1 => Ok(lines),
@@ -126,7 +126,7 @@ fn read_tokens(path: &Path) -> Outcome<Vec<Line>> {
     }
 }
 
-fn line_of(line: &str) -> Option<Line> {
+fn parse_token_line(line: &str) -> Option<TokenLine> {
     match line.split_whitespace().collect::<Vec<_>>()[..] {
         [token] => Some((None, Credentials::bearer(token)?)),
         [url, token] if url.contains("://") => {

@@ -31,7 +31,7 @@ pub(crate) enum Checking {
 
 impl Checking {
     /// Fails if `--checked` was given and the result is not proven.
-    pub(crate) fn admit(self, check: &Check) -> Outcome<()> {
+    pub(crate) fn require_proof_if_checked(self, check: &Check) -> Outcome<()> {
         if self == Self::Required { check.require() } else { Ok(()) }
     }
 }
@@ -65,7 +65,7 @@ impl Args for Checking {
 /// Returns a note on verification to print below a command's result, with a leading newline. The note says
 /// why the result has no proof, or which extra trust assumption its proof needs. The string is empty if there
 /// is nothing to report.
-pub(crate) fn remark(check: &Check) -> String {
+pub(crate) fn verification_note(check: &Check) -> String {
     match check {
         Check::Proven(Some(weakest)) => {
             format!(

@@ -22,13 +22,13 @@ pub(crate) fn flag() -> &'static AtomicBool {
 /// Starts catching SIGINT, SIGTERM and SIGHUP. Later calls have no effect.
 pub(crate) fn arm() {
     ARMED.call_once(|| {
-        let listener = std::thread::Builder::new().name("interrupt".to_owned()).spawn(listen);
+        let listener = std::thread::Builder::new().name("interrupt".to_owned()).spawn(listen_for_signals);
         // Without the listener, Ctrl-C ends the process as usual.
         drop(listener);
     });
 }
 
-fn listen() {
+fn listen_for_signals() {
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
     runtime.block_on(async {
         let hears_hang_up = synod_node::run::is_hangup_ignored() != Some(true);

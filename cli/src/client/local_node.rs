@@ -30,7 +30,7 @@ pub(crate) struct LocalNode {
 impl LocalNode {
     /// Returns the recorded node of the network with this genesis hash.
     pub(crate) fn of(genesis: B256) -> Option<Self> {
-        files::read_json(&usual_folder(genesis).ok()?.with_extension("json"), FILE_LIMIT).ok()
+        files::read_json(&default_data_directory(genesis).ok()?.with_extension("json"), FILE_LIMIT).ok()
     }
 
     /// Returns the recorded node of the wallet's network.
@@ -56,7 +56,7 @@ impl LocalNode {
     }
 
     /// Returns what to do after a command has not reached this node.
-    pub(crate) fn advice(&self) -> String {
+    pub(crate) fn unreachable_hint(&self) -> String {
         match self.config() {
             _ if home::is_locked(&self.folder) => format!("your node is at {0}; use --rpc {0}", self.rpc),
             Some(config) => format!(
@@ -72,14 +72,14 @@ impl LocalNode {
 }
 
 /// Returns the default data directory for a node of the network with this genesis hash.
-pub(crate) fn usual_folder(genesis: B256) -> Outcome<PathBuf> {
+pub(crate) fn default_data_directory(genesis: B256) -> Outcome<PathBuf> {
     Ok(Home::locate()?.networks().join(&genesis.to_string()[2..10]))
 }
 
 /// Records the node in `folder` as its network's local node.
 pub(crate) fn record(genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
     private_folder(&Home::locate()?.networks())?;
-    let path = usual_folder(genesis)?.with_extension("json");
+    let path = default_data_directory(genesis)?.with_extension("json");
     let write = || {
         let node = LocalNode { folder: std::path::absolute(folder)?, rpc: rpc.to_owned() };
         // Several nodes of one home directory may join at the same time.
@@ -101,7 +101,7 @@ pub(crate) fn update(genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
 
 /// Returns the command that switches the wallet to the network of the node at `rpc`. A recorded node needs no URL,
 /// so its command still works after a change of ports.
-pub(crate) fn switch_command(genesis: impl std::fmt::Display, rpc: Option<&str>) -> String {
+pub(crate) fn switch_network_command(genesis: impl std::fmt::Display, rpc: Option<&str>) -> String {
     match rpc {
         Some(rpc) => format!("synod wallet network --accept {genesis} --rpc {}", shell_word(rpc)),
         None => format!("synod wallet network --accept {genesis}"),
@@ -114,9 +114,9 @@ pub(crate) fn with_own_node_hint(failure: Failure) -> Failure {
     let Some(node) = LocalNode::of_wallet() else { return failure };
     let names_other_network = failure.to_json()["error"]["details"]["node"].is_string();
     let hint = match failure.next_step() {
-        Some(START_ANY_NODE | START_TESTNET) => node.advice(),
+        Some(START_ANY_NODE | START_TESTNET) => node.unreachable_hint(),
         Some(hint) if failure.code() == codes::WRONG_NETWORK && names_other_network => {
-            format!("{hint}; to keep the wallet's network instead: {}", node.advice())
+            format!("{hint}; to keep the wallet's network instead: {}", node.unreachable_hint())
         }
         _ => return failure,
     };

@@ -42,7 +42,7 @@ struct Endpoint {
 
 impl Endpoints {
     /// Returns true if `url` is the RPC address of one of the test network's nodes.
-    pub(crate) fn lists(&self, url: &Url) -> bool {
+    pub(crate) fn has_node_at(&self, url: &Url) -> bool {
         self.nodes.iter().any(|node| Url::parse(&node.rpc).is_ok_and(|own| own.is_same_place(url)))
     }
 
@@ -73,13 +73,13 @@ pub(crate) fn locate(given: &[String], home: &Home, access: &Access) -> Outcome<
 /// # Errors
 /// Fails if a given address is invalid, `endpoints.json` is damaged, or [`Access::apply`] fails.
 pub(crate) fn locate_all(given: &[String], home: &Home, access: &Access) -> Outcome<Vec<Located>> {
-    candidates(given, home)?.into_iter().map(|node| node.with(access)).collect()
+    candidate_nodes(given, home)?.into_iter().map(|node| node.with(access)).collect()
 }
 
-fn candidates(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
+fn candidate_nodes(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
     let given: Vec<&String> = given.iter().filter(|text| !text.trim().is_empty()).collect();
     if !given.is_empty() {
-        return given.into_iter().map(|text| named(text)).collect();
+        return given.into_iter().map(|text| parse_rpc_address(text)).collect();
     }
     let Some(endpoints) = endpoints(home)? else {
         let url = Url::parse(DEFAULT_URL).expect("the default is a URL");
@@ -88,12 +88,15 @@ fn candidates(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
     };
     let urls = endpoints.nodes.iter().filter_map(|node| Url::parse(&node.rpc).ok());
     let all: Vec<_> = urls.map(|url| Located { url, how_to_start: START_TESTNET.to_owned() }).collect();
-    if all.is_empty() { Err(damaged(home, "the file lists no nodes")) } else { Ok(all) }
+    if all.is_empty() { Err(damaged_endpoints_failure(home, "the file lists no nodes")) } else { Ok(all) }
 }
 
-fn named(text: &str) -> Outcome<Located> {
+fn parse_rpc_address(text: &str) -> Outcome<Located> {
     let url = Url::parse(text).map_err(|problem| {
-        Failure::usage(codes::BAD_RPC, format!("--rpc or SYNOD_RPC says {:?}: {problem}", without_user(text)))
+        Failure::usage(
+            codes::BAD_RPC,
+            format!("--rpc or SYNOD_RPC says {:?}: {problem}", without_credentials(text)),
+        )
     })?;
     let how_to_start =
         "check --rpc and SYNOD_RPC, and that the node is running; the node's log shows its RPC \
@@ -112,7 +115,7 @@ pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<
         if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("node{text}") } else { text.to_owned() };
     let nodes = endpoints(home)?.map(|endpoints| endpoints.nodes).unwrap_or_default();
     if let Some(node) = nodes.iter().find(|node| node.name == full) {
-        let url = Url::parse(&node.rpc).map_err(|problem| damaged(home, &problem))?;
+        let url = Url::parse(&node.rpc).map_err(|problem| damaged_endpoints_failure(home, &problem))?;
         let how_to_start = format!("start it with `synod testnet start {full}`");
         return Ok((full, Located { url, how_to_start }.with(access)?));
     }
@@ -123,14 +126,15 @@ pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<
         return Err(Failure::usage(codes::NO_SUCH_NODE, format!("there is no node {text:?}"))
             .hint(format!("{known}; specify any other node as http://HOST:PORT")));
     }
-    let url = Url::parse(text)
-        .map_err(|problem| Failure::usage(codes::BAD_RPC, format!("{:?}: {problem}", without_user(text))))?;
+    let url = Url::parse(text).map_err(|problem| {
+        Failure::usage(codes::BAD_RPC, format!("{:?}: {problem}", without_credentials(text)))
+    })?;
     let how_to_start = "check the address, and that the node is running".to_owned();
-    Ok((without_user(text), Located { url, how_to_start }.with(access)?))
+    Ok((without_credentials(text), Located { url, how_to_start }.with(access)?))
 }
 
 /// Removes the `user:token@` part from an address, so that the address is safe to print.
-fn without_user(text: &str) -> String {
+fn without_credentials(text: &str) -> String {
     let Some((user, host)) = text.rsplit_once('@') else { return text.to_owned() };
     user.split_once("://").map_or_else(|| host.to_owned(), |(scheme, _)| format!("{scheme}://{host}"))
 }
@@ -146,10 +150,10 @@ pub(crate) fn endpoints(home: &Home) -> Outcome<Option<Endpoints>> {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Failure::file(&path, &error)),
     };
-    serde_json::from_str(&text).map(Some).map_err(|error| damaged(home, &error.to_string()))
+    serde_json::from_str(&text).map(Some).map_err(|error| damaged_endpoints_failure(home, &error.to_string()))
 }
 
-fn damaged(home: &Home, problem: &str) -> Failure {
+fn damaged_endpoints_failure(home: &Home, problem: &str) -> Failure {
     let path = home.testnet().join("endpoints.json");
     Failure::failed(codes::ENDPOINTS_DAMAGED, format!("{}: {problem}", path.display()))
         .hint("run `synod testnet up` to rewrite the file, or specify a node with --rpc")

@@ -172,7 +172,7 @@ impl Bench {
                 Figures::new(&figures, text)
             }
             Self::Apply(apply) => apply.measure()?,
-            Self::Log { bytes, commits, folder } => log(bytes, commits, folder)?,
+            Self::Log { bytes, commits, folder } => measure_log(bytes, commits, folder)?,
             Self::Mine(bench) => bench.measure()?,
             Self::Node(bench) => bench.measure(&progress)?,
             Self::Finality(bench) => bench.measure(&progress)?,
@@ -383,7 +383,7 @@ impl From<Percentiles> for Micros {
     }
 }
 
-fn log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<Figures> {
+fn measure_log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<Figures> {
     let scratch = Scratch::new(folder)?;
     let log = scratch.disk("log")?;
     let raw = scratch.disk("raw")?;

@@ -91,7 +91,7 @@ impl Invite {
         let mut lost_port = None;
         let mut nat = port_mapping::observe(&config.p2p.listen);
         if let Some(Running { node, status }) = running {
-            member_addresses = members(&node);
+            member_addresses = connected_member_addresses(&node);
             if !genesis.ordering.has_committee() && status.base_height.0 > 0 {
                 context.output.warning(
                     "this node has pruned blocks; new nodes must also reach a node that keeps \
@@ -99,7 +99,7 @@ impl Invite {
                 );
             }
             // Use the running node's addresses, because flags may have overridden the configuration file.
-            if let Some(reach) = reach_once_mapped(&node, status) {
+            if let Some(reach) = wait_for_port_mapping(&node, status) {
                 lost_port_warning(&reach).iter().for_each(|warning| context.output.warning(warning));
                 lost_port = reach.lost_port;
                 nat = reach.nat;
@@ -220,7 +220,7 @@ impl Invite {
             let status = home::is_locked(&config.folder).then(|| node.status())?.ok()?;
             (status.genesis_hash == genesis.hash()).then_some(Running { node, status })
         };
-        let usual = context.within(local_url(config.rpc.listen)).node().ok().and_then(ask);
+        let usual = context.nested_for_node(local_url(config.rpc.listen)).node().ok().and_then(ask);
         let same = usual.as_ref().filter(|node| node.status.name == config.name);
         let name: PeerName = match same.and_then(|node| node.status.peer_id.parse().ok()) {
             Some(name) => name,
@@ -259,7 +259,7 @@ impl Invite {
 
 /// Returns the node's addresses. If the node has just started, waits for its first port mapping request to
 /// finish.
-fn reach_once_mapped(node: &Node, status: StatusView) -> Option<ReachView> {
+fn wait_for_port_mapping(node: &Node, status: StatusView) -> Option<ReachView> {
     let began = Instant::now();
     let mut reach = status.reach?;
     while reach.nat == Some(NatView::Pending) && began.elapsed() < MAPPING_TIMEOUT {
@@ -324,7 +324,7 @@ fn warn_of_missing_families(context: &Context, own: &[Endpoint], listeners: &[So
 /// An invited node dials these addresses without further checks, so they are checked here. Host names are
 /// resolved, and a private address is dropped if the validator that advertises it is connected over a public
 /// address.
-fn members(node: &Node) -> Vec<PeerAddress> {
+fn connected_member_addresses(node: &Node) -> Vec<PeerAddress> {
     let is_open = node.rules(None, None).is_ok_and(|rules| !rules.settings.closed);
     let peers = node.peers().unwrap_or_default();
     let committee = node.validators();

@@ -18,7 +18,7 @@ pub(crate) struct Manual {
 }
 
 #[derive(Debug, Serialize)]
-struct Written {
+struct ManualReport {
     folder: String,
 }
 
@@ -31,12 +31,12 @@ impl Manual {
         let written = std::fs::create_dir_all(&self.folder)
             .and_then(|()| clap_mangen::generate_to(command, &self.folder));
         written.map_err(|error| Failure::file(&self.folder, &error))?;
-        context.output.result(&Written { folder: self.folder.display().to_string() });
+        context.output.result(&ManualReport { folder: self.folder.display().to_string() });
         Ok(())
     }
 }
 
-impl fmt::Display for Written {
+impl fmt::Display for ManualReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "✓ wrote the manual pages to {}", self.folder)
     }

@@ -55,7 +55,7 @@ pub(crate) struct Sim {
     #[arg(long, value_parser = parse_range)]
     seeds: Option<(u64, u64)>,
     /// Stop after this time, such as 90s, 30m or 2h; includes the time already recorded in --report
-    #[arg(long = "for", value_parser = crate::duration::any, requires = "seeds", value_name = "TIME")]
+    #[arg(long = "for", value_parser = crate::duration::parse_any, requires = "seeds", value_name = "TIME")]
     duration: Option<Duration>,
     /// Number of threads
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=256))]
@@ -132,7 +132,7 @@ enum Lesson {
 /// The contents of a `--report` file, from which the simulation of a range of seeds can resume: the range and
 /// options, the time spent so far, and each worker thread's progress.
 #[derive(Debug, Serialize, Deserialize)]
-struct Saved {
+struct SavedSearch {
     from: u64,
     to: u64,
     options: Options,
@@ -166,7 +166,7 @@ impl Sim {
         if self.protocol == Subject::Switching {
             self.check_switching()?;
         }
-        self.idle_flags().iter().for_each(|idle| context.output.warning(idle));
+        self.ignored_flag_warnings().iter().for_each(|idle| context.output.warning(idle));
         if self.mutants {
             return mutant_table(self.protocol, context);
         }
@@ -175,8 +175,8 @@ impl Sim {
         }
         if self.twins || self.figures {
             return match (self.protocol, self.twins) {
-                (Subject::Pbft, true) => self.try_twins(twins::run_case, context),
-                (Subject::Bpcon, true) => self.try_twins(twins::run_bpcon_case, context),
+                (Subject::Pbft, true) => self.run_twins_cases(twins::run_case, context),
+                (Subject::Bpcon, true) => self.run_twins_cases(twins::run_bpcon_case, context),
                 (Subject::Switching, _) => Err(Failure::usage(
                     codes::PROTOCOL,
                     "--twins and --figures need one ordering, but `switching` runs all of them in \
@@ -198,8 +198,8 @@ impl Sim {
             };
         }
         match (self.seed, self.seeds) {
-            (Some(seed), _) => self.one(seed, context),
-            (None, Some((from, to))) => self.many(from, to, context),
+            (Some(seed), _) => self.run_one_seed(seed, context),
+            (None, Some((from, to))) => self.run_seed_range(from, to, context),
             (None, None) => Err(Failure::usage(codes::SEEDS, "give --seed N or --seeds A..B")),
         }
     }
@@ -221,7 +221,7 @@ impl Sim {
 
     /// Returns a warning for each given flag that has no effect in the selected simulator mode, such as
     /// `--jobs` with a single `--seed`.
-    fn idle_flags(&self) -> Vec<String> {
+    fn ignored_flag_warnings(&self) -> Vec<String> {
         let fixed = [(self.mutants, "--mutants"), (self.twins, "--twins"), (self.figures, "--figures")];
         let fixed = fixed.into_iter().find_map(|(given, flag)| given.then_some(flag));
         let of_runs = [
@@ -269,7 +269,7 @@ impl Sim {
         asked.fitted()
     }
 
-    fn one(&self, seed: u64, context: &Context) -> Outcome<()> {
+    fn run_one_seed(&self, seed: u64, context: &Context) -> Outcome<()> {
         let (options, mut warnings) = self.options(seed);
         let mut report = with_mutant(self.mutant.as_deref(), || simulate(&options));
         if self.shrink && report.violation.is_some() {
@@ -280,15 +280,15 @@ impl Sim {
             self.pictures.draw_run(&with_mutant(self.mutant.as_deref(), || simulate(&traced)), context)?;
         }
         let violation = report.violation.clone();
-        warnings.extend(self.blocks.and_then(|_| other_length(&report)));
-        context.output.result(&One { report, warnings });
+        warnings.extend(self.blocks.and_then(|_| block_count_warning(&report)));
+        context.output.result(&SeedReport { report, warnings });
         match violation {
-            Some(violation) => Err(violated(1, &violation.message)),
+            Some(violation) => Err(violation_failure(1, &violation.message)),
             None => Ok(()),
         }
     }
 
-    fn try_twins(&self, run_case: fn(u64) -> Report, context: &Context) -> Outcome<()> {
+    fn run_twins_cases(&self, run_case: fn(u64) -> Report, context: &Context) -> Outcome<()> {
         if self.case.is_some_and(|case| case >= twins::CASES) {
             return Err(Failure::usage(codes::CASE, format!("the cases are 0 to {}", twins::CASES - 1)));
         }
@@ -311,11 +311,11 @@ impl Sim {
         let violation = found.violations.first().cloned();
         let count = found.violations.len();
         context.output.result(&found);
-        violation.map_or(Ok(()), |first| Err(violated(count, &first)))
+        violation.map_or(Ok(()), |first| Err(violation_failure(count, &first)))
     }
 
-    fn many(&self, from: u64, to: u64, context: &Context) -> Outcome<()> {
-        let mut saved = self.resume(from, to)?;
+    fn run_seed_range(&self, from: u64, to: u64, context: &Context) -> Outcome<()> {
+        let mut saved = self.load_or_start_search(from, to)?;
         let (_, warnings) = self.options(from);
         // A search may take hours, so print the warnings now as well as in the result.
         warnings.iter().for_each(|warning| context.output.warning(warning));
@@ -326,7 +326,7 @@ impl Sim {
             && self.duration.is_none_or(|limit| Duration::from_millis(saved.elapsed_ms) < limit)
         {
             // After each second of work: check the time limit, write the report and show the progress.
-            saved.processor_ms += self.work_for(Duration::from_secs(1), &mut saved.workers, to);
+            saved.processor_ms += self.run_workers_for(Duration::from_secs(1), &mut saved.workers, to);
             saved.elapsed_ms = before.saturating_add(begun.elapsed().as_millis() as u64);
             if let Some(path) = &self.report {
                 write_report(path, &saved)?;
@@ -346,7 +346,7 @@ impl Sim {
         let violation = whole.violations.first().and_then(|report| report.violation.clone());
         let found = whole.violations.len();
         let processor_seconds = saved.processor_ms as f64 / 1e3;
-        context.output.result(&Many {
+        context.output.result(&SearchReport {
             events_per_second_and_core: whole.events as f64 / processor_seconds.max(1e-3),
             report: whole,
             seconds: saved.elapsed_ms as f64 / 1e3,
@@ -355,14 +355,14 @@ impl Sim {
             warnings,
         });
         match violation {
-            Some(violation) => Err(violated(found, &violation.message)),
+            Some(violation) => Err(violation_failure(found, &violation.message)),
             None => Ok(()),
         }
     }
 
     /// Lets each worker thread simulate its next random seeds for the duration `slice`. Returns the threads'
     /// total CPU time in milliseconds.
-    fn work_for(&self, slice: Duration, workers: &mut [RangeReport], to: u64) -> u64 {
+    fn run_workers_for(&self, slice: Duration, workers: &mut [RangeReport], to: u64) -> u64 {
         let end = Instant::now() + slice;
         let stride = workers.len() as u64;
         let (template, _) = self.options(0);
@@ -371,7 +371,7 @@ impl Sim {
             with_mutant(template.mutant.as_deref(), || {
                 sim::run_range(report, &template, &simulate, to, stride, |_| Instant::now() < end);
             });
-            clock.spent().as_millis() as u64
+            clock.elapsed_cpu_time().as_millis() as u64
         };
         thread::scope(|scope| {
             let running: Vec<_> = workers.iter_mut().map(|report| scope.spawn(|| work(report))).collect();
@@ -379,8 +379,8 @@ impl Sim {
         })
     }
 
-    fn resume(&self, from: u64, to: u64) -> Outcome<Saved> {
-        let fresh = Saved {
+    fn load_or_start_search(&self, from: u64, to: u64) -> Outcome<SavedSearch> {
+        let fresh = SavedSearch {
             from,
             to,
             options: self.options(from).0,
@@ -390,7 +390,7 @@ impl Sim {
         };
         let Some(path) = self.report.as_ref().filter(|path| path.exists()) else { return Ok(fresh) };
         let text = files::read_text(path, REPORT_LIMIT)?;
-        let saved: Saved = serde_json::from_str(&text).map_err(|error| {
+        let saved: SavedSearch = serde_json::from_str(&text).map_err(|error| {
             Failure::usage(
                 codes::REPORT,
                 format!("{} is not a report of this command: {error}", path.display()),
@@ -457,12 +457,12 @@ impl fmt::Display for Costs {
     }
 }
 
-fn write_report(path: &Path, saved: &Saved) -> Outcome<()> {
+fn write_report(path: &Path, saved: &SavedSearch) -> Outcome<()> {
     let text = serde_json::to_string_pretty(saved).expect("reports serialize");
     synod_files::write::replace(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))
 }
 
-fn violated(found: usize, first: &str) -> Failure {
+fn violation_failure(found: usize, first: &str) -> Failure {
     let which = if found == 1 { ":" } else { "; the first:" };
     Failure::new(
         Exit::Violation,
@@ -473,7 +473,7 @@ fn violated(found: usize, first: &str) -> Failure {
 
 /// Returns a warning if the simulation did not reach the height given by `--blocks`, or produced more than
 /// twice as many blocks.
-fn other_length(report: &Report) -> Option<String> {
+fn block_count_warning(report: &Report) -> Option<String> {
     let asked = report.options.blocks;
     let made = report.blocks;
     let reached = report.healed_height.unwrap_or(made);
@@ -491,7 +491,7 @@ fn other_length(report: &Report) -> Option<String> {
 }
 
 /// Writes a `WARNING` line for each warning, with the label padded to `width`.
-fn warn(formatter: &mut fmt::Formatter<'_>, width: usize, warnings: &[String]) -> fmt::Result {
+fn write_warnings(formatter: &mut fmt::Formatter<'_>, width: usize, warnings: &[String]) -> fmt::Result {
     warnings.iter().try_for_each(|warning| writeln!(formatter, "{:width$}{warning}", "WARNING"))
 }
 
@@ -508,14 +508,14 @@ fn with_mutant<R>(id: Option<&str>, body: impl FnOnce() -> R) -> R {
     }
 }
 
-fn no_mutants() -> Failure {
+fn no_mutants_failure() -> Failure {
     Failure::usage(codes::NO_MUTANTS, "this binary was built without mutants")
         .hint("build one with: cargo build --release --bin synod --features mutants")
 }
 
 #[cfg(not(feature = "mutants"))]
 fn mutant_table(_: Subject, _: &Context) -> Outcome<()> {
-    Err(no_mutants())
+    Err(no_mutants_failure())
 }
 
 #[cfg(feature = "mutants")]
@@ -524,14 +524,14 @@ fn mutant_table(subject: Subject, context: &Context) -> Outcome<()> {
 }
 
 #[derive(Serialize)]
-struct One {
+struct SeedReport {
     #[serde(flatten)]
     report: Report,
     /// Warnings about command-line options that the simulation could not follow exactly.
     warnings: Vec<String>,
 }
 
-impl fmt::Display for One {
+impl fmt::Display for SeedReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { report, warnings } = self;
         for line in &report.trace {
@@ -558,7 +558,7 @@ impl fmt::Display for One {
             report.coverage.iter().map(|(name, count)| format!("{name} {count}")).collect();
         writeln!(formatter, "happened  {}", coverage.join(", "))?;
         writeln!(formatter, "trace     {}", report.trace_hash)?;
-        warn(formatter, 10, warnings)?;
+        write_warnings(formatter, 10, warnings)?;
         match &report.violation {
             None if warnings.is_empty() => write!(formatter, "holds     every rule"),
             None => write!(formatter, "holds     every rule, in a run that differs from the one asked for"),
@@ -572,7 +572,7 @@ impl fmt::Display for One {
 }
 
 #[derive(Serialize)]
-struct Many {
+struct SearchReport {
     #[serde(flatten)]
     report: RangeReport,
     seconds: f64,
@@ -583,7 +583,7 @@ struct Many {
     warnings: Vec<String>,
 }
 
-impl fmt::Display for Many {
+impl fmt::Display for SearchReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let report = &self.report;
         writeln!(
@@ -606,7 +606,7 @@ impl fmt::Display for Many {
         for (name, runs) in &report.coverage {
             writeln!(formatter, "  {name:<24} in {}", count(*runs, "run"))?;
         }
-        warn(formatter, 12, &self.warnings)?;
+        write_warnings(formatter, 12, &self.warnings)?;
         write!(formatter, "violations  {}", report.violations.len())?;
         if !report.violations.is_empty() {
             write!(formatter, "; replay with --shrink instead of --trace to search for a shorter run")?;
@@ -632,7 +632,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_are_read() {
+    fn seed_ranges_are_parsed() {
         assert_eq!(parse_range("0..10"), Ok((0, 10)));
         assert!(parse_range("10..0").is_err() && parse_range("10").is_err());
     }

@@ -14,7 +14,7 @@ use synod_types::ForkName;
 use synod_vm::Vm;
 use synod_vm::state_test::{Summary, run_fork};
 
-use crate::choice::forks;
+use crate::choice::fork_parser;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -36,7 +36,7 @@ pub(crate) enum VmCommand {
         #[arg(long)]
         jobs: Option<usize>,
         /// EVM hard fork whose test cases to run
-        #[arg(long, value_parser = forks(), default_value = "cancun")]
+        #[arg(long, value_parser = fork_parser(), default_value = "cancun")]
         fork: ForkName,
         /// Translate all deployed code on its first run, to test the VM's faster engine [default: only code
         /// that runs often]
@@ -53,7 +53,7 @@ impl VmCommand {
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let Self::Test { path, jobs, fork, translate } = self;
         let mut files = Vec::new();
-        collect(&path, &mut files).map_err(|error| Failure::file(&path, &error))?;
+        collect_test_files(&path, &mut files).map_err(|error| Failure::file(&path, &error))?;
         if files.is_empty() {
             return Err(Failure::usage(
                 codes::NO_TESTS,
@@ -78,7 +78,7 @@ impl VmCommand {
     }
 }
 
-fn collect(path: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
+fn collect_test_files(path: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
     if !path.is_dir() {
         std::fs::metadata(path)?;
         files.push(path.to_owned());
@@ -87,7 +87,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
     for entry in listing::read_dir(path)? {
         let path = entry?.path();
         if path.is_dir() {
-            collect(&path, files)?;
+            collect_test_files(&path, files)?;
         } else if path.extension().is_some_and(|extension| extension == "json") && files.len() < MOST_FILES {
             files.push(path);
         }
@@ -105,20 +105,21 @@ struct Setup {
 
 /// The test results accumulated by one or more worker threads.
 #[derive(Default)]
-struct All {
+struct TestResults {
     summary: Summary,
     /// Files that are not state tests, with the reason.
     unreadable: Vec<String>,
 }
 
-fn run_all(setup: Setup, root: &Path, files: Vec<PathBuf>, jobs: usize, context: &Context) -> All {
+fn run_all(setup: Setup, root: &Path, files: Vec<PathBuf>, jobs: usize, context: &Context) -> TestResults {
     let progress = context.output.progress("running state tests");
     let count = files.len();
     let done = AtomicUsize::new(0);
     let queue = Mutex::new(files.into_iter());
-    let mut all = All::default();
+    let mut all = TestResults::default();
     std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(|| work(setup, root, &queue, &done))).collect();
+        let workers: Vec<_> =
+            (0..jobs).map(|_| scope.spawn(|| run_worker(setup, root, &queue, &done))).collect();
         while !workers.iter().all(std::thread::ScopedJoinHandle::is_finished) {
             progress.say(format!("{} of {count} files", done.load(Ordering::Relaxed)));
             std::thread::sleep(Duration::from_millis(50));
@@ -136,8 +137,13 @@ fn run_all(setup: Setup, root: &Path, files: Vec<PathBuf>, jobs: usize, context:
     all
 }
 
-fn work(setup: Setup, root: &Path, queue: &Mutex<std::vec::IntoIter<PathBuf>>, done: &AtomicUsize) -> All {
-    let mut all = All::default();
+fn run_worker(
+    setup: Setup,
+    root: &Path,
+    queue: &Mutex<std::vec::IntoIter<PathBuf>>,
+    done: &AtomicUsize,
+) -> TestResults {
+    let mut all = TestResults::default();
     let mut vm = if setup.translate { Vm::eager() } else { Vm::new() };
     loop {
         let Some(path) = queue.lock().expect("no thread panics with the queue").next() else { return all };
@@ -176,7 +182,7 @@ struct Tested {
 }
 
 impl Tested {
-    fn new(all: &All, elapsed: Duration) -> Self {
+    fn new(all: &TestResults, elapsed: Duration) -> Self {
         let folder = |(folder, passed, failed): (&str, usize, usize)| Folder {
             folder: folder.to_owned(),
             passed,

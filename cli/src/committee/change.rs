@@ -14,7 +14,7 @@ use synod_types::{Address, B256, PublicKey, SecretKey};
 use crate::client::CallError;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::members::too_many;
+use crate::members::too_many_members_problem;
 use crate::output::{in_quotes, quoted, shown};
 use crate::wallet::password::PasswordSource;
 
@@ -56,11 +56,11 @@ impl CurrentCommittee {
     ///
     /// # Errors
     /// Fails if no node responds, or if the network has no committee.
-    pub(crate) fn ask(context: &Context) -> Outcome<Self> {
+    pub(crate) fn fetch(context: &Context) -> Outcome<Self> {
         let session = context.session()?;
         let begun = Instant::now();
         loop {
-            let view = Self::committee(&session)?;
+            let view = Self::fetch_verified_view(&session)?;
             if !view.ends || begun.elapsed() > TIMEOUT {
                 return Self::of(session, view);
             }
@@ -70,7 +70,7 @@ impl CurrentCommittee {
 
     /// Fetches the current committee, and verifies it with the light client. Committee changes are built from
     /// this member list, so without verification a malicious node could get its own validator added.
-    fn committee(session: &Session) -> Outcome<CommitteeView> {
+    fn fetch_verified_view(session: &Session) -> Outcome<CommitteeView> {
         let begun = Instant::now();
         loop {
             let Checked { value, check } = session.node.checked_validators()?;
@@ -100,13 +100,13 @@ impl CurrentCommittee {
     /// alone could report the committee of a past epoch.
     ///
     /// # Errors
-    /// Fails in the same cases as [`CurrentCommittee::ask`], and if no quorum responds.
-    pub(crate) fn ask_quorum(context: &Context) -> Outcome<Self> {
+    /// Fails in the same cases as [`CurrentCommittee::fetch`], and if no quorum responds.
+    pub(crate) fn fetch_confirmed_by_quorum(context: &Context) -> Outcome<Self> {
         let begun = Instant::now();
         loop {
             let session = context.session()?;
             let known = session.node.read_index()?.height;
-            let view = Self::committee(&session)?;
+            let view = Self::fetch_verified_view(&session)?;
             if view.height >= known && !view.ends {
                 return Self::of(session, view);
             }
@@ -151,12 +151,12 @@ impl CurrentCommittee {
     /// Builds a committee change that makes `members` the validator set, and `ordering` the consensus
     /// protocol. Fails if the members do not form a valid committee for that protocol.
     pub(crate) fn change_to(&self, ordering: &str, members: Vec<Member>) -> Outcome<CommitteeChange> {
-        if let Some(problem) = too_many(ordering, members.len()) {
+        if let Some(problem) = too_many_members_problem(ordering, members.len()) {
             return Err(Failure::usage(codes::BAD_COMMITTEE, problem));
         }
         let change = CommitteeChange { epoch: self.record.epoch, ordering: ordering.to_owned(), members };
         // Any height works for validation. The real height is known only once a block includes the change.
-        change.follow(&self.record, self.record.base).map_err(|error| refused(&error))?;
+        change.follow(&self.record, self.record.base).map_err(|error| bad_change_failure(&error))?;
         Ok(change)
     }
 }
@@ -171,7 +171,7 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
     if let Some(at) = called(name) {
         return Ok(at);
     }
-    let meant = called(&full_name(name));
+    let meant = called(&expand_node_number(name));
     let shown = name.parse::<usize>().ok().filter(|row| *row < members.len());
     if let Some(row) = shown.filter(|row| meant != Some(*row)) {
         let other = quoted(&members[row].name);
@@ -208,19 +208,19 @@ pub(crate) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
     }
 }
 
-pub(crate) fn refused(error: &ChangeError) -> Failure {
+pub(crate) fn bad_change_failure(error: &ChangeError) -> Failure {
     Failure::new(Exit::Refused, codes::BAD_CHANGE, error.to_string())
 }
 
 /// Expands a number such as `2` to the local node name `node2`. Other names are returned unchanged.
-pub(crate) fn full_name(name: &str) -> String {
+pub(crate) fn expand_node_number(name: &str) -> String {
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
     if is_number { format!("node{name}") } else { name.to_owned() }
 }
 
 /// Returns the data directory of the named node on the local test network.
 pub(crate) fn folder_of_node(context: &Context, name: &str) -> Outcome<PathBuf> {
-    let folder = context.home()?.testnet().join(full_name(name));
+    let folder = context.home()?.testnet().join(expand_node_number(name));
     if folder.is_dir() {
         return Ok(folder);
     }
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_members_password_the_hint_names_its_own_flag() {
+    fn an_unreadable_member_password_file_gets_a_hint_that_names_the_member_password_flag() {
         let missing = Some(PathBuf::from("no/such/file"));
         let approvers = Approvers { folders: Vec::new(), member_password_file: missing };
         let failure = approvers.password(Path::new("paris")).err().unwrap();
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_means_its_node_and_never_another_member() {
+    fn a_number_selects_the_member_named_node_n_and_is_rejected_if_ambiguous() {
         let at = |names: &[&str], name: &str| {
             find(&committee(names), name).map_err(|failure| failure.code().to_owned())
         };

@@ -46,24 +46,27 @@ enum ChangeStatus {
 ///
 /// # Errors
 /// Fails if the node does not respond.
-pub(super) fn unless_pending(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<Option<Failure>> {
-    Ok(failure(ask(current, signed)?, signed.change.epoch))
+pub(super) fn failure_unless_pending(
+    current: &CurrentCommittee,
+    signed: &SignedChange,
+) -> Outcome<Option<Failure>> {
+    Ok(failure(query_status(current, signed)?, signed.change.epoch))
 }
 
 /// Returns `None` if it is certain that neither this committee change nor an identical one has taken effect.
 /// Otherwise returns a `Failure` that explains what is known about the outcome.
-pub(super) fn unless_without_effect(
+pub(super) fn failure_unless_without_effect(
     current: &CurrentCommittee,
     signed: &SignedChange,
 ) -> Outcome<Option<Failure>> {
-    Ok(match ask(current, signed)? {
+    Ok(match query_status(current, signed)? {
         ChangeStatus::Void { repeated: None, .. } => None,
         change_status => failure(change_status, signed.change.epoch),
     })
 }
 
 /// Returns true if `failure` reports that the change has already taken effect.
-pub(super) fn is_made(failure: &Failure) -> bool {
+pub(super) fn reports_change_applied(failure: &Failure) -> bool {
     // Check the code first: a node controls the details of its own rejections, which have other codes.
     matches!(failure.code(), codes::BAD_CHANGE | codes::TRANSACTION_FAILED)
         && failure.to_json()["error"]["details"]["state"] == "made"
@@ -134,7 +137,7 @@ fn failure(change_status: ChangeStatus, epoch: Epoch) -> Option<Failure> {
 ///
 /// The committee that signed the change may have been replaced since. Each signature is therefore tried
 /// against the keys of the current members, and of the members that the change proposes.
-pub(super) fn is_foreign(current: &CurrentCommittee, signed: &SignedChange) -> bool {
+pub(super) fn is_for_other_network(current: &CurrentCommittee, signed: &SignedChange) -> bool {
     let is_for_this = |approval: &Approval| {
         let alone = SignedChange {
             change: signed.change.clone(),
@@ -148,7 +151,7 @@ pub(super) fn is_foreign(current: &CurrentCommittee, signed: &SignedChange) -> b
     !signed.approvals.is_empty() && !signed.approvals.iter().take(MEMBERS_LIMIT).any(is_for_this)
 }
 
-fn ask(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<ChangeStatus> {
+fn query_status(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<ChangeStatus> {
     let change = &signed.change;
     let node = &current.session.node;
     let present = &current.record;
@@ -169,7 +172,9 @@ fn ask(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<ChangeStatu
         if !block.settled {
             break;
         }
-        let (position, Some(made)) = (block.commitment.position, made_in(node, &block)?) else { break };
+        let (position, Some(made)) = (block.commitment.position, change_applied_in(node, &block)?) else {
+            break;
+        };
         if made == *change {
             return Ok(ChangeStatus::Made(at));
         }
@@ -177,7 +182,7 @@ fn ask(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<ChangeStatu
             repeated = Some(at);
         }
         if position.epoch <= change.epoch {
-            return Ok(if is_foreign(current, signed) {
+            return Ok(if is_for_other_network(current, signed) {
                 ChangeStatus::Foreign
             } else if repeated.is_none() && node.has_proven_beyond(present.epoch) {
                 ChangeStatus::Stale
@@ -191,7 +196,7 @@ fn ask(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<ChangeStatu
 }
 
 /// Returns the committee change that took effect in `block`, which is the last block of an epoch.
-fn made_in(node: &Node, block: &BlockView) -> Outcome<Option<CommitteeChange>> {
+fn change_applied_in(node: &Node, block: &BlockView) -> Outcome<Option<CommitteeChange>> {
     let BlockTransactions::Full(transactions) = &block.transactions else { return Ok(None) };
     for transaction in transactions.iter().filter(|candidate| candidate.to == Some(COMMITTEE_ADDRESS)) {
         if let Some(signed) = change_made_by(&node.checked_transaction(transaction.id)?.value) {

@@ -13,8 +13,8 @@ use synod_node::files;
 use synod_types::committee::{CHANGE_LIMIT, CommitteeChange, Member, SignedChange};
 
 use super::amend::consequences::Amended;
-use super::change::{CurrentCommittee, ordering_of, refused};
-use super::change_status::{is_foreign, unless_pending};
+use super::change::{CurrentCommittee, bad_change_failure, ordering_of};
+use super::change_status::{failure_unless_pending, is_for_other_network};
 use super::saving::save;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -23,7 +23,7 @@ use crate::output::{quoted, shell_word};
 
 /// The summary printed after a change file has been written.
 #[derive(Debug, Serialize)]
-struct Written {
+struct ChangeFileReport {
     file: PathBuf,
     what: String,
     state: &'static str,
@@ -35,7 +35,7 @@ struct Written {
 
 /// Describes how the proposed change differs from the current committee and chain rules, so that validators
 /// can review it before signing.
-pub(crate) fn difference(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<String> {
+pub(crate) fn describe_difference(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<String> {
     let before = &current.record.members;
     let after = &signed.change.members;
     let replaces = |new: &Member, old: &Member, after: &[Member]| {
@@ -88,9 +88,9 @@ pub(crate) fn read(path: &Path, current: &CurrentCommittee) -> Outcome<SignedCha
         return Err(Failure::new(Exit::Refused, codes::BAD_CHANGE, message)
             .hint("update synod; if the file was edited, create it again"));
     }
-    unless_pending(current, &signed)?.map_or(Ok(()), Err)?;
-    signed.change.follow(&current.record, current.record.base).map_err(|error| refused(&error))?;
-    signed.check_approvals(&current.record, current.genesis()).map_err(|error| refused(&error))?;
+    failure_unless_pending(current, &signed)?.map_or(Ok(()), Err)?;
+    signed.change.follow(&current.record, current.record.base).map_err(|error| bad_change_failure(&error))?;
+    signed.check_approvals(&current.record, current.genesis()).map_err(|error| bad_change_failure(&error))?;
     Ok(signed)
 }
 
@@ -111,7 +111,7 @@ pub(super) fn in_place_of(
     let holds = match parse(path) {
         Ok(old)
             if old.approvals.is_empty()
-                || (old.change.epoch < current.record.epoch && !is_foreign(current, &old)) =>
+                || (old.change.epoch < current.record.epoch && !is_for_other_network(current, &old)) =>
         {
             return Ok(SignedChange::new(change));
         }
@@ -119,7 +119,7 @@ pub(super) fn in_place_of(
             "a change that was signed for another network, or a later epoch".to_owned()
         }
         Ok(old) if old.change == change => return Ok(old),
-        Ok(old) => format!("a signed change that is still pending ({})", difference(current, &old)?),
+        Ok(old) => format!("a signed change that is still pending ({})", describe_difference(current, &old)?),
         Err(_) => "something other than a change".to_owned(),
     };
     Err(Failure::failed(codes::EXISTS, format!("{} holds {holds}", path.display()))
@@ -137,7 +137,7 @@ pub(crate) fn write(
     let mut text = serde_json::to_string_pretty(signed).expect("a change always serializes");
     text.push('\n');
     save(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))?;
-    context.output.result(&Written {
+    context.output.result(&ChangeFileReport {
         file: path.to_owned(),
         what: what.to_owned(),
         state: "pending",
@@ -149,7 +149,7 @@ pub(crate) fn write(
     Ok(())
 }
 
-impl fmt::Display for Written {
+impl fmt::Display for ChangeFileReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let file = self.file.display();
         writeln!(formatter, "✓ {file}: {}", self.what)?;

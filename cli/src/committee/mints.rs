@@ -16,7 +16,7 @@ use synod_types::rules::Amendment;
 use synod_wallet::home::private_folder;
 
 use super::change::CurrentCommittee;
-use super::change_status::{is_made, unless_without_effect};
+use super::change_status::{failure_unless_without_effect, reports_change_applied};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::payments::store::Store;
@@ -24,7 +24,7 @@ use crate::wallet::payments::store::Store;
 /// The maximum size of a recorded mint, in bytes. No transaction can contain a larger change.
 const LENGTH_LIMIT: usize = 256 * 1024;
 
-pub(super) fn mints(signed: &SignedChange) -> bool {
+pub(super) fn contains_mint(signed: &SignedChange) -> bool {
     signed.change.amendments().iter().any(|amendment| matches!(amendment, Amendment::Mint(..)))
 }
 
@@ -54,7 +54,7 @@ impl SentMint {
 
     /// Fails if the previously recorded mint took effect or may have done so, because a new mint would then
     /// duplicate it.
-    pub(super) fn demand_no_effect(&self, current: &CurrentCommittee) -> Outcome<()> {
+    pub(super) fn require_no_earlier_effect(&self, current: &CurrentCommittee) -> Outcome<()> {
         let bytes = match read_bytes(&self.path, LENGTH_LIMIT) {
             Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => return Ok(()),
             read => read?,
@@ -65,7 +65,7 @@ impl SentMint {
                      anyway",
             )
         })?;
-        let change_status = unless_without_effect(current, &earlier)?;
+        let change_status = failure_unless_without_effect(current, &earlier)?;
         change_status.map_or(Ok(()), |change_status| Err(change_status.at("the same mint was sent before")))
     }
 
@@ -77,8 +77,8 @@ impl SentMint {
 
     /// Deletes the mint's record once `outcome` tells the user that the coins were minted. The record is kept
     /// if the mint has an idempotency key. Returns `outcome` unchanged.
-    pub(super) fn reported(&self, outcome: Outcome<()>) -> Outcome<()> {
-        if !self.has_reference && outcome.as_ref().err().is_none_or(is_made) {
+    pub(super) fn clear_if_reported(&self, outcome: Outcome<()>) -> Outcome<()> {
+        if !self.has_reference && outcome.as_ref().err().is_none_or(reports_change_applied) {
             // If the deletion fails, the next command merely reports the mint again.
             let _ = std::fs::remove_file(&self.path);
         }

@@ -68,25 +68,27 @@ pub(crate) fn check(
     let is_switch = change.ordering != present.ordering;
     // Retry briefly, because a node that has just started or received a new key may be ready in a moment.
     let readiness = loop {
-        let Some(readiness) = ask(context, current, is_switch)? else { return Ok(()) };
-        let next = Next { readiness: &readiness, present, change, model };
-        let may_improve = next.joining().any(|member| next.absence(member).is_some())
-            || (is_binding && next.no_quorum()?.is_some());
+        let Some(readiness) = query_readiness_if_supported(context, current, is_switch)? else {
+            return Ok(());
+        };
+        let next = NextCommittee { readiness: &readiness, present, change, model };
+        let may_improve = next.joining().any(|member| next.reason_not_ready(member).is_some())
+            || (is_binding && next.quorum_problem()?.is_some());
         if !may_improve || !can_count || Instant::now() >= until {
             break readiness;
         }
         std::thread::sleep(PAUSE);
     };
-    let next = Next { readiness: &readiness, present, change, model };
-    if is_switch && let Some(problem) = next.outdated() {
+    let next = NextCommittee { readiness: &readiness, present, change, model };
+    if is_switch && let Some(problem) = next.outdated_release_problem() {
         return Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, problem)
             .hint("update synod on each of those nodes, restart it, and try again"));
     }
     amended.map_or(Ok(()), |amended| amended.check(context, &readiness, change))?;
-    let liars = if present.model == FaultModel::Byzantine { next.liars() } else { None };
-    let quorum_problem = next.no_quorum()?;
+    let liars = if present.model == FaultModel::Byzantine { next.byzantine_members_problem() } else { None };
+    let quorum_problem = next.quorum_problem()?;
     let stuck = if can_count { quorum_problem } else { None };
-    next.doubts(stuck.is_none()).iter().for_each(|doubt| context.output.warning(doubt));
+    next.joining_member_warnings(stuck.is_none()).iter().for_each(|doubt| context.output.warning(doubt));
     let findings = [
         (
             stuck,
@@ -108,13 +110,13 @@ pub(crate) fn check(
     if !is_switch {
         return Ok(());
     }
-    for name in next.unasked() {
+    for name in next.members_without_report() {
         let ordering = &change.ordering;
         context.output.warning(format_args!(
             "{name} could not be queried: to vote, it needs a release that supports {ordering}"
         ));
     }
-    if let Some(note) = next.wasted() {
+    if let Some(note) = next.redundant_member_note() {
         context.output.note(note);
     }
     Ok(())
@@ -138,13 +140,13 @@ fn check_reach(context: &Context, current: &CurrentCommittee, is_enforced: bool)
 /// Builds the committee entry for a validator that joins with `key`. The entry's incarnation number must
 /// match the validator's vote journal (its on-disk record of votes). It is 0 for a new validator, and is
 /// taken from the existing journal for a returning one.
-pub(crate) fn newcomer(
+pub(crate) fn joining_member_entry(
     context: &Context,
     current: &CurrentCommittee,
     name: &str,
     key: PublicKey,
 ) -> Outcome<Member> {
-    let candidates = match readiness(context, current) {
+    let candidates = match query_readiness(context, current) {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => Vec::new(),
         response => response?.candidates,
     };
@@ -164,7 +166,7 @@ pub(crate) fn newcomer(
     Ok(Member { name: name.to_owned(), key, incarnation: reported.or_else(in_local_folder).unwrap_or(0) })
 }
 
-fn readiness(context: &Context, current: &CurrentCommittee) -> Result<ReadinessView, CallError> {
+fn query_readiness(context: &Context, current: &CurrentCommittee) -> Result<ReadinessView, CallError> {
     let _progress = context.output.progress("querying the members");
     let node = &current.session.node;
     let until = Instant::now() + 3 * TIMEOUT;
@@ -180,9 +182,13 @@ fn readiness(context: &Context, current: &CurrentCommittee) -> Result<ReadinessV
 
 /// Asks the node whether each validator is ready for a committee change. If the node's release is too old for
 /// this query, returns `None`, or fails if the change switches the consensus protocol (`is_switch`).
-fn ask(context: &Context, current: &CurrentCommittee, is_switch: bool) -> Outcome<Option<ReadinessView>> {
+fn query_readiness_if_supported(
+    context: &Context,
+    current: &CurrentCommittee,
+    is_switch: bool,
+) -> Outcome<Option<ReadinessView>> {
     let node = &current.session.node;
-    match readiness(context, current) {
+    match query_readiness(context, current) {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound && !is_switch => {
             context.output.warning("this node's release cannot check whether enough members are online");
             Ok(None)
@@ -197,21 +203,21 @@ fn ask(context: &Context, current: &CurrentCommittee, is_switch: bool) -> Outcom
 }
 
 /// The proposed next committee, together with the readiness reports of the current members.
-struct Next<'a> {
+struct NextCommittee<'a> {
     readiness: &'a ReadinessView,
     present: &'a EpochRecord,
     change: &'a CommitteeChange,
     model: FaultModel,
 }
 
-impl Next<'_> {
-    fn answer(&self, key: &PublicKey) -> Option<&ReadyMemberView> {
+impl NextCommittee<'_> {
+    fn report_of(&self, key: &PublicKey) -> Option<&ReadyMemberView> {
         self.readiness.members.iter().find(|member| member.key == *key)
     }
 
     /// Returns a message naming the validators whose Synod release does not support the proposed consensus
     /// protocol. Their nodes would stop at the protocol switch, or treat it as a failed transaction.
-    fn outdated(&self) -> Option<String> {
+    fn outdated_release_problem(&self) -> Option<String> {
         let ordering = &self.change.ordering;
         let lacks = |member: &&ReadyMemberView| match member.answer {
             MemberAnswer::Answered => !member.orderings.contains(ordering),
@@ -219,7 +225,7 @@ impl Next<'_> {
             MemberAnswer::NotConnected => false,
         };
         // A member that leaves can be updated later.
-        let staying = self.change.members.iter().filter_map(|member| self.answer(&member.key));
+        let staying = self.change.members.iter().filter_map(|member| self.report_of(&member.key));
         let names: Vec<String> =
             staying.filter(lacks).map(|member| shown(&member.name).into_owned()).collect();
         match &names[..] {
@@ -231,9 +237,9 @@ impl Next<'_> {
 
     /// Returns the names of the proposed committee's members that did not report which consensus protocols
     /// they support.
-    fn unasked(&self) -> Vec<String> {
+    fn members_without_report(&self) -> Vec<String> {
         let has_answered = |member: &&Member| {
-            self.answer(&member.key).is_some_and(|report| report.answer == MemberAnswer::Answered)
+            self.report_of(&member.key).is_some_and(|report| report.answer == MemberAnswer::Answered)
         };
         let silent = self.change.members.iter().filter(|member| !has_answered(member));
         silent.map(|member| shown(&member.name).into_owned()).collect()
@@ -278,8 +284,8 @@ impl Next<'_> {
     /// Returns warnings about joining validators that may be unable to vote. If `has_quorum` is false,
     /// validators that are not ready get no warning, because the error about the missing quorum already lists
     /// them.
-    fn doubts(&self, has_quorum: bool) -> Vec<String> {
-        let doubt = |member: &Member| match self.absence(member) {
+    fn joining_member_warnings(&self, has_quorum: bool) -> Vec<String> {
+        let doubt = |member: &Member| match self.reason_not_ready(member) {
             Some(absence) => {
                 has_quorum.then(|| format!("{absence}; until it votes, it counts as a failed member"))
             }
@@ -296,10 +302,10 @@ impl Next<'_> {
     }
 
     /// Returns the reason why `member` does not currently count towards the quorum, or `None` if it is ready.
-    fn absence(&self, member: &Member) -> Option<String> {
+    fn reason_not_ready(&self, member: &Member) -> Option<String> {
         let name = shown(&member.name);
         let tip = self.readiness.members.iter().filter_map(|member| member.height).max().unwrap_or(Height(0));
-        let report = if self.stays(member) { self.answer(&member.key) } else { None };
+        let report = if self.stays(member) { self.report_of(&member.key) } else { None };
         let height = match report {
             None => match self.candidate(member) {
                 Ok(candidate) => candidate.height,
@@ -320,12 +326,12 @@ impl Next<'_> {
     }
 
     /// Returns an explanation if too few members of the next committee are ready to form a quorum.
-    fn no_quorum(&self) -> Outcome<Option<String>> {
+    fn quorum_problem(&self) -> Outcome<Option<String>> {
         let members = self.change.members.len();
         let quorums = Quorums::new(members, self.model);
         let quorum = quorums.map_err(|error| Failure::usage(codes::BAD_COMMITTEE, error.to_string()))?.quorum;
         let absent: Vec<String> =
-            self.change.members.iter().filter_map(|member| self.absence(member)).collect();
+            self.change.members.iter().filter_map(|member| self.reason_not_ready(member)).collect();
         let ready = members - absent.len();
         Ok((ready < quorum).then(|| {
             format!(
@@ -339,7 +345,7 @@ impl Next<'_> {
 
     /// Returns a message naming the proposed committee's members that are proven to be Byzantine, if the
     /// proposed consensus protocol tolerates only crashes.
-    fn liars(&self) -> Option<String> {
+    fn byzantine_members_problem(&self) -> Option<String> {
         self.model.assumption()?;
         let staying: BTreeSet<&PublicKey> = self.change.members.iter().map(|member| &member.key).collect();
         let liars = self.readiness.caught.iter().filter(|liar| staying.contains(&liar.key));
@@ -359,7 +365,7 @@ impl Next<'_> {
     ///
     /// With majority quorums, an even number of members tolerates no more failures than one member fewer.
     /// Fast Paxos and EPaxos are exempt: the extra member can help the fast path, or serve its own clients.
-    fn wasted(&self) -> Option<String> {
+    fn redundant_member_note(&self) -> Option<String> {
         let members = self.change.members.len();
         let quorums = Quorums::new(members, self.model).ok()?;
         let is_wasted = self.model == FaultModel::Crash
@@ -407,11 +413,11 @@ mod tests {
         }
     }
 
-    fn found<T>(
+    fn inspect_next_committee<T>(
         ordering: &str,
         members: u8,
         spoil: impl Fn(&mut ReadinessView),
-        look: impl Fn(&Next<'_>) -> T,
+        look: impl Fn(&NextCommittee<'_>) -> T,
     ) -> T {
         let mut view = ReadinessView {
             epoch: 1,
@@ -433,13 +439,13 @@ mod tests {
             members: first(4),
         };
         let model = Ordering::from_name(ordering).and_then(fault_model).unwrap();
-        look(&Next { readiness: &view, present: &present, change: &change, model })
+        look(&NextCommittee { readiness: &view, present: &present, change: &change, model })
     }
 
     #[test]
-    fn a_committee_that_could_not_decide_afterwards_is_named_with_whoever_is_missing() {
+    fn a_next_committee_without_a_ready_quorum_is_reported_with_its_unready_members() {
         let without = |ordering: &str, members, spoil: &dyn Fn(&mut ReadinessView)| {
-            found(ordering, members, spoil, |next| next.no_quorum().unwrap())
+            inspect_next_committee(ordering, members, spoil, |next| next.quorum_problem().unwrap())
         };
         assert_eq!(without("pbft", 4, &|_| {}), None);
         // Under PBFT one of four members may be away. Of five members four must vote, and the fifth is new.
@@ -460,10 +466,13 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_joins_is_ready_only_if_its_node_will_vote_for_that_seat() {
+    fn a_joining_member_is_ready_only_if_a_connected_node_can_vote_with_its_key_and_incarnation() {
         let judged = |spoil: &dyn Fn(&mut ReadinessView)| {
-            found("pbft", 5, spoil, |next| {
-                (next.absence(&next.change.members[4]).is_none(), next.doubts(true).concat())
+            inspect_next_committee("pbft", 5, spoil, |next| {
+                (
+                    next.reason_not_ready(&next.change.members[4]).is_none(),
+                    next.joining_member_warnings(true).concat(),
+                )
             })
         };
         let with = |incarnation, replaces| {
@@ -489,9 +498,9 @@ mod tests {
     }
 
     #[test]
-    fn releases_that_lack_the_ordering_are_named() {
+    fn members_whose_release_lacks_the_new_ordering_are_reported() {
         let outdated = |ordering: &str, spoil: &dyn Fn(&mut ReadinessView)| {
-            found(ordering, 4, spoil, |next| next.outdated())
+            inspect_next_committee(ordering, 4, spoil, |next| next.outdated_release_problem())
         };
         assert_eq!(outdated("zab", &|_| {}), None);
         let newer = |view: &mut ReadinessView| {
@@ -505,22 +514,30 @@ mod tests {
     }
 
     #[test]
-    fn a_caught_liar_is_not_taken_to_where_nobody_may_lie() {
+    fn keeping_a_proven_byzantine_member_under_a_crash_tolerant_ordering_is_reported() {
         let caught = |view: &mut ReadinessView| {
             let name = "node3".to_owned();
             let proves = "attested two blocks at one place".to_owned();
             view.caught.push(CaughtView { name, key: key(3), epoch: 0, proves });
         };
         assert!(
-            found("paxos", 4, caught, |next| next.liars()).unwrap().contains("node3 attested two blocks")
+            inspect_next_committee("paxos", 4, caught, |next| next.byzantine_members_problem())
+                .unwrap()
+                .contains("node3 attested two blocks")
         );
-        assert_eq!(found("paxos", 3, caught, |next| next.liars()), None, "the same change removes it");
-        assert_eq!(found("pbft", 4, caught, |next| next.liars()), None);
+        assert_eq!(
+            inspect_next_committee("paxos", 3, caught, |next| next.byzantine_members_problem()),
+            None,
+            "the same change removes it"
+        );
+        assert_eq!(inspect_next_committee("pbft", 4, caught, |next| next.byzantine_members_problem()), None);
     }
 
     #[test]
-    fn a_size_that_wastes_a_member_is_explained() {
-        let wasted = |ordering: &str, members| found(ordering, members, |_| {}, |next| next.wasted());
+    fn a_committee_size_with_a_redundant_member_gets_an_explanatory_note() {
+        let wasted = |ordering: &str, members| {
+            inspect_next_committee(ordering, members, |_| {}, |next| next.redundant_member_note())
+        };
         assert_eq!(
             wasted("paxos", 4).unwrap(),
             "under paxos 4 members tolerate 1 failure, as 3 do, but 3 must agree instead of 2"

@@ -17,12 +17,12 @@ use synod_types::{Bytes, Epoch, U256};
 
 use super::amend::consequences::Amended;
 use super::change::CurrentCommittee;
-use super::change_status::{unless_pending, unless_without_effect};
-use super::mints::{SentMint, mints};
+use super::change_status::{failure_unless_pending, failure_unless_without_effect};
+use super::mints::{SentMint, contains_mint};
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::members::connections::members_that_stay_apart;
+use crate::members::connections::lasting_disconnection_warnings;
 use crate::output::quoted;
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
@@ -86,7 +86,7 @@ impl SubmissionOptions {
         // Always wait for the receipt. Nothing else shows that this change, and not a competing one, started
         // the next epoch.
         self.send.waiting.wait = self.send.waiting.wait.max(Wait::Included);
-        let current = CurrentCommittee::ask(context)?;
+        let current = CurrentCommittee::fetch(context)?;
         // A missing payer is reported later, after any problems with the change itself.
         let Ok(signer) = self.signer(&current) else { return Ok(false) };
         let from = signer.account().address;
@@ -103,7 +103,7 @@ impl SubmissionOptions {
         let is_outdated = |key: &PaymentKey| {
             let signed = journal.payment(*key).call.committee_change();
             signed.is_some_and(|signed| {
-                !mints(&signed) && current.record.epoch.0 > signed.change.epoch.0.saturating_add(1)
+                !contains_mint(&signed) && current.record.epoch.0 > signed.change.epoch.0.saturating_add(1)
             })
         };
         let outdated: Vec<_> = journal.unresolved().filter(has_request).filter(is_outdated).collect();
@@ -117,7 +117,7 @@ impl SubmissionOptions {
         };
         let what = purpose.action.clone();
         self.sent_mint(context, &current)?
-            .reported(self.finish(&payment, &current, sent, &signed, &what))
+            .clear_if_reported(self.finish(&payment, &current, sent, &signed, &what))
             .map(|()| true)
     }
 
@@ -176,26 +176,27 @@ impl SubmissionOptions {
             options: &self.send,
         };
         let mint = self.sent_mint(context, current)?;
-        if mints(signed) {
+        if contains_mint(signed) {
             // Anyone can submit a signed change, so an earlier attempt may have minted even though its
             // transaction was rejected. Check before minting again.
             for earlier in &self.rejected {
-                if let Some(outcome) = unless_without_effect(current, earlier)? {
+                if let Some(outcome) = failure_unless_without_effect(current, earlier)? {
                     // Record the mint, so that its reference still finds it after the payment journal closes
                     // the rejected transaction.
                     mint.write(earlier)?;
-                    return mint.reported(Err(outcome.at("the same mint was sent before")));
+                    return mint.clear_if_reported(Err(outcome.at("the same mint was sent before")));
                 }
             }
             if !self.send.again {
-                mint.demand_no_effect(current).or_else(|change_status| mint.reported(Err(change_status)))?;
+                mint.require_no_earlier_effect(current)
+                    .or_else(|change_status| mint.clear_if_reported(Err(change_status)))?;
             }
             mint.write(signed)?;
         }
         let sent = payment
-            .make(&intent, || Ok(gas_of(&data)))
-            .map_err(|failure| explained(context, signed, failure));
-        mint.reported(sent.and_then(|sent| self.finish(&payment, current, sent, signed, what)))
+            .make(&intent, || Ok(gas_upper_bound(&data)))
+            .map_err(|failure| explain_rejection(context, signed, failure));
+        mint.clear_if_reported(sent.and_then(|sent| self.finish(&payment, current, sent, signed, what)))
     }
 
     /// Returns the signer of the account that pays the transaction fee.
@@ -225,13 +226,15 @@ impl SubmissionOptions {
     ) -> Outcome<()> {
         let context = payment.context;
         let approvals = signed.approvals.len();
-        let (view, paid) = payment.watch(&mut sent).map_err(|failure| explained(context, signed, failure))?;
-        let paid = paid.titled("the change".to_owned()).without_assumption();
+        let (view, paid) = payment
+            .wait_for_outcome(&mut sent)
+            .map_err(|failure| explain_rejection(context, signed, failure))?;
+        let paid = paid.with_title("the change".to_owned()).without_assumption();
         if let Some(receipt) = view.receipt.as_ref().filter(|receipt| !receipt.succeeded) {
             sent.mark_reported()?;
             let fee = "the transaction's fee was still paid";
             let failed = |message| Failure::new(Exit::Refused, codes::TRANSACTION_FAILED, message);
-            return Err(match unless_pending(&CurrentCommittee::ask(context)?, signed)? {
+            return Err(match failure_unless_pending(&CurrentCommittee::fetch(context)?, signed)? {
                 Some(change_status) => failed(format!("{change_status}; {fee}"))
                     .hint(change_status.next_step().unwrap_or_default())
                     .details(change_status.to_json()["error"]["details"].take()),
@@ -241,7 +244,7 @@ impl SubmissionOptions {
                 )),
             });
         }
-        let begun = self.wait(context, current, signed.change.epoch)?;
+        let begun = self.wait_for_next_epoch(context, current, signed.change.epoch)?;
         let changed = Changed {
             what: what.to_owned(),
             paid,
@@ -256,26 +259,31 @@ impl SubmissionOptions {
                 .and_then(FaultModel::assumption),
         };
         payment.report(&mut sent, &changed)?;
-        if !mints(signed) && brings_votes(&current.record, &signed.change) {
-            self.tell_apart(context)
+        if !contains_mint(signed) && adds_voter(&current.record, &signed.change) {
+            self.warn_of_disconnected_members(context)
         } else {
             Ok(())
         }
     }
 
     /// Warns about members that are still disconnected after they have had time to dial a new member.
-    fn tell_apart(&self, context: &Context) -> Outcome<()> {
+    fn warn_of_disconnected_members(&self, context: &Context) -> Outcome<()> {
         let time_limit = CONNECT_GRACE_PERIOD.min(self.send.waiting.committee_timeout());
         let ask = || context.session()?.node.validators().map_err(Failure::from);
         let progress = context.output.progress("checking the connections between members");
-        let apart = members_that_stay_apart(ask, time_limit, REPORTS)?;
+        let apart = lasting_disconnection_warnings(ask, time_limit, REPORTS)?;
         drop(progress);
         apart.iter().for_each(|pair| context.output.warning(pair));
         Ok(())
     }
 
     /// Waits until the epoch after `ending` has started, and returns the new committee.
-    fn wait(&self, context: &Context, current: &CurrentCommittee, ending: Epoch) -> Outcome<CommitteeView> {
+    fn wait_for_next_epoch(
+        &self,
+        context: &Context,
+        current: &CurrentCommittee,
+        ending: Epoch,
+    ) -> Outcome<CommitteeView> {
         let _progress = context.output.progress("waiting for the next epoch");
         let until = Instant::now() + self.send.waiting.committee_timeout();
         loop {
@@ -299,17 +307,18 @@ impl SubmissionOptions {
 
 /// Improves the error for a rejected committee change. If the epoch for which the change was signed has
 /// ended, the new error says whether this change or a competing one took effect.
-fn explained(context: &Context, signed: &SignedChange, failure: Failure) -> Failure {
+fn explain_rejection(context: &Context, signed: &SignedChange, failure: Failure) -> Failure {
     if failure.exit() != Exit::Refused {
         return failure;
     }
-    let change_status = CurrentCommittee::ask(context).and_then(|current| unless_pending(&current, signed));
+    let change_status =
+        CurrentCommittee::fetch(context).and_then(|current| failure_unless_pending(&current, signed));
     change_status.ok().flatten().unwrap_or(failure)
 }
 
 /// Returns true if the committee change adds a validator, replaces a key, or readmits a validator that lost
 /// its record of past votes.
-fn brings_votes(record: &EpochRecord, change: &CommitteeChange) -> bool {
+fn adds_voter(record: &EpochRecord, change: &CommitteeChange) -> bool {
     let votes_now = |member: &Member| {
         record.members.iter().any(|old| (old.key, old.incarnation) == (member.key, member.incarnation))
     };
@@ -317,7 +326,7 @@ fn brings_votes(record: &EpochRecord, change: &CommitteeChange) -> bool {
 }
 
 /// Returns an upper bound on the gas for a committee change, pricing every data byte as non-zero.
-fn gas_of(data: &Bytes) -> u64 {
+fn gas_upper_bound(data: &Bytes) -> u64 {
     TRANSFER_GAS + 16 * data.len() as u64 + CHANGE_GAS
 }
 

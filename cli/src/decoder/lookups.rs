@@ -71,7 +71,7 @@ impl<'a> CatalogueLookups<'a> {
     }
 
     /// Uses a catalogue that has already been read, instead of the file in the home directory.
-    pub(super) fn use_own(&mut self, catalogue: Rc<Catalogue>) {
+    pub(super) fn use_own_catalogue(&mut self, catalogue: Rc<Catalogue>) {
         self.own = catalogue.into();
     }
 

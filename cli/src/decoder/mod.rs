@@ -70,7 +70,7 @@ impl<'a> Decoder<'a> {
 
     /// Uses the user's catalogue as it has already been read.
     pub(crate) fn with_catalogue(mut self, catalogue: Rc<Catalogue>) -> Self {
-        self.lookups.use_own(catalogue);
+        self.lookups.use_own_catalogue(catalogue);
         self
     }
 
@@ -157,7 +157,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Returns the contracts to which `address` forwards its calls.
-    fn targets(&self, address: Address) -> Vec<Address> {
+    fn proxy_targets(&self, address: Address) -> Vec<Address> {
         let contract = self.lookups.contract(AbiSource::Node, &address.into());
         contract.layers.iter().skip(1).map(|layer| layer.address).collect()
     }

@@ -24,8 +24,9 @@ impl UpgradeTracker {
         if self.block != Some(item.block_hash) {
             self.block = Some(item.block_hash);
             self.trace = None;
-            let after = decoder.targets(address);
-            self.has_upgrade = !after.is_empty() && targets_before(node, address, item.height) != Some(after);
+            let after = decoder.proxy_targets(address);
+            self.has_upgrade =
+                !after.is_empty() && proxy_targets_before(node, address, item.height) != Some(after);
         }
         if !self.has_upgrade {
             return address.into();
@@ -38,7 +39,7 @@ impl UpgradeTracker {
     }
 }
 
-fn targets_before(node: &Node, address: Address, height: Height) -> Option<Vec<Address>> {
+fn proxy_targets_before(node: &Node, address: Address, height: Height) -> Option<Vec<Address>> {
     let contract = node.contract(address, BlockReference::Height(Height(height.0.checked_sub(1)?))).ok()?;
     Some(contract.layers.iter().skip(1).map(|layer| layer.address).collect())
 }

@@ -92,7 +92,7 @@ pub(crate) fn for_missing_argument(mut error: clap::Error, words: &[String]) -> 
 pub(crate) fn for_command(mut error: clap::Error, command: &Command, words: &[String]) -> clap::Error {
     let group = words.iter().skip(1).map(String::as_str).find(|word| command.find_subcommand(word).is_some());
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
-    let mut places = places(command, word);
+    let mut places = command_paths_ending_in(command, word);
     // In another group, the same name may mean something else and destroy a chain or a key.
     let meant = SYNONYMS.iter().find(|(of, words, _)| group == Some(of) && words.contains(&word.as_str()));
     if let Some((_, _, meant)) = meant {
@@ -116,9 +116,10 @@ pub(crate) fn for_command(mut error: clap::Error, command: &Command, words: &[St
     error
 }
 
-fn places(command: &Command, word: &str) -> Vec<String> {
+fn command_paths_ending_in(command: &Command, word: &str) -> Vec<String> {
     let parts = command.get_subcommands().filter(|part| !part.is_hide_set());
-    let below = parts
-        .flat_map(|part| if part.get_name() == word { vec![word.to_owned()] } else { places(part, word) });
+    let below = parts.flat_map(|part| {
+        if part.get_name() == word { vec![word.to_owned()] } else { command_paths_ending_in(part, word) }
+    });
     below.map(|rest| format!("{} {rest}", command.get_name())).collect()
 }

@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// Fails if `ask` fails.
-pub(crate) fn members_that_stay_apart(
+pub(crate) fn lasting_disconnection_warnings(
     mut ask: impl FnMut() -> Outcome<CommitteeView>,
     time_limit: Duration,
     reports: Duration,
@@ -28,7 +28,7 @@ pub(crate) fn members_that_stay_apart(
     let begun = Instant::now();
     loop {
         let view = ask()?;
-        let apart = members_apart(&view);
+        let apart = disconnection_warnings(&view);
         let waited = begun.elapsed();
         let is_known = waited >= reports || view.members.iter().all(|member| member.connected_to.is_some());
         if waited >= time_limit || apart.is_empty() && is_known {
@@ -40,8 +40,8 @@ pub(crate) fn members_that_stay_apart(
 
 /// Returns a message for each pair of running members that are currently disconnected. The list is also empty
 /// if no member has reported its connections. Stalled members are skipped, because the reports omit them.
-pub(crate) fn members_apart(view: &CommitteeView) -> Vec<String> {
-    let running = running(view);
+pub(crate) fn disconnection_warnings(view: &CommitteeView) -> Vec<String> {
+    let running = running_members(view);
     let members: Vec<&MemberView> =
         view.members.iter().filter(|member| running.contains(&member.index) && !member.stalled).collect();
     let pairs = members
@@ -49,14 +49,14 @@ pub(crate) fn members_apart(view: &CommitteeView) -> Vec<String> {
         .enumerate()
         .flat_map(|(at, first)| members[at + 1..].iter().map(move |second| (*first, *second)));
     pairs
-        .filter(|(first, second)| are_apart(first, second))
-        .map(|(first, second)| sentence(first, second))
+        .filter(|(first, second)| are_disconnected(first, second))
+        .map(|(first, second)| describe_disconnection(first, second))
         .collect()
 }
 
 /// Returns the indexes of the members known to be running: the queried node, and every member reachable from
 /// it through reported connections. The stale report of an unreachable member is ignored.
-pub(crate) fn running(view: &CommitteeView) -> BTreeSet<u8> {
+pub(crate) fn running_members(view: &CommitteeView) -> BTreeSet<u8> {
     let is_here = |member: &&MemberView| member.this_node || member.connected || member.votes.is_some();
     let mut running: BTreeSet<u8> = view.members.iter().filter(is_here).map(|member| member.index).collect();
     let mut waiting: Vec<u8> = running.iter().copied().collect();
@@ -72,7 +72,7 @@ pub(crate) fn running(view: &CommitteeView) -> BTreeSet<u8> {
 }
 
 /// Returns true if at least one of the two members has reported its connections, and neither lists the other.
-fn are_apart(first: &MemberView, second: &MemberView) -> bool {
+fn are_disconnected(first: &MemberView, second: &MemberView) -> bool {
     let names = |member: &MemberView, other: &MemberView| {
         let is_heard = member.this_node && other.connected;
         is_heard || member.connected_to.as_ref().is_some_and(|others| others.contains(&other.index))
@@ -81,7 +81,7 @@ fn are_apart(first: &MemberView, second: &MemberView) -> bool {
     is_known && !names(first, second) && !names(second, first)
 }
 
-fn sentence(first: &MemberView, second: &MemberView) -> String {
+fn describe_disconnection(first: &MemberView, second: &MemberView) -> String {
     let first_name = shown(&first.name);
     let second_name = shown(&second.name);
     let help = match (first.addresses.first(), second.addresses.first()) {
@@ -106,7 +106,7 @@ mod tests {
     use crate::members::fixture::{committee, member};
 
     #[test]
-    fn members_that_still_connect_are_not_named() {
+    fn members_that_connect_within_the_grace_period_are_not_reported_as_disconnected() {
         let view = |of_rome: &[u8]| {
             committee(vec![
                 member(0, "paris", Some(&[1, 2])),
@@ -120,8 +120,9 @@ mod tests {
             Ok(view(if asked < 3 { &[0] } else { &[0, 1] }))
         };
         let minute = Duration::from_secs(60);
-        assert_eq!(members_that_stay_apart(connecting, minute, Duration::ZERO), Ok(Vec::new()));
-        let apart = members_that_stay_apart(|| Ok(view(&[0])), Duration::ZERO, Duration::ZERO).unwrap();
+        assert_eq!(lasting_disconnection_warnings(connecting, minute, Duration::ZERO), Ok(Vec::new()));
+        let apart =
+            lasting_disconnection_warnings(|| Ok(view(&[0])), Duration::ZERO, Duration::ZERO).unwrap();
         assert!(apart[0].starts_with("oslo and rome are not connected"), "{apart:?}");
     }
 
@@ -144,18 +145,18 @@ mod tests {
             ]))
         };
         let minute = Duration::from_secs(60);
-        assert_eq!(members_that_stay_apart(reporting, minute, minute), Ok(Vec::new()));
+        assert_eq!(lasting_disconnection_warnings(reporting, minute, minute), Ok(Vec::new()));
         assert_eq!(asked, 4, "it asks until all have reported, and are connected");
     }
 
     #[test]
-    fn members_of_an_older_release_are_known_by_what_others_say() {
+    fn disconnection_of_an_old_release_member_is_detected_only_from_other_members_reports() {
         let mut old = [member(1, "oslo", None), member(2, "rome", None)];
         old.iter_mut().for_each(|member| member.connected = true);
         let [oslo, rome] = old;
         let mut view = committee(vec![member(0, "paris", Some(&[1, 2])), oslo, rome]);
-        assert_eq!(members_apart(&view), Vec::<String>::new(), "nobody knows of oslo and rome");
+        assert_eq!(disconnection_warnings(&view), Vec::<String>::new(), "nobody knows of oslo and rome");
         view.members[1].connected_to = Some(vec![0]);
-        assert_eq!(members_apart(&view).len(), 1, "oslo is upgraded, and does not reach rome");
+        assert_eq!(disconnection_warnings(&view).len(), 1, "oslo is upgraded, and does not reach rome");
     }
 }

@@ -19,7 +19,7 @@ pub(crate) fn parse_key(text: &str) -> Result<PublicKey, String> {
 
 /// Returns an error message if `members` is too many validators for the consensus protocol named `ordering`.
 /// Only EPaxos has its own limit.
-pub(crate) fn too_many(ordering: &str, members: usize) -> Option<String> {
+pub(crate) fn too_many_members_problem(ordering: &str, members: usize) -> Option<String> {
     let most = *epaxos::SIZES.end();
     (ordering == Ordering::EPaxos.name() && members > most).then(|| {
         let fast = epaxos::Quorums::new(members, (members - 1) / 2).fast;

@@ -40,7 +40,7 @@ impl Earnings {
 
     /// Queries a node for the earnings of `account`. Returns `None` if the node does not respond or is on a
     /// different network.
-    pub(crate) fn ask(node: &Node, genesis: B256, account: Address) -> Option<Self> {
+    pub(crate) fn fetch(node: &Node, genesis: B256, account: Address) -> Option<Self> {
         let status = node.status_within(TIMEOUT).ok().filter(|status| status.genesis_hash == genesis)?;
         let fact = |name: &str| status.facts.get(name)?.parse::<u64>().ok();
         let immature = node.account(account).ok()?.immature;

@@ -19,7 +19,8 @@ pub(crate) const EXTRA_NONCES: u64 = 1 << 32;
 pub(crate) fn of_template(template: &TemplateView, id: JobId, first_extra_nonce: u64) -> Outcome<Job> {
     let header = template.header.as_ref().try_into();
     let header = Header::from_bytes(
-        header.map_err(|_| invalid(format!("its header has {} bytes", template.header.len())))?,
+        header
+            .map_err(|_| bad_template_failure(format!("its header has {} bytes", template.header.len())))?,
     );
     let job = of_header(header, template.bits, &template.commitment, id, first_extra_nonce)?;
     Ok(Job { time_roll_s: template.max_time.saturating_sub(header.time), ..job })
@@ -33,9 +34,10 @@ pub(super) fn of_header(
     id: JobId,
     first_extra_nonce: u64,
 ) -> Outcome<Job> {
-    let target = Target::from_compact(bits).map_err(invalid)?;
-    let (prefix, _) =
-        commitment.split_last_chunk::<8>().ok_or_else(|| invalid("its commitment is too short"))?;
+    let target = Target::from_compact(bits).map_err(bad_template_failure)?;
+    let (prefix, _) = commitment
+        .split_last_chunk::<8>()
+        .ok_or_else(|| bad_template_failure("its commitment is too short"))?;
     let prefix = prefix.to_vec();
     let header_of = move |extra_nonce: u64| {
         Header { commitment: sha256(&[&prefix, &extra_nonce.to_be_bytes()]), ..header }.to_bytes()
@@ -51,6 +53,6 @@ pub(super) fn of_header(
     })
 }
 
-fn invalid(problem: impl std::fmt::Display) -> Failure {
+fn bad_template_failure(problem: impl std::fmt::Display) -> Failure {
     Failure::failed(codes::BAD_TEMPLATE, format!("the node sent an invalid template: {problem}"))
 }

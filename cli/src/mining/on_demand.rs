@@ -25,7 +25,7 @@ pub(crate) fn reward_account() -> Address {
 }
 
 /// Tries to mine the node's next block. The chain does not grow if the node is not ready, so check its height.
-pub(crate) fn extend(node: &Node) -> Outcome<()> {
+pub(crate) fn try_mine_next_block(node: &Node) -> Outcome<()> {
     let template = match node.template(reward_account(), None) {
         Err(CallError::Refused(refusal)) if is_passing(refusal.code) => {
             return node.pause(POLL).map_err(Failure::from);

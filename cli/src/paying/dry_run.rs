@@ -31,7 +31,7 @@ use crate::wallet::network::Network;
 use crate::wallet::tokens::Token;
 
 /// The node session and options used to simulate a transaction.
-pub(crate) struct Trial<'a> {
+pub(crate) struct DryRun<'a> {
     pub(crate) context: &'a Context,
     pub(crate) session: &'a Session,
     pub(crate) book: &'a Book,
@@ -41,23 +41,25 @@ pub(crate) struct Trial<'a> {
     pub(crate) force: bool,
 }
 
-impl Trial<'_> {
+impl DryRun<'_> {
     /// Simulates the transaction, and returns its gas limit. Unless `fees` sets a limit, the result is the
     /// estimate plus 20%, because the state may change before execution.
     ///
     /// # Errors
     /// Fails if the transaction would fail, unless `force` is set.
-    pub(crate) fn gas(&self, mut request: CallRequest, fees: &FeeOptions) -> Outcome<u64> {
+    pub(crate) fn estimate_gas_limit(&self, mut request: CallRequest, fees: &FeeOptions) -> Outcome<u64> {
         // Ignore a limit that is too low for any transaction, because `FeeOptions::decide` rejects it later.
         request.gas_limit = fees.gas_limit.filter(|limit| *limit >= TRANSFER_GAS);
-        let Some(view) = self.call(&request)? else { return Ok(request.gas_limit.unwrap_or(TRANSFER_GAS)) };
+        let Some(view) = self.simulate(&request)? else {
+            return Ok(request.gas_limit.unwrap_or(TRANSFER_GAS));
+        };
         match request.gas_limit {
             Some(limit) => Ok(limit),
-            None if !view.succeeded => self.with_room(view.gas_used),
+            None if !view.succeeded => self.add_gas_margin(view.gas_used),
             None => {
                 let estimate = self.session.node.estimate_gas(&request)?;
                 // The state may have changed between the two calls.
-                self.with_room(estimate.gas.unwrap_or(view.gas_used))
+                self.add_gas_margin(estimate.gas.unwrap_or(view.gas_used))
             }
         }
     }
@@ -67,13 +69,15 @@ impl Trial<'_> {
     ///
     /// # Errors
     /// Fails if the transaction would fail, unless `force` is set.
-    fn call(&self, request: &CallRequest) -> Outcome<Option<CallView>> {
+    fn simulate(&self, request: &CallRequest) -> Outcome<Option<CallView>> {
         let progress = self.context.output.progress("simulating the transaction");
         let tried = self.session.node.call_contract(request).map_err(Failure::from);
         drop(progress);
         let view = match tried {
             Err(failure) if failure.code() == codes::LIMIT_EXCEEDED => {
-                return self.untried(failure, request.gas_limit.is_some()).map(|()| None);
+                return self
+                    .handle_unavailable_simulation(failure, request.gas_limit.is_some())
+                    .map(|()| None);
             }
             tried => tried?,
         };
@@ -98,9 +102,8 @@ impl Trial<'_> {
                 "console_logs": view.console.console_logs,
                 "console_truncated": view.console.console_truncated,
             });
-            return Err(
-                would_fail(&reason, request.gas_limit.is_some() && view.output.is_empty()).details(details)
-            );
+            return Err(would_fail_failure(&reason, request.gas_limit.is_some() && view.output.is_empty())
+                .details(details));
         }
         self.context.output.warning(format_args!("the transaction fails in a simulation: {reason}"));
         Ok(Some(view))
@@ -108,7 +111,7 @@ impl Trial<'_> {
 
     /// Handles a transaction that the node cannot simulate. Sending it requires both `--force` and
     /// `--gas-limit`.
-    fn untried(&self, failure: Failure, has_gas_limit: bool) -> Outcome<()> {
+    fn handle_unavailable_simulation(&self, failure: Failure, has_gas_limit: bool) -> Outcome<()> {
         if self.force && has_gas_limit {
             self.context.output.warning(format_args!("the transaction was not simulated: {failure}"));
             return Ok(());
@@ -124,20 +127,20 @@ impl Trial<'_> {
     ///
     /// # Errors
     /// Fails if there is no contract at the address, unless `force` is set.
-    pub(crate) fn demand_code(&self, to: &Account) -> Outcome<()> {
+    pub(crate) fn require_code(&self, to: &Account) -> Outcome<()> {
         if runs_code(self.session, to.address)? {
             return Ok(());
         }
-        let failure = no_code(self.session, to, self.book);
+        let failure = no_code_failure(self.session, to, self.book);
         if !self.force {
-            return Err(unless_forced(failure));
+            return Err(with_force_hint(failure));
         }
         self.context.output.warning(failure);
         Ok(())
     }
 
     /// Adds a 20% margin to a gas estimate, capped at the network's gas limit for a transaction.
-    fn with_room(&self, gas: u64) -> Outcome<u64> {
+    fn add_gas_margin(&self, gas: u64) -> Outcome<u64> {
         let head = self.session.node.block(BlockReference::Latest, false)?;
         let cap = self.session.node.fees()?.transaction_gas;
         let most = cap.unwrap_or(head.commitment.gas_limit).0.max(gas);
@@ -171,16 +174,16 @@ pub(crate) fn payment_gas(
     if runs_code(session, to.address)? {
         let abi = book.at(to.address).and_then(|entry| entry.abi.as_ref());
         let request = CallRequest { from: Some(from), to: Some(to.address), value, ..CallRequest::default() };
-        return Trial { context, session, book, abi, force }.gas(request, fees);
+        return DryRun { context, session, book, abi, force }.estimate_gas_limit(request, fees);
     }
     if book.at(to.address).is_some() {
         // Funds sent to a contract address without code are lost. Allow that only on a test network, and only
         // once the deployment has executed, so that no code can still appear.
-        let is_created = creation(session, to, book).is_some_and(|(_, is_included)| is_included);
+        let is_created = deployment_of(session, to, book).is_some_and(|(_, is_included)| is_included);
         let may_send = force || is_created && session.network.testnet;
-        let failure = no_code(session, to, book);
+        let failure = no_code_failure(session, to, book);
         if !may_send {
-            return Err(unless_forced(failure));
+            return Err(with_force_hint(failure));
         }
         context.output.warning(failure);
     }
@@ -201,7 +204,7 @@ pub(crate) fn token_gas(
     let session = payment.session;
     let book = payment.session.names.book();
     let abi = request.to.and_then(|token| book.at(token)?.abi.as_ref());
-    Trial { context, session, book, abi, force }.gas(request, fees)
+    DryRun { context, session, book, abi, force }.estimate_gas_limit(request, fees)
 }
 
 /// Builds the simulation request for a `transfer` from the account `from`.
@@ -227,7 +230,10 @@ pub(crate) fn token_warning(
             Some(format!("in a simulation, {} arrive of {}", token.told(amount), token.told(transfer.amount)))
         }
         Effect::Nothing if !force => {
-            return Err(would_fail(&Reason::halted("the token rejects or ignores the transfer"), false));
+            return Err(would_fail_failure(
+                &Reason::halted("the token rejects or ignores the transfer"),
+                false,
+            ));
         }
         Effect::Nothing | Effect::Unclear => {
             Some(format!("in a simulation, {} reports no transfer to the recipient", token.contract.short()))
@@ -239,7 +245,7 @@ pub(crate) fn token_warning(
 ///
 /// # Errors
 /// Fails if the transaction would fail, unless `force` is set.
-pub(crate) fn demand_success(
+pub(crate) fn require_successful_simulation(
     context: &Context,
     session: &Session,
     id: TransactionId,
@@ -254,16 +260,16 @@ pub(crate) fn demand_success(
         return Ok(());
     }
     let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
-    let trial = Trial { context, session, book: &book, abi: None, force };
+    let trial = DryRun { context, session, book: &book, abi: None, force };
     let request = CallRequest { gas_limit: Some(transaction.gas_limit.0), ..request_of(transaction) };
-    in_order(request, |request| trial.call(&request)).map(drop)
+    query_with_nonce_if_supported(request, |request| trial.simulate(&request)).map(drop)
 }
 
 /// Raises the gas limit of a replacement transaction if it needs more gas on the current state.
 ///
 /// # Errors
 /// Fails if the transaction would fail, unless `force` is set.
-pub(crate) fn renew_gas(
+pub(crate) fn raise_gas_limit_if_needed(
     context: &Context,
     session: &Session,
     transaction: &mut Unsigned,
@@ -275,8 +281,10 @@ pub(crate) fn renew_gas(
     }
     if is_call(session, transaction)? {
         let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
-        let trial = Trial { context, session, book: &book, abi: None, force };
-        let needed = in_order(request_of(transaction), |request| trial.gas(request, fees))?;
+        let trial = DryRun { context, session, book: &book, abi: None, force };
+        let needed = query_with_nonce_if_supported(request_of(transaction), |request| {
+            trial.estimate_gas_limit(request, fees)
+        })?;
         transaction.gas_limit = transaction.gas_limit.max(Gas(needed));
     }
     Ok(())
@@ -302,7 +310,10 @@ fn request_of(transaction: &Unsigned) -> CallRequest {
 
 /// Sends the simulation request with its nonce, and retries without the nonce if an older node rejects that
 /// field.
-fn in_order<T>(call: CallRequest, ask: impl Fn(CallRequest) -> Outcome<T>) -> Outcome<T> {
+fn query_with_nonce_if_supported<T>(
+    call: CallRequest,
+    ask: impl Fn(CallRequest) -> Outcome<T>,
+) -> Outcome<T> {
     match ask(call.clone()) {
         Err(failure) if failure.code() == codes::MALFORMED => ask(CallRequest { nonce: None, ..call }),
         asked => asked,
@@ -314,7 +325,7 @@ fn in_order<T>(call: CallRequest, ask: impl Fn(CallRequest) -> Outcome<T>) -> Ou
 ///
 /// # Errors
 /// Fails if the recipient is a known contract and no gas limit was given.
-pub(crate) fn demand_gas_offline(
+pub(crate) fn require_gas_limit_for_contract(
     context: &Context,
     network: &Network,
     to: &Account,
@@ -349,8 +360,8 @@ pub(crate) fn runs_code(session: &Session, address: Address) -> Outcome<bool> {
 }
 
 /// Builds the error for an address that should hold a contract but has no code.
-pub(crate) fn no_code(session: &Session, to: &Account, book: &Book) -> Failure {
-    let (message, hint) = match creation(session, to, book) {
+pub(crate) fn no_code_failure(session: &Session, to: &Account, book: &Book) -> Failure {
+    let (message, hint) = match deployment_of(session, to, book) {
         Some((id, true)) => (
             format!("there is no contract at {}: its creation is in a block, but left no code", to.short()),
             format!("`synod contract trace {id}` shows what the creation did"),
@@ -372,13 +383,17 @@ pub(crate) fn no_code(session: &Session, to: &Account, book: &Book) -> Failure {
 
 /// Returns the id of the transaction with which this wallet deployed `contract`, and whether it is in a
 /// block.
-pub(crate) fn creation(session: &Session, contract: &Account, book: &Book) -> Option<(TransactionId, bool)> {
+pub(crate) fn deployment_of(
+    session: &Session,
+    contract: &Account,
+    book: &Book,
+) -> Option<(TransactionId, bool)> {
     let id = book.at(contract.address)?.transaction.as_ref()?.parse().ok()?;
     Some((id, session.node.transaction(id).is_ok_and(|view| view.status == TransactionStatus::Included)))
 }
 
 /// Extends the error's hint to say that nothing was sent and that `--force` overrides the check.
-pub(crate) fn unless_forced(failure: Failure) -> Failure {
+pub(crate) fn with_force_hint(failure: Failure) -> Failure {
     let hint = failure.next_step().unwrap_or_default();
     let hint = format!(
         "{hint}; nothing was sent; --force sends it anyway, at the risk of losing the amount and the fee"
@@ -386,7 +401,7 @@ pub(crate) fn unless_forced(failure: Failure) -> Failure {
     failure.hint(hint)
 }
 
-fn would_fail(reason: &Reason, is_limited: bool) -> Failure {
+fn would_fail_failure(reason: &Reason, is_limited: bool) -> Failure {
     let hint = if is_limited {
         "nothing was sent; try a higher --gas-limit, or send it anyway with --force, and lose the fee if it fails"
     } else {

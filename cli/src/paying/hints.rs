@@ -58,12 +58,12 @@ impl Rerun {
     }
 
     /// Returns advice on how to retry the payment `id` before its block is settled.
-    pub(crate) fn early_retry(self, id: TransactionId) -> String {
+    pub(crate) fn early_retry_advice(self, id: TransactionId) -> String {
         format!("to pay sooner, {}, {EARLY_RETRY_RISK}", self.early_retry_command(id))
     }
 
-    /// Returns the advice of [`Self::early_retry`] for a command that is still waiting.
-    pub(crate) fn early_retry_while_waiting(self, id: TransactionId) -> String {
+    /// Returns the advice of [`Self::early_retry_advice`] for a command that is still waiting.
+    pub(crate) fn early_retry_advice_while_waiting(self, id: TransactionId) -> String {
         format!("to pay sooner, press Ctrl-C and {}, {EARLY_RETRY_RISK}", self.early_retry_command(id))
     }
 
@@ -134,7 +134,7 @@ impl Rerun {
                     ),
                 };
                 let sooner =
-                    if may_retry_now { format!("; {}", self.early_retry(id)) } else { String::new() };
+                    if may_retry_now { format!("; {}", self.early_retry_advice(id)) } else { String::new() };
                 format!("{wait} and {}{sooner}", self.advice(id))
             }
             // The rival may be this payment. Its fee bump shows the receipt, after which the same command pays anew.

@@ -13,7 +13,7 @@ use synod_types::amount::{SYN, format_syn};
 use synod_types::{Address, Bytes, Gas, U256};
 
 use super::hints::{Rerun, with_salvage_advice};
-use super::payment::{Payment, Sent, WaitOptions, open};
+use super::payment::{Payment, Sent, WaitOptions, unlock_key};
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::date;
@@ -205,7 +205,7 @@ impl<'a> Payment<'a> {
         let seen = suggested(&session.node)?;
         let fees = intent.fees.map_or_else(|| options.fees.decide(Some(&seen), gas_limit), Ok)?;
         let account = session.node.account(self.sender)?;
-        demand_funds(
+        require_funds(
             session,
             &intent.signer.account(),
             intent.value.saturating_add(fees.most_at(seen.next_base_fee)),
@@ -216,11 +216,11 @@ impl<'a> Payment<'a> {
         if relies_on_journal && payer.engine().payment(0).is_none() {
             self.warn_of_unexplained_nonces(payer, &account)?;
         }
-        let key = open(context, intent.signer, &options.password)?;
+        let key = unlock_key(context, intent.signer, &options.password)?;
 
         // The account is not locked during the prompt, so another command may take this nonce.
         let expected_nonce = payer.engine().payment(0).map_or(account.pending_nonce, |earlier| earlier.nonce);
-        self.show(intent, expected_nonce, &fees);
+        self.show_draft(intent, expected_nonce, &fees);
         context.confirm(intent.question, session.network.testnet || options.is_confirmed(context))?;
 
         interrupt::arm();
@@ -251,7 +251,7 @@ impl<'a> Payment<'a> {
         Ok(())
     }
 
-    fn show(&self, intent: &Intent<'_>, nonce: u64, fees: &Fees) {
+    fn show_draft(&self, intent: &Intent<'_>, nonce: u64, fees: &Fees) {
         self.context.output.note(Draft {
             network: &self.session.network,
             from: &intent.signer.account(),
@@ -274,7 +274,7 @@ impl Intent<'_> {
 
 /// Fails if the account's balance is below `needed`. Checking locally avoids signing a transaction that the
 /// node would reject.
-pub(crate) fn demand_funds(
+pub(crate) fn require_funds(
     session: &Session,
     from: &Account,
     needed: U256,
@@ -293,7 +293,7 @@ pub(crate) fn demand_funds(
     let immature = held.immature;
     let message =
         format!("{name} can spend {has} SYN, but this needs {} SYN with the fee", format_syn(needed));
-    let failure = lack_of_funds(message, check)
+    let failure = insufficient_funds_failure(message, check)
         .details(serde_json::json!({"balance": held.balance.to_string(), "needed": needed.to_string()}));
     Err(match (Maturity::ask(session, held)?, session.network.testnet) {
         (Some(maturity), _) => {
@@ -327,7 +327,7 @@ fn funding_hint(session: &Session, account: &Account, lacking: U256) -> Option<S
 }
 
 /// Builds an `insufficient_funds` error, marked "not checked" if the balance could not be verified.
-pub(crate) fn lack_of_funds(message: String, check: &Check) -> Failure {
+pub(crate) fn insufficient_funds_failure(message: String, check: &Check) -> Failure {
     let failure = Failure::new(Exit::Refused, codes::INSUFFICIENT_FUNDS, message);
     if let Check::Unproven(reason) = check { failure.at(&format!("not checked ({reason})")) } else { failure }
 }

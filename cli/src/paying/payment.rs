@@ -16,12 +16,12 @@ use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Address, TransactionId, U256, UnixMillis};
 
 use super::hints::Rerun;
-use crate::client::checks::{CheckFlags, remark};
+use crate::client::checks::{CheckFlags, verification_note};
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::formats::depth_words;
+use crate::formats::describe_depth;
 use crate::node_flags::with_node_flags;
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::Wei;
@@ -37,11 +37,11 @@ use crate::wallet::tokens::{Token, TokenAmount};
 #[derive(Debug, Clone, Args)]
 pub(crate) struct WaitOptions {
     /// Stage that the transaction must reach before the command returns
-    #[arg(long, value_parser = crate::wallet::values::wait(), ignore_case = true, default_value = "included")]
+    #[arg(long, value_parser = crate::wallet::values::wait_parser(), ignore_case = true, default_value = "included")]
     pub(crate) wait: Wait,
     /// Give up with exit code 5 after this many seconds without progress [default: 60; while only a mined block is missing,
     /// at least 16 block times, and 1,920 if a miner works for the node]
-    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::whole_seconds_parser::<u64>(1..=86_400))]
     timeout: Option<u64>,
     #[command(flatten)]
     checks: CheckFlags,
@@ -146,14 +146,14 @@ impl<'a> Payment<'a> {
         payer.set_timeout(self.options.timeout.map(Duration::from_secs));
         let rerun = self.rerun;
         if rerun != Rerun::Cancels {
-            payer.early_retry_advice = Some(Box::new(move |id| rerun.early_retry_while_waiting(id)));
+            payer.early_retry_advice = Some(Box::new(move |id| rerun.early_retry_advice_while_waiting(id)));
         }
         Ok(payer)
     }
 
     /// Returns a `Payer` that reads the sender's payment journal, but neither locks the account nor writes to
     /// disk.
-    pub(crate) fn reader(&self) -> Outcome<Payer<'a>> {
+    pub(crate) fn read_only_payer(&self) -> Outcome<Payer<'a>> {
         let mut payer =
             Payer::reader(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
         payer.set_timeout(self.options.timeout.map(Duration::from_secs));
@@ -191,7 +191,7 @@ impl<'a> Payment<'a> {
     /// Waits for a submitted payment, and prints the outcome.
     ///
     /// # Errors
-    /// Fails if [`Self::watch`] would fail, or if the transaction was included in a block but failed.
+    /// Fails if [`Self::wait_for_outcome`] would fail, or if the transaction was included in a block but failed.
     pub(crate) fn finish(&self, sent: &mut Sent<'_>) -> Outcome<()> {
         self.wait(sent)?;
         self.print_receipt(sent)
@@ -202,14 +202,14 @@ impl<'a> Payment<'a> {
         let (view, paid) = self.receipt(sent)?;
         if let Some(transfer @ Transfer { token: Some(contract), .. }) = sent.call(&view).transfer()
             && let Some(token) = Token::ask(self.session, &[contract])
-                .map_err(|failure| self.after(sent, failure))?
+                .map_err(|failure| self.annotate_failure_after_submission(sent, failure))?
                 .pop()
                 .flatten()
         {
             return self.report_transfer(sent, &view, paid, &token, transfer);
         }
         self.report(sent, &paid)?;
-        verdict(&view)
+        require_success(&view)
     }
 
     /// Prints the receipt of a token transfer, including the amount that arrived. Fails if no tokens moved or
@@ -237,7 +237,7 @@ impl<'a> Payment<'a> {
         let paid = Paid { title, succeeded, ..paid };
         let arrived = arrived.map(|amount| amount.to_string());
         self.report(sent, &TokenPaid { paid, recipient, token: token.amount(transfer.amount), arrived })?;
-        verdict(view)?;
+        require_success(view)?;
         let failure = match effect {
             Some(Effect::Nothing) => Failure::new(
                 Exit::Refused,
@@ -262,15 +262,19 @@ impl<'a> Payment<'a> {
     ///
     /// # Errors
     /// Fails with exit code 5 on a timeout, 3 if another transaction used the nonce, and 130 on Ctrl-C.
-    pub(crate) fn watch(&self, sent: &mut Sent<'_>) -> Outcome<(TransactionStatusView, Paid)> {
+    pub(crate) fn wait_for_outcome(&self, sent: &mut Sent<'_>) -> Outcome<(TransactionStatusView, Paid)> {
         self.wait(sent)?;
         self.receipt(sent)
     }
 
     fn wait(&self, sent: &mut Sent<'_>) -> Outcome<()> {
         if self.options.wait == Wait::Final && !self.session.network_has_committee() {
-            sent.payer.wanted_depth =
-                self.session.genesis().map_err(|failure| self.after(sent, failure))?.pow.settled_depth;
+            sent.payer.wanted_depth = self
+                .session
+                .genesis()
+                .map_err(|failure| self.annotate_failure_after_submission(sent, failure))?
+                .pow
+                .settled_depth;
         }
         sent.payer.watch(self.options.wait).map(drop).map_err(|error| self.rerun.explain(error))
     }
@@ -278,7 +282,7 @@ impl<'a> Payment<'a> {
     fn receipt(&self, sent: &Sent<'_>) -> Outcome<(TransactionStatusView, Paid)> {
         let Checked { value: view, check } = sent.payer.receipt(sent.key);
         if view.status != TransactionStatus::Pending {
-            self.context.checking.admit(&check)?;
+            self.context.checking.require_proof_if_checked(&check)?;
         }
         self.session.warn_if_unconfirmed(view.height);
         let frees_nonce = sent.payer.journal().status(sent.key).inclusion().is_some_and(|own| own.settled);
@@ -288,7 +292,7 @@ impl<'a> Payment<'a> {
                                once its block is settled"
                     .to_owned();
             if sent.payer.allows_early_retry(sent.key) {
-                warning += &format!("; {}", self.rerun.early_retry(view.id));
+                warning += &format!("; {}", self.rerun.early_retry_advice(view.id));
             }
             self.warn(warning);
         }
@@ -311,11 +315,11 @@ impl<'a> Payment<'a> {
     /// Fails if the output or the journal cannot be written. Repeating the command then resumes this payment.
     pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &mut Sent<'_>, result: &T) -> Outcome<()> {
         let reported = self.context.output.result_and_stay(result).and_then(|()| sent.mark_reported());
-        reported.map_err(|failure| self.after(sent, failure))
+        reported.map_err(|failure| self.annotate_failure_after_submission(sent, failure))
     }
 
     /// Annotates an error that occurred after submission, so that the user knows that the payment was sent.
-    fn after(&self, sent: &Sent<'_>, failure: Failure) -> Failure {
+    fn annotate_failure_after_submission(&self, sent: &Sent<'_>, failure: Failure) -> Failure {
         let id = sent.id();
         failure
             .with_payment_in_flight()
@@ -325,7 +329,7 @@ impl<'a> Payment<'a> {
 }
 
 /// Returns an error if the transaction was included in a block but failed.
-pub(crate) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
+pub(crate) fn require_success(view: &TransactionStatusView) -> Outcome<()> {
     view.receipt.as_ref().map_or(Ok(()), verdict_of)
 }
 
@@ -334,7 +338,11 @@ pub(crate) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
 ///
 /// # Errors
 /// Fails if the password is wrong.
-pub(crate) fn open(context: &Context, signer: &Signer, password: &PasswordSource) -> Outcome<AccountKey> {
+pub(crate) fn unlock_key(
+    context: &Context,
+    signer: &Signer,
+    password: &PasswordSource,
+) -> Outcome<AccountKey> {
     match signer {
         Signer::Stored(key) => {
             if let Some(exposure) = context.keystore()?.exposure(&key.name) {
@@ -448,7 +456,7 @@ impl Paid {
     }
 
     /// Replaces the payment's description with `title`.
-    pub(crate) fn titled(self, title: String) -> Self {
+    pub(crate) fn with_title(self, title: String) -> Self {
         Self { title, ..self }
     }
 }
@@ -474,7 +482,8 @@ impl fmt::Display for Paid {
                     None => "? unclear:",
                 };
                 let settled = self.status == "settled";
-                let depth = if self.is_certified { "final".to_owned() } else { depth_words(depth, settled) };
+                let depth =
+                    if self.is_certified { "final".to_owned() } else { describe_depth(depth, settled) };
                 writeln!(formatter, "{mark} {title}, in block {height}, {depth}")?;
             }
             _ if self.status == "unknown" => {
@@ -499,7 +508,7 @@ impl fmt::Display for Paid {
                 format_gwei(each)
             )?;
         }
-        let remark = if self.height.is_some() { remark(&self.check) } else { String::new() };
+        let remark = if self.height.is_some() { verification_note(&self.check) } else { String::new() };
         write!(formatter, "  id       {}{remark}", self.id)
     }
 }

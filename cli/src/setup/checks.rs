@@ -11,7 +11,7 @@ use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 
 /// Reads the genesis of a network to join.
-pub(crate) fn joined_genesis(path: &Path) -> Outcome<Genesis> {
+pub(crate) fn read_genesis_to_join(path: &Path) -> Outcome<Genesis> {
     let refused = |problem: String| Failure::usage(codes::GENESIS, problem);
     let genesis = read_genesis(path, refused)?;
     if genesis.testnet {

@@ -9,7 +9,7 @@ use synod_node::home::GENESIS_LIMIT;
 use synod_node::network::{FetchError, Invitation, NetworkKey, PeerName, PeerProblem, RequestError, Scope};
 use synod_types::{Genesis, Height};
 
-use super::checks::joined_genesis;
+use super::checks::read_genesis_to_join;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::keystore::random_secret;
@@ -25,7 +25,7 @@ pub(crate) fn genesis(
     file: Option<&Path>,
 ) -> Outcome<(Genesis, Option<Height>)> {
     if let Some(path) = file {
-        let genesis = joined_genesis(path)?;
+        let genesis = read_genesis_to_join(path)?;
         if genesis.hash() != invitation.genesis {
             let message = format!("{} belongs to another network than the invitation", path.display());
             return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
@@ -46,7 +46,7 @@ pub(crate) fn genesis(
     runtime.shutdown_background();
     match fetched {
         Ok((genesis, height)) => refuse_testnet(&genesis).map(|()| (genesis, Some(height))),
-        Err(FetchError::Peers(problems)) => Err(no_genesis(invitation, &problems)),
+        Err(FetchError::Peers(problems)) => Err(download_failure(invitation, &problems)),
         Err(error) => Err(Failure::failed(codes::SYSTEM, error.to_string())),
     }
 }
@@ -78,7 +78,7 @@ pub(crate) fn refuse_testnet(genesis: &Genesis) -> Outcome<()> {
 }
 
 /// Builds the error for a failed genesis download, with each peer's problem and a hint on what to check.
-fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem>) -> Failure {
+fn download_failure(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem>) -> Failure {
     let tried = invitation
         .peers
         .iter()

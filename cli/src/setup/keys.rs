@@ -16,7 +16,7 @@ use synod_node::network::PeerName;
 use synod_types::{Genesis, PublicKey, SecretKey};
 use zeroize::Zeroizing;
 
-use super::nodes::{CONFIG_FILE, written};
+use super::nodes::{CONFIG_FILE, write_failure};
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
 use crate::wallet::keystore::{random_secret, seal};
@@ -47,7 +47,7 @@ impl NodeKeys {
     ///
     /// # Errors
     /// Fails if the system's random number generator is unavailable.
-    pub(crate) fn fresh(votes: bool) -> Outcome<Self> {
+    pub(crate) fn generate(votes: bool) -> Outcome<Self> {
         let node = random_secret()?;
         let validator = votes.then(random_secret).transpose()?;
         let public = |seed: &Zeroizing<[u8; 32]>| SecretKey::from_seed(seed).public();
@@ -63,7 +63,7 @@ impl NodeKeys {
     ///
     /// # Errors
     /// Fails if the keys cannot be read or decrypted.
-    pub(crate) fn kept(folder: &Path, password: &PasswordSource) -> Outcome<Option<Self>> {
+    pub(crate) fn load_existing(folder: &Path, password: &PasswordSource) -> Outcome<Option<Self>> {
         let is_there = |name: &str| folder.join(name).exists();
         let all_keys = KEY_FILES.into_iter().all(is_there);
         if !all_keys || [GENESIS_FILE, CONFIG_FILE, "blocks"].into_iter().any(is_there) {
@@ -114,7 +114,8 @@ impl NodeKeys {
         let write = |name: &str, seed: &[u8; 32]| {
             let path = folder.join(name);
             let text = seal(seed, password)?.to_json();
-            write_private(&path, text.as_bytes(), Existing::Keep).map_err(|error| written(&path, &error))
+            write_private(&path, text.as_bytes(), Existing::Keep)
+                .map_err(|error| write_failure(&path, &error))
         };
         write(NODE_KEY_FILE, &fresh.node)?;
         if let Some(seed) = &fresh.validator {

@@ -17,7 +17,7 @@ use crate::client::local_address::local_url;
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
 use crate::output::shell_word;
-use crate::settings::{SettingsOptions, new_name};
+use crate::settings::{SettingsOptions, parse_new_name};
 use crate::wallet::names::{Name, NameError};
 use crate::wallet::password::{Password, PasswordSource};
 
@@ -53,12 +53,12 @@ impl FromStr for NodeAddress {
 /// have not been built yet.
 pub(crate) struct Nodes {
     root: PathBuf,
-    planned: Vec<Planned>,
+    planned: Vec<PlannedNode>,
     /// The keys of each planned node. Empty until `with_keys` is called.
     keys: Vec<NodeKeys>,
 }
 
-struct Planned {
+struct PlannedNode {
     name: String,
     folder: PathBuf,
     listen: Vec<SocketAddr>,
@@ -72,7 +72,7 @@ struct Planned {
 /// Fully configured nodes whose files are ready to be written.
 pub(crate) struct Configured {
     root: PathBuf,
-    nodes: Vec<(Planned, Config, NodeKeys)>,
+    nodes: Vec<(PlannedNode, Config, NodeKeys)>,
 }
 
 /// A summary of a node whose data directory has been created.
@@ -106,26 +106,26 @@ impl Nodes {
         settings: &SettingsOptions,
         address: Option<Endpoint>,
     ) -> Self {
-        let mut planned: Vec<Planned> = Vec::new();
+        let mut planned: Vec<PlannedNode> = Vec::new();
         for NodeAddress { name, address } in named {
             let beside = planned
                 .iter()
-                .filter(|node| node.address.as_ref().is_some_and(|other| is_one_machine(other, address)));
-            planned.push(Planned {
+                .filter(|node| node.address.as_ref().is_some_and(|other| is_same_host(other, address)));
+            planned.push(PlannedNode {
                 name: name.to_string(),
                 folder: root.join(name.as_ref()),
-                listen: listen_for(address),
+                listen: listen_addresses_for(address),
                 neighbours: u16::try_from(beside.count()).unwrap_or(u16::MAX),
                 address: Some(address.clone()),
             });
         }
         if planned.is_empty() {
             let listen = match settings.p2p_listen.as_slice() {
-                [] => address.as_ref().map_or_else(|| all_interfaces(PEER_PORT), listen_for),
+                [] => address.as_ref().map_or_else(|| all_interfaces(PEER_PORT), listen_addresses_for),
                 given => given.to_vec(),
             };
             let stem = root.file_name().and_then(|name| name.to_str()).unwrap_or("synod");
-            planned.push(Planned {
+            planned.push(PlannedNode {
                 name: settings.name.clone().unwrap_or_else(|| stem.to_owned()),
                 folder: root.to_owned(),
                 address: address.or_else(|| {
@@ -145,12 +145,12 @@ impl Nodes {
     /// Fails if the system's random number generator is unavailable, or if the password is wrong.
     pub(crate) fn with_keys(mut self, votes: bool, password: &PasswordSource) -> Outcome<Self> {
         let waiting = match self.planned.as_slice() {
-            [only] if votes => NodeKeys::kept(&only.folder, password)?,
+            [only] if votes => NodeKeys::load_existing(&only.folder, password)?,
             _ => None,
         };
         self.keys = match waiting {
             Some(keys) => vec![keys],
-            None => self.planned.iter().map(|_| NodeKeys::fresh(votes)).collect::<Outcome<_>>()?,
+            None => self.planned.iter().map(|_| NodeKeys::generate(votes)).collect::<Outcome<_>>()?,
         };
         Ok(self)
     }
@@ -171,7 +171,7 @@ impl Nodes {
     /// # Errors
     /// Fails if the settings conflict.
     pub(crate) fn configure(self, settings: Settings, genesis: &Genesis) -> Outcome<Configured> {
-        let mut nodes: Vec<(Planned, Config, NodeKeys)> = Vec::with_capacity(self.planned.len());
+        let mut nodes: Vec<(PlannedNode, Config, NodeKeys)> = Vec::with_capacity(self.planned.len());
         for (node, keys) in self.planned.into_iter().zip(self.keys) {
             if nodes.iter().any(|(other, ..)| {
                 other.folder == node.folder || other.address == node.address && node.address.is_some()
@@ -182,7 +182,7 @@ impl Nodes {
                 ));
             }
             keys.check_journal(&node.folder, genesis)?;
-            new_name(&node.name).map_err(|problem| {
+            parse_new_name(&node.name).map_err(|problem| {
                 Failure::usage(codes::BAD_NAME, problem).hint("choose a name with --name")
             })?;
             let mut config = Config::default();
@@ -192,7 +192,8 @@ impl Nodes {
             }
             config.rpc.listen.set_port(config.rpc.listen.port().saturating_add(node.neighbours));
             config.web.listen.set_port(config.web.listen.port().saturating_add(node.neighbours));
-            let node_addresses = if settings.announce.is_empty() { node.announced() } else { Vec::new() };
+            let node_addresses =
+                if settings.announce.is_empty() { node.announced_addresses() } else { Vec::new() };
             config.apply(Settings {
                 name: Some(node.name.clone()),
                 p2p: node.listen.clone(),
@@ -212,9 +213,9 @@ impl Nodes {
     }
 }
 
-impl Planned {
+impl PlannedNode {
     /// Returns the public address that the node must announce, if it differs from the listen addresses.
-    fn announced(&self) -> Vec<String> {
+    fn announced_addresses(&self) -> Vec<String> {
         let is_heard = |socket: &SocketAddr| self.listen.contains(socket);
         match &self.address {
             Some(address) => match address.socket() {
@@ -232,7 +233,7 @@ impl Configured {
     ///
     /// # Errors
     /// Fails if any file to be written already exists.
-    pub(crate) fn demand_free(&self) -> Outcome<()> {
+    pub(crate) fn require_unused_directories(&self) -> Outcome<()> {
         let mut folders = self.nodes.iter().map(|(node, ..)| &node.folder).chain([&self.root]);
         if let Some(folder) = folders.find(|folder| holds_node(folder)) {
             let config = shell_word(folder.join(CONFIG_FILE).display());
@@ -246,13 +247,13 @@ impl Configured {
             keys.iter().chain(&[GENESIS_FILE, CONFIG_FILE]).map(|file| node.folder.join(file))
         });
         match files.chain([self.genesis_file()]).find(|path| path.exists()) {
-            Some(path) => Err(exists(&path)),
+            Some(path) => Err(already_exists_failure(&path)),
             None => Ok(()),
         }
     }
 
     /// Returns the description of the keys that appears in the password prompt.
-    pub(crate) fn whose(&self) -> &'static str {
+    pub(crate) fn key_description(&self) -> &'static str {
         if self.nodes.len() == 1 { "the node's key" } else { "the nodes' keys" }
     }
 
@@ -262,14 +263,14 @@ impl Configured {
     }
 
     /// Returns true if any of the nodes is configured to mine.
-    pub(crate) fn mine(&self) -> bool {
+    pub(crate) fn any_node_mines(&self) -> bool {
         self.nodes.iter().any(|(_, config, _)| config.mining.enabled)
     }
 
     /// Returns the data directory and RPC URL of the node that will run on this machine, if that is known: the
     /// only node, or else the first node with a loopback address.
-    pub(crate) fn local(&self) -> Option<(&Path, String)> {
-        let is_local = |node: &Planned| {
+    pub(crate) fn local_node(&self) -> Option<(&Path, String)> {
+        let is_local = |node: &PlannedNode| {
             self.nodes.len() == 1 || node.listen.iter().any(|address| address.ip().is_loopback())
         };
         let (node, config, _) = self.nodes.iter().find(|(node, ..)| is_local(node))?;
@@ -298,13 +299,13 @@ impl Configured {
         let mut warnings = Vec::new();
         for (index, (node, config, keys)) in self.nodes.iter().enumerate() {
             let mut config = config.clone();
-            config.p2p.peers.extend(self.others(index));
+            config.p2p.peers.extend(self.other_peer_addresses(index));
             private_folder(&node.folder)?;
             keys.write(&node.folder, password)?;
             let write = |file: &str, text: String, is_secret: bool| {
                 let path = node.folder.join(file);
                 let write = if is_secret { write_private } else { write_public };
-                write(&path, text.as_bytes(), Existing::Keep).map_err(|error| written(&path, &error))
+                write(&path, text.as_bytes(), Existing::Keep).map_err(|error| write_failure(&path, &error))
             };
             write(CONFIG_FILE, config.to_toml(), config.getwork.enabled)?;
             write(GENESIS_FILE, genesis.to_json() + "\n", false)?;
@@ -325,12 +326,12 @@ impl Configured {
         let shared = self.genesis_file();
         if !shared.exists() {
             write_public(&shared, (genesis.to_json() + "\n").as_bytes(), Existing::Keep)
-                .map_err(|error| written(&shared, &error))?;
+                .map_err(|error| write_failure(&shared, &error))?;
         }
         Ok((made, warnings))
     }
 
-    fn others(&self, own: usize) -> impl Iterator<Item = String> {
+    fn other_peer_addresses(&self, own: usize) -> impl Iterator<Item = String> {
         let nodes = self.nodes.iter().enumerate().filter(move |(index, _)| *index != own);
         nodes.filter_map(|(_, (node, _, keys))| {
             node.address.clone().map(|place| PeerAddress::new(keys.peer, place).to_string())
@@ -340,7 +341,7 @@ impl Configured {
 
 /// Returns the listen addresses for a node that peers reach at `address`. A machine behind NAT cannot bind
 /// its public address, so the node listens on all interfaces unless `address` is a loopback address.
-fn listen_for(address: &Endpoint) -> Vec<SocketAddr> {
+fn listen_addresses_for(address: &Endpoint) -> Vec<SocketAddr> {
     match address.socket() {
         Some(socket) if socket.ip().is_loopback() => vec![socket],
         _ => all_interfaces(address.port()),
@@ -353,7 +354,7 @@ pub(crate) fn all_interfaces(port: u16) -> Vec<SocketAddr> {
 }
 
 /// Returns true if two endpoints are on the same host, so their nodes need different ports.
-fn is_one_machine(left: &Endpoint, right: &Endpoint) -> bool {
+fn is_same_host(left: &Endpoint, right: &Endpoint) -> bool {
     let ip = |endpoint: &Endpoint| endpoint.socket().map(|socket| socket.ip());
     ip(left) == ip(right) && left.host_name() == right.host_name()
 }
@@ -362,12 +363,16 @@ fn holds_node(folder: &Path) -> bool {
     folder.join(CONFIG_FILE).exists() && folder.join(GENESIS_FILE).exists()
 }
 
-fn exists(path: &Path) -> Failure {
+fn already_exists_failure(path: &Path) -> Failure {
     Failure::failed(codes::EXISTS, format!("{} exists already and will not be replaced", path.display()))
         .hint("choose another directory; this one may hold keys or votes that cannot be replaced")
 }
 
 /// Converts an I/O error from creating the file at `path` into a user-facing error.
-pub(crate) fn written(path: &Path, error: &std::io::Error) -> Failure {
-    if error.kind() == std::io::ErrorKind::AlreadyExists { exists(path) } else { Failure::file(path, error) }
+pub(crate) fn write_failure(path: &Path, error: &std::io::Error) -> Failure {
+    if error.kind() == std::io::ErrorKind::AlreadyExists {
+        already_exists_failure(path)
+    } else {
+        Failure::file(path, error)
+    }
 }

@@ -54,7 +54,7 @@ impl StateFile {
 
     /// Returns true if `path` is an exported state file. Pipes are not inspected, because they can be read
     /// only once.
-    pub(crate) fn is_at(path: &Path) -> bool {
+    pub(crate) fn is_state_file(path: &Path) -> bool {
         path.is_file()
             && files::read_text(path, GENESIS_LIMIT).is_ok_and(|text| text.contains("\"synod_state\""))
     }

@@ -55,7 +55,7 @@ pub(crate) fn what_is_missing(text: &str, choice: Choice) -> Next {
             Next::End
         };
     }
-    if let Some(digits) = digits(text).filter(|digits| *digits < SEED_DIGITS) {
+    if let Some(digits) = count_hex_digits(text).filter(|digits| *digits < SEED_DIGITS) {
         return Next::More(format!(
             "{digits} of {SEED_DIGITS} hex digits so far. Type the rest, or press Enter to stop:"
         ));
@@ -76,7 +76,7 @@ pub(crate) fn what_is_missing(text: &str, choice: Choice) -> Next {
 }
 
 /// Returns the number of hex digits in `text`, or `None` if it is not hex.
-fn digits(text: &str) -> Option<usize> {
+fn count_hex_digits(text: &str) -> Option<usize> {
     match files::hex(text).map(Zeroizing::new) {
         _ if !text.contains(|character: char| character.is_ascii_digit()) => None,
         Ok(bytes) => Some(bytes.len() * 2),
@@ -88,7 +88,7 @@ fn digits(text: &str) -> Option<usize> {
 /// Returns the only line of `text` that consists of 64 hex digits. This finds the seed when the user has
 /// pasted the output of `wallet export` together with its warning message.
 fn seed_line(text: &str) -> Option<&str> {
-    let mut seeds = text.lines().filter(|line| digits(line) == Some(SEED_DIGITS));
+    let mut seeds = text.lines().filter(|line| count_hex_digits(line) == Some(SEED_DIGITS));
     let seed = seeds.next()?;
     seeds.next().is_none().then_some(seed)
 }
@@ -106,16 +106,16 @@ pub(crate) fn recognise(text: &str, choice: Choice) -> Outcome<Secret> {
     // Only JSON contains a brace. Searching the whole text gives JSON with stray leading characters a JSON
     // error.
     if text.contains('{') {
-        return document(text, choice);
+        return parse_json_document(text, choice);
     }
     let text = seed_line(text).unwrap_or(text);
     if text.bytes().any(|byte| byte.is_ascii_digit()) {
         match files::hex(text).map(Zeroizing::new) {
             Ok(bytes) => {
-                let digits = seed(&bytes, choice.index)?;
+                let digits = parse_seed(&bytes, choice.index)?;
                 return match choice.kind {
                     Some(kind) => key_of(&digits, kind).map(Secret::Key),
-                    None => either(|kind| key_of(&digits, kind)),
+                    None => secret_of_either_kind(|kind| key_of(&digits, kind)),
                 };
             }
             Err(error) if !text.contains(char::is_whitespace) => {
@@ -124,25 +124,25 @@ pub(crate) fn recognise(text: &str, choice: Choice) -> Outcome<Secret> {
             Err(_) => {}
         }
     }
-    let words = words(text)?;
+    let words = parse_recovery_phrase(text)?;
     match choice.kind {
         Some(kind) => Ok(Secret::Key(words.account_key(kind, choice.index))),
-        None => either(|kind| Ok(words.account_key(kind, choice.index))),
+        None => secret_of_either_kind(|kind| Ok(words.account_key(kind, choice.index))),
     }
 }
 
-fn either(key: impl Fn(Kind) -> Outcome<AccountKey>) -> Outcome<Secret> {
+fn secret_of_either_kind(key: impl Fn(Kind) -> Outcome<AccountKey>) -> Outcome<Secret> {
     Ok(Secret::Either(key(Kind::Native)?, key(Kind::Ethereum).ok().map(|key| key.address())))
 }
 
-fn words(text: &str) -> Outcome<Words> {
+fn parse_recovery_phrase(text: &str) -> Outcome<Words> {
     Words::parse(text).map_err(|error| {
         Failure::usage(codes::BAD_MNEMONIC, error.to_string())
             .hint("provide a recovery phrase of 12 to 24 words, 64 hex digits, or a key file")
     })
 }
 
-fn seed(bytes: &[u8], index: u32) -> Outcome<Zeroizing<[u8; 32]>> {
+fn parse_seed(bytes: &[u8], index: u32) -> Outcome<Zeroizing<[u8; 32]>> {
     if index != 0 {
         return Err(Failure::usage(
             codes::BAD_INDEX,
@@ -177,15 +177,15 @@ struct ExportedSecret {
 }
 
 /// Reads a JSON document: a key file, or the output of `wallet new` or `wallet export`.
-fn document(text: &str, choice: Choice) -> Outcome<Secret> {
+fn parse_json_document(text: &str, choice: Choice) -> Outcome<Secret> {
     let text = files::json(text);
-    let Ok(exported) = serde_json::from_str::<ExportedSecret>(&text) else { return key_file(&text) };
+    let Ok(exported) = serde_json::from_str::<ExportedSecret>(&text) else { return parse_key_file(&text) };
     let index = choice.index;
     let (key, named): (Box<dyn Fn(Kind) -> Outcome<AccountKey>>, _) =
         match (exported.mnemonic.map(Zeroizing::new), exported.seed.map(Zeroizing::new)) {
             // The document has the address of the first account only.
             (Some(mnemonic), _) => {
-                let words = words(&mnemonic)?;
+                let words = parse_recovery_phrase(&mnemonic)?;
                 let named = if index == 0 { exported.address } else { None };
                 (Box::new(move |kind| Ok(words.account_key(kind, index))), named)
             }
@@ -193,10 +193,10 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
                 let bytes = files::hex(&digits).map(Zeroizing::new);
                 let bytes =
                     bytes.map_err(|error| Failure::usage(codes::BAD_SEED, format!("seed: {error}")))?;
-                let secret = seed(&bytes, index)?;
+                let secret = parse_seed(&bytes, index)?;
                 (Box::new(move |kind| key_of(&secret, kind)), exported.address)
             }
-            (None, None) => return key_file(&text),
+            (None, None) => return parse_key_file(&text),
         };
     // Without `--kind`, choose the kind that produces the document's address.
     let is_named = |kind: Kind| {
@@ -206,7 +206,7 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
     let found =
         choice.kind.or_else(|| [Kind::Native, Kind::Ethereum].into_iter().find(|kind| is_named(*kind)));
     if found.is_none() && named.is_none() {
-        return either(key);
+        return secret_of_either_kind(key);
     }
     let key = key(found.unwrap_or_default())?;
     let address = format_address(&key.address());
@@ -220,18 +220,18 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
     }
 }
 
-fn key_file(text: &str) -> Outcome<Secret> {
+fn parse_key_file(text: &str) -> Outcome<Secret> {
     match KeyFile::from_json(text) {
         Ok(file) => Ok(Secret::File(file)),
         Err(KeyFileError::Ethereum) => {
-            v3::Keystore::from_json(text).map(Secret::Ethereum).map_err(|error| of_keystore(&error))
+            v3::Keystore::from_json(text).map(Secret::Ethereum).map_err(|error| keystore_failure(&error))
         }
         Err(error) => Err(Failure::usage(codes::KEY_FILE, error.to_string())),
     }
 }
 
 /// Converts an error from parsing or decrypting an Ethereum keystore into a user-facing error.
-pub(crate) fn of_keystore(error: &KeystoreError) -> Failure {
+pub(crate) fn keystore_failure(error: &KeystoreError) -> Failure {
     match error {
         KeystoreError::Form(_) => Failure::usage(codes::KEY_FILE, error.to_string()),
         KeystoreError::Password => Failure::failed(codes::WRONG_PASSWORD, error.to_string()),
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_mnemonic_is_asked_for_the_rest() {
+    fn an_incomplete_recovery_phrase_prompts_for_the_remaining_words() {
         let words = Words::from_entropy(&[7; 32]);
         let list: Vec<&str> = words.as_str().split(' ').collect();
         for count in [1, 6, 12, 18, 23] {
@@ -279,7 +279,7 @@ mod tests {
 
     /// A secret arrives in parts when it is typed line by line or pasted over a slow connection.
     #[test]
-    fn half_a_document_and_half_a_seed_are_asked_for_the_rest() {
+    fn an_incomplete_json_document_or_hex_seed_prompts_for_the_rest() {
         for half in ["{", "{\n  \"mnemonic\": \"soap swift", "{\"a\": [1,\n"] {
             assert!(missing(half).unwrap().contains("is incomplete"), "{half}");
         }

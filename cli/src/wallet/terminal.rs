@@ -93,7 +93,7 @@ impl NoEchoTerminal {
                 }
                 asked_at = text.len();
             }
-            match self.character()? {
+            match self.next_byte()? {
                 Some(3 | 0x1C) => {
                     self.say("\n")?;
                     return Ok(Typed::Interrupted);
@@ -131,7 +131,7 @@ impl NoEchoTerminal {
         Ok(self.next.is_some())
     }
 
-    fn character(&mut self) -> io::Result<Option<u8>> {
+    fn next_byte(&mut self) -> io::Result<Option<u8>> {
         match self.next.take() {
             None => self.read_within(0),
             next => Ok(next),
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_terminal_is_known_by_its_file() {
+    fn is_terminal_accepts_only_a_path_that_refers_to_a_terminal() {
         let (_person, program) = terminal();
         let path = format!("/dev/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&program));
         assert!(is_terminal(Path::new(&path)));

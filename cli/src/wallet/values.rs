@@ -9,7 +9,7 @@ use super::names::as_meant;
 use super::payments::engine::Wait;
 use crate::table::Mark;
 
-pub(crate) fn wait() -> impl TypedValueParser<Value = Wait> {
+pub(crate) fn wait_parser() -> impl TypedValueParser<Value = Wait> {
     one_of([Wait::Submitted, Wait::Included, Wait::Final], |wait| match wait {
         Wait::Submitted => {
             PossibleValue::new("submitted").help("Wait until a node has accepted the transaction")
@@ -21,7 +21,7 @@ pub(crate) fn wait() -> impl TypedValueParser<Value = Wait> {
     })
 }
 
-pub(crate) fn kind() -> impl TypedValueParser<Value = Kind> {
+pub(crate) fn account_kind_parser() -> impl TypedValueParser<Value = Kind> {
     one_of([Kind::Native, Kind::Ethereum], |kind| match kind {
         Kind::Native => {
             PossibleValue::new("native").help("Native Synod account with an ed25519 key (m/44'/501'/INDEX')")
@@ -31,7 +31,7 @@ pub(crate) fn kind() -> impl TypedValueParser<Value = Kind> {
     })
 }
 
-pub(crate) fn mark() -> impl TypedValueParser<Value = Mark> {
+pub(crate) fn decimal_mark_parser() -> impl TypedValueParser<Value = Mark> {
     one_of([Mark::Point, Mark::Comma], |mark| match mark {
         Mark::Point => PossibleValue::new("point").alias(".").help("1,234.50"),
         Mark::Comma => PossibleValue::new("comma").alias(",").help("1.234,50"),

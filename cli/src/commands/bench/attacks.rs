@@ -20,10 +20,10 @@ use synod_types::genesis::Ordering;
 use super::load::connection::Connection;
 use super::load::network::Network;
 use super::load::payers::{Payers, Terms};
-use super::load::step::{agree, sleep_until, tip};
-use super::load::window::{self, Timed};
+use super::load::step::{check_nodes_agree, fetch_tip_height, sleep_until};
+use super::load::window::{self, TimedTransfer};
 use super::{Figures, Micros, Scratch};
-use crate::choice::attacks as kinds;
+use crate::choice::attack_parser as kinds;
 use crate::choice::one_of;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
@@ -49,7 +49,7 @@ pub(crate) struct Attacks {
     #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     in_flight: u32,
     /// Duration of each attack
-    #[arg(long = "for", default_value = "10", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
+    #[arg(long = "for", default_value = "10", value_name = "TIME", value_parser = crate::duration::parse_bench_length)]
     length: Duration,
     /// Directory for the network's files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
@@ -60,7 +60,7 @@ pub(crate) struct Attacks {
 struct AttacksResult<'a> {
     ordering: &'a str,
     in_flight: u32,
-    #[serde(serialize_with = "crate::duration::as_seconds")]
+    #[serde(serialize_with = "crate::duration::serialize_as_seconds")]
     seconds: Duration,
     runs: Vec<Run>,
 }
@@ -95,7 +95,7 @@ impl Attacks {
             progress.say(attack.map_or("no attack", Attack::name));
             runs.push(self.run(attack, &scratch.path)?);
         }
-        let lines: Vec<String> = runs.iter().map(|run| run.line(&runs[0])).collect();
+        let lines: Vec<String> = runs.iter().map(|run| run.report_line(&runs[0])).collect();
         let text = format!(
             "attack        final/s  share  p50 ms  p99 ms  longest ms  lost  new leaders  memory MB\n{}\n\
              4 members under {}, {} transfers in flight, {} s each; p50 and p99 leave out the first change of leader",
@@ -119,7 +119,7 @@ impl Attacks {
         let mut connection = Connection::open(&network.nodes[0])?;
         let terms = Terms::of(&connection.call("synod_status", json!([]))?, &mut connection)?;
         let payers = Payers::funded(self.in_flight, &terms, &network)?;
-        let (first_term, leader) = leadership(&mut connection)?;
+        let (first_term, leader) = current_view_and_leader(&mut connection)?;
         let mut nodes = nodes.to_vec();
         let mut urls = network.nodes.clone();
         let liar = nodes.remove(leader);
@@ -133,10 +133,12 @@ impl Attacks {
         let loaded = &urls[..urls.len() - usize::from(absent.is_some())];
         let begun = Instant::now();
         let length = self.length;
-        let timed: Vec<Timed> = std::thread::scope(|scope| {
+        let timed: Vec<TimedTransfer> = std::thread::scope(|scope| {
             let terms = &terms;
             let shares = payers.keys.chunks(payers.keys.len().div_ceil(loaded.len()));
-            let keep = |(url, share)| scope.spawn(move || window::keep(url, share, terms, begun + length));
+            let keep = |(url, share)| {
+                scope.spawn(move || window::run_closed_loop(url, share, terms, begun + length))
+            };
             let windows: Vec<_> = loaded.iter().zip(shares).map(keep).collect();
             if let Some(absent) = absent {
                 testnet.stop(&absent.name, false).map_err(failure)?;
@@ -147,8 +149,9 @@ impl Attacks {
             all.collect::<Outcome<Vec<_>>>().map(|all| all.into_iter().flatten().collect())
         })?;
         let mut connection = Connection::open(&urls[0])?;
-        agree(&Network::running(urls), tip(&mut connection)?)?;
-        let wait = |transfer: &Timed| Some(transfer.settled?.saturating_duration_since(transfer.submitted));
+        check_nodes_agree(&Network::running(urls), fetch_tip_height(&mut connection)?)?;
+        let wait =
+            |transfer: &TimedTransfer| Some(transfer.settled?.saturating_duration_since(transfer.submitted));
         let later =
             timed.iter().filter(|transfer| transfer.submitted >= begun + FIRST_CHANGE.min(length / 2));
         let in_time = timed.iter().filter(|transfer| transfer.settled.is_some_and(|at| at <= begun + length));
@@ -162,14 +165,14 @@ impl Attacks {
             final_after: Percentiles::of(later.filter_map(wait).collect()).into(),
             longest_ms: timed.iter().filter_map(wait).max().unwrap_or_default().as_millis(),
             lost: timed.iter().filter(|transfer| transfer.settled.is_none()).count(),
-            leader_changes: leadership(&mut connection)?.0.saturating_sub(first_term),
+            leader_changes: current_view_and_leader(&mut connection)?.0.saturating_sub(first_term),
             memory_bytes: memory.max().unwrap_or(0),
         })
     }
 }
 
 /// Returns the node's current view or ballot number, and the index of its leader.
-fn leadership(connection: &mut Connection) -> Outcome<(u64, usize)> {
+fn current_view_and_leader(connection: &mut Connection) -> Outcome<(u64, usize)> {
     let status: StatusView = connection.call("synod_status", json!([]))?;
     let (term, leader) =
         leads(&status.facts).ok_or_else(|| Failure::failed(codes::BENCH, "the committee has no leader"))?;
@@ -177,7 +180,7 @@ fn leadership(connection: &mut Connection) -> Outcome<(u64, usize)> {
 }
 
 impl Run {
-    fn line(&self, honest: &Self) -> String {
+    fn report_line(&self, honest: &Self) -> String {
         let Self { kind, per_second, final_after, longest_ms, lost, leader_changes, memory_bytes } = self;
         let share = 100.0 * per_second / honest.per_second.max(1.0);
         let p50 = final_after.p50 / 1_000;

@@ -18,10 +18,10 @@ use synod_types::{Address, Bytes};
 use synod_vm::bench::{token_data, transfer_data};
 
 use super::load::connection::Connection;
-use super::load::holders::{self, SEND, in_hex};
+use super::load::holders::{self, SEND, id_and_hex};
 use super::load::lane::{self, Item};
 use super::load::network::Network;
-use super::load::payers::{Terms, fund, nonce};
+use super::load::payers::{Terms, fetch_nonce, fund};
 use super::load::step::{TIMEOUT, sleep_until};
 use super::{DiskSync, Figures, Micros, Scratch};
 use crate::failure::{Failure, Outcome};
@@ -80,11 +80,11 @@ impl EthereumBench {
         fund(&keys.iter().map(EthereumKey::address).collect::<Vec<_>>(), &terms, &network)?;
         let owner = &keys[0];
         let senders = &keys[1..];
-        let reads = deploy(owner, &terms, &mut connection)?;
+        let reads = deploy_token(owner, &terms, &mut connection)?;
         let sign = |keys: &[EthereumKey]| -> Vec<Item> {
             let turns = (0..EACH).flat_map(|nonce| keys.iter().map(move |key| (key, nonce)));
             turns
-                .map(|(key, nonce)| signed(key, nonce, Some(owner.address()), Bytes::new(), &terms))
+                .map(|(key, nonce)| sign_load_item(key, nonce, Some(owner.address()), Bytes::new(), &terms))
                 .collect()
         };
         let lanes: Vec<Vec<Item>> = senders.chunks(senders.len().div_ceil(LANES)).map(sign).collect();
@@ -102,7 +102,7 @@ impl EthereumBench {
             while times[0].is_empty() || !sending.iter().all(|lane| lane.is_finished()) {
                 for ((method, parameters), times) in reads.iter().zip(&mut times) {
                     // Retry, because the load may have exhausted the node's rate limit for this address.
-                    times.push(until(method, || {
+                    times.push(wait_until(method, || {
                         Ok(connection.call::<Value>(method, parameters.clone()).is_ok())
                     })?);
                     sleep_until(Instant::now() + PAUSE)?;
@@ -113,8 +113,8 @@ impl EthereumBench {
         let transfers = senders.len() as u64 * EACH;
         let accepted_per_second = transfers as f64 / begun.elapsed().as_secs_f64();
         for key in senders {
-            until("the transfers", || {
-                Ok(nonce(&mut connection, key.address()).is_ok_and(|next| next == EACH))
+            wait_until("the transfers", || {
+                Ok(fetch_nonce(&mut connection, key.address()).is_ok_and(|next| next == EACH))
             })?;
         }
         let [call, logs] = times.map(|times| Micros::from(Percentiles::of(times)));
@@ -135,7 +135,7 @@ impl EthereumBench {
 
 /// Deploys a token and makes it emit events. Returns the `eth_call` and `eth_getLogs` requests (method and
 /// parameters) whose latency the benchmark measures.
-fn deploy(
+fn deploy_token(
     owner: &EthereumKey,
     terms: &Terms,
     connection: &mut Connection,
@@ -143,24 +143,28 @@ fn deploy(
     let from = owner.address();
     let data = transfer_data(Address::repeat_byte(1), 1);
     let token = synod_vm::create_address(&from, 0);
-    let mut items = vec![signed(owner, 0, None, token_data(1_000), terms)];
-    items.extend((1..EACH).map(|nonce| signed(owner, nonce, Some(token), data.clone(), terms)));
+    let mut items = vec![sign_load_item(owner, 0, None, token_data(1_000), terms)];
+    items.extend((1..EACH).map(|nonce| sign_load_item(owner, nonce, Some(token), data.clone(), terms)));
     lane::submit(connection, SEND, &items, Instant::now(), Instant::now() + TIMEOUT)?;
     let search = json!([{ "address": token, "fromBlock": "earliest" }]);
-    until("the token's events", || {
+    wait_until("the token's events", || {
         Ok(connection.call::<Vec<Value>>("eth_getLogs", search.clone())?.len() == items.len())
     })?;
     Ok([("eth_call", json!([{ "from": from, "to": token, "data": data }])), ("eth_getLogs", search)])
 }
 
 /// Signs a payment of 1 wei or, if `data` is not empty, a contract creation or call.
-fn signed(key: &EthereumKey, nonce: u64, to: Option<Address>, data: Bytes, terms: &Terms) -> Item {
-    Item { due: Duration::ZERO, number: 0, hex: in_hex(&holders::signed(key, nonce, to, data, terms)).1 }
+fn sign_load_item(key: &EthereumKey, nonce: u64, to: Option<Address>, data: Bytes, terms: &Terms) -> Item {
+    Item {
+        due: Duration::ZERO,
+        number: 0,
+        hex: id_and_hex(&holders::sign_transaction(key, nonce, to, data, terms)).1,
+    }
 }
 
 /// Polls until `holds` returns true, and returns the elapsed time. `what` names the condition in the timeout
 /// error.
-fn until(what: &str, mut holds: impl FnMut() -> Outcome<bool>) -> Outcome<Duration> {
+fn wait_until(what: &str, mut holds: impl FnMut() -> Outcome<bool>) -> Outcome<Duration> {
     let begun = Instant::now();
     while !holds()? {
         if begun.elapsed() > TIMEOUT {

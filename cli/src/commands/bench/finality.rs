@@ -20,10 +20,10 @@ use synod_types::genesis::Ordering;
 
 use super::load::connection::Connection;
 use super::load::follower::Follower;
-use super::load::network::{Network, go_on};
+use super::load::network::{Network, check_not_interrupted};
 use super::load::payers::Terms;
 use super::{DiskSync, Figures, Micros, Scratch};
-use crate::choice::committees;
+use crate::choice::committee_ordering_parser;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
@@ -40,7 +40,7 @@ const PAUSE: Duration = Duration::from_micros(200);
 )]
 pub(crate) struct Finality {
     /// Ordering (consensus protocol) to measure
-    #[arg(long, default_value = "pbft", value_parser = committees())]
+    #[arg(long, default_value = "pbft", value_parser = committee_ordering_parser())]
     protocol: Ordering,
     /// Number of members [default: enough for one fault: 4 under pbft, bpcon and fast-paxos, 3 under the others]
     #[arg(long, value_parser = clap::value_parser!(u8).range(3..=16))]
@@ -75,7 +75,7 @@ struct Measured {
 }
 
 impl Measured {
-    fn line(&self, name: &str) -> String {
+    fn report_line(&self, name: &str) -> String {
         let ms = |us: u128| format!("{}.{:02}", us / 1000, us % 1000 / 10);
         format!(
             "{name:<11} p50 {} ms, p95 {} ms, p99 {} ms, longest {} ms; ready after {} ms, the first {} ms later",
@@ -97,21 +97,26 @@ impl Finality {
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
-        let (nodes, synced) = self.measure_one(&scratch, true, progress)?;
-        let (_, unsynced) = self.measure_one(&scratch, false, progress)?;
+        let (nodes, synced) = self.measure_with_sync_mode(&scratch, true, progress)?;
+        let (_, unsynced) = self.measure_with_sync_mode(&scratch, false, progress)?;
         let ordering = self.protocol.name();
         let transfers = self.transfers;
         let result = FinalityResult { ordering, nodes, transfers, disk, synced, unsynced };
         let text = format!(
             "a lone transfer is final under {ordering}, {nodes} nodes, {transfers} one after the other:\n{}\n{}\n{}",
-            result.synced.line("synced"),
-            result.unsynced.line("not synced"),
+            result.synced.report_line("synced"),
+            result.unsynced.report_line("not synced"),
             result.disk,
         );
         Ok(Figures::new(&result, text))
     }
 
-    fn measure_one(&self, scratch: &Scratch, sync: bool, progress: &Progress) -> Outcome<(usize, Measured)> {
+    fn measure_with_sync_mode(
+        &self,
+        scratch: &Scratch,
+        sync: bool,
+        progress: &Progress,
+    ) -> Outcome<(usize, Measured)> {
         let name = if sync { "synced" } else { "unsynced" };
         progress.say(format!("starting the members, {name}"));
         let folder = scratch.path.join(name);
@@ -125,15 +130,15 @@ impl Finality {
         let to = address_of(&dev_key(1).public());
         let mut times = Vec::with_capacity(self.transfers as usize);
         for number in 0..=self.transfers {
-            go_on()?;
+            check_not_interrupted()?;
             progress.say(format!("{name}: transfer {number} of {}", self.transfers));
             let (_, transfer) = terms.transfer(&from, u64::from(number), to, U256::from(1));
             let member = number as usize % network.nodes.len();
-            let time = members[member].finality_of(&transfer.to_bytes())?;
+            let time = members[member].time_to_finality(&transfer.to_bytes())?;
             times.push(time);
             for other in &members {
                 // Work that other nodes still do for this transfer must not slow down the next one.
-                other.wait_above(u64::from(number))?;
+                other.wait_for_block_above(u64::from(number))?;
             }
         }
         let first_us = times.remove(0).as_micros();
@@ -154,12 +159,12 @@ impl Member {
 
     /// Submits a transfer, and returns the time until the node reports its block as final. No other
     /// transaction may be in flight.
-    fn finality_of(&mut self, transfer: &[u8]) -> Outcome<Duration> {
+    fn time_to_finality(&mut self, transfer: &[u8]) -> Outcome<Duration> {
         let before = self.height();
         let hex = alloy_primitives::hex::encode_prefixed(transfer);
         let begun = Instant::now();
         let _: Value = self.connection.call("synod_submit", json!([hex]))?;
-        let at = self.wait_above(before)?;
+        let at = self.wait_for_block_above(before)?;
         Ok(at.saturating_duration_since(begun))
     }
 
@@ -168,7 +173,7 @@ impl Member {
     }
 
     /// Waits for a certified block above this height, and returns the time at which the node reported it.
-    fn wait_above(&self, height: u64) -> Outcome<Instant> {
+    fn wait_for_block_above(&self, height: u64) -> Outcome<Instant> {
         let begun = Instant::now();
         loop {
             let settled = self.follower.newest().filter(|settled| settled.height > height);

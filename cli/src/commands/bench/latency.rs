@@ -18,9 +18,9 @@ use synod_types::genesis::Ordering;
 use super::load::connection::Connection;
 use super::load::network::Network;
 use super::load::payers::{Payers, Terms};
-use super::load::step::{Step, StepResult, agree, tip};
+use super::load::step::{Step, StepResult, check_nodes_agree, fetch_tip_height};
 use super::{DiskSync, Figures, Micros, Scratch};
-use crate::choice::committees;
+use crate::choice::committee_ordering_parser;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
@@ -39,19 +39,19 @@ const FEWEST_SAMPLES: u32 = 5;
 )]
 pub(crate) struct Latency {
     /// Ordering (consensus protocol) to measure
-    #[arg(long, default_value = "pbft", value_parser = committees())]
+    #[arg(long, default_value = "pbft", value_parser = committee_ordering_parser())]
     protocol: Ordering,
     /// Transfers to send per second
     #[arg(long, value_delimiter = ',', default_values_t = [100, 600, 2_000], value_parser = clap::value_parser!(u32).range(1..=20_000))]
     rate: Vec<u32>,
     /// Round-trip times between the nodes, in milliseconds; 0 is plain loopback
-    #[arg(long, value_name = "MS", value_delimiter = ',', default_values_t = [0, 50], value_parser = round_trip_ms)]
+    #[arg(long, value_name = "MS", value_delimiter = ',', default_values_t = [0, 50], value_parser = parse_round_trip_ms)]
     round_trip: Vec<u64>,
     /// The members' setting committee.block_interval, such as 50ms
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = block_interval)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_block_interval)]
     block_interval: Span,
     /// How long to measure each step, after a short warm-up
-    #[arg(long = "for", default_value = "10", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
+    #[arg(long = "for", default_value = "10", value_name = "TIME", value_parser = crate::duration::parse_bench_length)]
     length: Duration,
     /// Directory for the networks' files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
@@ -88,7 +88,7 @@ impl Latency {
         let disk = DiskSync::measure(&scratch)?;
         let mut rows = Vec::new();
         for round_trip_ms in self.round_trip.iter().copied() {
-            rows.extend(self.measure_distance(&scratch, round_trip_ms, progress)?);
+            rows.extend(self.measure_round_trip(&scratch, round_trip_ms, progress)?);
         }
         let table =
             LatencyTable { ordering: self.protocol, block_interval_ms: self.block_interval.ms(), disk, rows };
@@ -103,7 +103,7 @@ impl Latency {
             .hint(format!("give --for {} or more", FEWEST_SAMPLES.div_ceil(*rate))))
     }
 
-    fn measure_distance(
+    fn measure_round_trip(
         &self,
         scratch: &Scratch,
         round_trip_ms: u64,
@@ -122,8 +122,8 @@ impl Latency {
         let mut rows = Vec::new();
         for rate in self.rate.iter().copied() {
             progress.say(format!("{rate} transfers a second, at a round trip of {round_trip_ms} ms"));
-            let at_member = self.load(&network, member, &mut payers, &terms, rate)?;
-            let at_non_voter = self.load(&network, non_voter, &mut payers, &terms, rate)?;
+            let at_member = self.run_load_step(&network, member, &mut payers, &terms, rate)?;
+            let at_non_voter = self.run_load_step(&network, non_voter, &mut payers, &terms, rate)?;
             rows.push(LatencyRow {
                 round_trip_ms,
                 offered_per_second: rate,
@@ -136,7 +136,7 @@ impl Latency {
     }
 
     /// Sends one step's transfers to `node`, and waits until the whole network has them.
-    fn load(
+    fn run_load_step(
         &self,
         network: &Network,
         node: &Url,
@@ -163,13 +163,13 @@ impl Latency {
                 format!("only {} of {count} transfers became final at {rate} per second", result.counted);
             return Err(Failure::failed(codes::BENCH, message).hint("choose a lower --rate"));
         }
-        agree(network, tip(&mut Connection::open(node)?)?)?;
+        check_nodes_agree(network, fetch_tip_height(&mut Connection::open(node)?)?)?;
         Ok(result)
     }
 }
 
 /// Parses an interval that members accept with their default timeout.
-fn block_interval(text: &str) -> Result<Span, String> {
+fn parse_block_interval(text: &str) -> Result<Span, String> {
     let interval: Span = text.parse()?;
     let longest = Span::from_ms(CommitteeConfig::default().timeout.ms() / 2);
     if interval > longest {
@@ -178,7 +178,7 @@ fn block_interval(text: &str) -> Result<Span, String> {
     Ok(interval)
 }
 
-fn round_trip_ms(text: &str) -> Result<u64, &'static str> {
+fn parse_round_trip_ms(text: &str) -> Result<u64, &'static str> {
     // Each direction gets half of the time, in whole milliseconds.
     match text.trim().trim_end_matches("ms").parse::<u64>() {
         Ok(ms @ 0..=2_000) if ms.is_multiple_of(2) => Ok(ms),

@@ -69,7 +69,7 @@ impl MineBench {
                 kernels.push(KernelRate { kernel: kernel.name(), threads, hashes_per_second });
             }
         }
-        let result = MineResult { kernels, search: search(cores, duration, self.stops)? };
+        let result = MineResult { kernels, search: measure_search(cores, duration, self.stops)? };
         let megahashes = |rate: u64| rate as f64 / 1e6;
         let mut lines: Vec<String> = result
             .kernels
@@ -90,16 +90,16 @@ impl MineBench {
     }
 }
 
-fn search(threads: usize, duration: Duration, stops: u32) -> Outcome<Search> {
+fn measure_search(threads: usize, duration: Duration, stops: u32) -> Outcome<Search> {
     let settings = Settings { kernel: Kernel::best(), threads, polite: true, share: Share::FULL };
     let miner =
         Miner::start(settings, |_| ()).map_err(|error| Failure::failed(codes::MINER, error.to_string()))?;
-    miner.search(endless(0));
+    miner.search(unsolvable_job(0));
     let before = miner.snapshot();
     std::thread::sleep(duration);
     let hashes_per_second = miner.snapshot().total_since(&before).per_second() as u64;
     let times = (1..=u64::from(stops)).map(|id| {
-        miner.search(endless(id));
+        miner.search(unsolvable_job(id));
         std::thread::sleep(BETWEEN_STOPS);
         let stop_requested_at = Instant::now();
         miner.clear();
@@ -111,7 +111,7 @@ fn search(threads: usize, duration: Duration, stops: u32) -> Outcome<Search> {
 }
 
 /// Returns a mining job whose target cannot be met, so that it runs until cancelled.
-fn endless(id: u64) -> Job {
+fn unsolvable_job(id: u64) -> Job {
     Job {
         id: JobId(id),
         template: Arc::new(|extra_nonce: u64| [extra_nonce as u8; 80]),

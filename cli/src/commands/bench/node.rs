@@ -89,19 +89,24 @@ impl NodeBench {
         let easy = ProofOfWork {
             half_life_seconds: 1_000_000,
             future_limit_seconds: 7_200,
-            ..ProofOfWork::testnet(bits(1_000.0))
+            ..ProofOfWork::testnet(compact_target_for(1_000.0))
         };
         let node = Started::new(&idle, easy, 0, !self.no_sync)?;
-        let solution_to_block = node.solutions(self.blocks)?;
+        let solution_to_block = node.measure_solutions(self.blocks)?;
         progress.say("calls to an idle node");
-        let (rpc_idle, _) = node.calls(self.calls)?;
+        let (rpc_idle, _) = node.measure_rpc_calls(self.calls)?;
         node.stop();
 
         progress.say("calls to a node that mines");
         let rate = measure(Kernel::best(), cores, Duration::from_millis(100)).per_second();
-        let node = Started::new(&mining, ProofOfWork::testnet(bits(2.0 * rate)), cores, !self.no_sync)?;
-        node.until_it_mines()?;
-        let (rpc_mining, mined_meanwhile) = node.calls(self.calls)?;
+        let node = Started::new(
+            &mining,
+            ProofOfWork::testnet(compact_target_for(2.0 * rate)),
+            cores,
+            !self.no_sync,
+        )?;
+        node.wait_until_mining()?;
+        let (rpc_mining, mined_meanwhile) = node.measure_rpc_calls(self.calls)?;
         node.stop();
 
         let result = NodeResult {
@@ -134,7 +139,7 @@ impl NodeBench {
 }
 
 /// Returns the compact encoding of a target that takes `hashes` hashes on average to meet.
-fn bits(hashes: f64) -> u32 {
+fn compact_target_for(hashes: f64) -> u32 {
     Target::at_least_one(U256::MAX / U256::from(hashes.max(2.0) as u64)).to_compact()
 }
 
@@ -152,7 +157,7 @@ impl Started {
         std::fs::create_dir_all(folder).map_err(|error| Failure::file(folder, &error))?;
         let path = folder.join("genesis.json");
         std::fs::write(&path, genesis(pow).to_json()).map_err(|error| Failure::file(&path, &error))?;
-        let [rpc, p2p, web] = free().map_err(|error| failed(&error))?;
+        let [rpc, p2p, web] = free_addresses().map_err(|error| failed(&error))?;
         let config = Config {
             name: "bench".to_owned(),
             folder: folder.to_owned(),
@@ -192,7 +197,7 @@ impl Started {
 
     /// Submits `count` proof-of-work solutions after a warm-up, and measures the time from each submission
     /// until the next block template arrives.
-    fn solutions(&self, count: u32) -> Outcome<Micros> {
+    fn measure_solutions(&self, count: u32) -> Outcome<Micros> {
         let begun = Instant::now();
         let mut template = loop {
             match self.client.template(MINER, None) {
@@ -203,11 +208,11 @@ impl Started {
         };
         let mut times = Vec::new();
         for number in 0..YOUNG + count {
-            let nonce = solve(&template)?;
+            let nonce = find_nonce(&template)?;
             let client = &self.client;
             let (begun, (following, came)) = std::thread::scope(|scope| -> Outcome<_> {
                 // As with a real miner, the long poll is open before the solution is found.
-                let waiting = scope.spawn(|| (await_tip(client, &template), Instant::now()));
+                let waiting = scope.spawn(|| (wait_for_new_template(client, &template), Instant::now()));
                 std::thread::sleep(Duration::from_millis(2));
                 let begun = Instant::now();
                 let view = client.solve(&template.template_id, 0, template.min_time, nonce)?;
@@ -229,7 +234,7 @@ impl Started {
         Ok(Percentiles::of(times).into())
     }
 
-    fn until_it_mines(&self) -> Outcome<()> {
+    fn wait_until_mining(&self) -> Outcome<()> {
         let begun = Instant::now();
         while self.client.status()?.mining.is_none_or(|mining| mining.hash_rate == 0) {
             if begun.elapsed() > TIMEOUT {
@@ -245,7 +250,7 @@ impl Started {
 
     /// Times `count` RPC calls that rotate among three methods. Each call opens a new connection, as the CLI
     /// does. Also returns the number of blocks mined meanwhile.
-    fn calls(&self, count: u32) -> Outcome<(Micros, u64)> {
+    fn measure_rpc_calls(&self, count: u32) -> Outcome<(Micros, u64)> {
         let before = self.client.status()?.head.height.0;
         let mut times = Vec::new();
         for number in 0..count {
@@ -263,7 +268,7 @@ impl Started {
 }
 
 /// Waits for a block template whose parent differs from that of `template`.
-fn await_tip(client: &Node, template: &TemplateView) -> Outcome<TemplateView> {
+fn wait_for_new_template(client: &Node, template: &TemplateView) -> Outcome<TemplateView> {
     let mut last = template.template_id.clone();
     loop {
         let next = client.template(MINER, Some(&last))?;
@@ -275,7 +280,7 @@ fn await_tip(client: &Node, template: &TemplateView) -> Outcome<TemplateView> {
 }
 
 /// Finds a nonce that solves the template with an extra nonce of zero and an unchanged timestamp.
-fn solve(template: &TemplateView) -> Outcome<u32> {
+fn find_nonce(template: &TemplateView) -> Outcome<u32> {
     let strange = || Failure::failed(codes::BENCH, "the template cannot be solved".to_owned());
     let mut header: [u8; 80] = template.header.as_ref().try_into().map_err(|_| strange())?;
     let (rest, _) = template.commitment.split_last_chunk::<8>().ok_or_else(strange)?;
@@ -312,6 +317,6 @@ fn genesis(pow: ProofOfWork) -> Genesis {
 }
 
 /// Returns three local addresses with free ports.
-fn free() -> std::io::Result<[SocketAddr; 3]> {
+fn free_addresses() -> std::io::Result<[SocketAddr; 3]> {
     Ok([unused()?, unused()?, unused()?])
 }

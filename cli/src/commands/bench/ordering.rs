@@ -29,10 +29,10 @@ use synod_types::genesis::Ordering;
 
 use super::load::connection::Connection;
 use super::load::members::Members;
-use super::load::network::go_on;
-use super::load::step::{Cpu, own_cpu, sleep_until};
+use super::load::network::check_not_interrupted;
+use super::load::step::{Cpu, own_cpu_time, sleep_until};
 use super::{DiskSync, Figures, Micros, Scratch};
-use crate::choice::committees;
+use crate::choice::committee_ordering_parser;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 use synod_api::client::Url;
@@ -54,7 +54,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 )]
 pub(crate) struct OrderingBench {
     /// Ordering (consensus protocol) to measure
-    #[arg(long, default_value = "pbft", value_parser = committees())]
+    #[arg(long, default_value = "pbft", value_parser = committee_ordering_parser())]
     protocol: Ordering,
     /// Measure all committee protocols in turn, each with enough members for one fault, and print one table
     #[arg(long, conflicts_with_all = ["protocol", "nodes", "rate", "only_rates"])]
@@ -80,7 +80,7 @@ pub(crate) struct OrderingBench {
     #[arg(long, conflicts_with = "in_flight")]
     only_rates: bool,
     /// How long to measure each step, after a short warm-up
-    #[arg(long = "for", default_value = "30", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
+    #[arg(long = "for", default_value = "30", value_name = "TIME", value_parser = crate::duration::parse_bench_length)]
     length: Duration,
     /// Never sync to disk
     #[arg(long)]
@@ -104,7 +104,7 @@ struct OrderingResult {
     members: usize,
     payload_bytes: usize,
     synced: bool,
-    #[serde(serialize_with = "crate::duration::as_seconds")]
+    #[serde(serialize_with = "crate::duration::serialize_as_seconds")]
     seconds: Duration,
     #[serde(skip_serializing_if = "Option::is_none")]
     disk: Option<DiskSync>,
@@ -184,7 +184,7 @@ struct Lane {
 }
 
 /// A connection to the current leader, which can switch to another member.
-struct Line<'a> {
+struct LeaderConnection<'a> {
     urls: &'a [Url],
     at: usize,
     connection: Connection,
@@ -192,8 +192,8 @@ struct Line<'a> {
     keep_running: bool,
 }
 
-impl Line<'_> {
-    fn ask_the_next(&mut self) -> Outcome<()> {
+impl LeaderConnection<'_> {
+    fn switch_to_next_member(&mut self) -> Outcome<()> {
         let mut tries = self.urls.len();
         loop {
             self.at = (self.at + 1) % self.urls.len();
@@ -245,8 +245,8 @@ impl OrderingBench {
         let in_flight = if self.only_rates { &[][..] } else { &self.in_flight };
         let in_flight = in_flight.iter().map(|number| Load::InFlight(*number));
         let loads: Vec<Load> = in_flight.chain(self.rate.iter().map(|rate| Load::PerSecond(*rate))).collect();
-        let mut result = self.measure_one(&scratch, self.protocol, &loads, progress)?;
-        let lines: Vec<String> = result.steps.iter().map(StepResult::line).collect();
+        let mut result = self.measure_ordering(&scratch, self.protocol, &loads, progress)?;
+        let lines: Vec<String> = result.steps.iter().map(StepResult::report_line).collect();
         let text = format!(
             "at most {:.0} payloads of {PAYLOAD} bytes final per second\n{}\n{} members under {}, {}; {disk}",
             result.best_per_second,
@@ -263,7 +263,7 @@ impl OrderingBench {
         Ok(Figures::new(&result, text))
     }
 
-    fn measure_one(
+    fn measure_ordering(
         &self,
         scratch: &Scratch,
         ordering: Ordering,
@@ -279,7 +279,7 @@ impl OrderingBench {
             progress.say(format!("{ordering}: {}", load.title()));
             // Start a new network for each step, so that one step's files do not slow down the next step.
             let members = Members::start(&scratch.path, ordering, nodes, !self.no_sync)?;
-            steps.push(self.step(members, *load, quorums.quorum)?);
+            steps.push(self.run_step(members, *load, quorums.quorum)?);
         }
         let leader_killed = if self.kill_leader {
             progress.say(format!("{ordering}: without its leader"));
@@ -301,7 +301,7 @@ impl OrderingBench {
         })
     }
 
-    fn step(&self, mut members: Members, load: Load, quorum: usize) -> Outcome<StepResult> {
+    fn run_step(&self, mut members: Members, load: Load, quorum: usize) -> Outcome<StepResult> {
         let steady = self.length;
         let begun = Instant::now() + Duration::from_millis(100);
         let from = begun + (steady / 4).min(Duration::from_secs(2));
@@ -317,21 +317,21 @@ impl OrderingBench {
                     let leader = members.leader;
                     scope.spawn(move || {
                         let connection = Connection::open(&urls[leader])?;
-                        let mut line = Line { urls, at: leader, connection, keep_running: false };
+                        let mut line = LeaderConnection { urls, at: leader, connection, keep_running: false };
                         match load {
-                            Load::PerSecond(rate) => by_the_clock(&mut line, lane, lanes, rate, window),
+                            Load::PerSecond(rate) => send_at_fixed_rate(&mut line, lane, lanes, rate, window),
                             Load::InFlight(number) => {
-                                one_after_another(&mut line, lane, lanes, number, window)
+                                send_closed_loop(&mut line, lane, lanes, number, window)
                             }
                         }
                     })
                 })
                 .collect();
             sleep_until(from)?;
-            let before = (members.cpu(), own_cpu());
+            let before = (members.cpu(), own_cpu_time());
             let views_before = members.views()?;
             sleep_until(window.to)?;
-            let after = (members.cpu(), own_cpu());
+            let after = (members.cpu(), own_cpu_time());
             let views = (views_before, members.views()?);
             let share =
                 |before: Duration, after: Duration| (after - before).as_secs_f64() / steady.as_secs_f64();
@@ -348,8 +348,9 @@ impl OrderingBench {
         let figures: OrderedView =
             Connection::open(&members.urls[members.leader])?.call("synod_ordered", json!([]))?;
         let total: u64 = sent.iter().map(|lane| lane.sent).sum();
-        members.catch_up()?;
-        let found = count(members.stop()?.iter().map(|node| node.folder.clone()), &sent, quorum)?;
+        members.wait_for_equal_heights()?;
+        let found =
+            count_payloads_in_logs(members.stop()?.iter().map(|node| node.folder.clone()), &sent, quorum)?;
         let final_in_time: u64 = sent.iter().map(|lane| lane.steady).sum();
         Ok(StepResult {
             load,
@@ -397,13 +398,13 @@ impl Load {
 
 impl OrderingResult {
     /// Returns the result of the load step that kept `number` payloads in flight.
-    fn in_flight(&self, number: u32) -> Option<&StepResult> {
+    fn step_with_in_flight(&self, number: u32) -> Option<&StepResult> {
         self.steps.iter().find(|step| matches!(step.load, Load::InFlight(in_flight) if in_flight == number))
     }
 }
 
 impl StepResult {
-    fn line(&self) -> String {
+    fn report_line(&self) -> String {
         let ms = |micros: u128| micros as f64 / 1e3;
         let nodes: f64 = self.cpu.iter().map(|usage| usage.processors).sum();
         let each: Vec<String> = self.cpu.iter().map(|usage| format!("{:.2}", usage.processors)).collect();
@@ -423,13 +424,13 @@ impl StepResult {
             self.lost,
             each.join(" "),
             self.load_cpu,
-        ) + &self.behind()
+        ) + &self.lagging_members_line()
     }
 
     /// Returns a line for the report that lists the validators that fell behind and skipped consensus
     /// decisions, or an empty string. The line matters because those validators did not sustain the reported
     /// throughput.
-    fn behind(&self) -> String {
+    fn lagging_members_line(&self) -> String {
         let skipped = self.skipped.iter().enumerate().filter(|(_, slots)| **slots > 0);
         let each: Vec<String> = skipped
             .map(|(member, slots)| format!("member {member} fell behind and skipped {slots} slots"))
@@ -441,7 +442,13 @@ impl StepResult {
 /// Sends this connection's share of `rate` payloads per second. Each call carries all payloads that are due,
 /// and waits for the response. If a slow committee delays later payloads, the delay counts towards their
 /// latency.
-fn by_the_clock(line: &mut Line<'_>, lane: u32, lanes: u32, rate: u32, window: Window) -> Outcome<Lane> {
+fn send_at_fixed_rate(
+    line: &mut LeaderConnection<'_>,
+    lane: u32,
+    lanes: u32,
+    rate: u32,
+    window: Window,
+) -> Outcome<Lane> {
     let mut done = Lane::default();
     let due = |number: u64| {
         let place = number * u64::from(lanes) + u64::from(lane);
@@ -461,8 +468,8 @@ fn by_the_clock(line: &mut Line<'_>, lane: u32, lanes: u32, rate: u32, window: W
 
 /// Keeps this connection's share of `number` payloads in flight, by sending the next batch as soon as the
 /// previous batch is final.
-fn one_after_another(
-    line: &mut Line<'_>,
+fn send_closed_loop(
+    line: &mut LeaderConnection<'_>,
     lane: u32,
     lanes: u32,
     number: u32,
@@ -480,7 +487,13 @@ fn one_after_another(
 
 impl Lane {
     /// Sends one payload for each time in `due`, and waits until all are final.
-    fn send(&mut self, line: &mut Line<'_>, lane: u32, due: &[Instant], window: Window) -> Outcome<()> {
+    fn send(
+        &mut self,
+        line: &mut LeaderConnection<'_>,
+        lane: u32,
+        due: &[Instant],
+        window: Window,
+    ) -> Outcome<()> {
         let mut body = Vec::with_capacity(due.len() * PAYLOAD * 2 + 100);
         body.extend_from_slice(br#"{"jsonrpc":"2.0","id":1,"method":"synod_order","params":["0x"#);
         let numbers = (self.sent..).take(due.len());
@@ -488,10 +501,10 @@ impl Lane {
         body.extend_from_slice(br#""]}"#);
         self.sent += due.len() as u64;
         loop {
-            go_on()?;
+            check_not_interrupted()?;
             let answer = match line.connection.post(&body) {
                 Err(_) if line.keep_running && Instant::now() < window.to + TIMEOUT => {
-                    line.ask_the_next()?;
+                    line.switch_to_next_member()?;
                     continue;
                 }
                 answer => answer?,
@@ -509,7 +522,7 @@ impl Lane {
                 return Err(Failure::failed(codes::BENCH, format!("the node rejected a payload: {refusal}")));
             }
             if is_elsewhere {
-                line.ask_the_next()?;
+                line.switch_to_next_member()?;
             }
             std::thread::sleep(Duration::from_millis(5));
         }
@@ -534,7 +547,7 @@ fn write_payload(body: &mut Vec<u8>, lane: u32, number: u64) {
 
 /// The result of reading the validators' logs after the benchmark: the numbers of stored and duplicated
 /// requests, and of consensus decisions.
-struct Found {
+struct LogCounts {
     counted: u64,
     twice: u64,
     held: Vec<u64>,
@@ -554,7 +567,11 @@ struct Decided {
 /// Reads all validators' logs, checks that they agree, and counts the submitted requests that a quorum has
 /// stored. A lagging validator that skipped a request still counts towards the quorum, because it holds the
 /// certificate of a later decision instead.
-fn count(folders: impl Iterator<Item = PathBuf>, sent: &[Lane], quorum: usize) -> Outcome<Found> {
+fn count_payloads_in_logs(
+    folders: impl Iterator<Item = PathBuf>,
+    sent: &[Lane],
+    quorum: usize,
+) -> Outcome<LogCounts> {
     // For each payload, how many members hold it, and in which slot.
     let mut holders: Vec<Vec<(usize, usize)>> =
         sent.iter().map(|lane| vec![(0, 0); lane.sent as usize]).collect();
@@ -581,7 +598,7 @@ fn count(folders: impl Iterator<Item = PathBuf>, sent: &[Lane], quorum: usize) -
                 return Err(format!("slot {slot} differs"));
             }
             for payload in content.chunks_exact(PAYLOAD) {
-                let (lane, number) = numbers(payload).ok_or("a payload that was not sent")?;
+                let (lane, number) = lane_and_number_of(payload).ok_or("a payload that was not sent")?;
                 let strange = || format!("payload {number} of lane {lane} was not sent");
                 let mark = seen.get_mut(lane).and_then(|lane| lane.get_mut(number)).ok_or_else(strange)?;
                 if std::mem::replace(mark, true) {
@@ -600,10 +617,10 @@ fn count(folders: impl Iterator<Item = PathBuf>, sent: &[Lane], quorum: usize) -
     let is_counted =
         |(holders, slot): &&(usize, usize)| *holders > 0 && holders + slots[*slot].skipped >= quorum;
     let counted = holders.iter().flatten().filter(is_counted).count() as u64;
-    Ok(Found { counted, twice, held, skipped, slots: slots.len() as u64 })
+    Ok(LogCounts { counted, twice, held, skipped, slots: slots.len() as u64 })
 }
 
-fn numbers(payload: &[u8]) -> Option<(usize, usize)> {
+fn lane_and_number_of(payload: &[u8]) -> Option<(usize, usize)> {
     let (lane, rest) = payload.split_first_chunk::<4>()?;
     let number = u64::from_be_bytes(*rest.first_chunk::<8>()?);
     Some((u32::from_be_bytes(*lane) as usize, usize::try_from(number).ok()?))
@@ -615,10 +632,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_payload_has_its_length_and_tells_who_it_is() {
+    fn a_payload_has_the_fixed_length_and_encodes_its_lane_and_number() {
         let mut digits = b"ab".to_vec();
         write_payload(&mut digits, 7, 123_456);
         let bytes = alloy_primitives::hex::decode(&digits[2..]).unwrap();
-        assert_eq!((bytes.len(), numbers(&bytes)), (PAYLOAD, Some((7, 123_456))));
+        assert_eq!((bytes.len(), lane_and_number_of(&bytes)), (PAYLOAD, Some((7, 123_456))));
     }
 }

@@ -67,7 +67,7 @@ pub(crate) struct Transfers {
     #[arg(long, value_delimiter = ',', default_values_t = [5_000, 10_000, 15_000, 20_000], value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     rate: Vec<u32>,
     /// How long to measure each step, after a warm-up
-    #[arg(long = "for", default_value = "30", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
+    #[arg(long = "for", default_value = "30", value_name = "TIME", value_parser = crate::duration::parse_bench_length)]
     length: Duration,
     /// Number of sending accounts
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
@@ -107,7 +107,7 @@ struct TransfersResult {
     rules: Option<FeeRules>,
     /// True if the load consists of ERC-20 token transfers.
     token: bool,
-    #[serde(serialize_with = "crate::duration::as_seconds")]
+    #[serde(serialize_with = "crate::duration::serialize_as_seconds")]
     seconds: Duration,
     disk: DiskSync,
     steps: Vec<StepResult>,
@@ -191,7 +191,7 @@ impl Transfers {
                 Holders::funded(count, &terms, &network).map(Senders::Token)
             } else {
                 Payers::funded(count, &terms, &network)
-                    .map(|payers| Senders::Native(payers.paying(recipients)))
+                    .map(|payers| Senders::Native(payers.with_genesis_recipients(recipients)))
             }
         };
         let mut payers = funded(self.senders, accounts)?;
@@ -205,7 +205,7 @@ impl Transfers {
         let read_limit = || {
             let readings = if named.is_empty() { READINGS } else { 0 };
             (0..readings)
-                .map(|_| checks_per_second(self.token, &terms) / network.nodes.len() as f64)
+                .map(|_| signature_checks_per_second(self.token, &terms) / network.nodes.len() as f64)
                 .collect::<Vec<_>>()
         };
         let mut limit_readings = read_limit();
@@ -214,7 +214,7 @@ impl Transfers {
         for rate in self.rate.iter().copied() {
             progress.say(format!("signing transfers for {rate} per second"));
             let steady = self.length;
-            let warm_up = self.warm_up(rate);
+            let warm_up = self.warm_up_duration(rate);
             let [count, lone] =
                 [rate, LONE_RATE].map(|rate| (f64::from(rate) * (warm_up + steady).as_secs_f64()) as u32);
             let (mut lanes, mut ids) =
@@ -296,7 +296,7 @@ impl Transfers {
     }
 
     /// Returns the length of the warm-up before a step of `rate` transfers per second.
-    fn warm_up(&self, rate: u32) -> Duration {
+    fn warm_up_duration(&self, rate: u32) -> Duration {
         if self.accounts.is_none() {
             return (self.length / 4).min(Duration::from_secs(2));
         }
@@ -308,7 +308,7 @@ impl Transfers {
 /// Measures how many signatures all cores together can check per second. If `token` is set, measures
 /// secp256k1 key recovery, as used for Ethereum transactions. Otherwise measures ed25519 batch verification,
 /// as `bench verify` does.
-fn checks_per_second(token: bool, terms: &Terms) -> f64 {
+fn signature_checks_per_second(token: bool, terms: &Terms) -> f64 {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let measure = || {
         if token {

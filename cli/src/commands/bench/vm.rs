@@ -45,7 +45,7 @@ pub(crate) struct VmBench {
 
 /// The measurements of one benchmark program.
 #[derive(Debug, Serialize)]
-struct Line {
+struct ProgramResult {
     program: String,
     gas: u64,
     microseconds: f64,
@@ -78,7 +78,7 @@ struct Lines {
     interpreted: bool,
     /// The means of the real contracts, or `null` if none was measured.
     contracts: Option<ContractMeans>,
-    programs: Vec<Line>,
+    programs: Vec<ProgramResult>,
     precompiles: Vec<Slowest>,
     /// The geometric mean of the speed ratios against revm, or `null` in a build without revm.
     geometric_mean: Option<f64>,
@@ -98,7 +98,7 @@ impl VmBench {
         let vectors =
             std::env::var_os("SYNOD_VECTORS").map(|folder| Path::new(&folder).join("evm-benchmarks"));
         if let Some(folder) = self.programs.or(vectors) {
-            all.extend(read(&folder)?);
+            all.extend(read_programs(&folder)?);
         }
         let is_wanted =
             |whole: &str| self.names.is_empty() || self.names.iter().any(|name| whole.contains(name));
@@ -113,7 +113,7 @@ impl VmBench {
         let mut lines = Vec::new();
         for program in &all {
             progress.say(program.name.as_str());
-            lines.push(line(program, round, self.interpreted));
+            lines.push(measure_program(program, round, self.interpreted));
         }
         let begin = Instant::now();
         let mut precompiles = Vec::new();
@@ -134,9 +134,9 @@ impl VmBench {
     }
 }
 
-fn contract_means(lines: &[Line]) -> Option<ContractMeans> {
+fn contract_means(lines: &[ProgramResult]) -> Option<ContractMeans> {
     let names: Vec<String> = contract_programs().into_iter().map(|program| program.name).collect();
-    let contracts: Vec<&Line> = lines.iter().filter(|line| names.contains(&line.program)).collect();
+    let contracts: Vec<&ProgramResult> = lines.iter().filter(|line| names.contains(&line.program)).collect();
     let speeds: Vec<f64> = contracts.iter().map(|line| line.million_gas_per_second).collect();
     let ratios: Vec<f64> = contracts.iter().filter_map(|line| line.ratio).collect();
     Some(ContractMeans {
@@ -146,7 +146,7 @@ fn contract_means(lines: &[Line]) -> Option<ContractMeans> {
     })
 }
 
-fn line(program: &Program, round: Duration, is_interpreted: bool) -> Line {
+fn measure_program(program: &Program, round: Duration, is_interpreted: bool) -> ProgramResult {
     let begin = Instant::now();
     let clock = || begin.elapsed();
     let measured = if is_interpreted {
@@ -154,7 +154,7 @@ fn line(program: &Program, round: Duration, is_interpreted: bool) -> Line {
     } else {
         measure(program, round, &clock)
     };
-    Line {
+    ProgramResult {
         program: program.name.clone(),
         gas: measured.gas,
         microseconds: measured.ours * 1e6,
@@ -164,7 +164,7 @@ fn line(program: &Program, round: Duration, is_interpreted: bool) -> Line {
     }
 }
 
-fn read(folder: &Path) -> Outcome<Vec<Program>> {
+fn read_programs(folder: &Path) -> Outcome<Vec<Program>> {
     let failed = |error: std::io::Error| Failure::file(folder, &error);
     let entries = listing::read_dir(folder).map_err(failed)?;
     let mut paths: Vec<PathBuf> =

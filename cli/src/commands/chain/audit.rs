@@ -11,7 +11,9 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_types::{Bytes, Height, Position, PublicKey, codec};
 
-use self::compare::{Claim, Extent, Findings, Liar, contradictions, extent, hash_at};
+use self::compare::{
+    Claim, DoubleSigner, Extent, Findings, find_conflicting_certificates, find_divergence, hash_at,
+};
 use self::source::Source;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -40,7 +42,7 @@ pub(crate) struct Audit {
 /// The output of `synod chain audit`.
 #[derive(Debug, Serialize)]
 struct Audited {
-    nodes: Vec<Checked>,
+    nodes: Vec<AuditedNode>,
     /// The highest certified block that all nodes have in common.
     agreed: AgreedBlock,
     /// The first height at which nodes have different blocks.
@@ -50,11 +52,11 @@ struct Audited {
     /// order). Empty if the audit found no fork.
     fork: Vec<Certified>,
     /// The members that signed two different blocks for the same consensus slot.
-    liars: Vec<Named>,
+    liars: Vec<AccusedMember>,
 }
 
 #[derive(Debug, Serialize)]
-struct Checked {
+struct AuditedNode {
     node: String,
     height: Height,
     certified: Height,
@@ -81,7 +83,7 @@ struct Certified {
 }
 
 #[derive(Debug, Serialize)]
-struct Named {
+struct AccusedMember {
     epoch: u64,
     member: u8,
     name: String,
@@ -95,36 +97,37 @@ impl Audit {
         let progress = context.output.progress("reading certificates");
         let sources: Vec<Source> =
             self.nodes.iter().map(|node| Source::open(node, context)).collect::<Outcome<_>>()?;
-        if let Some(other) = sources.iter().find(|source| source.network() != sources[0].network()) {
+        if let Some(other) = sources.iter().find(|source| source.genesis_hash() != sources[0].genesis_hash())
+        {
             let names = format!("{} and {} belong to different networks", sources[0].name, other.name);
             return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, names));
         }
-        let Extent { agreed, parted } = extent(&sources)?;
-        let Findings { fork, liars } = contradictions(&sources, parted)?;
+        let Extent { agreed, parted } = find_divergence(&sources)?;
+        let Findings { fork, liars } = find_conflicting_certificates(&sources, parted)?;
         // A certificate also finalises all ancestors of its block.
-        let certified = sources.iter().map(Source::certified).max().unwrap_or(Height(0));
+        let certified = sources.iter().map(Source::certified_height).max().unwrap_or(Height(0));
         let height = agreed.min(certified);
         let hash = hash_at(&sources, height)?.map(|hash| hash.to_string());
         drop(progress);
         let found = Audited {
-            nodes: sources.iter().map(Checked::new).collect(),
+            nodes: sources.iter().map(AuditedNode::new).collect(),
             agreed: AgreedBlock { height, hash },
             parted,
             fork: fork.iter().map(Certified::new).collect(),
-            liars: liars.iter().map(Named::new).collect(),
+            liars: liars.iter().map(AccusedMember::new).collect(),
         };
         context.output.result(&found);
         found.verdict()
     }
 }
 
-impl Checked {
+impl AuditedNode {
     fn new(source: &Source) -> Self {
         Self {
             node: source.name.clone(),
             height: source.tip(),
-            certified: source.certified(),
-            damaged: source.damaged(),
+            certified: source.certified_height(),
+            damaged: source.damaged_record_count(),
         }
     }
 }
@@ -141,8 +144,8 @@ impl Certified {
     }
 }
 
-impl Named {
-    fn new(liar: &Liar) -> Self {
+impl AccusedMember {
+    fn new(liar: &DoubleSigner) -> Self {
         let member = liar.member();
         Self {
             epoch: liar.committee.epoch().0,
@@ -193,7 +196,7 @@ impl fmt::Display for Audited {
         };
         write!(formatter, "{agree} up to block {height} {}", hash.as_deref().unwrap_or_default())?;
         let width = self.nodes.iter().map(|checked| checked.node.chars().count()).max().unwrap_or(0);
-        for Checked { node, height, certified, damaged } in &self.nodes {
+        for AuditedNode { node, height, certified, damaged } in &self.nodes {
             write!(formatter, "\n  {node:<width$}  block {height}, certified up to {certified}")?;
             if *damaged > 0 {
                 write!(formatter, "; {} skipped", count(*damaged, "damaged record"))?;
@@ -204,7 +207,7 @@ impl fmt::Display for Audited {
             write!(formatter, "\nblock {height} {hash}")?;
             write!(formatter, "\n  signed by members {}; held by {}", signers.join(", "), nodes.join(", "))?;
         }
-        for Named { epoch, member, name, .. } in &self.liars {
+        for AccusedMember { epoch, member, name, .. } in &self.liars {
             write!(
                 formatter,
                 "\n✗ member {member} ({}) of epoch {epoch} signed two blocks for the same slot",

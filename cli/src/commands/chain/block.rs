@@ -11,10 +11,10 @@ use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Position, U256};
 
 use super::status::block_age;
-use crate::client::checks::{CheckFlags, or_not_checked, remark};
+use crate::client::checks::{CheckFlags, or_not_checked, verification_note};
 use crate::context::{Context, Reading, has_committee};
 use crate::failure::Outcome;
-use crate::formats::finality_words;
+use crate::formats::describe_finality;
 
 /// The maximum number of transactions listed in the text output. The JSON output lists all of them.
 const LISTED: usize = 20;
@@ -53,7 +53,7 @@ impl Block {
         let Reading { node, status, unpinned } = context.reading_newest()?;
         let Checked { value: block, check } = node.checked_block(self.reference, self.full)?;
         let check = unpinned.unwrap_or(check);
-        context.checking.admit(&check)?;
+        context.checking.require_proof_if_checked(&check)?;
         context.output.result(&BlockReport {
             block,
             check,
@@ -71,7 +71,7 @@ impl fmt::Display for BlockReport {
         let commitment = &block.commitment;
         let depth = match block.depth {
             0 => "not on the best chain".to_owned(),
-            depth => or_not_checked(finality_words(depth, block.settled, *has_committee), check),
+            depth => or_not_checked(describe_finality(depth, block.settled, *has_committee), check),
         };
         writeln!(formatter, "block {}, {depth}, {}", block.height, block_age(block.time, *ahead_ms))?;
         writeln!(formatter, "  hash     {}", block.hash)?;
@@ -96,8 +96,10 @@ impl fmt::Display for BlockReport {
             writeln!(formatter, "  bits     {:#010x}, nonce {}", block.header.bits, block.header.nonce)?;
         }
         match &block.transactions {
-            BlockTransactions::Ids(ids) => list(formatter, ids.iter().map(ToString::to_string)),
-            BlockTransactions::Full(whole) => list(
+            BlockTransactions::Ids(ids) => {
+                write_transaction_list(formatter, ids.iter().map(ToString::to_string))
+            }
+            BlockTransactions::Full(whole) => write_transaction_list(
                 formatter,
                 whole.iter().map(|transaction| {
                     let to =
@@ -111,11 +113,14 @@ impl fmt::Display for BlockReport {
                 }),
             ),
         }?;
-        formatter.write_str(&remark(check))
+        formatter.write_str(&verification_note(check))
     }
 }
 
-fn list(formatter: &mut fmt::Formatter<'_>, lines: impl ExactSizeIterator<Item = String>) -> fmt::Result {
+fn write_transaction_list(
+    formatter: &mut fmt::Formatter<'_>,
+    lines: impl ExactSizeIterator<Item = String>,
+) -> fmt::Result {
     let count = lines.len();
     write!(formatter, "  {count} transaction{}", if count == 1 { "" } else { "s" })?;
     for line in lines.take(LISTED) {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_api::types::{BlockReference, CertificateView};
 use synod_types::Height;
 
-use super::validators::assumption;
+use super::validators::safety_assumption;
 use crate::context::Context;
 use crate::failure::Outcome;
 
@@ -49,7 +49,7 @@ impl Certificate {
             None => {
                 let present = node.validators()?;
                 let is_present = present.epoch == view.position.epoch.0;
-                if is_present { assumption(&present.ordering).map(ToOwned::to_owned) } else { None }
+                if is_present { safety_assumption(&present.ordering).map(ToOwned::to_owned) } else { None }
             }
         };
         let asked = self.height.unwrap_or(view.height.0);

@@ -35,7 +35,7 @@ impl fmt::Display for Connections {
             let age = duration(peer.connected_ms / 1_000);
             write!(formatter, "\n  {}  {}", shown(&peer.peer_id), shown(&peer.address))?;
             write!(formatter, "\n    {direction}, connected for {age}, height {height}, {version}")?;
-            write!(formatter, "\n    {}", clock_offset(peer.clock_ahead_seconds))?;
+            write!(formatter, "\n    {}", describe_clock_offset(peer.clock_ahead_seconds))?;
         }
         if let Some(Concern { sentence, hint, .. }) = &self.isolation {
             write!(formatter, "\n! {sentence}\n  {}", with_node_flags(hint))?;
@@ -45,7 +45,7 @@ impl fmt::Display for Connections {
 }
 
 /// Describes another node's clock, which is `ahead_seconds` ahead of the queried node's.
-pub(super) fn clock_offset(ahead_seconds: Option<i64>) -> String {
+pub(super) fn describe_clock_offset(ahead_seconds: Option<i64>) -> String {
     match ahead_seconds {
         None => "clock not reported".to_owned(),
         Some(0) => "clock offset 0 s".to_owned(),

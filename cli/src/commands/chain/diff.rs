@@ -113,7 +113,7 @@ impl Diff {
         let found = compare(&left, &right)?;
         drop(progress);
         context.output.result(&found);
-        match (found.parted(), found.agree) {
+        match (found.has_diverged(), found.agree) {
             (_, true) => Ok(()),
             (true, false) => Err(Failure::failed(
                 codes::CHAINS_DIFFER,
@@ -146,7 +146,7 @@ impl ComparedNode {
     }
 
     /// Returns the senders, recipients and fee recipients of this node's blocks at `heights`.
-    fn touched(&self, heights: std::ops::RangeInclusive<u64>) -> Outcome<BTreeSet<Address>> {
+    fn accounts_touched_in(&self, heights: std::ops::RangeInclusive<u64>) -> Outcome<BTreeSet<Address>> {
         let mut touched = BTreeSet::new();
         for height in heights {
             let block = self.node.block(BlockReference::Height(Height(height)), true)?;
@@ -178,7 +178,7 @@ impl ComparedNode {
 }
 
 fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
-    let common = last_common(left, right)?;
+    let common = last_common_block(left, right)?;
     let first_left = left.first_block_after(common.height)?;
     let first_right = right.first_block_after(common.height)?;
     let parted = first_left.is_some() && first_right.is_some();
@@ -189,7 +189,8 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
     let mut touched = BTreeSet::new();
     for (side, at) in [(left, at_left), (right, at_right)] {
         let lowest = if parted { common.height.0 + 1 } else { at.0.saturating_sub(BLOCKS_LOOKED_AT) };
-        touched.append(&mut side.touched(lowest.max(at.0.saturating_sub(BLOCKS_LOOKED_AT))..=at.0)?);
+        touched
+            .append(&mut side.accounts_touched_in(lowest.max(at.0.saturating_sub(BLOCKS_LOOKED_AT))..=at.0)?);
     }
     let touched: Vec<Address> = touched.into_iter().take(ACCOUNTS_LOOKED_AT).collect();
     let mut accounts = Vec::new();
@@ -210,7 +211,7 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
         right: right.tip(first_right.as_ref()),
         first_different_fields: first_left
             .zip(first_right)
-            .map(|(left_block, right_block)| fields(&left_block, &right_block))
+            .map(|(left_block, right_block)| differing_fields(&left_block, &right_block))
             .unwrap_or_default(),
         accounts_compared: touched.len(),
         accounts,
@@ -218,7 +219,7 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
 }
 
 /// Returns the highest block that both nodes have in common, which may be the genesis block.
-fn last_common(left: &ComparedNode, right: &ComparedNode) -> Outcome<BlockView> {
+fn last_common_block(left: &ComparedNode, right: &ComparedNode) -> Outcome<BlockView> {
     let mut agreed = 0;
     let mut parted = left.height.0.min(right.height.0) + 1;
     while agreed + 1 < parted {
@@ -230,7 +231,7 @@ fn last_common(left: &ComparedNode, right: &ComparedNode) -> Outcome<BlockView> 
 }
 
 /// Returns the names of the header and commitment fields that differ between two blocks.
-fn fields(left: &BlockView, right: &BlockView) -> Vec<String> {
+fn differing_fields(left: &BlockView, right: &BlockView) -> Vec<String> {
     let value =
         |block: &BlockView| serde_json::json!({"header": block.header, "commitment": block.commitment});
     let left = value(left);
@@ -274,7 +275,7 @@ impl DifferentAccount {
 }
 
 impl Difference {
-    fn parted(&self) -> bool {
+    fn has_diverged(&self) -> bool {
         self.left.first_own_block.is_some() && self.right.first_own_block.is_some()
     }
 }

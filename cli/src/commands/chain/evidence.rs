@@ -52,12 +52,12 @@ struct Finding {
 struct Statement {
     kind: String,
     /// The fields of the signed consensus message, as pairs of name and value.
-    #[serde(serialize_with = "as_object")]
+    #[serde(serialize_with = "serialize_as_object")]
     fields: Vec<(String, String)>,
     signature: String,
 }
 
-fn as_object<S: Serializer>(fields: &[(String, String)], serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_as_object<S: Serializer>(fields: &[(String, String)], serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_map(fields.iter().map(|(name, value)| (name, value)))
 }
 
@@ -72,7 +72,7 @@ impl Evidence {
 impl Finding {
     fn new(view: EvidenceView) -> Self {
         let statements = match &view {
-            EvidenceView::Contradiction(contradiction) => statements(contradiction),
+            EvidenceView::Contradiction(contradiction) => decode_statements(contradiction),
             EvidenceView::Divergence(_) => None,
         };
         Self { view, statements: statements.unwrap_or_default() }
@@ -81,7 +81,7 @@ impl Finding {
 
 /// Decodes the two conflicting messages that a validator signed. Returns `None` if this release does not know
 /// their message type.
-fn statements(view: &ContradictionView) -> Option<Vec<Statement>> {
+fn decode_statements(view: &ContradictionView) -> Option<Vec<Statement>> {
     const LIMIT: usize = 2 * STATEMENT_LIMIT + 1024;
     let Statements { first, second, .. } = codec::decode::<_, LIMIT>(&view.evidence).ok()?;
     let read = |statement: &SignedStatement| {
@@ -102,16 +102,16 @@ impl fmt::Display for EvidenceReport {
             }
             match &finding.view {
                 EvidenceView::Contradiction(view) => {
-                    contradiction(view, &finding.statements, formatter)?;
+                    write_contradiction(view, &finding.statements, formatter)?;
                 }
-                EvidenceView::Divergence(view) => divergence(view, formatter)?,
+                EvidenceView::Divergence(view) => write_divergence(view, formatter)?,
             }
         }
         Ok(())
     }
 }
 
-fn contradiction(
+fn write_contradiction(
     view: &ContradictionView,
     statements: &[Statement],
     formatter: &mut fmt::Formatter<'_>,
@@ -119,7 +119,7 @@ fn contradiction(
     let ContradictionView { id, epoch, member, name, proves, height, .. } = view;
     writeln!(formatter, "✗ member {member} ({}) of epoch {epoch} {}", shown(name), shown(proves))?;
     if let [first, second] = statements {
-        side_by_side(first, second, formatter)?;
+        write_side_by_side(first, second, formatter)?;
     }
     writeln!(formatter, "  seen         at block {height}")?;
     write!(formatter, "  id           {id}")
@@ -127,7 +127,11 @@ fn contradiction(
 
 /// Writes two statements side by side, with one row per field and a last row that lists the differing fields.
 /// If there are more than `ROWS` fields, only those that differ are shown.
-fn side_by_side(first: &Statement, second: &Statement, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn write_side_by_side(
+    first: &Statement,
+    second: &Statement,
+    formatter: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
     let mut names: Vec<&str> = first.fields.iter().map(|(name, _)| name.as_str()).collect();
     for (name, _) in &second.fields {
         if !names.contains(&name.as_str()) {
@@ -139,7 +143,7 @@ fn side_by_side(first: &Statement, second: &Statement, formatter: &mut fmt::Form
         names.retain(differs);
     }
     let mut row = |name: &str, left: &str, right: &str| {
-        let (left, right) = (shortened(left, right), shortened(right, left));
+        let (left, right) = (abbreviate_hashes(left, right), abbreviate_hashes(right, left));
         writeln!(formatter, "{}", format!("  {name:<12} {left:<COLUMN$}  {right}").trim_end())
     };
     row("signed", &first.kind, &second.kind)?;
@@ -168,7 +172,7 @@ impl Statement {
 
 /// Abbreviates the hashes and signatures in `value`, so that it fits next to the `other` statement's value.
 /// If two hashes share a prefix, the digits around their first difference are also kept.
-fn shortened(value: &str, other: &str) -> String {
+fn abbreviate_hashes(value: &str, other: &str) -> String {
     const DIGITS: usize = 2 + 64;
     const START: usize = 14;
     const PIECE: usize = 8;
@@ -193,7 +197,7 @@ fn shortened(value: &str, other: &str) -> String {
         .join(" ")
 }
 
-fn divergence(view: &DivergenceView, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn write_divergence(view: &DivergenceView, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
     let DivergenceView { position, height, ours, theirs, .. } = view;
     writeln!(formatter, "✗ this node and the committee disagree at block {height} ({position})")?;
     writeln!(formatter, "  here         {ours}")?;
@@ -245,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn both_statements_stand_side_by_side_under_both_orderings() {
+    fn conflicting_votes_are_printed_side_by_side_for_pbft_and_bpcon() {
         for (report, kind, view) in [
             (two_votes("pbft", pbft::messages::Phase::Commit), "COMMIT", "view"),
             (two_votes("bpcon", bpcon::messages::Phase::Accept), "ACCEPTED", "ballot"),
@@ -264,14 +268,14 @@ mod tests {
     }
 
     #[test]
-    fn hashes_that_begin_alike_are_shown_where_they_differ() {
+    fn abbreviated_hashes_with_a_common_prefix_still_show_their_difference() {
         let hash = B256::repeat_byte(0xaa);
         for at in 0..32 {
             let mut right = hash;
             right.0[at] ^= 1;
             let left = format!("{hash} of view 3");
             let right = format!("{right} of view 3");
-            let (left, right) = (shortened(&left, &right), shortened(&right, &left));
+            let (left, right) = (abbreviate_hashes(&left, &right), abbreviate_hashes(&right, &left));
             assert!(left != right && right.contains("ab") && right.chars().count() <= 28, "{left} {right}");
         }
     }

@@ -10,10 +10,10 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::types::{CommitteeView, MemberView, PeerView};
 
-use super::connections::{Connections, clock_offset};
+use super::connections::{Connections, describe_clock_offset};
 use crate::context::{Context, has_committee};
 use crate::failure::Outcome;
-use crate::members::connections::{members_apart, running};
+use crate::members::connections::{disconnection_warnings, running_members};
 use crate::output::{count, shown};
 
 /// Show the node's peers, or the connections between committee members
@@ -86,7 +86,7 @@ impl Peers {
 
 impl PeersReport {
     fn of(view: &CommitteeView) -> Self {
-        let running = running(view);
+        let running = running_members(view);
         let name = |index: &u8| view.members.get(usize::from(*index)).map(|member| member.name.clone());
         let member = |member: &MemberView| Connected {
             index: member.index,
@@ -111,7 +111,7 @@ impl PeersReport {
         Self {
             epoch: view.epoch,
             members: view.members.iter().map(member).collect(),
-            apart: members_apart(view),
+            apart: disconnection_warnings(view),
         }
     }
 
@@ -153,7 +153,7 @@ impl fmt::Display for PeersReport {
             let version = shown(member.version.as_deref().unwrap_or("-"));
             write!(formatter, "\n  {:<3} {name:<10} {state:<9}  {version:<13}  {others}", member.index)?;
             if member.state != State::ThisNode && member.clock_ahead_seconds.is_some() {
-                write!(formatter, "; {}", clock_offset(member.clock_ahead_seconds))?;
+                write!(formatter, "; {}", describe_clock_offset(member.clock_ahead_seconds))?;
             }
         }
         for sentence in &self.apart {
@@ -175,7 +175,7 @@ mod tests {
     use crate::members::fixture::{committee, member};
 
     #[test]
-    fn a_member_that_joined_with_one_address_is_named_with_those_that_it_does_not_reach() {
+    fn each_pair_of_running_but_disconnected_members_is_reported() {
         let mut late = member(3, "lyon", Some(&[0]));
         late.addresses = vec!["/ip4/192.0.2.7/tcp/1".to_owned()];
         let view = committee(vec![
@@ -184,7 +184,7 @@ mod tests {
             member(2, "rome", Some(&[0, 1])),
             late,
         ]);
-        let apart = members_apart(&view);
+        let apart = disconnection_warnings(&view);
         assert_eq!(apart.len(), 2, "{apart:?}");
         assert!(
             apart[0].starts_with(
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_is_down_is_apart_from_nobody_whatever_it_said_before() {
+    fn a_member_that_is_down_causes_no_disconnected_pair_despite_its_stale_report() {
         let mut gone = member(3, "lyon", Some(&[0, 1]));
         gone.connected = false;
         let view = committee(vec![
@@ -206,12 +206,12 @@ mod tests {
             member(2, "rome", Some(&[0, 1])),
             gone,
         ]);
-        assert_eq!(members_apart(&view), Vec::<String>::new());
+        assert_eq!(disconnection_warnings(&view), Vec::<String>::new());
         assert_eq!(PeersReport::of(&view).members[3].state, State::NotHeard);
     }
 
     #[test]
-    fn each_member_is_shown_with_the_version_that_it_names() {
+    fn each_member_is_shown_with_the_version_that_it_reports() {
         let mut oslo = member(1, "oslo", Some(&[0]));
         oslo.peer_id = Some("of oslo".to_owned());
         let peer = |peer_id: &str, agent: &str| PeerView {
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_moves_the_cursor_is_shown_as_text() {
+    fn control_characters_in_a_member_name_are_not_printed() {
         let view = committee(vec![member(0, "a\u{1b}[2K\u{202e}b", Some(&[]))]);
         assert!(!PeersReport::of(&view).to_string().contains(['\u{1b}', '\u{202e}']));
     }

@@ -37,7 +37,7 @@ pub(crate) struct Proof {
 
 /// The summary that is printed after a proof has been written to a file.
 #[derive(Debug, Serialize)]
-struct Written {
+struct ProofFileReport {
     file: String,
     #[serde(flatten)]
     subject: Subject,
@@ -89,7 +89,7 @@ impl Proof {
             }
             None => format!("--block {}", proof.block_hash),
         };
-        context.output.result(&Written {
+        context.output.result(&ProofFileReport {
             file: path.display().to_string(),
             subject: proof.subject,
             height: proof.height,
@@ -103,14 +103,14 @@ impl Proof {
         let Some(id) = self.payment else {
             let account = session.names.account(self.account.as_deref().unwrap_or_default())?;
             let proof = session.node.proof(account.address)?;
-            let text = pretty(&proof);
+            let text = to_pretty_json(&proof);
             let subject = Subject::Address(format_address(&account.address));
             let ProofView { height, block_hash, certificate, .. } = proof;
             return Ok(Fetched { text, subject, height, block_hash, certificate });
         };
         let proof = session.node.payment_proof(id)?;
         let block = proofs::inclusion(&proof.inclusion).map_err(synod_client::proof_file::refuted)?;
-        let text = pretty(&proof);
+        let text = to_pretty_json(&proof);
         let subject = Subject::Id(id.to_string());
         let height = block.commitment.height;
         let block_hash = block.header.hash();
@@ -118,11 +118,11 @@ impl Proof {
     }
 }
 
-fn pretty(proof: &impl Serialize) -> String {
+fn to_pretty_json(proof: &impl Serialize) -> String {
     serde_json::to_string_pretty(proof).expect("a proof always serializes")
 }
 
-impl fmt::Display for Written {
+impl fmt::Display for ProofFileReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { file, subject, height, trust, .. } = self;
         let what = match subject {

@@ -13,7 +13,7 @@ use synod_types::rules::Role;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::shown;
-use crate::rules::value;
+use crate::rules::format_value;
 
 /// Show the chain's rules, the allowlisted nodes and accounts, and the coin supply
 ///
@@ -59,7 +59,7 @@ impl Rules {
     }
 }
 
-fn since(height: Height) -> String {
+fn format_since(height: Height) -> String {
     if height == Height(0) { "since the genesis".to_owned() } else { format!("since block {height}") }
 }
 
@@ -69,11 +69,23 @@ impl fmt::Display for RulesReport {
         writeln!(formatter, "rules of block {}", view.height.0.saturating_add(1))?;
         for setting in view.settings.all() {
             let height = view.since.get(setting.key()).copied().unwrap_or_default();
-            writeln!(formatter, "  {:<22} {:<11} {}", setting.key(), value(setting), since(height))?;
+            writeln!(
+                formatter,
+                "  {:<22} {:<11} {}",
+                setting.key(),
+                format_value(setting),
+                format_since(height)
+            )?;
         }
         writeln!(formatter, "listed nodes: {}", view.nodes.len())?;
         for node in &view.nodes {
-            writeln!(formatter, "  {:<12} {}  {}", shown(&node.name), node.peer_id, since(node.since))?;
+            writeln!(
+                formatter,
+                "  {:<12} {}  {}",
+                shown(&node.name),
+                node.peer_id,
+                format_since(node.since)
+            )?;
         }
         writeln!(formatter, "listed accounts: {}", view.listed_accounts)?;
         for (account, name) in view.accounts.iter().zip(&self.names) {
@@ -82,7 +94,7 @@ impl fmt::Display for RulesReport {
                 formatter,
                 "  {name:<12} {}  {may:<14}  {}",
                 format_address(&account.address),
-                since(account.since)
+                format_since(account.since)
             )?;
         }
         match &self.asked {

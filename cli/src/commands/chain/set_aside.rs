@@ -12,7 +12,7 @@ use synod_api::types::ReorganisationView;
 use synod_node::driver::{FutureBlocks, NodeError, SetAsideError};
 use synod_node::home::HomeError;
 
-use super::stored::node_folder;
+use super::stored::resolve_data_directory;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_word};
@@ -50,7 +50,7 @@ struct Dropped {
 
 impl SetAside {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let folder = node_folder(&self.folder, context)?;
+        let folder = resolve_data_directory(&self.folder, context)?;
         let reorganisation = keeping_owner(&folder, || self.drop_blocks(context, &folder))?;
         let undo = reorganisation.is_some().then(|| {
             format!(
@@ -68,7 +68,7 @@ impl SetAside {
         let found = FutureBlocks::find(folder).map_err(|error| failure(&error))?;
         drop(progress);
         let Some(future) = found else { return Ok(None) };
-        let risks = risks(&future);
+        let risks = confirmation_reasons(&future);
         if !risks.is_empty() {
             let risk = risks.join("; also, ");
             let confirmed = context.confirm(&format!("Warning: {risk}. Drop them?"), self.yes);
@@ -83,7 +83,7 @@ impl SetAside {
 }
 
 /// Returns the reasons why dropping the blocks needs the user's confirmation.
-fn risks(future: &FutureBlocks) -> Vec<String> {
+fn confirmation_reasons(future: &FutureBlocks) -> Vec<String> {
     let blocks = count(future.blocks(), "future block");
     let mut risks = Vec::new();
     if future.settled_blocks() > 0 {

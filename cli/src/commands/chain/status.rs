@@ -56,7 +56,7 @@ impl fmt::Display for StatusReport {
                     "  head     block {height} on disk; the node serves no blocks at present"
                 )?,
             }
-            return warnings_and_version(formatter, status);
+            return write_warnings_and_version(formatter, status);
         }
         row!(formatter, "  head     block {}, {}", head.height, block_age(head.time, status.ahead_ms()))?;
         row!(formatter, "           {}", head.hash)?;
@@ -65,7 +65,7 @@ impl fmt::Display for StatusReport {
             let settled = status.settled_height;
             row!(formatter, "  depth    safe at {safe}, settled at {settled}")?;
         } else {
-            committee(formatter, status)?;
+            write_committee_rows(formatter, status)?;
         }
         if status.base_height.0 > 0 {
             let first = status.base_height.0.saturating_add(1);
@@ -82,7 +82,7 @@ impl fmt::Display for StatusReport {
         }
         row!(formatter, "  fees     base fee {} gwei", format_gwei(U256::from(status.base_fee)))?;
         row!(formatter, "  peers    {}", status.peers)?;
-        if let Some(reach) = reach::sentence(status) {
+        if let Some(reach) = reach::describe_reachability(status) {
             row!(formatter, "           {reach}")?;
         }
         let pool = &status.mempool;
@@ -124,14 +124,14 @@ impl fmt::Display for StatusReport {
         if let Some(warning) = status.reach.as_ref().and_then(reach::lost_port_warning) {
             row!(formatter, "  WARNING  {warning}")?;
         }
-        if let Some(warning) = reach::warning(status) {
+        if let Some(warning) = reach::connectivity_warning(status) {
             row!(formatter, "  WARNING  {warning}")?;
         }
-        warnings_and_version(formatter, status)
+        write_warnings_and_version(formatter, status)
     }
 }
 
-fn warnings_and_version(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Result {
+fn write_warnings_and_version(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Result {
     for concern in &status.concerns {
         row!(formatter, "  WARNING  {}", concern.sentence)?;
     }
@@ -140,7 +140,7 @@ fn warnings_and_version(formatter: &mut fmt::Formatter<'_>, status: &StatusView)
 
 /// Writes the consensus rows of the status: the final height, the leader, the quorum size, and what the
 /// protocol is waiting for.
-fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Result {
+fn write_committee_rows(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Result {
     let fact = |name: &str| status.facts.get(name).map_or("?", String::as_str);
     let behind = status.head.height.0.saturating_sub(status.settled_height.0);
     match behind {
@@ -190,7 +190,7 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
         )?;
     }
     if status.ordering == "epaxos" {
-        row!(formatter, "           {}", exchanges(&status.facts))?;
+        row!(formatter, "           {}", fast_path_summary(&status.facts))?;
     }
     let votes = if fact("votes") == "true" { "" } else { "; this node only follows and does not vote" };
     row!(
@@ -205,7 +205,7 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
 /// Summarises the transaction batches that this node has proposed under EPaxos. Reports the percentage
 /// decided on the fast path, and the percentage that touched the same accounts as another member's undecided
 /// batch.
-fn exchanges(facts: &BTreeMap<String, String>) -> String {
+fn fast_path_summary(facts: &BTreeMap<String, String>) -> String {
     let number = |name: &str| facts.get(name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
     let fast = number("fast_commits");
     let all = number("fast_commits") + number("slow_commits");
@@ -232,9 +232,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_are_of_this_nodes_own_payloads() {
+    fn fast_path_and_interference_percentages_are_relative_to_the_nodes_own_payloads() {
         let facts = |numbers: [(&str, u64); 3]| {
-            exchanges(&numbers.map(|(name, number)| (name.to_owned(), number.to_string())).into())
+            fast_path_summary(&numbers.map(|(name, number)| (name.to_owned(), number.to_string())).into())
         };
         let summary = facts([("fast_commits", 19), ("slow_commits", 1), ("interfering", 2)]);
         assert!(

@@ -86,7 +86,7 @@ pub(crate) struct Import {
 
 /// Resolves an argument to a data directory. The argument may be the directory, its `node.toml`, or the name
 /// of a node on the local network.
-pub(super) fn node_folder(named: &Path, context: &Context) -> Outcome<PathBuf> {
+pub(super) fn resolve_data_directory(named: &Path, context: &Context) -> Outcome<PathBuf> {
     let testnet = context.home()?.testnet();
     let beside = if named.ends_with("node.toml") {
         named.parent().map(|folder| Path::new(".").join(folder))
@@ -135,7 +135,7 @@ fn failure(error: &ArchiveError) -> Failure {
     }
 }
 
-fn tell(progress: &Progress) -> impl Fn(&str, Height, Height) {
+fn progress_reporter(progress: &Progress) -> impl Fn(&str, Height, Height) {
     move |doing, height, last| match height.0 % 256 {
         1 if height < last => progress.say(format!("{doing} block {height} of {last}")),
         1 => progress.say(format!("{doing} block {height}")),
@@ -151,9 +151,9 @@ struct StoredChainReport<T>(T);
 impl Check {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         if self.genesis.is_some() || (self.folder.is_file() && !self.folder.ends_with("node.toml")) {
-            return self.archive(context);
+            return self.check_archive_file(context);
         }
-        let folder = node_folder(&self.folder, context).map_err(|failure| {
+        let folder = resolve_data_directory(&self.folder, context).map_err(|failure| {
             failure.hint(
                 "pass the directory with node.toml and genesis.json, a node such as node0, or an \
                      archive",
@@ -197,7 +197,7 @@ impl Check {
         Err(Failure::new(Exit::Verification, codes::DAMAGED, "the data directory is damaged").hint(hint))
     }
 
-    fn archive(&self, context: &Context) -> Outcome<()> {
+    fn check_archive_file(&self, context: &Context) -> Outcome<()> {
         let path = &self.folder;
         let network = archive_network(path).map_err(|error| failure(&error))?;
         let nearby = [path.with_file_name(GENESIS_FILE), context.home()?.testnet().join(GENESIS_FILE)];
@@ -213,7 +213,8 @@ impl Check {
         };
         let progress = context.output.progress("checking");
         let checked = StoredChainReport(
-            check_archive(path, genesis.as_ref(), &tell(&progress)).map_err(|error| failure(&error))?,
+            check_archive(path, genesis.as_ref(), &progress_reporter(&progress))
+                .map_err(|error| failure(&error))?,
         );
         drop(progress);
         if !checked.0.is_proven && checked.0.first <= checked.0.last {
@@ -269,11 +270,11 @@ impl Export {
             let failure = Failure::usage(codes::REVERSED_RANGE, format!("--from {from} is above --to {to}"));
             return Err(failure.hint(format!("write --from {to} --to {from}")));
         }
-        let folder = node_folder(&self.folder, context)?;
+        let folder = resolve_data_directory(&self.folder, context)?;
         let progress = context.output.progress("exporting");
         let selection = Selection { after: self.after, from: self.from.map(Height), to: self.to.map(Height) };
         let is_partial = selection.after.is_some() || selection.from.is_some();
-        let exported = export_chain(&folder, &self.archive, &selection, &tell(&progress))
+        let exported = export_chain(&folder, &self.archive, &selection, &progress_reporter(&progress))
             .map_err(|error| match error {
                 ArchiveError::Incomplete { .. } | ArchiveError::Damaged(_) => failure(&error).hint(format!(
                     "`synod chain check {}` says what to do; export again once the node has caught up, or from another node",
@@ -347,10 +348,11 @@ impl fmt::Display for StoredChainReport<Exported> {
 
 impl Import {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let folder = node_folder(&self.folder, context)?;
+        let folder = resolve_data_directory(&self.folder, context)?;
         let progress = context.output.progress("opening the node's chain");
         let imported = keeping_owner(&folder, || {
-            import_chain(&folder, &self.archives, &tell(&progress)).map_err(|error| failure(&error))
+            import_chain(&folder, &self.archives, &progress_reporter(&progress))
+                .map_err(|error| failure(&error))
         })?;
         drop(progress);
         if imported.votes_outdated {

@@ -19,7 +19,7 @@ use crate::client::checks::CheckFlags;
 use crate::context::{Context, Reading, has_committee};
 use crate::decoder::Decoder;
 use crate::failure::{Failure, Outcome};
-use crate::formats::finality_words;
+use crate::formats::describe_finality;
 use crate::wallet::names::Names;
 use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
@@ -45,10 +45,10 @@ impl Tx {
         let Reading { node, status, unpinned } = context.reading_newest()?;
         let Checked { value: view, check } = node.checked_transaction(self.id)?;
         if view.status == TransactionStatus::Unknown {
-            return Err(self.missing(context, &node, &status, view.replaced_by)?);
+            return Err(self.not_found_failure(context, &node, &status, view.replaced_by)?);
         }
         let check = unpinned.unwrap_or(check);
-        context.checking.admit(&check)?;
+        context.checking.require_proof_if_checked(&check)?;
         let names = Names::on(context.home()?, &Network::from(&status));
         let decoder =
             Decoder::new(context, &node, Directory { names: &names, book: names.book() }, view.height);
@@ -68,7 +68,7 @@ impl Tx {
     ///
     /// Another transaction with the same sender and nonce may have replaced it. The node remembers
     /// replacements for a limited time, and the wallet for as long as it keeps the signed transactions.
-    fn missing(
+    fn not_found_failure(
         &self,
         context: &Context,
         node: &Node,
@@ -77,10 +77,10 @@ impl Tx {
     ) -> Outcome<Failure> {
         let has_committee = has_committee(status);
         if let Some(rival) = replaced_by {
-            context
-                .checking
-                .admit(&Check::Unproven(format!("the node says that {rival} has replaced it")))?;
-            let failure = self.replaced(&node.checked_transaction(rival)?.value, has_committee);
+            context.checking.require_proof_if_checked(&Check::Unproven(format!(
+                "the node says that {rival} has replaced it"
+            )))?;
+            let failure = self.replaced_failure(&node.checked_transaction(rival)?.value, has_committee);
             // Without the original transaction, nothing proves that the replacement has the same nonce.
             return Ok(if node.checks_answers() { failure.at("not checked") } else { failure });
         }
@@ -94,21 +94,21 @@ impl Tx {
             {
                 let view = node.checked_transaction(rival.id)?.value;
                 if view.status != TransactionStatus::Unknown {
-                    return Ok(self.replaced(&view, has_committee));
+                    return Ok(self.replaced_failure(&view, has_committee));
                 }
             }
             if let Some(rival) = replacement(node, sender, key.nonce, self.id)? {
-                return Ok(self.replaced(&node.checked_transaction(rival)?.value, has_committee));
+                return Ok(self.replaced_failure(&node.checked_transaction(rival)?.value, has_committee));
             }
         }
         Ok(Failure::failed(codes::NOT_FOUND, format!("the node does not know {}", self.id))
             .hint("either it was never submitted to this node, or it was replaced or dropped, or it is older than the node's index"))
     }
 
-    fn replaced(&self, by: &TransactionStatusView, has_committee: bool) -> Failure {
+    fn replaced_failure(&self, by: &TransactionStatusView, has_committee: bool) -> Failure {
         let place = match (by.status, by.height, by.depth) {
             (TransactionStatus::Included, Some(height), Some(depth)) => {
-                let how_deep = finality_words(depth, by.settled, has_committee);
+                let how_deep = describe_finality(depth, by.settled, has_committee);
                 format!("which is in block {height}, {how_deep}")
             }
             (TransactionStatus::Pending, ..) => "which waits for a block".to_owned(),

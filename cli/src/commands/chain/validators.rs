@@ -32,7 +32,7 @@ impl Validators {
 
 /// Returns the assumption about validator behaviour that the consensus protocol named `ordering` needs for
 /// safety. Returns `None` if the protocol tolerates Byzantine validators.
-pub(super) fn assumption(ordering: &str) -> Option<&'static str> {
+pub(super) fn safety_assumption(ordering: &str) -> Option<&'static str> {
     Ordering::from_name(ordering).and_then(fault_model)?.assumption()
 }
 
@@ -47,7 +47,7 @@ impl fmt::Display for CommitteeReport {
             count(view.members.len() as u64, "member"),
             view.quorum,
             view.faults,
-            match assumption(&view.ordering) {
+            match safety_assumption(&view.ordering) {
                 None => "fail or be Byzantine".to_owned(),
                 Some(assumption) => format!("fail; safe if {assumption}"),
             }

@@ -39,7 +39,7 @@ use crate::client::checks::CheckFlags;
 use crate::client::{CallError, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::reader::end_with_reader;
+use crate::reader::exit_when_stdout_closes;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The number of consecutive polls after which a failure or a lagging node is reported. Both are brief during a
@@ -83,7 +83,7 @@ impl Watch {
         let filter = Filter::resolve([self.account, self.contract].concat(), &connection.names(context)?)?;
         let history = History::ending_at(&connection.node, &status, connection.tip(&status))?;
         interrupt::arm();
-        end_with_reader();
+        exit_when_stdout_closes();
         let mut feed = (self.failed_calls || !context.output.is_json()).then(FailedCallFeed::new);
         if let Some(feed) = &mut feed {
             feed.follow_nodes(context, &connection);
@@ -186,7 +186,7 @@ impl Watcher<'_> {
             return Ok(());
         }
         if self.history.last().height < self.connection.tip(&status) {
-            self.connection.renew_trust(self.context);
+            self.connection.start_verifying_if_trusted(self.context);
         }
         self.skip_pruned_blocks(&status)?;
         if status.head.height <= self.history.last().height {
@@ -250,7 +250,7 @@ impl Watcher<'_> {
         self.connection.status()?;
         let dropped = self.history.rewind(&fork);
         if dropped.is_empty() {
-            return Err(history::chain_changed());
+            return Err(history::chain_changed_error());
         }
         let reorganisation = Reorganisation::describe(&fork, dropped, node, self.reader.filter());
         self.printer.print(&Line::Reorganisation(reorganisation));

@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_types::address::format_address;
 
-use super::{ContractSession, interface_of};
+use super::{ContractSession, load_abi};
 use crate::context::Context;
 use crate::contract::artifact::Artifact;
 use crate::failure::{Failure, Outcome};
@@ -44,7 +44,7 @@ impl Add {
             .map_err(|error| Failure::usage(codes::BAD_NAME, format!("{}: {error}", self.name)))?;
         contracts.book.demand_free(&name, &contracts.session.names)?;
         let address = contracts.session.names.account(&self.address)?.address;
-        let abi = self.artifact.as_deref().map(interface_of).transpose()?;
+        let abi = self.artifact.as_deref().map(load_abi).transpose()?;
         if contracts.session.node.code(address)?.code.is_empty() {
             context.output.warning(format_args!("there is no contract at {} yet", format_address(&address)));
         }

@@ -10,14 +10,14 @@ use synod_api::types::{CallRequest, CallView, ConsoleOutput};
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
-use super::{Asked, ContractSession, Found, Target, proxy};
+use super::{ContractSession, EncodedCall, ResolvedContract, Target, proxy};
 use crate::console;
 use crate::context::Context;
 use crate::contract::interface::functions;
 use crate::contract::show;
 use crate::decoder::Decoder;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::paying::dry_run::{no_code, runs_code};
+use crate::paying::dry_run::{no_code_failure, runs_code};
 
 /// Call a contract function without sending a transaction
 ///
@@ -46,7 +46,7 @@ pub(crate) struct CallCommand {
 
 /// The output of `synod contract call`.
 #[derive(Debug, Serialize)]
-struct Answer {
+struct CallReport {
     call: String,
     /// The decoded return values, as an object if they are named and otherwise as a list. `null` for raw call
     /// data.
@@ -62,7 +62,7 @@ struct Answer {
 
 impl CallCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::about(context, &self.target)?;
+        let contracts = ContractSession::open_for_target(context, &self.target)?;
         let found = self.target.find(context, &contracts)?;
         let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {
@@ -72,11 +72,11 @@ impl CallCommand {
                     .hint(format!("its functions:{}", functions(abi))),
                 Err(failure) => failure,
             };
-            return Err(proxy::advise(failure, &found, None, context, &contracts));
+            return Err(proxy::add_proxy_hint(failure, &found, None, context, &contracts));
         };
-        let asked = found.asked(Some(function), &self.arguments, context, &contracts)?;
+        let asked = found.parse_call(Some(function), &self.arguments, context, &contracts)?;
         asked.warn(context);
-        asked.demand_payable(self.value)?;
+        asked.require_payable(self.value)?;
         let request = CallRequest {
             from: from.map(|from| from.address),
             to: Some(found.account.address),
@@ -87,22 +87,22 @@ impl CallCommand {
         let view = contracts.session.node.call_contract(&request)?;
         console::print_simulated(&context.output, &view.console, !view.succeeded);
         if !view.succeeded {
-            return Err(undone(&view, &found, contracts.decoder(context, None)));
+            return Err(reverted_call_failure(&view, &found, contracts.decoder(context, None)));
         }
         if view.output.is_empty() {
-            demand_code(&found, &contracts)?;
+            require_code(&found, &contracts)?;
         }
         if asked.call.as_ref().is_some_and(crate::contract::interface::Call::changes_state) {
             context
                 .output
                 .note("nothing was sent; this is the result that `synod contract send` would have now");
         }
-        context.output.result(&Answer::new(&asked, view, &contracts)?);
+        context.output.result(&CallReport::new(&asked, view, &contracts)?);
         Ok(())
     }
 }
 
-fn undone(view: &CallView, found: &Found, decoder: Decoder<'_>) -> Failure {
+fn reverted_call_failure(view: &CallView, found: &ResolvedContract, decoder: Decoder<'_>) -> Failure {
     let stopped = view.reason.as_deref();
     let reason =
         decoder.with_abis(&found.abi).reason(&view.output, stopped, Some(&found.account.address.into()));
@@ -117,16 +117,16 @@ fn undone(view: &CallView, found: &Found, decoder: Decoder<'_>) -> Failure {
 }
 
 /// Fails if the called account has no code. Every call to such an account succeeds with empty output.
-fn demand_code(found: &Found, contracts: &ContractSession) -> Outcome<()> {
+fn require_code(found: &ResolvedContract, contracts: &ContractSession) -> Outcome<()> {
     if runs_code(&contracts.session, found.account.address)? {
         Ok(())
     } else {
-        Err(no_code(&contracts.session, &found.account, &contracts.book))
+        Err(no_code_failure(&contracts.session, &found.account, &contracts.book))
     }
 }
 
-impl Answer {
-    fn new(asked: &Asked, view: CallView, contracts: &ContractSession) -> Outcome<Self> {
+impl CallReport {
+    fn new(asked: &EncodedCall, view: CallView, contracts: &ContractSession) -> Outcome<Self> {
         let mut texts = vec![view.output.to_string()];
         let mut values = None;
         if let Some(call) = &asked.call {
@@ -147,7 +147,7 @@ impl Answer {
     }
 }
 
-impl fmt::Display for Answer {
+impl fmt::Display for CallReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.texts.is_empty() {
             formatter.write_str("✓ the call would succeed; it returns nothing")

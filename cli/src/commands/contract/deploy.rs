@@ -65,8 +65,13 @@ impl Deploy {
         let mut contracts = ContractSession::open(context)?;
         let signer = contracts.session.names.signer(&self.options.from)?;
         let artifact = Artifact::load(&self.artifact)?;
-        self.release_name(context, &mut contracts, signer.account().address, artifact.name.as_deref())?;
-        let name = self.name(&contracts, artifact.name.as_deref())?;
+        self.release_name_of_abandoned_deployment(
+            context,
+            &mut contracts,
+            signer.account().address,
+            artifact.name.as_deref(),
+        )?;
+        let name = self.choose_name(&contracts, artifact.name.as_deref())?;
         let directory = contracts.directory();
         let libraries =
             self.libraries.iter().map(|text| Library::read(text, &directory)).collect::<Outcome<Vec<_>>>()?;
@@ -74,7 +79,7 @@ impl Deploy {
         let (data, doubts) = creation(&code, artifact.abi.as_ref(), &self.args, &directory)?;
         doubts.iter().for_each(|doubt| context.output.warning(doubt));
         if !self.options.value.is_zero() {
-            demand_payable(&artifact)?;
+            require_payable_constructor(&artifact)?;
         }
         let title = artifact.name.as_deref().unwrap_or("a contract");
         let action = format!("the creation of {}", briefly(title));
@@ -89,7 +94,7 @@ impl Deploy {
             options: &self.options,
         };
         for library in libraries {
-            transact.trial().demand_code(&Account { name: None, address: library.address })?;
+            transact.dry_run().require_code(&Account { name: None, address: library.address })?;
         }
         let home = context.home()?;
         let network = contracts.session.network.clone();
@@ -116,7 +121,7 @@ impl Deploy {
         }
         let deployed_code = || Some(contracts.session.node.code(address).ok()?.code);
         super::import::add_to_own_catalogue(context, artifact.catalogue_entry(deployed_code));
-        let verdict = done.verdict();
+        let verdict = done.require_success();
         done.reporter.report(&Deployed {
             contract: done.effects.reason.is_none().then(|| format_address(&address)),
             name: done.effects.reason.is_none().then(|| known.to_string()),
@@ -128,7 +133,7 @@ impl Deploy {
 
     /// Frees the wanted name if it is held by a deployment of `sender` that was cancelled, rejected or displaced.
     /// Should that deployment execute after all, repeating its command saves the name again.
-    fn release_name(
+    fn release_name_of_abandoned_deployment(
         &self,
         context: &Context,
         contracts: &mut ContractSession,
@@ -157,7 +162,7 @@ impl Deploy {
     }
 
     /// Chooses the wallet's name for the new contract: `--name`, or an unused name derived from the source.
-    fn name(&self, contracts: &ContractSession, source: Option<&str>) -> Outcome<Name> {
+    fn choose_name(&self, contracts: &ContractSession, source: Option<&str>) -> Outcome<Name> {
         let names = &contracts.session.names;
         let Some(given) = &self.name else { return Ok(contracts.book.free_name(source, names)) };
         given.to_ascii_lowercase().parse().map_err(|error| {
@@ -166,7 +171,7 @@ impl Deploy {
     }
 }
 
-fn demand_payable(artifact: &Artifact) -> Outcome<()> {
+fn require_payable_constructor(artifact: &Artifact) -> Outcome<()> {
     use alloy_json_abi::StateMutability::Payable;
     let Some(abi) = &artifact.abi else { return Ok(()) };
     if abi.constructor.as_ref().is_some_and(|constructor| constructor.state_mutability == Payable) {

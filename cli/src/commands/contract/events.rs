@@ -13,13 +13,13 @@ use synod_api::codes;
 use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, LogsRequest, StatusView};
 use synod_types::{B256, Height};
 
-use super::{ContractSession, Found, Target, proxy};
+use super::{ContractSession, ResolvedContract, Target, proxy};
 use crate::client::{CallError, interrupt};
 use crate::context::{Context, Session};
 use crate::contract::event::selectors;
 use crate::decoder::{Decoder, EventLine, UpgradeTracker};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::reader::end_with_reader;
+use crate::reader::exit_when_stdout_closes;
 
 /// The number of recent blocks searched for events by default. The node also scans this many blocks per page
 /// of results.
@@ -69,7 +69,7 @@ struct Line {
 
 impl Events {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::about(context, &self.target)?;
+        let contracts = ContractSession::open_for_target(context, &self.target)?;
         let found = self.target.find(context, &contracts)?;
         let tip = contracts.session.status.head.height.0;
         let from = self.from_block.unwrap_or(tip.saturating_sub(RECENT - 1));
@@ -83,7 +83,7 @@ impl Events {
             upgrades: UpgradeTracker::default(),
             filter: self
                 .filter(&found)
-                .map_err(|failure| proxy::advise(failure, &found, None, context, &contracts))?,
+                .map_err(|failure| proxy::add_proxy_hint(failure, &found, None, context, &contracts))?,
             first_height: Height(from),
             read_up_to: None,
             printed: VecDeque::new(),
@@ -96,7 +96,7 @@ impl Events {
         printer.print_new(Height(self.to_block.unwrap_or(u64::MAX))).map_err(Failure::from)
     }
 
-    fn filter(&self, found: &Found) -> Outcome<LogsFilter> {
+    fn filter(&self, found: &ResolvedContract) -> Outcome<LogsFilter> {
         let topics: Vec<Vec<B256>> = match &self.event {
             Some(event) => vec![selectors(found.interface()?, event)?],
             None => Vec::new(),
@@ -124,7 +124,7 @@ impl EventPrinter<'_> {
     fn follow(&mut self) -> Outcome<()> {
         self.poll()?;
         interrupt::arm();
-        end_with_reader();
+        exit_when_stdout_closes();
         let mut failures = 0;
         loop {
             match self.session.node.pause(LOOK_EVERY).and_then(|()| self.poll()) {
@@ -206,7 +206,7 @@ impl EventPrinter<'_> {
         };
         loop {
             let page = self.session.node.logs(&request)?;
-            self.demand_same_branch()?;
+            self.require_same_branch()?;
             for item in page.logs.into_iter().filter(|item| Some((item.height, item.index)) > last) {
                 self.print(&item, false);
                 self.printed.push_back(item);
@@ -224,7 +224,7 @@ impl EventPrinter<'_> {
 
     /// Fails if the last printed event has just left the chain. Events of the new branch would otherwise hide it
     /// from [`Self::print_removed`].
-    fn demand_same_branch(&self) -> Result<(), CallError> {
+    fn require_same_branch(&self) -> Result<(), CallError> {
         let Some(last) = self.printed.back() else { return Ok(()) };
         if self.session.network_has_committee()
             || self.is_in_chain(Cursor { height: last.height, hash: last.block_hash })?

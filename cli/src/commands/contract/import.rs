@@ -87,7 +87,7 @@ impl Import {
             // A mistyped name must not let --replace destroy an unrelated file.
             catalogue_file::read(output).map_err(|failure| failure.hint("choose another file with --out"))?;
         }
-        let path = self.output.map_or_else(|| own_file(context), Ok)?;
+        let path = self.output.map_or_else(|| own_catalogue_path(context), Ok)?;
         let existing = if self.replace { Existing::Replace } else { Existing::Keep };
         let update = catalogue_file::update(&path, contracts, interfaces, existing)?;
         context.output.result(&ImportReport {
@@ -115,7 +115,7 @@ pub(super) fn add_to_own_catalogue(context: &Context, contract: Option<Catalogue
     {
         return;
     }
-    if let Err(failure) = own_file(context)
+    if let Err(failure) = own_catalogue_path(context)
         .and_then(|path| catalogue_file::update(&path, vec![contract], Vec::new(), Existing::Keep))
     {
         context.output.warning(format_args!("the ABI was not added to the catalogue: {failure}"));
@@ -123,7 +123,7 @@ pub(super) fn add_to_own_catalogue(context: &Context, contract: Option<Catalogue
 }
 
 /// Returns the path of the user's catalogue, and creates the home directory if needed.
-fn own_file(context: &Context) -> Outcome<PathBuf> {
+fn own_catalogue_path(context: &Context) -> Outcome<PathBuf> {
     let home = context.home()?;
     private_folder(&home.contracts())?;
     Ok(home.catalogue())

@@ -81,7 +81,7 @@ impl ContractSession {
 
     /// Opens a session for a command that targets one contract. Output refers to that contract by the name
     /// that the user typed.
-    fn about(context: &Context, target: &Target) -> Outcome<Self> {
+    fn open_for_target(context: &Context, target: &Target) -> Outcome<Self> {
         let mut contracts = Self::open(context)?;
         contracts.book.prefer(&target.contract);
         Ok(contracts)
@@ -117,7 +117,7 @@ struct Target {
 }
 
 /// A contract resolved from the command line: its address, and its ABI if known.
-struct Found {
+struct ResolvedContract {
     account: Account,
     abi: Option<JsonAbi>,
     /// The part of `abi` that the user named or saved for this address. The rest comes from the catalogue.
@@ -127,12 +127,12 @@ struct Found {
 }
 
 impl Target {
-    fn find(&self, context: &Context, contracts: &ContractSession) -> Outcome<Found> {
+    fn find(&self, context: &Context, contracts: &ContractSession) -> Outcome<ResolvedContract> {
         let (address, entry) = contracts.directory().contract(&self.contract)?;
         let account = Account { name: entry.map(|entry| entry.name.clone()), address };
         if let Some(artifact) = &self.abi {
-            let abi = Some(interface_of(artifact)?);
-            return Ok(Found { account, chosen_abi: abi.clone(), abi, code_match: None });
+            let abi = Some(load_abi(artifact)?);
+            return Ok(ResolvedContract { account, chosen_abi: abi.clone(), abi, code_match: None });
         }
         let mut abi = entry.and_then(|entry| entry.abi.clone());
         let chosen_abi = abi.clone();
@@ -140,7 +140,7 @@ impl Target {
         for matched in contract.layers.iter().filter_map(CodeLayer::agreed_abi) {
             add_missing_names(abi.get_or_insert_default(), matched);
         }
-        Ok(Found { account, abi, chosen_abi, code_match: contract.describe() })
+        Ok(ResolvedContract { account, abi, chosen_abi, code_match: contract.describe() })
     }
 }
 
@@ -154,7 +154,7 @@ fn add_missing_names(abi: &mut JsonAbi, other: &JsonAbi) {
     }
 }
 
-impl Found {
+impl ResolvedContract {
     /// Returns the contract's ABI, or an error that explains how to supply it.
     fn interface(&self) -> Outcome<&JsonAbi> {
         self.abi.as_ref().ok_or_else(|| {
@@ -170,21 +170,21 @@ impl Found {
 
     /// Parses a call from the command line: a function with arguments, raw call data, or nothing for a plain
     /// transfer.
-    fn asked(
+    fn parse_call(
         &self,
         function: Option<&str>,
         words: &[String],
         context: &Context,
         contracts: &ContractSession,
-    ) -> Outcome<Asked> {
-        let Some(function) = function else { return Ok(Asked::plain(Bytes::new(), "a plain payment")) };
+    ) -> Outcome<EncodedCall> {
+        let Some(function) = function else { return Ok(EncodedCall::plain(Bytes::new(), "a plain payment")) };
         if function.starts_with("0x") {
             let data = alloy_primitives::hex::decode(function).map_err(|_| {
                 Failure::usage(codes::BAD_DATA, format!("{function} is not call data"))
                     .hint("pass a function name, or 0x followed by pairs of hex digits")
             })?;
             return match words {
-                [] => Ok(Asked::plain(data.into(), "a call with raw data")),
+                [] => Ok(EncodedCall::plain(data.into(), "a call with raw data")),
                 _ => Err(Failure::usage(
                     codes::ARGUMENT_COUNT,
                     "raw call data already contains the arguments; remove the extra arguments",
@@ -210,15 +210,17 @@ impl Found {
             None => self
                 .interface()
                 .and_then(|abi| Call::read(abi, function, words, &contracts.directory()))
-                .map_err(|failure| proxy::advise(failure, self, Some(function), context, contracts))?,
+                .map_err(|failure| {
+                    proxy::add_proxy_hint(failure, self, Some(function), context, contracts)
+                })?,
         };
         let action = call.told(&contracts.directory());
-        Ok(Asked { data: call.data.clone(), action, call: Some(call) })
+        Ok(EncodedCall { data: call.data.clone(), action, call: Some(call) })
     }
 }
 
 /// A contract call, parsed from the command line and encoded.
-struct Asked {
+struct EncodedCall {
     data: Bytes,
     /// A human-readable description of the call, such as `transfer(bob, 12)`.
     action: String,
@@ -226,7 +228,7 @@ struct Asked {
     call: Option<Call>,
 }
 
-impl Asked {
+impl EncodedCall {
     fn plain(data: Bytes, action: &str) -> Self {
         Self { data, action: action.to_owned(), call: None }
     }
@@ -238,7 +240,7 @@ impl Asked {
     }
 
     /// Fails if `value` is non-zero and the function is not payable.
-    fn demand_payable(&self, value: synod_types::U256) -> Outcome<()> {
+    fn require_payable(&self, value: synod_types::U256) -> Outcome<()> {
         match &self.call {
             Some(call) if !value.is_zero() => call.demand_payable(),
             _ => Ok(()),
@@ -247,7 +249,7 @@ impl Asked {
 }
 
 /// Loads the ABI from a compiler artifact.
-fn interface_of(artifact: &str) -> Outcome<JsonAbi> {
+fn load_abi(artifact: &str) -> Outcome<JsonAbi> {
     let name = Path::new(artifact).display();
     Artifact::load(artifact)?.abi.ok_or_else(|| {
         Failure::usage(codes::NO_INTERFACE, format!("{name} is bytecode without an interface"))

@@ -4,7 +4,7 @@ use alloy_json_abi::Function;
 use synod_api::codes;
 use synod_api::types::BlockReference;
 
-use super::{ContractSession, Found};
+use super::{ContractSession, ResolvedContract};
 use crate::context::Context;
 use crate::decoder::own_catalogue;
 use crate::failure::Failure;
@@ -12,9 +12,9 @@ use crate::output::shell_word;
 
 /// Extends the hint of a failure about an unknown function or event, if the contract may be such a proxy. Importing
 /// its build does not help then. `function` is what the user typed.
-pub(super) fn advise(
+pub(super) fn add_proxy_hint(
     failure: Failure,
-    found: &Found,
+    found: &ResolvedContract,
     function: Option<&str>,
     context: &Context,
     contracts: &ContractSession,
@@ -39,7 +39,7 @@ pub(super) fn advise(
 }
 
 /// Returns true if the contract makes delegate calls that no recognised proxy explains.
-pub(super) fn may_forward(found: &Found, contracts: &ContractSession) -> bool {
+pub(super) fn may_forward(found: &ResolvedContract, contracts: &ContractSession) -> bool {
     let contract =
         contracts.session.node.identify(&Default::default(), found.account.address, BlockReference::Latest);
     contract.is_ok_and(|contract| contract.layers.iter().any(|layer| layer.may_forward))

@@ -56,17 +56,17 @@ struct Sent {
 
 impl SendCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::about(context, &self.target)?;
+        let contracts = ContractSession::open_for_target(context, &self.target)?;
         let signer = contracts.session.names.signer(&self.options.from)?;
         let found = self.target.find(context, &contracts)?;
-        let asked = found.asked(self.function.as_deref(), &self.arguments, context, &contracts)?;
+        let asked = found.parse_call(self.function.as_deref(), &self.arguments, context, &contracts)?;
         asked.warn(context);
         if let Some(remark) =
-            asked.call.as_ref().and_then(|call| self.remark(call, &found.account, &contracts))
+            asked.call.as_ref().and_then(|call| self.token_unit_warning(call, &found.account, &contracts))
         {
             context.output.warning(remark);
         }
-        asked.demand_payable(self.options.value)?;
+        asked.require_payable(self.options.value)?;
         if asked.call.as_ref().is_some_and(|call| !call.changes_state()) {
             context.output.warning(format_args!(
                 "{} changes nothing, and a transaction does not show its result: use `synod contract \
@@ -94,14 +94,19 @@ impl SendCommand {
             }
             _ => failure,
         })?;
-        let verdict = done.verdict();
+        let verdict = done.require_success();
         done.reporter.report(&Sent { paid: done.paid, call: asked.action.clone(), effects: done.effects })?;
         verdict
     }
 
     /// Returns a warning if the user probably meant whole tokens. ERC-20 functions take amounts in the
     /// token's smallest unit, so a plain integer that is worth less than one token is suspicious.
-    fn remark(&self, call: &Call, contract: &Account, contracts: &ContractSession) -> Option<String> {
+    fn token_unit_warning(
+        &self,
+        call: &Call,
+        contract: &Account,
+        contracts: &ContractSession,
+    ) -> Option<String> {
         let typed = self.arguments.last()?;
         let (amount, _) = call.arguments.last()?.as_uint()?;
         let is_bare = typed.bytes().all(|byte| byte.is_ascii_digit()) && !amount.is_zero();

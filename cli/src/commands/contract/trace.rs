@@ -10,7 +10,7 @@ use synod_types::TransactionId;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 
-use super::{ContractSession, interface_of};
+use super::{ContractSession, load_abi};
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::decoder::{Callee, CodeMatch, DecodedCall, Decoder, Emitter, EventLine};
@@ -61,7 +61,7 @@ impl Trace {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::open(context)?;
         let more: Vec<JsonAbi> =
-            self.abi.iter().map(|artifact| interface_of(artifact)).collect::<Outcome<_>>()?;
+            self.abi.iter().map(|artifact| load_abi(artifact)).collect::<Outcome<_>>()?;
         let trace = contracts.session.node.trace(self.id)?;
         let decoder = contracts.decoder(context, Some(trace.height)).with_abis(&more);
         let decoded = (0..trace.calls.len()).map(|index| decode(&trace.calls, index, &decoder)).collect();
@@ -107,7 +107,12 @@ impl Traced {
                 self.undone_mark(call)
             );
         }
-        write!(formatter, "{indent}{}{}", line(call, &decoded.call, &decoded.title), self.undone_mark(call))?;
+        write!(
+            formatter,
+            "{indent}{}{}",
+            format_call(call, &decoded.call, &decoded.title),
+            self.undone_mark(call)
+        )?;
         if call.no_code {
             write!(formatter, "{indent}  ! the address has no code, so no function ran")?;
         }
@@ -185,7 +190,7 @@ impl fmt::Display for Traced {
 }
 
 /// Formats one call of the trace, with its gas first: `[51234] token.transfer(to: bob, value: 5) → true`.
-fn line(call: &TracedCall, decoded: &DecodedCall, title: &str) -> String {
+fn format_call(call: &TracedCall, decoded: &DecodedCall, title: &str) -> String {
     let mut line = format!("[{}] ", call.gas_used);
     let kind = match call.kind.as_str() {
         "call" => String::new(),

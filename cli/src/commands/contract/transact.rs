@@ -21,7 +21,7 @@ use crate::contract::reason::Reason;
 use crate::decoder::{Callee, Emitter, EventLine};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::shown;
-use crate::paying::dry_run::Trial;
+use crate::paying::dry_run::DryRun;
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
 use crate::wallet::draft::both;
@@ -59,7 +59,7 @@ pub(super) struct Transact<'a> {
 }
 
 /// The outcome of a contract transaction.
-pub(super) struct Done<'a> {
+pub(super) struct TransactOutcome<'a> {
     pub(super) reporter: Reporter<'a>,
     pub(super) view: TransactionStatusView,
     pub(super) paid: Paid,
@@ -94,12 +94,12 @@ impl<'a> Transact<'a> {
     ///
     /// # Errors
     /// Fails if the simulation fails or the payment cannot be completed. A transaction that fails during
-    /// execution is not an error here; [`Done::verdict`] reports that case.
+    /// execution is not an error here; [`TransactOutcome::require_success`] reports that case.
     pub(super) fn run(
         &self,
         check: impl FnOnce() -> Outcome<()>,
         submitted: impl FnOnce(&Sent<'_>) -> Outcome<()>,
-    ) -> Outcome<Done<'a>> {
+    ) -> Outcome<TransactOutcome<'a>> {
         let context = self.context;
         let session = &self.contracts.session;
         let from = self.signer.account();
@@ -108,7 +108,7 @@ impl<'a> Transact<'a> {
             .send
             .payment(context, session, from.address)?
             .with_reference(&self.options.reference);
-        let question = self.question();
+        let question = self.confirmation_prompt();
         let intent = Intent {
             signer: self.signer,
             to: self.to,
@@ -120,15 +120,15 @@ impl<'a> Transact<'a> {
             question: &question,
             options: &self.options.send,
         };
-        let mut sent = payment.make(&intent, || check().and_then(|()| self.gas(&from)))?;
+        let mut sent = payment.make(&intent, || check().and_then(|()| self.estimate_gas_limit(&from)))?;
         submitted(&sent)?;
-        let (view, paid) = payment.watch(&mut sent)?;
-        let paid = paid.titled(self.title(&format!("{} SYN", format_syn(self.options.value))));
-        let effects = self.effects(&view);
-        Ok(Done { reporter: Reporter { payment, sent }, view, paid, effects })
+        let (view, paid) = payment.wait_for_outcome(&mut sent)?;
+        let paid = paid.with_title(self.title(&format!("{} SYN", format_syn(self.options.value))));
+        let effects = self.decode_effects(&view);
+        Ok(TransactOutcome { reporter: Reporter { payment, sent }, view, paid, effects })
     }
 
-    fn question(&self) -> String {
+    fn confirmation_prompt(&self) -> String {
         format!("Send {}?", self.title(&both(self.options.value)))
     }
 
@@ -151,8 +151,8 @@ impl<'a> Transact<'a> {
         }
     }
 
-    pub(super) fn trial(&self) -> Trial<'_> {
-        Trial {
+    pub(super) fn dry_run(&self) -> DryRun<'_> {
+        DryRun {
             context: self.context,
             session: &self.contracts.session,
             book: &self.contracts.book,
@@ -162,16 +162,16 @@ impl<'a> Transact<'a> {
     }
 
     /// Simulates the transaction, and returns the gas limit to use.
-    fn gas(&self, from: &Account) -> Outcome<u64> {
-        let trial = self.trial();
+    fn estimate_gas_limit(&self, from: &Account) -> Outcome<u64> {
+        let trial = self.dry_run();
         if let Some(to) = self.to {
-            trial.demand_code(to)?;
+            trial.require_code(to)?;
         }
-        trial.gas(self.request(from), &self.options.send.fees)
+        trial.estimate_gas_limit(self.request(from), &self.options.send.fees)
     }
 
     /// Decodes the receipt. The messages, and the reason for a VM halt, are available only from a trace.
-    fn effects(&self, view: &TransactionStatusView) -> Effects {
+    fn decode_effects(&self, view: &TransactionStatusView) -> Effects {
         let Some(receipt) = &view.receipt else { return Effects::default() };
         let trace = self.contracts.session.node.trace(view.id).map_err(Failure::from);
         let mut effects = Effects { trace_problem: console::trace_problem(&trace), ..Effects::default() };
@@ -221,9 +221,9 @@ impl Reporter<'_> {
     }
 }
 
-impl Done<'_> {
+impl TransactOutcome<'_> {
     /// Returns an error if the transaction was included in a block but failed.
-    pub(super) fn verdict(&self) -> Outcome<()> {
+    pub(super) fn require_success(&self) -> Outcome<()> {
         let Some(reason) = &self.effects.reason else { return Ok(()) };
         let message = format!("the transaction is in a block but failed: {reason}; the fee was still paid");
         Err(Failure::new(Exit::Refused, codes::TRANSACTION_FAILED, message)

@@ -32,7 +32,7 @@ pub(super) fn warnings(witnesses: &[Witness]) -> Vec<String> {
 
 /// Returns what the operator should do, or `None` if the state fits into the cache.
 fn remedy(cache: &CacheView) -> Option<String> {
-    let advised_bytes = advised_bytes(cache)?;
+    let advised_bytes = advised_cache_bytes(cache)?;
     let needed_memory_bytes = advised_bytes.saturating_add(BEYOND_CACHE_BYTES);
     let setting = format!(
         "set `cache = \"{}\"` under `[storage]` in node.toml, and restart the node",
@@ -52,7 +52,7 @@ fn remedy(cache: &CacheView) -> Option<String> {
 }
 
 /// Returns a round size that lets the state grow by a quarter, or `None` if the state fits into the cache.
-fn advised_bytes(cache: &CacheView) -> Option<u64> {
+fn advised_cache_bytes(cache: &CacheView) -> Option<u64> {
     if cache.needed_bytes <= cache.bytes {
         return None;
     }
@@ -68,11 +68,11 @@ mod tests {
 
     fn advice(bytes: u64, needed_bytes: u64) -> Option<String> {
         let cache = CacheView { bytes, needed_bytes, ..CacheView::default() };
-        advised_bytes(&cache).map(|bytes| Size(bytes).to_string())
+        advised_cache_bytes(&cache).map(|bytes| Size(bytes).to_string())
     }
 
     #[test]
-    fn only_a_state_that_does_not_fit_gets_a_larger_round_size() {
+    fn a_larger_rounded_cache_size_is_advised_only_if_the_state_does_not_fit() {
         assert_eq!(advice(256 << 20, 256 << 20), None);
         assert_eq!(advice(256 << 20, 330_000_000).as_deref(), Some("448 MiB"));
         assert_eq!(advice(2 << 30, 3_200_000_000).as_deref(), Some("4 GiB"));

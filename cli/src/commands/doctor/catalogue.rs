@@ -6,14 +6,14 @@ use std::time::Duration;
 use synod_api::diagnosis::{Answer, Witness};
 
 use crate::client::Node;
-use crate::context::{Answering, Context};
+use crate::context::{Context, RespondingNode};
 use crate::contract::catalogue_file;
 
 /// The timeout for a node's response. The request makes the node read the file if it has changed.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns a warning for each problem. A node of release 0.6.0 reports none.
-pub(super) fn warnings(context: &Context, answering: &Answering, witnesses: &[Witness]) -> Vec<String> {
+pub(super) fn warnings(context: &Context, answering: &RespondingNode, witnesses: &[Witness]) -> Vec<String> {
     // A node that hangs would cost another timeout.
     let any_hangs = witnesses.iter().any(|witness| matches!(witness.answer, Answer::Silence));
     let mut nodes = if any_hangs { Vec::new() } else { context.nodes().unwrap_or_default() };
@@ -21,7 +21,7 @@ pub(super) fn warnings(context: &Context, answering: &Answering, witnesses: &[Wi
     nodes.insert(0, answering.node.fork());
 
     let mut nodes_by_problem = BTreeMap::<String, Vec<String>>::new();
-    for (node, problem) in nodes.iter().zip(problems(&nodes)) {
+    for (node, problem) in nodes.iter().zip(query_catalogue_problems(&nodes)) {
         if let Some(problem) = problem {
             nodes_by_problem.entry(problem).or_default().push(node.url().to_string());
         }
@@ -33,10 +33,10 @@ pub(super) fn warnings(context: &Context, answering: &Answering, witnesses: &[Wi
             urls.join(", ")
         )
     });
-    of_nodes.chain(own_warning(context)).collect()
+    of_nodes.chain(own_catalogue_warning(context)).collect()
 }
 
-fn problems(nodes: &[Node]) -> Vec<Option<String>> {
+fn query_catalogue_problems(nodes: &[Node]) -> Vec<Option<String>> {
     std::thread::scope(|scope| {
         let requests: Vec<_> =
             nodes.iter().map(|node| scope.spawn(|| node.catalogue_status(TIMEOUT))).collect();
@@ -44,7 +44,7 @@ fn problems(nodes: &[Node]) -> Vec<Option<String>> {
     })
 }
 
-fn own_warning(context: &Context) -> Option<String> {
+fn own_catalogue_warning(context: &Context) -> Option<String> {
     let failure = catalogue_file::read(&context.home().ok()?.catalogue()).err()?;
     Some(format!(
         "your own catalogue of ABIs failed to load: {failure}; `synod contract import FOLDER --replace` writes a new one"

@@ -9,10 +9,10 @@ use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, NoVote,
 use synod_types::committee::{Quorums, fault_model};
 use synod_types::genesis::Ordering;
 
-use super::{HealthyReport, check_synced_and_ready, concern_failure, folders, now};
-use crate::context::{Answering, Context};
+use super::{HealthyReport, check_synced_and_ready, concern_failure, folders, now_seconds};
+use crate::context::{Context, RespondingNode};
 use crate::failure::{Failure, Outcome};
-use crate::members::connections::members_that_stay_apart;
+use crate::members::connections::lasting_disconnection_warnings;
 use crate::output::{shell_word, shown};
 
 /// The grace period in which members may connect to each other before the doctor reports them as
@@ -26,9 +26,9 @@ const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 ///
 /// # Errors
 /// Fails with the problem that blocks transactions or keeps the queried node from voting.
-pub(super) fn examine(
+pub(super) fn check_health(
     context: &Context,
-    answering: &Answering,
+    answering: &RespondingNode,
     witnesses: &[Witness],
     network_concerns: &[Concern],
     warnings: &mut Vec<String>,
@@ -48,7 +48,11 @@ pub(super) fn examine(
     let is_witness = |name: &str| witnesses.iter().any(|witness| witness.name == name);
     if !view.members.iter().all(|member| is_witness(&member.name)) {
         let query_committee = || answering.node.validators().map_err(Failure::from);
-        warnings.extend(members_that_stay_apart(query_committee, CONNECT_GRACE_PERIOD, Duration::ZERO)?);
+        warnings.extend(lasting_disconnection_warnings(
+            query_committee,
+            CONNECT_GRACE_PERIOD,
+            Duration::ZERO,
+        )?);
     }
     // Do not warn twice about a clock that was already compared with this machine's.
     if network_concerns.iter().any(|concern| concern.code == codes::CLOCK) {
@@ -120,7 +124,8 @@ fn byzantine_members(
             _ => None,
         });
         let staged_attack = || {
-            folders::has_lied(context, status, &member.name).then(|| " in `synod testnet attack`".to_owned())
+            folders::was_made_byzantine(context, status, &member.name)
+                .then(|| " in `synod testnet attack`".to_owned())
         };
         Some((member.name.clone(), proven.or_else(staged_attack)?))
     };
@@ -172,7 +177,7 @@ fn concerns(view: &CommitteeView, status: &StatusView) -> Vec<Concern> {
     let mut concerns = diagnosis::of_committee(&CommitteeFacts {
         view,
         oldest_wait_seconds: None,
-        head_age_seconds: now().saturating_sub(status.head.time.seconds()),
+        head_age_seconds: now_seconds().saturating_sub(status.head.time.seconds()),
         failed_leaders: diagnosis::failed_leaders(&status.facts),
         waits_for: &status.waits_for,
     });

@@ -9,7 +9,7 @@ use crate::context::Context;
 
 /// Returns the fork that caused a local node to stop, if any. Only stopped nodes are checked, because running
 /// nodes report forks over RPC.
-pub(super) fn fork(context: &Context, is_down: impl Fn(&str) -> bool) -> Option<Concern> {
+pub(super) fn fork_of_stopped_node(context: &Context, is_down: impl Fn(&str) -> bool) -> Option<Concern> {
     let home = context.home().ok()?;
     let own = endpoints(&home).ok()??;
     own.located().map(|(name, _)| name).filter(|name| is_down(name)).find_map(|name| {
@@ -21,7 +21,7 @@ pub(super) fn fork(context: &Context, is_down: impl Fn(&str) -> bool) -> Option<
 }
 
 /// Returns true if `member` is a node of the local network that `synod testnet attack` made Byzantine.
-pub(super) fn has_lied(context: &Context, status: &StatusView, member: &str) -> bool {
+pub(super) fn was_made_byzantine(context: &Context, status: &StatusView, member: &str) -> bool {
     let Ok(home) = context.home() else { return false };
     let own =
         endpoints(&home).ok().flatten().filter(|own| own.genesis_hash == status.genesis_hash.to_string());

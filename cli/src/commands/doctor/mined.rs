@@ -7,11 +7,11 @@ use synod_api::types::{BlockReference, Concern, MiningView, StatusView};
 use synod_types::{Height, U256};
 
 use super::{HealthyReport, check_synced_and_ready, diagnosis_failure};
-use crate::context::Answering;
+use crate::context::RespondingNode;
 use crate::dropped_payments;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
-use crate::reach::{ASK_FOR_BLOCKS, left_behind};
+use crate::reach::{ASK_FOR_BLOCKS, left_behind_warning};
 
 /// The number of target block intervals without a block after which the chain counts as stuck. By chance
 /// alone, only one gap in 22,000 is this long.
@@ -27,7 +27,7 @@ pub(super) fn warnings(status: &StatusView) -> impl Iterator<Item = String> {
 }
 
 /// Returns a warning about the deepest recent reorganisation that affected the node, if any.
-pub(super) fn reorganisation(status: &StatusView) -> Option<String> {
+pub(super) fn reorganisation_warning(status: &StatusView) -> Option<String> {
     let affecting: Vec<_> = status.reorganisations.iter().filter(|reorg| reorg.affects_node()).collect();
     let deepest = affecting.iter().rev().max_by_key(|reorg| reorg.blocks)?;
     let age = duration(status.clock.seconds().saturating_sub(deepest.time.seconds()));
@@ -39,7 +39,7 @@ pub(super) fn reorganisation(status: &StatusView) -> Option<String> {
 
 /// Returns a warning for each of the wallet's payments that a recent reorganisation dropped and no block has
 /// included since.
-pub(super) fn undone_payments(answering: &Answering) -> Vec<String> {
+pub(super) fn dropped_payment_warnings(answering: &RespondingNode) -> Vec<String> {
     let reorganisations = answering.status.reorganisations.iter();
     let payments = reorganisations.flat_map(|dropped| dropped_payments::find(&answering.node, dropped));
     payments.filter(|payment| !payment.is_included_again()).map(|payment| payment.to_string()).collect()
@@ -47,8 +47,8 @@ pub(super) fn undone_payments(answering: &Answering) -> Vec<String> {
 
 /// Returns the mean interval between recent blocks, in seconds. Returns `None` if there are too few blocks
 /// since the genesis, or since a test network's clock was moved.
-pub(super) fn recent_gap(answering: &Answering) -> Option<u64> {
-    let Answering { node, status, .. } = answering;
+pub(super) fn recent_block_interval(answering: &RespondingNode) -> Option<u64> {
+    let RespondingNode { node, status, .. } = answering;
     let height = status.head.height.0.checked_sub(RECENT_BLOCKS).filter(|height| *height > 0)?;
     let since = node.block(BlockReference::Height(Height(height)), false).ok()?.time;
     (since >= status.test_time.unwrap_or_default().moved_to)
@@ -56,14 +56,14 @@ pub(super) fn recent_gap(answering: &Answering) -> Option<u64> {
 }
 
 /// Returns the average time, in seconds, that the node's own miner needs to find a block.
-fn own_miner_seconds(mining: &MiningView) -> Option<u64> {
+fn own_miner_seconds_per_block(mining: &MiningView) -> Option<u64> {
     Some(mining.difficulty.checked_div(U256::from(mining.hash_rate))?.saturating_to())
 }
 
 /// Estimates the seconds until the next block from the recent block intervals. The estimate is capped at the
 /// time that this node's miner would need alone, because other miners only add hash power.
 fn seconds_to_next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
-    match status.mining.as_ref().and_then(own_miner_seconds) {
+    match status.mining.as_ref().and_then(own_miner_seconds_per_block) {
         Some(own) if status.peers == 0 => Some(own),
         own => recent_gap.map(|gap| gap.min(own.unwrap_or(gap))),
     }
@@ -77,7 +77,7 @@ pub(super) fn check_not_left_behind(status: &StatusView, lowest_peer: Option<Hei
     if !status.ready {
         return Ok(());
     }
-    match left_behind(status, lowest_peer) {
+    match left_behind_warning(status, lowest_peer) {
         Some(behind) => {
             Err(diagnosis_failure(codes::LEFT_BEHIND, format!("this node is {behind}")).hint(ASK_FOR_BLOCKS))
         }
@@ -89,7 +89,7 @@ pub(super) fn check_not_left_behind(status: &StatusView, lowest_peer: Option<Hei
 ///
 /// # Errors
 /// Fails with the diagnosed reason if the chain is not advancing.
-pub(super) fn examine(
+pub(super) fn check_health(
     status: &StatusView,
     now: u64,
     spacing: u64,
@@ -164,7 +164,7 @@ count(status.peers, "peer"), duration(age)
 }
 
 fn slow_miner_failure(mining: &MiningView, stuck: &str) -> Failure {
-    let Some(expected) = own_miner_seconds(mining).map(duration) else {
+    let Some(expected) = own_miner_seconds_per_block(mining).map(duration) else {
         return diagnosis_failure(codes::MINER_IDLE, format!("{stuck}: the node's miner is on but idle"))
             .hint("if other programs keep the CPU busy, set mining.priority to \"normal\"; otherwise the node's log says why");
     };
@@ -249,28 +249,36 @@ mod tests {
     }
 
     #[test]
-    fn a_network_that_hangs_on_one_node_and_a_closed_port_are_named() {
-        use crate::reach::{sentence, warning};
+    fn dependence_on_a_single_node_and_an_unreachable_peer_port_are_reported() {
+        use crate::reach::{connectivity_warning, describe_reachability};
         let node = |peers, reachable, reached_from| {
             let listen = vec![([0; 4], 30307).into()];
             let reach =
                 ReachView { listen, reachable_peers: Some(reachable), reached_from, ..ReachView::default() };
             StatusView { testnet: false, peers, reach: Some(reach), ..status(1) }
         };
-        assert!(warning(&node(1, 1, None)).unwrap().contains("on one peer"));
-        assert!(warning(&node(5, 0, None)).unwrap().contains("on this node"));
-        assert_eq!(warning(&node(5, 1, None)), None);
-        assert!(sentence(&node(1, 1, Some(ReachedFrom::Loopback))).unwrap().contains("30307 must be open"));
-        assert!(sentence(&node(1, 1, Some(ReachedFrom::Public))).unwrap().ends_with("from the internet"));
-        assert!(sentence(&node(0, 1, Some(ReachedFrom::Public))).unwrap().ends_with("earlier"));
+        assert!(connectivity_warning(&node(1, 1, None)).unwrap().contains("on one peer"));
+        assert!(connectivity_warning(&node(5, 0, None)).unwrap().contains("on this node"));
+        assert_eq!(connectivity_warning(&node(5, 1, None)), None);
+        assert!(
+            describe_reachability(&node(1, 1, Some(ReachedFrom::Loopback)))
+                .unwrap()
+                .contains("30307 must be open")
+        );
+        assert!(
+            describe_reachability(&node(1, 1, Some(ReachedFrom::Public)))
+                .unwrap()
+                .ends_with("from the internet")
+        );
+        assert!(describe_reachability(&node(0, 1, Some(ReachedFrom::Public))).unwrap().ends_with("earlier"));
     }
 
     #[test]
-    fn a_node_that_fetches_headers_or_disputes_the_time_is_not_told_to_mine() {
+    fn a_node_that_syncs_headers_or_has_a_clock_problem_is_not_advised_to_mine() {
         let facts = [("fetching_headers".to_owned(), "true".to_owned())].into();
-        assert!(examine(&StatusView { facts, ..status(21) }, 1000, 2, None).unwrap().healthy);
+        assert!(check_health(&StatusView { facts, ..status(21) }, 1000, 2, None).unwrap().healthy);
         let concerns = vec![Concern::new(CLOCK_DISPUTED, false, String::new(), "")];
-        let failure = examine(&StatusView { concerns, ..status(21) }, 1000, 2, None).unwrap_err();
+        let failure = check_health(&StatusView { concerns, ..status(21) }, 1000, 2, None).unwrap_err();
         assert_eq!(failure.code(), CLOCK_DISPUTED);
     }
 
@@ -279,24 +287,26 @@ mod tests {
         for hash_rate in [0, 10] {
             let concerns = vec![synod_api::diagnosis::of_starved_miner("the miner", 0, "")];
             let starved = StatusView { concerns, mining: mining(hash_rate), ..status(21) };
-            assert_eq!(examine(&starved, 1000, 2, None).unwrap_err().code(), "miner_starved");
+            assert_eq!(check_health(&starved, 1000, 2, None).unwrap_err().code(), "miner_starved");
         }
     }
 
     #[test]
-    fn a_running_miner_is_not_told_to_start_mining() {
+    fn a_node_with_a_running_miner_is_not_advised_to_start_mining() {
         for mining in [None, mining(10)] {
             let facts = [(StatusView::EXTERNAL_MINER.to_owned(), "true".to_owned())].into();
-            let failure = examine(&StatusView { facts, mining, ..status(21) }, 1000, 2, None).unwrap_err();
+            let failure =
+                check_health(&StatusView { facts, mining, ..status(21) }, 1000, 2, None).unwrap_err();
             assert_eq!(failure.code(), "too_difficult");
             assert!(!format!("{failure:?}").contains("synod mine"), "{failure:?}");
         }
     }
 
     #[test]
-    fn each_problem_has_its_code_and_sentence() {
-        let code =
-            |status: &StatusView| examine(status, 1000, 2, None).map_err(|failure| failure.code().to_owned());
+    fn each_mining_problem_is_diagnosed_with_its_error_code_and_message() {
+        let code = |status: &StatusView| {
+            check_health(status, 1000, 2, None).map_err(|failure| failure.code().to_owned())
+        };
         assert!(code(&status(20)).unwrap().healthy);
         assert_eq!(code(&status(21)).unwrap_err(), "nobody_mines");
         assert_eq!(code(&StatusView { mining: mining(0), ..status(21) }).unwrap_err(), "miner_idle");
@@ -319,10 +329,11 @@ mod tests {
         assert_eq!(code(&StatusView { syncing: Some(sync), ..status(1) }).unwrap_err(), "syncing");
         assert_eq!(code(&StatusView { isolated: true, ..status(21) }).unwrap_err(), "isolated");
         assert_eq!(code(&StatusView { configured_peers: 3, ..status(1) }).unwrap_err(), "isolated");
-        let slow = examine(&StatusView { mining: mining(10_000), ..status(60) }, 1000, 2, None).unwrap_err();
+        let slow =
+            check_health(&StatusView { mining: mining(10_000), ..status(60) }, 1000, 2, None).unwrap_err();
         assert!(slow.to_string().contains("a block in 100 s"), "{slow}");
         let sentence = |peers, gap| {
-            examine(&StatusView { mining: mining(10_000), peers, ..status(1) }, 1000, 2, Some(gap))
+            check_health(&StatusView { mining: mining(10_000), peers, ..status(1) }, 1000, 2, Some(gap))
                 .unwrap()
                 .sentence
         };

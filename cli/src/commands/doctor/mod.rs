@@ -27,10 +27,10 @@ use synod_api::diagnosis::{Answer, HASH_SPLIT, Witness, not_listed, of_network, 
 use synod_api::types::{Concern, StatusView};
 
 use crate::client::locate::endpoints;
-use crate::context::{Answering, Context, has_committee};
+use crate::context::{Context, RespondingNode, has_committee};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
-use crate::notices::name_local_directory;
+use crate::notices::insert_local_data_directory;
 use crate::output::shown;
 use crate::reach;
 use crate::wallet::network::{Network, Pin};
@@ -76,29 +76,30 @@ impl Doctor {
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         // If no local node responds, the nodes may have stopped on a fork, which their data directories
         // record.
-        let mut answering = context.answering().map_err(|failure| {
+        let mut answering = context.responding_node().map_err(|failure| {
             let is_local = context.named_nodes().is_ok_and(|named| named.is_empty());
-            folders::fork(context, |_| is_local).map_or(failure, |fork| concern_failure(&fork))
+            folders::fork_of_stopped_node(context, |_| is_local)
+                .map_or(failure, |fork| concern_failure(&fork))
         })?;
-        name_local_directory(&mut answering.status, &answering.node);
+        insert_local_data_directory(&mut answering.status, &answering.node);
         let status = &answering.status;
         let mut warnings: Vec<String> = other_network_warning(context, &answering).into_iter().collect();
         warnings.extend(key_file_warnings(context)?);
-        warnings.extend(reach::warning(status).map(str::to_owned));
+        warnings.extend(reach::connectivity_warning(status).map(str::to_owned));
         warnings.extend(status.reach.as_ref().and_then(reach::lost_port_warning));
-        let reach = reach::sentence(status);
-        let names = members(&answering);
+        let reach = reach::describe_reachability(status);
+        let names = member_names_by_peer_id(&answering);
         let witnesses = survey::query_all(context, &answering, &names, &mut warnings)?;
         warnings.extend(catalogue::warnings(context, &answering, &witnesses));
         warnings.extend(cache::warnings(&witnesses));
-        let now = now();
+        let now = now_seconds();
         let mut network_concerns = of_network(&witnesses, &names, now);
         let is_down = |name: &str| {
             witnesses.iter().any(|witness| witness.name == name && matches!(witness.answer, Answer::Nobody))
         };
         let fork = match network_concerns.iter().find(|concern| concern.code == codes::FORK) {
             Some(reported) => Some(reported.clone()),
-            None => folders::fork(context, is_down),
+            None => folders::fork_of_stopped_node(context, is_down),
         };
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
@@ -125,7 +126,7 @@ impl Doctor {
         let diagnosis = ranked_problems.into_iter().flatten().next();
         let others = network_concerns.iter().filter(|concern| Some(*concern) != diagnosis.as_ref());
         warnings.extend(others.map(|concern| format!("{}; {}", concern.sentence, concern.hint)));
-        let history_from = history_from(&witnesses, status);
+        let history_from = oldest_stored_height(&witnesses, status);
         if history_from > 1 {
             warnings.push(format!(
                 "the queried nodes have the history from block {history_from} on; earlier blocks may be on other \
@@ -141,14 +142,16 @@ impl Doctor {
             Some(concern) => Err(concern_failure(concern)),
             None if has_committee(status) => {
                 warnings.extend(status.isolation().map(|isolation| isolation.sentence));
-                committee::examine(context, &answering, &witnesses, &network_concerns, &mut warnings)
+                committee::check_health(context, &answering, &witnesses, &network_concerns, &mut warnings)
             }
             None => {
-                warnings.extend(mined::reorganisation(status));
-                warnings.extend(mined::undone_payments(&answering));
+                warnings.extend(mined::reorganisation_warning(status));
+                warnings.extend(mined::dropped_payment_warnings(&answering));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
-                mined::check_not_left_behind(status, crate::reach::lowest_peer(&answering.node))
-                    .and_then(|()| mined::examine(status, now, spacing, mined::recent_gap(&answering)))
+                mined::check_not_left_behind(status, crate::reach::lowest_peer_height(&answering.node))
+                    .and_then(|()| {
+                        mined::check_health(status, now, spacing, mined::recent_block_interval(&answering))
+                    })
             }
         };
         match examined {
@@ -169,7 +172,7 @@ impl Doctor {
 }
 
 /// Returns the height of the oldest block that any queried node still stores.
-fn history_from(witnesses: &[Witness], status: &StatusView) -> u64 {
+fn oldest_stored_height(witnesses: &[Witness], status: &StatusView) -> u64 {
     let bases = witnesses.iter().filter_map(|witness| match &witness.answer {
         Answer::Status(answer) => Some(answer.base_height),
         _ => None,
@@ -178,13 +181,13 @@ fn history_from(witnesses: &[Witness], status: &StatusView) -> u64 {
 }
 
 /// Returns the local time, in seconds since the Unix epoch.
-fn now() -> u64 {
+fn now_seconds() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
 /// Returns the committee members' names by peer id. The map is empty if the node does not know the committee
 /// yet.
-fn members(answering: &Answering) -> BTreeMap<String, String> {
+fn member_names_by_peer_id(answering: &RespondingNode) -> BTreeMap<String, String> {
     let view = has_committee(&answering.status).then(|| answering.node.validators().ok()).flatten();
     let members = view.into_iter().flat_map(|view| view.members);
     members.filter_map(|member| Some((member.peer_id?, member.name))).collect()
@@ -192,7 +195,7 @@ fn members(answering: &Answering) -> BTreeMap<String, String> {
 
 /// Returns a warning if the node is on a different network from the wallet. The diagnosis continues
 /// regardless.
-fn other_network_warning(context: &Context, answering: &Answering) -> Option<String> {
+fn other_network_warning(context: &Context, answering: &RespondingNode) -> Option<String> {
     let pinned = Pin::new(&context.wallet().ok()?).read().ok().flatten();
     let network = Network::from(&answering.status);
     if pinned.as_ref() == Some(&network) {

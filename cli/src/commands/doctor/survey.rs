@@ -9,10 +9,10 @@ use synod_api::codes;
 use synod_api::diagnosis::{Answer, Witness, of_network};
 use synod_api::types::StatusView;
 
-use super::now;
+use super::now_seconds;
 use crate::client::locate::{Located, endpoints};
 use crate::client::{CallError, Node};
-use crate::context::{Answering, Context};
+use crate::context::{Context, RespondingNode};
 use crate::failure::Outcome;
 
 /// The timeout for a node's status request. Without it, `synod doctor` would hang on a suspended node, which
@@ -32,15 +32,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Fails if a node's address is invalid, or if the user presses Ctrl-C.
 pub(super) fn query_all(
     context: &Context,
-    answering: &Answering,
+    answering: &RespondingNode,
     names: &BTreeMap<String, String>,
     warnings: &mut Vec<String>,
 ) -> Outcome<Vec<Witness>> {
-    let nodes = nodes(context, answering)?;
+    let nodes = nodes_to_query(context, answering)?;
     let begun = Instant::now();
     loop {
-        let (witnesses, denials) = ask(&nodes, &answering.status)?;
-        let found = of_network(&witnesses, names, now());
+        let (witnesses, denials) = query_statuses(&nodes, &answering.status)?;
+        let found = of_network(&witnesses, names, now_seconds());
         let are_apart = found
             .iter()
             .any(|concern| matches!(concern.code.as_str(), codes::APART | codes::ONE_WAY | codes::SPLIT));
@@ -53,7 +53,7 @@ pub(super) fn query_all(
 }
 
 /// Returns the nodes to query, with their names where known. The node that has already responded comes first.
-fn nodes(context: &Context, answering: &Answering) -> Outcome<Vec<(Option<String>, Located)>> {
+fn nodes_to_query(context: &Context, answering: &RespondingNode) -> Outcome<Vec<(Option<String>, Located)>> {
     let status = &answering.status;
     let here = Located { url: answering.node.url().clone(), how_to_start: String::new() };
     let mut nodes = vec![(Some(status.name.clone()), here)];
@@ -69,7 +69,10 @@ fn nodes(context: &Context, answering: &Answering) -> Outcome<Vec<(Option<String
     Ok(nodes)
 }
 
-fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Vec<Witness>, Vec<String>)> {
+fn query_statuses(
+    nodes: &[(Option<String>, Located)],
+    first: &StatusView,
+) -> Outcome<(Vec<Witness>, Vec<String>)> {
     let response = std::thread::scope(|scope| {
         let ask = |node: &Located| {
             let node = Node::new(node.clone());

@@ -13,7 +13,7 @@ use super::ethereum_genesis;
 use crate::amount::doubt;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::settings::recipient;
+use crate::settings::resolve_recipient;
 use crate::table::Mark;
 
 /// The maximum size of an allocation file, in bytes. This is enough for two million accounts.
@@ -52,7 +52,7 @@ impl<'a> Allocation<'a> {
         let account = unquoted(account);
         let amount = unquoted(amount);
         self.doubt = self.doubt.take().or_else(|| doubt(amount));
-        let address = recipient(self.context, account, false)?;
+        let address = resolve_recipient(self.context, account, false)?;
         let amount =
             parse_amount(amount).map_err(|error| Failure::usage(codes::BAD_AMOUNT, error.to_string()))?;
         if self.balances.insert(address, amount).is_some() {

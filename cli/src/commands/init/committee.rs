@@ -14,9 +14,9 @@ use synod_types::PublicKey;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
 
-use crate::choice::orderings;
+use crate::choice::ordering_parser;
 use crate::failure::{Failure, Outcome};
-use crate::members::{parse_key, too_many};
+use crate::members::{parse_key, too_many_members_problem};
 use crate::wallet::names::{Name, NameError};
 
 /// The `synod init` flags that select the consensus protocol and the first committee.
@@ -25,7 +25,7 @@ use crate::wallet::names::{Name, NameError};
 #[group(id = "committee", multiple = true)]
 pub(super) struct CommitteeOptions {
     /// Consensus protocol that orders the transactions [default: pow]
-    #[arg(long, value_name = "ORDERING", value_parser = orderings())]
+    #[arg(long, value_name = "ORDERING", value_parser = ordering_parser())]
     pub(super) ordering: Option<Ordering>,
     /// Add a committee member by the public key that its `synod validator key` printed; can be repeated
     #[arg(long = "member", value_name = "NAME=KEY")]
@@ -78,13 +78,13 @@ impl CommitteeOptions {
         let named =
             self.members.iter().map(|member| Member { name: member.name.to_string(), key: member.key });
         let members: Vec<Member> = own.chain(named).collect();
-        check(members.len(), ordering, model)?;
+        check_committee_size(members.len(), ordering, model)?;
         Ok(members)
     }
 }
 
 /// Rejects a committee size that tolerates no faults, or no more faults than a smaller committee.
-fn check(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
+fn check_committee_size(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
     let refused = |problem: String| {
         Failure::usage(codes::BAD_COMMITTEE, problem).hint(
             "--node NAME=IP:PORT creates a member here; --member NAME=KEY adds a member whose key \
@@ -97,10 +97,12 @@ fn check(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
             "{members} members tolerate f = ⌊({members} − 1) / 2⌋ = 0 failures: add {} more, since one failure needs 2·1 + 1 = 3 members",
             3 - members
         ))),
-        (FaultModel::Crash, _) if ordering == Ordering::FastPaxos => check_fast(members).map_err(refused),
+        (FaultModel::Crash, _) if ordering == Ordering::FastPaxos => {
+            check_fast_paxos_size(members).map_err(refused)
+        }
         // Each EPaxos member proposes for its own clients, so an even size is also useful.
         (FaultModel::Crash, _) if ordering == Ordering::EPaxos => {
-            too_many(ordering.name(), members).map_or(Ok(()), |problem| Err(refused(problem)))
+            too_many_members_problem(ordering.name(), members).map_or(Ok(()), |problem| Err(refused(problem)))
         }
         (FaultModel::Crash, _) if members.is_multiple_of(2) => Err(refused(format!(
             "{members} members tolerate f = ⌊({members} − 1) / 2⌋ = {faults} failures, as {} do, but a majority is {} instead of {}: use {} or {}",
@@ -119,7 +121,7 @@ fn check(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
 ///
 /// The fast path must still work with one failed member. The committee must also tolerate more failures than
 /// it would with one member fewer, either on the fast path or on the classic path.
-fn check_fast(members: usize) -> Result<(), String> {
+fn check_fast_paxos_size(members: usize) -> Result<(), String> {
     let tolerates = |members: usize| {
         let quorums = fast_paxos::Quorums::new(members, (members - 1) / 2);
         (members - quorums.classic, members - quorums.fast)
@@ -148,10 +150,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_size_is_refused_with_its_arithmetic() {
+    fn an_unsuitable_committee_size_is_rejected_with_the_fault_tolerance_calculation() {
         let rejection = |members, ordering| {
             let model = fault_model(ordering).unwrap();
-            check(members, ordering, model).err().map(|failure| failure.to_string())
+            check_committee_size(members, ordering, model).err().map(|failure| failure.to_string())
         };
         for (members, ordering, part) in [
             (3, Ordering::Pbft, "3·1 + 1 = 4"),

@@ -8,8 +8,8 @@ use synod_types::{ForkName, Genesis};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
-use crate::rules::{parse_node_name, parse_peer, setting};
-use crate::settings::recipient;
+use crate::rules::{parse_node_name, parse_peer, parse_setting_value};
+use crate::settings::resolve_recipient;
 
 /// The `synod init` flags for allowlists, fees and block limits.
 #[derive(Debug, Default, PartialEq, Args)]
@@ -20,7 +20,7 @@ pub(super) struct RuleOptions {
     #[arg(long)]
     closed: bool,
     /// Allow a non-member node to connect to a closed network; can be repeated
-    #[arg(long, value_name = "NAME=PEER_ID", requires = "closed", value_parser = listed_node)]
+    #[arg(long, value_name = "NAME=PEER_ID", requires = "closed", value_parser = parse_listed_node)]
     allow_node: Vec<(String, NodeId)>,
     /// Restrict sending to allowlisted accounts, and allow this account; can be repeated
     #[arg(long, value_name = "ACCOUNT")]
@@ -36,29 +36,29 @@ pub(super) struct RuleOptions {
     #[arg(long)]
     mintable: bool,
     /// Minimum base fee per unit of gas [default: 1gwei]
-    #[arg(long, value_name = "FEE", value_parser = |text: &str| setting("base_fee_floor", text))]
+    #[arg(long, value_name = "FEE", value_parser = |text: &str| parse_setting_value("base_fee_floor", text))]
     base_fee_floor: Option<Setting>,
     /// Gas per second above which the base fee rises [default: 50000000]
-    #[arg(long, value_name = "GAS", value_parser = |text: &str| setting("target_gas_per_second", text))]
+    #[arg(long, value_name = "GAS", value_parser = |text: &str| parse_setting_value("target_gas_per_second", text))]
     target_gas_per_second: Option<Setting>,
     /// Interval between base fee adjustments, in milliseconds [default: 2000]
-    #[arg(long, value_name = "MS", value_parser = |text: &str| setting("fee_period_ms", text))]
+    #[arg(long, value_name = "MS", value_parser = |text: &str| parse_setting_value("fee_period_ms", text))]
     fee_period_ms: Option<Setting>,
     /// Gas limit of a block [default: 100000000]
-    #[arg(long, value_name = "GAS", value_parser = |text: &str| setting("block_gas", text))]
+    #[arg(long, value_name = "GAS", value_parser = |text: &str| parse_setting_value("block_gas", text))]
     block_gas: Option<Setting>,
     /// Maximum size of a block [default: 4MiB]
-    #[arg(long, value_name = "SIZE", value_parser = |text: &str| setting("block_bytes", text))]
+    #[arg(long, value_name = "SIZE", value_parser = |text: &str| parse_setting_value("block_bytes", text))]
     block_bytes: Option<Setting>,
     /// Maximum number of transactions in a block [default: 10000]
-    #[arg(long, value_name = "COUNT", value_parser = |text: &str| setting("block_transactions", text))]
+    #[arg(long, value_name = "COUNT", value_parser = |text: &str| parse_setting_value("block_transactions", text))]
     block_transactions: Option<Setting>,
     /// Reject Ethereum transactions, and accept only native ones
     #[arg(long, conflicts_with = "unprotected_transactions")]
     no_ethereum_transactions: bool,
 }
 
-fn listed_node(text: &str) -> Result<(String, NodeId), String> {
+fn parse_listed_node(text: &str) -> Result<(String, NodeId), String> {
     let (name, peer) = text.split_once('=').ok_or("write NAME=PEER_ID")?;
     Ok((parse_node_name(name)?, parse_peer(peer)?))
 }
@@ -113,7 +113,7 @@ impl RuleOptions {
         }
         for (accounts, role) in [(&self.allow_account, Role::Send), (&self.allow_deployer, Role::Deploy)] {
             for account in accounts {
-                consortium.accounts.insert(recipient(context, account, false)?, role);
+                consortium.accounts.insert(resolve_recipient(context, account, false)?, role);
             }
         }
         if self.free && consortium.accounts.is_empty() {

@@ -38,16 +38,17 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
     let Members(alloc) = match all.iter().find(|(name, _)| name == "alloc") {
         Some((_, alloc)) => parse(alloc.get())?,
         None if all.iter().all(|(name, _)| name.parse::<Address>().is_ok()) => Members(all),
-        None => return Err(refused("the file has no \"alloc\" section")),
+        None => return Err(bad_alloc_failure("the file has no \"alloc\" section")),
     };
     let mut accounts = Accounts::default();
     let mut seen = std::collections::BTreeSet::new();
     for (name, value) in alloc {
-        let address: Address = name.parse().map_err(|_| refused(format!("{name:?} is not an address")))?;
+        let address: Address =
+            name.parse().map_err(|_| bad_alloc_failure(format!("{name:?} is not an address")))?;
         if !seen.insert(address) {
             return Err(Failure::usage(codes::FUNDED_TWICE, format!("{address} is listed twice")));
         }
-        let (balance, contract) = account(value).map_err(|failure| failure.at(&address.to_string()))?;
+        let (balance, contract) = parse_account(value).map_err(|failure| failure.at(&address.to_string()))?;
         if !balance.is_zero() {
             accounts.balances.insert(address, balance);
         }
@@ -55,10 +56,10 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
             accounts.contracts.insert(address, contract);
         }
     }
-    if seen.is_empty() { Err(refused("the file lists no accounts")) } else { Ok(accounts) }
+    if seen.is_empty() { Err(bad_alloc_failure("the file lists no accounts")) } else { Ok(accounts) }
 }
 
-fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
+fn parse_account(json: &RawValue) -> Outcome<(U256, Contract)> {
     let mut balance = U256::ZERO;
     let mut contract = Contract::default();
     for (name, value) in
@@ -66,17 +67,21 @@ fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
     {
         match name.as_str() {
             "balance" => {
-                balance = number(value).ok_or_else(|| refused("its balance is not a whole number of wei"))?;
+                balance = parse_number(value)
+                    .ok_or_else(|| bad_alloc_failure("its balance is not a whole number of wei"))?;
             }
             "nonce" => {
-                let nonce = number(value).and_then(|nonce| nonce.try_into().ok());
-                contract.nonce = nonce.ok_or_else(|| refused("its nonce is not a number below 2^64"))?;
+                let nonce = parse_number(value).and_then(|nonce| nonce.try_into().ok());
+                contract.nonce =
+                    nonce.ok_or_else(|| bad_alloc_failure("its nonce is not a number below 2^64"))?;
             }
-            "code" => contract.code = parse(value.get()).map_err(|_| refused("its code is not hex"))?,
-            "storage" => contract.storage = storage(value)?,
+            "code" => {
+                contract.code = parse(value.get()).map_err(|_| bad_alloc_failure("its code is not hex"))?
+            }
+            "storage" => contract.storage = parse_storage(value)?,
             "comment" | "privateKey" | "secretKey" => {}
             _ => {
-                return Err(refused(format!(
+                return Err(bad_alloc_failure(format!(
                     "unknown field {name:?}; expected balance, nonce, code or storage"
                 )));
             }
@@ -92,15 +97,15 @@ fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
     Ok((balance, contract))
 }
 
-fn storage(json: &RawValue) -> Outcome<BTreeMap<B256, B256>> {
+fn parse_storage(json: &RawValue) -> Outcome<BTreeMap<B256, B256>> {
     let mut slots = BTreeMap::new();
     for (name, value) in parse::<Members<'_>>(json.get())?.0 {
-        let value = parse::<String>(value.get()).ok().and_then(|value| word(&value));
-        let (slot, value) = word(&name).zip(value).ok_or_else(|| {
-            refused(format!("slot {name:?}: a slot and its value are at most 64 hex digits"))
+        let value = parse::<String>(value.get()).ok().and_then(|value| parse_word(&value));
+        let (slot, value) = parse_word(&name).zip(value).ok_or_else(|| {
+            bad_alloc_failure(format!("slot {name:?}: a slot and its value are at most 64 hex digits"))
         })?;
         if slots.insert(slot, value).is_some() {
-            return Err(refused(format!("slot {name:?} is listed twice")));
+            return Err(bad_alloc_failure(format!("slot {name:?} is listed twice")));
         }
     }
     slots.retain(|_, value| !value.is_zero());
@@ -109,30 +114,30 @@ fn storage(json: &RawValue) -> Outcome<BTreeMap<B256, B256>> {
 
 /// Parses a decimal or `0x`-prefixed hex integer. JSON numbers are parsed from their digits, because
 /// conversion to a float would round them.
-fn number(json: &RawValue) -> Option<U256> {
+fn parse_number(json: &RawValue) -> Option<U256> {
     let text = json.get().trim_matches('"');
     match text.strip_prefix("0x").or(text.strip_prefix("0X")) {
-        Some(hex) => digits(hex, 16),
+        Some(hex) => parse_digits(hex, 16),
         None if text.is_empty() => None,
-        None => digits(text, 10),
+        None => parse_digits(text, 10),
     }
 }
 
 /// Parses a 32-byte hex word, with or without `0x`. Shorter values are left-padded with zeros, as in geth.
-fn word(text: &str) -> Option<B256> {
-    digits(text.strip_prefix("0x").unwrap_or(text), 16).map(B256::from)
+fn parse_word(text: &str) -> Option<B256> {
+    parse_digits(text.strip_prefix("0x").unwrap_or(text), 16).map(B256::from)
 }
 
-fn digits(text: &str, radix: u32) -> Option<U256> {
+fn parse_digits(text: &str, radix: u32) -> Option<U256> {
     let is_plain = text.chars().all(|digit| digit.is_digit(radix));
     if is_plain { U256::from_str_radix(text, u64::from(radix)).ok() } else { None }
 }
 
 fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Outcome<T> {
-    serde_json::from_str(json).map_err(|error| refused(error.to_string()))
+    serde_json::from_str(json).map_err(|error| bad_alloc_failure(error.to_string()))
 }
 
-fn refused(problem: impl Into<String>) -> Failure {
+fn bad_alloc_failure(problem: impl Into<String>) -> Failure {
     Failure::usage(codes::BAD_ALLOC, problem.into())
         .hint(r#"a geth or Besu genesis has {"alloc": {"0x…": {"balance": "0x…", "code": "0x…"}}}"#)
 }
@@ -188,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_account_is_refused_by_its_address() {
+    fn an_invalid_account_is_rejected_with_its_address_in_the_error() {
         for members in [
             r#""balance": "1.5""#,
             r#""balance": 1e21"#,

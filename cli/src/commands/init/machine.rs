@@ -11,9 +11,9 @@ use synod_types::genesis::{CREATE2_DEPLOYER, Contract};
 use synod_types::rules::{Setting, Settings};
 use synod_types::{Address, ForkName, Genesis};
 
-use crate::choice::forks;
+use crate::choice::fork_parser;
 use crate::failure::{Failure, Outcome};
-use crate::rules::setting;
+use crate::rules::parse_setting_value;
 
 /// The `synod init` flags that configure the EVM.
 #[derive(Debug, Default, PartialEq, Args)]
@@ -21,13 +21,13 @@ use crate::rules::setting;
 #[group(id = "machine", multiple = true)]
 pub(super) struct MachineOptions {
     /// EVM fork; releases before 0.3.0 can join only a cancun network [default: osaka]
-    #[arg(long, value_parser = forks())]
+    #[arg(long, value_parser = fork_parser())]
     fork: Option<ForkName>,
     /// Maximum gas limit of a transaction; Ethereum uses 16777216 [default: the block gas limit]
-    #[arg(long, value_name = "GAS", value_parser = |text: &str| setting("transaction_gas", text))]
+    #[arg(long, value_name = "GAS", value_parser = |text: &str| parse_setting_value("transaction_gas", text))]
     transaction_gas: Option<Setting>,
     /// The maximum size of a contract's code, up to 64KiB [default: 24KiB]
-    #[arg(long, value_name = "SIZE", value_parser = |text: &str| setting("code_bytes", text))]
+    #[arg(long, value_name = "SIZE", value_parser = |text: &str| parse_setting_value("code_bytes", text))]
     code_bytes: Option<Setting>,
     /// Accept transactions without a chain id, as needed to deploy Multicall3
     ///

@@ -47,7 +47,7 @@ use crate::output::{count, shell_word, shown};
 use crate::ownership::keeping_owner;
 use crate::review::{AccountKind, Review, check_native_payer};
 use crate::settings::SettingsOptions;
-use crate::setup::checks::{check, joined_genesis, refuse_mining};
+use crate::setup::checks::{check, read_genesis_to_join, refuse_mining};
 use crate::setup::nodes::{MadeNode, NodeAddress, Nodes};
 use crate::setup::state::StateFile;
 use crate::setup::{allow_command, invited};
@@ -102,7 +102,7 @@ pub(crate) struct Init {
 
 /// The output of `synod init`.
 #[derive(Debug, Serialize)]
-struct Made {
+struct InitReport {
     created: bool,
     chain_id: u64,
     genesis_hash: String,
@@ -156,12 +156,12 @@ impl Init {
     /// Fails without writing anything if the options are invalid or the files already exist. Also fails on an
     /// I/O error.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        keeping_owner(&self.folder.clone(), || self.make(context))
+        keeping_owner(&self.folder.clone(), || self.create_nodes(context))
     }
 
-    fn make(mut self, context: &Context) -> Outcome<()> {
+    fn create_nodes(mut self, context: &Context) -> Outcome<()> {
         let created = self.genesis.is_none() && self.invitation.is_none();
-        let state = self.state()?;
+        let state = self.read_state_file()?;
         let mut warnings = Vec::new();
         let is_own_money = created && state.is_none();
         let joined = match &self.invitation {
@@ -169,11 +169,11 @@ impl Init {
                 self.settings.peers.extend(invitation.configured_peers().cloned());
                 Some(invited::genesis(context, invitation, self.genesis.as_deref())?.0)
             }
-            None => self.genesis.as_deref().map(joined_genesis).transpose()?,
+            None => self.genesis.as_deref().map(read_genesis_to_join).transpose()?,
         };
         let ordering = joined.as_ref().map_or_else(|| self.committee.ordering(), |genesis| genesis.ordering);
         if ordering.has_committee() {
-            refuse_mining(ordering, &self.settings.of_mining())?;
+            refuse_mining(ordering, &self.settings.mining_flags())?;
         }
         let nodes = Nodes::plan(&self.folder, &self.nodes, &self.settings, self.address.clone());
         // The keys come first, because a new genesis contains the members' public keys.
@@ -194,7 +194,7 @@ impl Init {
             }
         };
         let target = check(&genesis)?;
-        match public_money(&genesis) {
+        match public_key_funding_problem(&genesis) {
             Some(problem) if is_own_money => return Err(Failure::usage(codes::GENESIS, problem)),
             // Only warn about inherited balances. Anyone can pay an account whose key is public, and that
             // must not block a recovery.
@@ -208,8 +208,8 @@ impl Init {
         let settings = self.settings.resolve(context, false)?;
         let nodes = nodes.configure(settings, &genesis)?;
         // Finish all checks before asking for a new password or writing any file.
-        nodes.demand_free()?;
-        let whose = nodes.whose();
+        nodes.require_unused_directories()?;
+        let whose = nodes.key_description();
         let password =
             nodes.need_password().then(|| self.password.choose(whose, &context.output)).transpose()?;
         let progress = context.output.progress("encrypting keys");
@@ -226,15 +226,15 @@ impl Init {
             warnings.extend(consortium::warnings(&genesis));
         }
         let hash = genesis.hash();
-        let local = nodes.local();
+        let local = nodes.local_node();
         let switch_wallet = match &local {
-            None => local_node::switch_command(hash, Some("URL")),
+            None => local_node::switch_network_command(hash, Some("URL")),
             Some((folder, rpc)) => match record_first_node(context, hash, folder, rpc) {
-                Ok(true) => local_node::switch_command(hash, None),
-                Ok(false) => local_node::switch_command(hash, Some(rpc)),
+                Ok(true) => local_node::switch_network_command(hash, None),
+                Ok(false) => local_node::switch_network_command(hash, Some(rpc)),
                 Err(failure) => {
                     warnings.push(format!("the wallet will need --rpc to find this node: {failure}"));
-                    local_node::switch_command(hash, Some(rpc))
+                    local_node::switch_network_command(hash, Some(rpc))
                 }
             },
         };
@@ -242,7 +242,7 @@ impl Init {
         for warning in &warnings {
             context.output.warning(warning);
         }
-        context.output.result(&Made {
+        context.output.result(&InitReport {
             created,
             chain_id: genesis.chain_id,
             genesis_hash: hash.to_string(),
@@ -260,7 +260,7 @@ impl Init {
             fork: genesis.fork,
             contracts: genesis.contracts.values().filter(|contract| !contract.code.is_empty()).count(),
             consortium: genesis.consortium.clone(),
-            mines: nodes.mine(),
+            mines: nodes.any_node_mines(),
             nodes: made,
             switch_wallet,
             rpc,
@@ -271,9 +271,11 @@ impl Init {
 
     /// Reads the state exported from an old network, if `--state` or `--alloc-file` names such a file. The
     /// new network then defaults to the old network's consensus protocol.
-    fn state(&mut self) -> Outcome<Option<StateFile>> {
-        let path =
-            self.state.take().or_else(|| self.network.alloc_file.take_if(|path| StateFile::is_at(path)));
+    fn read_state_file(&mut self) -> Outcome<Option<StateFile>> {
+        let path = self
+            .state
+            .take()
+            .or_else(|| self.network.alloc_file.take_if(|path| StateFile::is_state_file(path)));
         let Some(path) = path else { return Ok(None) };
         if self.machine != MachineOptions::default() || self.rules != RuleOptions::default() {
             let message =
@@ -324,13 +326,13 @@ fn account_kinds(context: &Context) -> BTreeMap<Address, AccountKind> {
 }
 
 /// Returns a message if the genesis funds a test account whose private key is publicly known.
-fn public_money(genesis: &Genesis) -> Option<String> {
+fn public_key_funding_problem(genesis: &Genesis) -> Option<String> {
     let address = genesis.alloc.keys().find(|address| synod_testnet::accounts::is_public(address))?;
     let address = synod_types::address::format_address(address);
     Some(format!("alloc: the key of {address} is public, so anyone could spend its balance"))
 }
 
-impl fmt::Display for Made {
+impl fmt::Display for InitReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = if self.created { "a new network" } else { "a node of an existing network" };
         writeln!(formatter, "✓ {what}: chain {}, genesis {}", self.chain_id, self.genesis_hash)?;
@@ -384,12 +386,12 @@ impl fmt::Display for Made {
             writeln!(formatter, "  node     {} in {}", shown(&node.name), node.folder)?;
             writeln!(formatter, "           {}", node.shown_address())?;
         }
-        self.next_steps(formatter)
+        self.write_next_steps(formatter)
     }
 }
 
-impl Made {
-    fn next_steps(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl InitReport {
+    fn write_next_steps(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.nodes.as_slice() {
             [node] => {
                 let idle = self.created && self.mining.is_some() && !self.mines;
@@ -410,7 +412,7 @@ impl Made {
         if !self.created {
             let rpc = shell_word(self.rpc.as_deref().unwrap_or("URL"));
             write!(formatter, "To see when the node has caught up:\n  synod chain status --rpc {rpc}")?;
-            return self.wait_for_a_vote(formatter);
+            return self.write_committee_join_steps(formatter);
         }
         if let [node] = self.nodes.as_slice() {
             writeln!(formatter, "To print an invitation code for other nodes:")?;
@@ -425,7 +427,7 @@ impl Made {
     }
 
     /// Prints the commands that add a new node to the committee, unless the node is already a member.
-    fn wait_for_a_vote(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn write_committee_join_steps(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Some(committee), [node]) = (&self.committee, self.nodes.as_slice()) else { return Ok(()) };
         let Some(key) = node.validator_key else { return Ok(()) };
         if committee.members.iter().any(|member| member.key == key) {

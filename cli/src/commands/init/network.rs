@@ -53,14 +53,14 @@ pub(super) struct NetworkOptions {
     #[arg(long, value_name = "FILE")]
     pub(super) alloc_file: Option<PathBuf>,
     /// Decimal separator in the --alloc-file table, if it cannot be detected from the amounts
-    #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK", requires = "alloc_file")]
+    #[arg(long, value_parser = crate::wallet::values::decimal_mark_parser(), ignore_case = true, value_name = "MARK", requires = "alloc_file")]
     decimal: Option<crate::table::Mark>,
     /// Target interval between blocks, in seconds [default: 30]
-    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::whole_seconds_parser::<u32>(1..=86_400))]
     spacing: Option<u32>,
     /// Difficulty half-life: a block this many seconds late halves the difficulty [default: 120 times
     /// --spacing]
-    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=31_536_000))]
+    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::whole_seconds_parser::<u32>(1..=31_536_000))]
     half_life: Option<u32>,
     /// Initial difficulty, in expected hashes per block [default: calibrated to this machine and --spacing]
     #[arg(long, value_name = "HASHES", conflicts_with = "bits", value_parser = clap::value_parser!(u64).range(1..))]
@@ -109,12 +109,15 @@ impl NetworkOptions {
         let mut salt = B256::ZERO;
         random(salt.as_mut_slice())?;
         let (pow, measured) = if ordering.has_committee() {
-            refuse_mining(ordering, &self.of_mining())?;
+            refuse_mining(ordering, &self.mining_flags())?;
             (ProofOfWork::testnet(UNUSED_BITS), None)
         } else {
             self.proof_of_work(context, miners)?
         };
-        self.time.and_then(|time| too_late(time, now())).iter().for_each(|late| context.output.warning(late));
+        self.time
+            .and_then(|time| future_genesis_warning(time, now()))
+            .iter()
+            .for_each(|late| context.output.warning(late));
         let genesis = Genesis {
             chain_id: self.chain_id.map_or_else(random_chain_id, Ok)?,
             salt,
@@ -137,7 +140,7 @@ impl NetworkOptions {
     }
 
     /// Returns each flag that requires proof of work, paired with whether the user passed it.
-    fn of_mining(&self) -> [(&'static str, bool); 7] {
+    fn mining_flags(&self) -> [(&'static str, bool); 7] {
         [
             ("--spacing", self.spacing.is_some()),
             ("--half-life", self.half_life.is_some()),
@@ -160,7 +163,7 @@ impl NetworkOptions {
             .map_err(|_| Failure::usage(codes::BAD_AMOUNT, "--reward: the amount is too large"))?;
         let defaults = ProofOfWork::of_new_network(Ordering::Pow, target.to_compact());
         let pow = ProofOfWork {
-            limit_bits: of_difficulty(easiest).to_compact(),
+            limit_bits: target_for_difficulty(easiest).to_compact(),
             spacing_seconds,
             half_life_seconds: self
                 .half_life
@@ -186,7 +189,7 @@ impl NetworkOptions {
             return Ok((target, None));
         }
         if let Some(hashes) = self.difficulty {
-            return Ok((of_difficulty(U256::from(hashes)), None));
+            return Ok((target_for_difficulty(U256::from(hashes)), None));
         }
         let progress = context.output.progress("measuring this machine's hash rate");
         let rate_per_thread = measure(Kernel::best(), 1, CALIBRATION).per_second().max(1.0);
@@ -194,12 +197,12 @@ impl NetworkOptions {
         let hashes = (rate_per_thread * miners as f64 * f64::from(spacing)).clamp(2.0, 1e18);
         let threads = if miners == 1 { "one thread".to_owned() } else { format!("{miners} threads") };
         let measured = format!("for {threads} at this machine's {}", hash_rate(rate_per_thread as u64));
-        Ok((of_difficulty(U256::from(hashes as u64)), Some(measured)))
+        Ok((target_for_difficulty(U256::from(hashes as u64)), Some(measured)))
     }
 }
 
 /// Returns the target that a miner meets once in `hashes` attempts on average.
-fn of_difficulty(hashes: U256) -> Target {
+fn target_for_difficulty(hashes: U256) -> Target {
     Target::at_least_one(U256::MAX / hashes.max(U256::from(2)))
 }
 
@@ -215,7 +218,7 @@ fn now() -> UnixMillis {
 }
 
 /// Returns a warning if the genesis `time` (in seconds) is further in the future than clock skew can explain.
-fn too_late(time: u64, now: UnixMillis) -> Option<String> {
+fn future_genesis_warning(time: u64, now: UnixMillis) -> Option<String> {
     const CLOCKS_DIFFER_SECONDS: u64 = 10;
     let ahead = time.checked_sub(now.seconds()).filter(|ahead| *ahead > CLOCKS_DIFFER_SECONDS)?;
     Some(format!(
@@ -238,7 +241,10 @@ mod tests {
     #[test]
     fn a_genesis_time_in_the_future_gets_a_warning() {
         let now = UnixMillis(1_000_000);
-        assert_eq!((too_late(1, now), too_late(1_005, now)), (None, None));
-        assert!(too_late(4_600, now).is_some_and(|warning| warning.contains("60 minutes in the future")));
+        assert_eq!((future_genesis_warning(1, now), future_genesis_warning(1_005, now)), (None, None));
+        assert!(
+            future_genesis_warning(4_600, now)
+                .is_some_and(|warning| warning.contains("60 minutes in the future"))
+        );
     }
 }

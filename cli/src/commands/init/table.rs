@@ -12,7 +12,7 @@ use synod_types::{Address, U256};
 use crate::amount::Units;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::settings::recipient;
+use crate::settings::resolve_recipient;
 use crate::table::{Mark, Reader, Table};
 
 /// The maximum number of accounts in an allocation table.
@@ -46,7 +46,7 @@ pub(super) fn add(
 ) -> Outcome<()> {
     let file = path.display().to_string();
     let units = Units::of_coin();
-    let resolve = |name: &str| recipient(context, name, false);
+    let resolve = |name: &str| resolve_recipient(context, name, false);
     let table = Reader::new(&units, decimal, MOST_ROWS, &resolve).read(text);
     let Table { rows, mut faults, doubt, ignored } = table.map_err(|failure| failure.at(&file))?;
     for row in rows {

@@ -30,7 +30,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::node_start;
 use crate::ownership::keeping_owner;
-use crate::settings::{SettingsOptions, reward_variable};
+use crate::settings::{SettingsOptions, reward_account_from_env};
 use crate::setup::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
 use crate::setup::{checks, invited};
 use crate::wallet::keystore::random_secret;
@@ -74,14 +74,16 @@ impl Join {
     /// # Errors
     /// Fails if no peer provides the genesis, the data directory cannot be created, or the node fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        let folder =
-            self.folder.clone().map_or_else(|| local_node::usual_folder(self.invitation.genesis), Ok)?;
+        let folder = self
+            .folder
+            .clone()
+            .map_or_else(|| local_node::default_data_directory(self.invitation.genesis), Ok)?;
         keeping_owner(&folder, || self.run_in(context, folder.clone()))
     }
 
     fn run_in(self, context: &Context, folder: PathBuf) -> Outcome<()> {
         let mut settings = self.settings.clone().resolve(context, false)?;
-        reward_variable(context, false)?;
+        reward_account_from_env(context, false)?;
         settings.announce.extend(self.address.as_ref().map(Endpoint::to_string));
         if home::is_locked(&folder) {
             return Err(node_start::failure(&NodeError::from(HomeError::Locked(folder)).into()));
@@ -99,7 +101,7 @@ impl Join {
             invited::genesis(context, &self.invitation, kept.as_deref().or(self.genesis.as_deref()))?;
         let password = match kept {
             Some(_) => self.password.ask("the node's key")?,
-            None => self.make_folder(context, &folder, &genesis)?,
+            None => self.create_data_directory(context, &folder, &genesis)?,
         };
 
         let (mut config, _) = node_start::read(&folder.join(CONFIG_FILE))?;
@@ -140,12 +142,12 @@ impl Join {
         drop(genesis);
         context.output.result_and_stay(&joined)?;
 
-        let client = context.within(local_url(config.rpc.listen)).node()?;
+        let client = context.nested_for_node(local_url(config.rpc.listen)).node()?;
         let output = context.output;
         let joined = &joined;
         let (running, ended) = sync_channel(0);
         std::thread::scope(|scope| {
-            scope.spawn(move || report::follow(output, &client, joined, &ended));
+            scope.spawn(move || report::print_node_progress(output, &client, joined, &ended));
             // This sender is dropped when the node stops, which ends the reporting thread.
             let _running = running;
             synod_node::run::run(config, Some(password), Some(Path::new(&joined.log)))
@@ -155,12 +157,17 @@ impl Join {
 
     /// Creates the data directory like `synod init`, but picks free ports. Returns the password of the node's
     /// keys.
-    fn make_folder(&self, context: &Context, folder: &Path, genesis: &Genesis) -> Outcome<Password> {
+    fn create_data_directory(
+        &self,
+        context: &Context,
+        folder: &Path,
+        genesis: &Genesis,
+    ) -> Outcome<Password> {
         checks::check(genesis)?;
         let mut options = self.settings.clone();
         let usual = Config::default();
         if genesis.ordering.has_committee() {
-            checks::refuse_mining(genesis.ordering, &options.of_mining())?;
+            checks::refuse_mining(genesis.ordering, &options.mining_flags())?;
         }
         if self.folder.is_none() {
             // A node is normally named after its directory, but the default directory has the same name on
@@ -171,25 +178,26 @@ impl Join {
         }
         options.peers.extend(self.invitation.configured_peers().cloned());
         if options.p2p_listen.is_empty() && self.address.is_none() {
-            options.p2p_listen = all_interfaces(free_from((Ipv4Addr::UNSPECIFIED, PEER_PORT).into()).port());
+            options.p2p_listen =
+                all_interfaces(next_free_address((Ipv4Addr::UNSPECIFIED, PEER_PORT).into()).port());
         }
         let nodes = Nodes::plan(folder, &[], &options, self.address.clone());
         let mut settings = options.resolve(context, false)?;
-        settings.reward_to = settings.reward_to.or(reward_variable(context, false)?);
+        settings.reward_to = settings.reward_to.or(reward_account_from_env(context, false)?);
         if settings.mine.is_some_and(|threads| threads > 0) && settings.reward_to.is_none() {
             return Err(Failure::usage(codes::CONFIG, "--mine needs --reward-to ACCOUNT")
                 .hint("create an account with `synod wallet new NAME`"));
         }
-        settings.rpc.get_or_insert_with(|| free_from(usual.rpc.listen));
-        settings.web.get_or_insert_with(|| free_from(usual.web.listen));
+        settings.rpc.get_or_insert_with(|| next_free_address(usual.rpc.listen));
+        settings.web.get_or_insert_with(|| next_free_address(usual.web.listen));
         let nodes = nodes
             .with_keys(genesis.ordering.has_committee(), &self.password)?
             .configure(settings, genesis)?;
-        nodes.demand_free()?;
+        nodes.require_unused_directories()?;
         let password = if nodes.need_password() {
-            self.password.choose(nodes.whose(), &context.output)?
+            self.password.choose(nodes.key_description(), &context.output)?
         } else {
-            self.password.ask(nodes.whose())?
+            self.password.ask(nodes.key_description())?
         };
         nodes.write(genesis, Some(&password))?;
         Ok(password)
@@ -204,14 +212,14 @@ fn connect_wallet(context: &Context, config: &Config, genesis: &Genesis) -> Outc
     local_node::record(hash, &config.folder, &rpc)?;
     let network = Network { chain_id: genesis.chain_id, genesis_hash: hash, testnet: false };
     let is_other = Pin::new(&context.wallet()?).check(&network, None).is_err();
-    Ok(is_other.then(|| local_node::switch_command(hash, Some(&rpc))))
+    Ok(is_other.then(|| local_node::switch_network_command(hash, Some(&rpc))))
 }
 
 /// Returns `usual` if its port is free, and otherwise the address with the next free port.
 ///
 /// The node binds the port only some seconds later. To keep a concurrent `synod join` from choosing it too,
 /// this process holds the loopback UDP port with the same number as a lock.
-fn free_from(usual: SocketAddr) -> SocketAddr {
+fn next_free_address(usual: SocketAddr) -> SocketAddr {
     let mut addresses = (0..PORTS).map(|step| SocketAddr::new(usual.ip(), usual.port() + step));
     let lock = |port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).map(std::mem::forget).is_ok();
     let is_free = |address: &SocketAddr| {

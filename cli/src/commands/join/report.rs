@@ -19,9 +19,9 @@ use synod_wallet::text::bar;
 use crate::client::Node;
 use crate::client::local_address::local_url;
 use crate::mining::earnings::Earnings;
-use crate::notices::{Notice, Notices, name_directory};
+use crate::notices::{Notice, Notices, insert_data_directory};
 use crate::output::{Output, count, shell_word};
-use crate::reach::{ASK_FOR_BLOCKS, left_behind, lowest_peer};
+use crate::reach::{ASK_FOR_BLOCKS, left_behind_warning, lowest_peer_height};
 use crate::setup::{allow_command, nodes::CONFIG_FILE};
 use crate::wallet::draft::Wei;
 
@@ -159,7 +159,7 @@ impl State {
             ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
         } else if status.is_fetching_headers() {
             ("syncing", format!("at block {height}; fetching the headers of a longer chain"))
-        } else if let Some(behind) = left_behind(status, lowest) {
+        } else if let Some(behind) = left_behind_warning(status, lowest) {
             ("behind", format!("{behind}\n  {ASK_FOR_BLOCKS}"))
         } else {
             let mined = status
@@ -207,19 +207,19 @@ struct EarningsPoll {
 
 impl EarningsPoll {
     /// Returns the mining earnings if a poll is due and the amounts have changed.
-    fn changed(&mut self, node: &Node, joined: &Joined) -> Option<Earned> {
+    fn poll_if_changed(&mut self, node: &Node, joined: &Joined) -> Option<Earned> {
         if self.read_at.is_some_and(|at| at.elapsed() < Earnings::INTERVAL) {
             return None;
         }
         self.read_at = Some(Instant::now());
-        let earnings = Earnings::ask(node, joined.genesis_hash, joined.reward_to?)?;
+        let earnings = Earnings::fetch(node, joined.genesis_hash, joined.reward_to?)?;
         earnings.differs_from(self.shown.replace(earnings)).then_some(Earned { earnings })
     }
 }
 
 /// Updates a progress line, and prints changes in the node's state, warnings, earnings and reorganisation
 /// losses. Runs until the sender of `ended` is dropped.
-pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Receiver<()>) {
+pub(super) fn print_node_progress(output: Output, node: &Node, joined: &Joined, ended: &Receiver<()>) {
     let progress = output.progress("starting the node");
     let mut seen = "";
     let mut printed_event = "";
@@ -228,8 +228,8 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
     let mut earnings = EarningsPoll::default();
     while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
         let Ok(mut status) = node.status_within(LINES) else { continue };
-        name_directory(&mut status, &joined.folder);
-        let state = State::of(&status, joined, lowest_peer(node));
+        insert_data_directory(&mut status, &joined.folder);
+        let state = State::of(&status, joined, lowest_peer_height(node));
         progress.say(state.message.lines().next().unwrap_or_default());
         // A node briefly appears ready between its first connection and the first headers, so wait for two
         // polls that agree.
@@ -257,7 +257,7 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
             progress.aside(|| drop(output.result_and_stay(&notice)));
         }
         if matches!(printed_event, "ready" | "alone")
-            && let Some(earned) = earnings.changed(node, joined)
+            && let Some(earned) = earnings.poll_if_changed(node, joined)
         {
             progress.aside(|| drop(output.result_and_stay(&earned)));
         }

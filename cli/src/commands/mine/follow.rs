@@ -62,12 +62,12 @@ impl Follower<'_> {
         loop {
             if at > 0 && looked_back.elapsed() >= LOOK_BACK {
                 looked_back = Instant::now();
-                if let Some(better) = (0..at).find(|index| self.check(*index).is_ok()) {
+                if let Some(better) = (0..at).find(|index| self.check_node(*index).is_ok()) {
                     at = better;
                     current = None;
                 }
             }
-            let sent = match self.template(at, current.as_deref()) {
+            let sent = match self.fetch_template(at, current.as_deref()) {
                 Ok(template) if current.as_ref() == Some(&template.template_id) => continue,
                 Ok(template) => {
                     failures = 0;
@@ -90,8 +90,9 @@ impl Follower<'_> {
             }
             if failures == 0 && estimated.is_none_or(|at: Instant| at.elapsed() >= ESTIMATE) {
                 estimated = Some(Instant::now());
-                let rate =
-                    self.network_rate(at).map_or(Ok(()), |rate| self.events.send(Event::NetworkRate(rate)));
+                let rate = self
+                    .estimate_network_hash_rate(at)
+                    .map_or(Ok(()), |rate| self.events.send(Event::NetworkRate(rate)));
                 if rate.is_err() {
                     return;
                 }
@@ -99,9 +100,9 @@ impl Follower<'_> {
         }
     }
 
-    fn template(&self, index: usize, current: Option<&str>) -> Result<TemplateView, CallError> {
+    fn fetch_template(&self, index: usize, current: Option<&str>) -> Result<TemplateView, CallError> {
         if current.is_none() {
-            self.check(index)?;
+            self.check_node(index)?;
         }
         let node = &self.nodes[index];
         match node.template(self.reward_to, current) {
@@ -115,7 +116,7 @@ impl Follower<'_> {
     }
 
     /// Checks that the node at `index` responds and has the expected genesis.
-    fn check(&self, index: usize) -> Result<(), CallError> {
+    fn check_node(&self, index: usize) -> Result<(), CallError> {
         let node = &self.nodes[index];
         let status = node.status()?;
         if status.genesis_hash == self.genesis_hash {
@@ -127,16 +128,16 @@ impl Follower<'_> {
     }
 
     /// Estimates the network's hash rate from the last blocks.
-    fn network_rate(&self, index: usize) -> Option<u64> {
+    fn estimate_network_hash_rate(&self, index: usize) -> Option<u64> {
         let node = &self.nodes[index];
         let last = node.block(BlockReference::Latest, false).ok()?;
         let from = last.height.0.checked_sub(1)?.saturating_sub(ESTIMATED_BLOCKS - 1);
         let first = node.block(BlockReference::Height(Height(from)), false).ok()?;
-        rate_between(&first, &last)
+        hash_rate_between(&first, &last)
     }
 }
 
-fn rate_between(first: &BlockView, last: &BlockView) -> Option<u64> {
+fn hash_rate_between(first: &BlockView, last: &BlockView) -> Option<u64> {
     let milliseconds = last.time.0.checked_sub(first.time.0).filter(|milliseconds| *milliseconds > 0)?;
     let hashes = last.work.checked_sub(first.work)?;
     let rate = hashes.checked_mul(U256::from(1_000))? / U256::from(milliseconds);

@@ -20,7 +20,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::earnings::Earnings;
 use crate::mining::job::{self, EXTRA_NONCES};
-use crate::notices::{Notices, name_local_directory};
+use crate::notices::{Notices, insert_local_data_directory};
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
@@ -96,24 +96,24 @@ impl<'a> MiningLoop<'a> {
     pub(super) fn run(&mut self, events: &Receiver<Event>, blocks: Option<u64>) -> Outcome<()> {
         while blocks.is_none_or(|blocks| self.found < blocks) && !interrupt::flag().load(Ordering::Relaxed) {
             match events.recv_timeout(TICK) {
-                Ok(Event::Template(node, template)) => self.search(node, template)?,
-                Ok(Event::NoTemplate(node, error)) => self.lose(node, error)?,
-                Ok(Event::Earnings(earnings)) => self.note_earnings(earnings),
-                Ok(Event::Status(node, status)) => self.note_status(&self.nodes[node], *status),
+                Ok(Event::Template(node, template)) => self.start_search(node, template)?,
+                Ok(Event::NoTemplate(node, error)) => self.handle_template_error(node, error)?,
+                Ok(Event::Earnings(earnings)) => self.report_earnings(earnings),
+                Ok(Event::Status(node, status)) => self.report_notices(&self.nodes[node], *status),
                 Ok(Event::NetworkRate(rate)) => self.network_rate = Some(rate),
-                Ok(Event::Search(Report::Solved(solution))) => self.solve(&solution)?,
-                Ok(Event::Search(Report::Exhausted(_))) => self.renew()?,
+                Ok(Event::Search(Report::Solved(solution))) => self.submit_solution(&solution)?,
+                Ok(Event::Search(Report::Exhausted(_))) => self.renew_template()?,
                 // The last renewal has failed, and the long poll may not return for a long time.
-                Err(RecvTimeoutError::Timeout) if self.template.is_none() => self.renew()?,
+                Err(RecvTimeoutError::Timeout) if self.template.is_none() => self.renew_template()?,
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
-            self.tick();
+            self.update_progress();
         }
         Ok(())
     }
 
-    fn search(&mut self, node: usize, template: Box<TemplateView>) -> Outcome<()> {
+    fn start_search(&mut self, node: usize, template: Box<TemplateView>) -> Outcome<()> {
         let searched = self.template.as_ref().map(|(_, searched)| &searched.template_id);
         if searched == Some(&template.template_id) {
             return Ok(());
@@ -125,14 +125,14 @@ impl<'a> MiningLoop<'a> {
         self.miner.search(job::of_template(&template, JobId(self.jobs), first)?);
         self.template = Some((node, template));
         if self.node.replace(node) != Some(node) && self.nodes.len() > 1 {
-            self.tell_node(Some(node), None);
+            self.report_node_change(Some(node), None);
         }
         Ok(())
     }
 
     /// Handles a failed template request. Mining continues if the current template came from a different
     /// node.
-    fn lose(&mut self, node: usize, error: CallError) -> Outcome<()> {
+    fn handle_template_error(&mut self, node: usize, error: CallError) -> Outcome<()> {
         if self.is_fatal(&error) {
             return Err(error.into());
         }
@@ -152,16 +152,19 @@ impl<'a> MiningLoop<'a> {
         // Report each problem once, rather than on every retry.
         if self.node.take().is_some() || self.reported[node] != kind {
             self.reported[node] = kind;
-            self.tell_node(None, Some(hint.map_or(reason.clone(), |hint| format!("{reason}; {hint}"))));
+            self.report_node_change(
+                None,
+                Some(hint.map_or(reason.clone(), |hint| format!("{reason}; {hint}"))),
+            );
         }
         Ok(())
     }
 
-    fn solve(&mut self, solution: &Solution) -> Outcome<()> {
+    fn submit_solution(&mut self, solution: &Solution) -> Outcome<()> {
         let is_current = solution.job == JobId(self.jobs);
         let solved = if is_current { self.template.take() } else { None };
         let Some((node, template)) = solved else {
-            self.miss("a new block arrived first".to_owned());
+            self.report_stale_solution("a new block arrived first".to_owned());
             return Ok(());
         };
         let extra_nonce = solution.extra_nonce;
@@ -170,7 +173,7 @@ impl<'a> MiningLoop<'a> {
         match self.nodes[node].solve(&template.template_id, extra_nonce, time, nonce) {
             Ok(view) if view.outcome == SolveOutcome::Accepted => {
                 let block_hash = view.block_hash.map(|hash| hash.to_string()).unwrap_or_default();
-                self.celebrate(node, &template, block_hash);
+                self.report_found_block(node, &template, block_hash);
             }
             Ok(view) if view.outcome == SolveOutcome::Wrong => {
                 let reason = view.reason.unwrap_or_default();
@@ -179,21 +182,22 @@ impl<'a> MiningLoop<'a> {
                     format!("the node rejected a solution: {reason}"),
                 ));
             }
-            Ok(view) => self.miss(view.reason.unwrap_or_else(|| "another miner was faster".to_owned())),
-            Err(CallError::Interrupted) => self.miss("interrupted".to_owned()),
+            Ok(view) => self
+                .report_stale_solution(view.reason.unwrap_or_else(|| "another miner was faster".to_owned())),
+            Err(CallError::Interrupted) => self.report_stale_solution("interrupted".to_owned()),
             Err(error) if self.is_fatal(&error) => return Err(error.into()),
             // The outage may be brief, so count the solution as stale and keep going.
-            Err(error) => self.miss(Failure::from(error).to_string()),
+            Err(error) => self.report_stale_solution(Failure::from(error).to_string()),
         }
-        self.renew()
+        self.renew_template()
     }
 
     /// Fetches a new block template immediately, after the current one is solved or exhausted. Waiting for
     /// the background long poll could leave the miner idle until someone else finds a block.
-    fn renew(&mut self) -> Outcome<()> {
+    fn renew_template(&mut self) -> Outcome<()> {
         let Some(node) = self.node else { return Ok(()) };
         match self.nodes[node].template(self.reward_to, None) {
-            Ok(template) => self.search(node, Box::new(template)),
+            Ok(template) => self.start_search(node, Box::new(template)),
             Err(error) if self.is_fatal(&error) => Err(error.into()),
             // The main loop tries again, unless the polling thread delivers a template first.
             Err(_) => Ok(()),
@@ -217,7 +221,7 @@ impl<'a> MiningLoop<'a> {
         }
     }
 
-    fn celebrate(&mut self, node: usize, template: &TemplateView, block_hash: String) {
+    fn report_found_block(&mut self, node: usize, template: &TemplateView, block_hash: String) {
         self.found += 1;
         let found = Found {
             event: "found",
@@ -235,7 +239,7 @@ impl<'a> MiningLoop<'a> {
     }
 
     /// Prints the account's rewards when their amounts have changed.
-    fn note_earnings(&mut self, earnings: Option<Earnings>) {
+    fn report_earnings(&mut self, earnings: Option<Earnings>) {
         let Some(new) = earnings else { return };
         if new.differs_from(self.earnings.replace(new)) {
             self.progress.aside(|| self.context.output.note(new));
@@ -244,9 +248,9 @@ impl<'a> MiningLoop<'a> {
 
     /// Reports the warnings of the node and of this miner, and chain reorganisations that have dropped blocks,
     /// rewards or payments since mining started.
-    pub(super) fn note_status(&mut self, node: &Node, mut status: StatusView) {
+    pub(super) fn report_notices(&mut self, node: &Node, mut status: StatusView) {
         let since = *self.since.get_or_insert(status.clock);
-        name_local_directory(&mut status, node);
+        insert_local_data_directory(&mut status, node);
         // If the node's own miner is starved too, only the first warning is shown.
         if let Some(starvation) = &self.starvation {
             status.concerns.insert(0, starvation.clone());
@@ -254,28 +258,28 @@ impl<'a> MiningLoop<'a> {
         let mut notices = self.notices.of_warnings(&status);
         notices.extend(self.notices.of_losses(node, &status, since));
         for notice in notices {
-            report::tell(self.context, Some(&self.progress), &notice);
+            report::print_event(self.context, Some(&self.progress), &notice);
         }
     }
 
-    fn miss(&mut self, reason: String) {
+    fn report_stale_solution(&mut self, reason: String) {
         self.stale += 1;
-        report::tell(self.context, Some(&self.progress), &Stale { event: "stale", reason });
+        report::print_event(self.context, Some(&self.progress), &Stale { event: "stale", reason });
     }
 
-    fn tell_node(&self, node: Option<usize>, reason: Option<String>) {
+    fn report_node_change(&self, node: Option<usize>, reason: Option<String>) {
         let node = node.map(|node| self.nodes[node].url().to_string());
-        report::tell(self.context, Some(&self.progress), &NodeChanged { event: "node", node, reason });
+        report::print_event(self.context, Some(&self.progress), &NodeChanged { event: "node", node, reason });
     }
 
     /// Updates the progress line twice a second. With `--json`, also prints a progress object every five
     /// seconds.
-    fn tick(&mut self) {
+    fn update_progress(&mut self) {
         let now = self.miner.snapshot();
         if now.at.saturating_duration_since(self.ticked.at) < TICK {
             return;
         }
-        let going = self.going(&now);
+        let going = self.current_progress(&now);
         self.ticked = now;
         self.starvation = self.starvation_meter.sample(self.miner.activity()).map(|percent| {
             of_starved_miner(
@@ -291,9 +295,10 @@ impl<'a> MiningLoop<'a> {
         }
     }
 
-    fn going(&self, now: &Snapshot) -> MiningProgress {
+    fn current_progress(&self, now: &Snapshot) -> MiningProgress {
         let rate = now.total_since(&self.ticked).per_second() as u64;
-        let expected = self.template.as_ref().and_then(|(_, template)| expected_seconds(template, rate));
+        let expected =
+            self.template.as_ref().and_then(|(_, template)| expected_seconds_per_block(template, rate));
         // The network's rate comes from recent blocks, so it may not include this miner yet.
         let share = |network: u64| 100.0 * rate as f64 / network.max(rate).max(1) as f64;
         MiningProgress {
@@ -316,7 +321,7 @@ impl<'a> MiningLoop<'a> {
     }
 
     /// Returns the statistics of the whole mining run.
-    pub(super) fn sum(&self) -> Mined {
+    pub(super) fn totals(&self) -> Mined {
         let hashes = self.miner.snapshot().total();
         let elapsed = self.begun.elapsed();
         Mined {
@@ -332,7 +337,7 @@ impl<'a> MiningLoop<'a> {
     }
 }
 
-fn expected_seconds(template: &TemplateView, rate: u64) -> Option<u64> {
+fn expected_seconds_per_block(template: &TemplateView, rate: u64) -> Option<u64> {
     let work = Target::from_compact(template.bits).ok()?.work().0;
     u64::try_from(work.checked_div(U256::from(rate))?).ok()
 }

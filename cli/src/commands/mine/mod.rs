@@ -30,7 +30,7 @@ use crate::client::{Node, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::earnings::Earnings;
-use crate::testnet_errors::anew;
+use crate::testnet_errors::reset_hint;
 
 /// The polling interval for the node's status, which is also the timeout of each status request.
 const STATUS_INTERVAL: Duration = Duration::from_secs(2);
@@ -82,7 +82,7 @@ impl Mine {
             let hint = if session.network.testnet {
                 format!(
                     "payments become final without mining; for a mined network, {}",
-                    anew("--ordering pow")
+                    reset_hint("--ordering pow")
                 )
             } else {
                 "payments become final without mining; members earn the tips".to_owned()
@@ -104,7 +104,7 @@ impl Mine {
         // The loop below never waits for the miner, so the channel is full only when the loop has ended.
         let miner = Miner::start(settings, move |report| drop(reports.try_send(Event::Search(report))))
             .map_err(|error| Failure::failed(codes::MINER, error.to_string()))?;
-        report::tell(
+        report::print_event(
             context,
             None,
             &Started {
@@ -116,7 +116,7 @@ impl Mine {
             },
         );
         let genesis_hash = session.network.genesis_hash;
-        let earnings = || nodes.iter().find_map(|node| Earnings::ask(node, genesis_hash, reward_to));
+        let earnings = || nodes.iter().find_map(|node| Earnings::fetch(node, genesis_hash, reward_to));
         let mut mined = std::thread::scope(|scope| {
             let earned = events.clone();
             let first = &nodes[0];
@@ -130,12 +130,12 @@ impl Mine {
             let follower = Follower { nodes: &nodes, genesis_hash, reward_to, events };
             scope.spawn(move || follower.run());
             let mut mining_loop = MiningLoop::new(context, &nodes, &miner, reward_to);
-            mining_loop.note_status(&session.node, session.status.clone());
+            mining_loop.report_notices(&session.node, session.status.clone());
             let outcome = mining_loop.run(&received, self.blocks);
             // Stop the polling threads, whose requests watch this flag.
             interrupt::flag().store(true, Ordering::Relaxed);
             drop(received);
-            outcome.map(|()| mining_loop.sum())
+            outcome.map(|()| mining_loop.totals())
         })?;
         // Clear the flag, or it would also cancel the final earnings request.
         interrupt::flag().store(false, Ordering::Relaxed);

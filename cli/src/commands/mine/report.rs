@@ -13,7 +13,7 @@ use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
 /// Prints an event, either as one line of JSON or as text above the progress line.
-pub(super) fn tell<T: Serialize + Display>(context: &Context, progress: Option<&Progress>, event: &T) {
+pub(super) fn print_event<T: Serialize + Display>(context: &Context, progress: Option<&Progress>, event: &T) {
     if context.output.is_json() {
         return context.output.line(event);
     }

@@ -21,7 +21,7 @@ use synod_node::run::{self, RunError};
 use synod_types::Genesis;
 
 use self::probe::{ProbeKind, probe};
-use crate::choice::attacks;
+use crate::choice::attack_parser;
 use crate::client::local_address::local_url;
 use crate::client::local_node;
 use crate::context::Context;
@@ -29,7 +29,7 @@ use crate::failure::{Failure, Outcome};
 use crate::node_start::{CHECK, failure, read, with_testnet_hint};
 use crate::output::{count, shell_word, shown};
 use crate::ownership::keeping_owner;
-use crate::settings::{SettingsOptions, reward_variable};
+use crate::settings::{SettingsOptions, reward_account_from_env};
 use crate::wallet::password::PasswordSource;
 
 /// Run a node
@@ -70,7 +70,7 @@ pub(crate) struct NodeCommand {
     #[arg(long, value_name = "FILE")]
     log_file: Option<PathBuf>,
     /// Act as a Byzantine member of a local test network (internal, for `synod testnet attack`)
-    #[arg(long, hide = true, value_name = "KIND", value_parser = attacks())]
+    #[arg(long, hide = true, value_name = "KIND", value_parser = attack_parser())]
     attack: Option<Attack>,
     #[command(flatten)]
     password: PasswordSource,
@@ -88,7 +88,7 @@ enum Other {
 }
 
 #[derive(Debug, Serialize)]
-struct Checked {
+struct ConfigCheckReport {
     config: String,
     name: String,
     chain_id: u64,
@@ -129,7 +129,7 @@ impl NodeCommand {
             // The log goes to standard error, where a caller that passed --json expects only JSON.
             settings.log_format.get_or_insert(LogFormat::Json);
         }
-        reward_variable(context, genesis.testnet)?;
+        reward_account_from_env(context, genesis.testnet)?;
         config.apply(settings);
         config.p2p.attack = self.attack;
         config.rpc.unlock_test_accounts = self.unlock_test_accounts;
@@ -148,7 +148,7 @@ impl NodeCommand {
             ));
         }
         if self.check {
-            let mut checked = Checked::new(&self.config, &config, &genesis);
+            let mut checked = ConfigCheckReport::new(&self.config, &config, &genesis);
             if home::is_locked(&config.folder) {
                 checked.warnings.push(
                     "a node is running in this data directory, so its listen addresses were not \
@@ -186,7 +186,7 @@ impl NodeCommand {
     }
 }
 
-impl Checked {
+impl ConfigCheckReport {
     fn new(path: &Path, config: &Config, genesis: &Genesis) -> Self {
         Self {
             config: path.display().to_string(),
@@ -201,7 +201,7 @@ impl Checked {
     }
 }
 
-impl fmt::Display for Checked {
+impl fmt::Display for ConfigCheckReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "✓ {} is valid", self.config)?;
         writeln!(formatter, "  chain {}\n  genesis {}", self.chain_id, self.genesis_hash)?;

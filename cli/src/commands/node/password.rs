@@ -53,29 +53,29 @@ struct Changed {
 
 impl ChangePassword {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let sealed = self.sealed_files()?;
-        self.demand_stopped()?;
+        let sealed = self.encrypted_key_files()?;
+        self.require_stopped()?;
         let old = self.passwords.old.ask(KEYS)?;
         // Report a wrong password before prompting for a new one. With a file for the new password, continue
         // instead, because an interrupted run may already have re-encrypted the keys.
         let opened: Vec<_> =
-            sealed.iter().map(|(path, file)| open(path, file, &old)).collect::<Outcome<_>>()?;
+            sealed.iter().map(|(path, file)| try_decrypt(path, file, &old)).collect::<Outcome<_>>()?;
         if opened.iter().all(Option::is_none) && !self.passwords.has_new_file() {
-            return Err(wrong_password(&sealed[0].0));
+            return Err(wrong_password_failure(&sealed[0].0));
         }
         let new = self.passwords.choose(KEYS, &context.output)?;
         let in_use = KeyPaths::of_folder(&self.folder).all();
         let mut keys = Vec::new();
         for ((path, file), key) in sealed.iter().zip(opened) {
-            match key.map_or_else(|| open(path, file, &new), |key| Ok(Some(key)))? {
+            match key.map_or_else(|| try_decrypt(path, file, &new), |key| Ok(Some(key)))? {
                 Some(key) => keys.push((path, key)),
-                None if in_use.contains(path) => return Err(wrong_password(path)),
+                None if in_use.contains(path) => return Err(wrong_password_failure(path)),
                 None => context
                     .output
                     .warning(format_args!("{} has another password and was left unchanged", path.display())),
             }
         }
-        self.demand_stopped()?;
+        self.require_stopped()?;
         // Stage every key before replacing any, so that one password opens all keys after a crash.
         keys.iter().try_for_each(|(path, key)| write_sibling_file(path, key, &new))?;
         keys.iter().try_for_each(|(path, _)| move_into_place(path))?;
@@ -86,7 +86,7 @@ impl ChangePassword {
     }
 
     /// Reads the encrypted key files in the data directory. Fails if there are none.
-    fn sealed_files(&self) -> Outcome<Vec<(PathBuf, KeyFile)>> {
+    fn encrypted_key_files(&self) -> Outcome<Vec<(PathBuf, KeyFile)>> {
         let failed = |error: std::io::Error| {
             Failure::file(&self.folder, &error).hint("specify the node's data directory")
         };
@@ -118,7 +118,7 @@ impl ChangePassword {
         for path in paths {
             let text = zeroize::Zeroizing::new(files::read_text(&path, LENGTH_LIMIT)?);
             if text.trim_start().starts_with('{') {
-                let file = KeyFile::from_json(&text).map_err(|error| damaged(&path, &error))?;
+                let file = KeyFile::from_json(&text).map_err(|error| damaged_key_failure(&path, &error))?;
                 sealed.push((path, file));
             }
         }
@@ -136,7 +136,7 @@ impl ChangePassword {
     /// Fails if the node is running, because its password cannot be changed safely then. During a key
     /// rotation, a running node decrypts the new validator key with the password that it was started with,
     /// and renames its key files.
-    fn demand_stopped(&self) -> Outcome<()> {
+    fn require_stopped(&self) -> Outcome<()> {
         if self.folder.join("lock").exists() && home::is_locked(&self.folder) {
             Err(Failure::failed(codes::LOCKED, format!("a node is running in {}", self.folder.display()))
                 .hint("stop the node, change the password, and start the node with the new password"))
@@ -149,12 +149,12 @@ impl ChangePassword {
 /// Decrypts a key file, or returns `None` if the password is wrong. An interrupted password change may have
 /// left a re-encrypted copy beside the file. If the password opens only that copy, the copy replaces the
 /// file.
-fn open(path: &Path, file: &KeyFile, password: &Password) -> Outcome<Option<SecretKey>> {
+fn try_decrypt(path: &Path, file: &KeyFile, password: &Password) -> Outcome<Option<SecretKey>> {
     match file.open_with(password) {
         Err(KeyFileError::Password) => identity::open_resealed(path, file, password)
             .map(|key| move_into_place(path).map(|()| key))
             .transpose(),
-        opened => opened.map(Some).map_err(|error| damaged(path, &error)),
+        opened => opened.map(Some).map_err(|error| damaged_key_failure(path, &error)),
     }
 }
 
@@ -180,12 +180,12 @@ fn move_into_place(path: &Path) -> Outcome<()> {
     })
 }
 
-fn wrong_password(path: &Path) -> Failure {
+fn wrong_password_failure(path: &Path) -> Failure {
     Failure::failed(codes::WRONG_PASSWORD, format!("{}: {}", path.display(), KeyFileError::Password))
         .hint(wrong_password_hint(path))
 }
 
-fn damaged(path: &Path, error: &KeyFileError) -> Failure {
+fn damaged_key_failure(path: &Path, error: &KeyFileError) -> Failure {
     Failure::failed(codes::KEY_FILE, format!("{}: {error}", path.display()))
 }
 

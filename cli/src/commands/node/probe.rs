@@ -18,7 +18,7 @@ use synod_node::home;
 use synod_node::web::{INSTANCE_HEADER, Probe, WITHHELD_REASON};
 use synod_testnet::process::ANSWER;
 
-use crate::client::local_address::{local, local_url};
+use crate::client::local_address::{local_url, reachable_address};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::shown;
@@ -43,16 +43,16 @@ pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>)
         Some(ProbeKind::ToStop) => (Probe::ToStop.path(), "ready to stop"),
     };
     let web = config.web.listen;
-    let url = Url::at(local(web), path);
+    let url = Url::at(reachable_address(web), path);
     let checked_get = |url: &Url| {
-        let (head, body) = get(url, web)?;
-        check_responder(context, &config.folder, web, stated_instance(&head)).map(|()| (head, body))
+        let (head, body) = http_get(url, web)?;
+        check_responder(context, &config.folder, web, instance_id_in(&head)).map(|()| (head, body))
     };
-    let (head, body) = match token(context, config) {
+    let (head, body) = match access_token(context, config) {
         Some(token) => {
             // Identify the responder first, so that another node at this address does not get the token.
-            checked_get(&Url::at(local(web), Probe::Started.path()))?;
-            get(&url.with_credentials(token), web)?
+            checked_get(&Url::at(reachable_address(web), Probe::Started.path()))?;
+            http_get(&url.with_credentials(token), web)?
         }
         None => checked_get(&url)?,
     };
@@ -62,7 +62,7 @@ pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>)
             .hint("check with `synod doctor` that all members take part"));
     }
     if body.trim() == WITHHELD_REASON {
-        let hint = if local(web).ip().is_loopback() {
+        let hint = if reachable_address(web).ip().is_loopback() {
             "to see the reason, set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with a valid token"
         } else {
             "the reason needs a token, which is sent only over loopback: run `synod doctor` instead"
@@ -79,10 +79,10 @@ pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>)
 }
 
 /// Returns the token to send, if the node requires tokens and the user has one for its RPC or its web address.
-fn token(context: &Context, config: &Config) -> Option<Credentials> {
+fn access_token(context: &Context, config: &Config) -> Option<Credentials> {
     config.rpc.tokens_file.as_ref()?;
-    let web = local(config.web.listen);
-    let own_urls = [local(config.rpc.listen), web].map(|address| Url::at(address, "/"));
+    let web = reachable_address(config.web.listen);
+    let own_urls = [reachable_address(config.rpc.listen), web].map(|address| Url::at(address, "/"));
     let token = match context.token_for(|url| own_urls.iter().any(|own| own.is_same_place(url))) {
         Ok(token) => token?,
         Err(failure) => {
@@ -100,15 +100,15 @@ fn token(context: &Context, config: &Config) -> Option<Credentials> {
 }
 
 /// Returns the head and the body of the response from `url`, which belongs to the listener `web`.
-fn get(url: &Url, web: SocketAddr) -> Outcome<(String, String)> {
+fn http_get(url: &Url, web: SocketAddr) -> Outcome<(String, String)> {
     let response = http::get(url, RequestTimeout::of(ANSWER))
-        .map_err(|error| unreachable(format!("no node answers at {}: {error}", local_url(web))))?;
+        .map_err(|error| unreachable_failure(format!("no node answers at {}: {error}", local_url(web))))?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
     Ok((head.to_owned(), body.to_owned()))
 }
 
 /// Returns the instance id in the head of an HTTP response.
-fn stated_instance(head: &str) -> Option<&str> {
+fn instance_id_in(head: &str) -> Option<&str> {
     let mut headers = head.lines().filter_map(|line| line.split_once(':'));
     headers.find(|(name, _)| name.eq_ignore_ascii_case(INSTANCE_HEADER)).map(|(_, id)| id.trim())
 }
@@ -130,17 +130,17 @@ fn check_responder(context: &Context, folder: &Path, web: SocketAddr, stated: Op
     };
     let Some(running) = running else {
         let message = format!("no node runs in {directory}; another node or program responds at {url}");
-        return Err(unreachable(message).hint("start the node, and give it a web.listen of its own"));
+        return Err(unreachable_failure(message).hint("start the node, and give it a web.listen of its own"));
     };
     if stated.is_some_and(|stated| stated != running) {
         let message = format!("the node that responds at {url} is not the node that runs in {directory}");
-        return Err(unreachable(message).hint(
+        return Err(unreachable_failure(message).hint(
             "if the node was started with --web-listen or SYNOD_WEB_LISTEN, give the probe the same address",
         ));
     }
     Ok(())
 }
 
-fn unreachable(message: String) -> Failure {
+fn unreachable_failure(message: String) -> Failure {
     Failure::new(Exit::Unreachable, codes::UNREACHABLE, message)
 }

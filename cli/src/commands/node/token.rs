@@ -35,7 +35,7 @@ const USUAL_FILE: &str = "tokens.txt";
 )]
 pub(crate) struct Token {
     /// The caller's name, such as alice or prometheus
-    #[arg(required_unless_present = "list", value_parser = name)]
+    #[arg(required_unless_present = "list", value_parser = parse_caller_name)]
     name: Option<String>,
     /// The node's configuration file
     #[arg(long, value_name = "FILE", default_value = "node.toml")]
@@ -55,7 +55,7 @@ pub(crate) struct Token {
 }
 
 #[derive(Serialize)]
-struct Made<'a> {
+struct CreatedToken<'a> {
     name: &'a str,
     /// The new token, or `null` if it was written to the `--out` file.
     token: Option<&'a str>,
@@ -77,7 +77,7 @@ struct Callers<'a> {
     tokens_file: &'a Path,
 }
 
-fn name(text: &str) -> Result<String, &'static str> {
+fn parse_caller_name(text: &str) -> Result<String, &'static str> {
     if tokens::is_name(text) {
         Ok(text.to_owned())
     } else {
@@ -90,10 +90,10 @@ impl Token {
         // Lock the directory, so that concurrent commands cannot overwrite each other's changes.
         let _alone = File::open(self.config.with_file_name("."))
             .and_then(|folder| folder.lock().map(|()| folder))
-            .map_err(|error| misconfigured(format!("{}: {error}", self.config.display())))?;
+            .map_err(|error| config_failure(format!("{}: {error}", self.config.display())))?;
         // No environment variable affects the tokens, so an invalid one must not stop this command.
         let config =
-            Config::read_with(&self.config, |_| None).map_err(|error| misconfigured(error.to_string()))?;
+            Config::read_with(&self.config, |_| None).map_err(|error| config_failure(error.to_string()))?;
         let is_set = config.rpc.tokens_file.is_some();
         if !is_set && (self.list || self.withdraw) {
             let message =
@@ -115,16 +115,16 @@ impl Token {
                         .hint("`synod node token --list` shows the callers that have a token"));
                 }
                 file.withdraw(name);
-                rewrite(&path, file.text(), &config.folder)?;
+                replace_file_keeping_owner(&path, file.text(), &config.folder)?;
                 context.output.result(&Withdrawn { withdrawn: name });
             }
-            Some(name) => self.make(name, &mut file, &path, &config, context)?,
+            Some(name) => self.create_token(name, &mut file, &path, &config, context)?,
         }
         file.warning(&path).iter().for_each(|warning| context.output.warning(warning));
         Ok(())
     }
 
-    fn make(
+    fn create_token(
         &self,
         name: &str,
         file: &mut TokensFile,
@@ -144,18 +144,18 @@ impl Token {
         }
         let settings = config.rpc.tokens_file.is_none().then(|| self.with_setting()).transpose()?;
         if let Some(out) = &self.out {
-            self.hand_out(&token, out, path)?;
+            self.write_token_file(&token, out, path)?;
         }
-        rewrite(path, file.text(), &config.folder)?;
+        replace_file_keeping_owner(path, file.text(), &config.folder)?;
         if let Some(settings) = &settings {
-            rewrite(&self.config, settings, &config.folder)?;
+            replace_file_keeping_owner(&self.config, settings, &config.folder)?;
             context.output.note(format_args!("set rpc.tokens_file in {}", self.config.display()));
         }
         let restart_needed =
             settings.is_some() && config.folder.join("lock").exists() && home::is_locked(&config.folder);
         let out = self.out.as_deref();
         let token = self.out.is_none().then_some(token.as_str());
-        context.output.result(&Made { name, token, out, tokens_file: path, restart_needed });
+        context.output.result(&CreatedToken { name, token, out, tokens_file: path, restart_needed });
         if out.is_none() {
             context.output.note(format_args!("This is the token of {name}. It is not shown again."));
         }
@@ -165,7 +165,7 @@ impl Token {
         Ok(())
     }
 
-    fn hand_out(&self, token: &str, out: &Path, tokens_file: &Path) -> Outcome<()> {
+    fn write_token_file(&self, token: &str, out: &Path, tokens_file: &Path) -> Outcome<()> {
         let place = |path: &Path| Some(path.with_file_name(".").canonicalize().ok()?.join(path.file_name()?));
         if place(out).is_some_and(|out| Some(out) == place(tokens_file)) {
             return Err(Failure::usage(codes::USAGE, "--out names the node's own file of hashes")
@@ -188,13 +188,13 @@ impl Token {
     }
 }
 
-fn misconfigured(message: String) -> Failure {
+fn config_failure(message: String) -> Failure {
     Failure::usage(codes::CONFIG, message).hint("specify the node's node.toml with --config FILE")
 }
 
 /// Replaces a file atomically, keeping its owner and mode. If root creates a new file, the file gets the
 /// owner of the data directory `folder`, so that the node can read it after `sudo synod node token`.
-fn rewrite(path: &Path, text: &str, folder: &Path) -> Outcome<()> {
+fn replace_file_keeping_owner(path: &Path, text: &str, folder: &Path) -> Outcome<()> {
     let fill = |mut file: &File| {
         let old = path.metadata().ok();
         match file
@@ -219,7 +219,7 @@ fn rewrite(path: &Path, text: &str, folder: &Path) -> Outcome<()> {
     })
 }
 
-impl fmt::Display for Made<'_> {
+impl fmt::Display for CreatedToken<'_> {
     /// Without `--out`, prints only the token, so that the output can be redirected into a token file.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(out) = self.out else { return formatter.write_str(self.token.unwrap_or_default()) };

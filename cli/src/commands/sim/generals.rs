@@ -10,7 +10,7 @@ use synod_consensus::Random;
 use synod_consensus::choices::Choices;
 use synod_consensus::generals::{Army, COMMANDER, General, Message, Order, oral, signed};
 
-use super::violated;
+use super::violation_failure;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
@@ -63,7 +63,7 @@ impl Generals {
                      add --signed"
             )));
         }
-        let army = draw(generals, traitors, seed);
+        let army = random_army(generals, traitors, seed);
         let mut passed_orders = Vec::new();
         let run = if is_signed { signed::run } else { oral::run };
         let decisions = run(&army, m, &mut Choices::seeded(seed), &mut |message| {
@@ -84,11 +84,11 @@ impl Generals {
             decisions: decisions.iter().map(|(general, order)| (general.0, order.to_string())).collect(),
             broken,
         });
-        broken.map_or(Ok(()), |broken| Err(violated(1, broken)))
+        broken.map_or(Ok(()), |broken| Err(violation_failure(1, broken)))
     }
 }
 
-fn draw(generals: u8, traitors: u8, seed: u64) -> Army {
+fn random_army(generals: u8, traitors: u8, seed: u64) -> Army {
     let mut random = Random::new(seed);
     let mut drawn = BTreeSet::new();
     while drawn.len() < usize::from(traitors) {
@@ -137,7 +137,7 @@ impl Story {
 
     /// Formats one line of output for messages that were relayed by the same sequence of generals. The line
     /// lists each order (attack or retreat) with its recipients.
-    fn line(&self, messages: &[PassedOrder]) -> String {
+    fn format_messages(&self, messages: &[PassedOrder]) -> String {
         let mut receivers: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
         for message in messages {
             receivers.entry(message.order.as_deref().unwrap_or("nothing")).or_default().push(message.to);
@@ -161,7 +161,7 @@ impl fmt::Display for Story {
                 round = messages[0].path.len();
                 writeln!(formatter, "\nround {round}")?;
             }
-            writeln!(formatter, "  {}", self.line(messages))?;
+            writeln!(formatter, "  {}", self.format_messages(messages))?;
         }
         writeln!(formatter, "\nmessages   {}", self.messages.len())?;
         let decisions = self.decisions.iter().map(|(general, order)| format!("{general} {order}"));

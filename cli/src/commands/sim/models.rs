@@ -9,7 +9,7 @@ use synod_api::codes;
 use synod_consensus::sim::Timing;
 use synod_consensus::sim::committee::models::{Cell, ENTRIES, Found, Verdict, cells};
 
-use super::{One, violated};
+use super::{One, violation_failure};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
@@ -77,7 +77,7 @@ impl Models {
             rows.iter().filter(|(_, found)| !found.holds()).map(|(cell, _)| cell.name()).collect();
         context.output.result(&Table { found: rows.iter().map(|(_, found)| found.clone()).collect(), rows });
         match wrong.first() {
-            Some(first) => Err(violated(wrong.len(), &format!("{first} contradicts the theory"))),
+            Some(first) => Err(violation_failure(wrong.len(), &format!("{first} contradicts the theory"))),
             None => Ok(()),
         }
     }
@@ -104,7 +104,7 @@ impl fmt::Display for Table {
             write!(formatter, "\n{:<12}{:<13}", load[0].0.protocol(), load[0].0.load())?;
             for timing in Timing::ALL {
                 let found = load.iter().find(|(cell, _)| cell.timing == *timing).map(|(_, found)| found);
-                write!(formatter, "{:<18}", found.map(shown).unwrap_or_default())?;
+                write!(formatter, "{:<18}", found.map(format_verdict).unwrap_or_default())?;
             }
         }
         let runs: u64 = self.found.iter().map(|found| found.runs).sum();
@@ -127,7 +127,7 @@ impl fmt::Display for Table {
     }
 }
 
-fn shown(found: &Found) -> String {
+fn format_verdict(found: &Found) -> String {
     match found.verdict {
         Verdict::Unsafe => format!("unsafe, seed {}", found.seed),
         verdict => verdict.to_string(),

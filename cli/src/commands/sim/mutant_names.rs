@@ -4,7 +4,7 @@
 use synod_api::codes;
 use synod_consensus::sim::HAS_MUTANTS;
 
-use super::no_mutants;
+use super::no_mutants_failure;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 
@@ -14,7 +14,7 @@ const NAMES: &str = if HAS_MUTANTS { include_str!("mutant_names.txt") } else { "
 pub(super) fn check(name: Option<&str>) -> Outcome<()> {
     let Some(name) = name else { return Ok(()) };
     if !HAS_MUTANTS {
-        return Err(no_mutants());
+        return Err(no_mutants_failure());
     }
     if NAMES.lines().any(|known| known == name) {
         return Ok(());

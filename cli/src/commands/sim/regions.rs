@@ -9,8 +9,8 @@ use serde::Serialize;
 use synod_consensus::sim::Subject;
 use synod_consensus::sim::committee::regions::{Load, Measured, REGIONS, measure};
 
-use super::violated;
-use crate::chart::{self, Words};
+use super::violation_failure;
+use crate::chart::{self, ChartLabels};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
@@ -43,7 +43,7 @@ pub(super) struct Regions {
 }
 
 #[derive(Serialize)]
-struct Far {
+struct RegionsReport {
     regions: [&'static str; 5],
     orderings: Vec<Row>,
     interference: Vec<Step>,
@@ -78,13 +78,14 @@ impl Regions {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("measuring");
         let payments = self.payments as usize;
-        let mut found = Far { regions: REGIONS, orderings: Vec::new(), interference: Vec::new() };
+        let mut found = RegionsReport { regions: REGIONS, orderings: Vec::new(), interference: Vec::new() };
         for subject in Subject::ALL {
             let ordering = subject.name();
             progress.say(ordering);
             let load = Load { in_flight: 1, pause_ms: PAUSE_MS, interference_ppm: 0, payments };
             let Some(measured) = measure(*subject, load) else { continue };
-            let Measured { leader, times_us, .. } = measured.map_err(|violation| violated(1, &violation))?;
+            let Measured { leader, times_us, .. } =
+                measured.map_err(|violation| violation_failure(1, &violation))?;
             let p50_ms = times_us.iter().map(|times| percentile_ms(times, 50)).collect();
             found.orderings.push(Row { ordering, leader, p50_ms });
         }
@@ -98,13 +99,13 @@ impl Regions {
                     payments,
                 };
                 let Some(measured) = measure(subject, load) else { continue };
-                let measured = measured.map_err(|violation| violated(1, &violation))?;
+                let measured = measured.map_err(|violation| violation_failure(1, &violation))?;
                 found.interference.push(Step::new(subject, percent, &measured));
             }
         }
         drop(progress);
         if let Some(path) = &self.svg {
-            std::fs::write(path, found.picture()).map_err(|error| Failure::file(path, &error))?;
+            std::fs::write(path, found.to_svg()).map_err(|error| Failure::file(path, &error))?;
         }
         context.output.result(&found);
         Ok(())
@@ -131,8 +132,8 @@ impl Step {
     }
 }
 
-impl Far {
-    fn picture(&self) -> String {
+impl RegionsReport {
+    fn to_svg(&self) -> String {
         let point = |step: &Step| chart::Point {
             step: step.interference_percent,
             per_second: step.per_second,
@@ -143,13 +144,15 @@ impl Far {
             let own = self.interference.iter().filter(|step| step.ordering == subject.name());
             chart::Series { name: subject.name().to_owned(), points: own.map(point).collect() }
         };
-        let words =
-            Words { things: "payments", steps: "percent of payments that touch another region's account" };
+        let words = ChartLabels {
+            things: "payments",
+            steps: "percent of payments that touch another region's account",
+        };
         chart::draw(&LEADERLESS.map(line), &words)
     }
 }
 
-impl fmt::Display for Far {
+impl fmt::Display for RegionsReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{:<24}", "ms until final")?;
         self.regions.iter().try_for_each(|region| write!(formatter, "{region:>10}"))?;

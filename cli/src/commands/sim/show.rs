@@ -15,7 +15,7 @@ use synod_consensus::sim::scene::{self, PUZZLES, Refusal, SCENES, Story};
 use synod_files::read;
 
 pub(super) use self::pictures::Pictures;
-use super::{mutant_names, violated, with_mutant};
+use super::{mutant_names, violation_failure, with_mutant};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
@@ -55,7 +55,7 @@ impl Show {
     /// Fails with exit code 2 if a script line cannot be played, and with 7 if an `expect` line of a built-in
     /// scene does not hold.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let Some(name) = &self.scene else { return self.list(context) };
+        let Some(name) = &self.scene else { return self.list_scenes(context) };
         mutant_names::check(self.mutant.as_deref())?;
         let known = SCENES.iter().find(|scene| scene.name.eq_ignore_ascii_case(name));
         let script = known.map_or_else(|| read_script(name), |scene| Ok(scene.script.to_owned()))?;
@@ -63,7 +63,7 @@ impl Show {
             context.output.result(&Script { name, script });
             return Ok(());
         }
-        self.pictures.spare(Path::new(name))?;
+        self.pictures.refuse_overwriting_script(Path::new(name))?;
         let file_name = Path::new(name).file_name().map_or(name.into(), |name| name.to_string_lossy());
         let (story, refusal) =
             with_mutant(self.mutant.as_deref(), || scene::play(&file_name, &script, self.pictures.all));
@@ -74,17 +74,17 @@ impl Show {
             if !context.output.is_json() && !story.acts.is_empty() {
                 context.output.result(&StoryText { story: &story, is_whole: false });
             }
-            return Err(refused(name, &refusal));
+            return Err(script_failure(name, &refusal));
         }
         self.pictures.draw(std::slice::from_ref(&story), context)?;
         context.output.result(&StoryText { story: &story, is_whole: true });
         match story.unmet.first() {
-            Some(first) if known.is_some() => Err(violated(story.unmet.len(), first)),
+            Some(first) if known.is_some() => Err(violation_failure(story.unmet.len(), first)),
             _ => Ok(()),
         }
     }
 
-    fn list(&self, context: &Context) -> Outcome<()> {
+    fn list_scenes(&self, context: &Context) -> Outcome<()> {
         if self.pictures.svg.is_some() {
             let hint =
                 "name a scene, as in `synod sim show paxos --svg paxos.svg`, or use --html for all scenes";
@@ -93,7 +93,7 @@ impl Show {
         if self.pictures.html.is_some() {
             let play = |scene: &scene::Scene| match scene::play(scene.name, scene.script, self.pictures.all) {
                 (story, None) => Ok(Story { subject: Some(scene.subject), ..story }),
-                (_, Some(refusal)) => Err(refused(scene.name, &refusal)),
+                (_, Some(refusal)) => Err(script_failure(scene.name, &refusal)),
             };
             self.pictures.draw(&SCENES.iter().map(play).collect::<Outcome<Vec<_>>>()?, context)?;
         }
@@ -119,15 +119,15 @@ fn read_script(name: &str) -> Outcome<String> {
 }
 
 pub(super) fn read_script_file(path: &Path) -> Outcome<String> {
-    Ok(plain_script(&read::read_input(path, SCRIPT_LIMIT)?))
+    Ok(normalise_script(&read::read_input(path, SCRIPT_LIMIT)?))
 }
 
 /// Normalises a script's line ends, and removes the invisible characters that editors and web pages add.
-pub(super) fn plain_script(text: &str) -> String {
+pub(super) fn normalise_script(text: &str) -> String {
     text.replace("\r\n", "\n").split(['\n', '\r']).map(read::plain).collect::<Vec<_>>().join("\n")
 }
 
-pub(super) fn refused(name: &str, refusal: &Refusal) -> Failure {
+pub(super) fn script_failure(name: &str, refusal: &Refusal) -> Failure {
     let reason: String = refusal.reason.chars().take(3 * WIDTH).collect();
     let failure = Failure::usage(codes::SCENE, format!("{name}, line {}: {reason}", refusal.line))
         .details(serde_json::json!({"line": refusal.line, "possible": refusal.possible}));
@@ -151,7 +151,7 @@ pub(super) fn with_possible_moves(failure: Failure, refusal: &Refusal) -> Failur
 }
 
 /// Wraps text to at most `width` characters per line. Only words that are longer than a line are split.
-fn wrapped(text: &str, width: usize) -> Vec<String> {
+fn wrap_lines(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
         for piece in word.chars().collect::<Vec<_>>().chunks(width) {
@@ -213,11 +213,16 @@ struct StoryText<'a> {
 
 /// Writes `text` with a hanging indent: the first line starts with `first`, and later lines with `indent`
 /// spaces.
-fn hang(formatter: &mut fmt::Formatter<'_>, first: &str, indent: usize, text: &str) -> fmt::Result {
+fn write_with_hanging_indent(
+    formatter: &mut fmt::Formatter<'_>,
+    first: &str,
+    indent: usize,
+    text: &str,
+) -> fmt::Result {
     let mut before = first.to_owned();
     let width =
         crate::wrap::terminal_columns(std::io::stdout()).map_or(WIDTH, |columns| columns.clamp(20, WIDTH));
-    for line in wrapped(text, width - indent) {
+    for line in wrap_lines(text, width - indent) {
         writeln!(formatter, "{before}{line}")?;
         before = " ".repeat(indent);
     }
@@ -227,28 +232,48 @@ fn hang(formatter: &mut fmt::Formatter<'_>, first: &str, indent: usize, text: &s
 impl fmt::Display for StoryText<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { story, is_whole } = self;
-        hang(formatter, "", 0, &story.title)?;
+        write_with_hanging_indent(formatter, "", 0, &story.title)?;
         let mut number = 0;
         for act in &story.acts {
-            hang(formatter, "\n", 0, &format!("[{}: {}]", act.protocol, act.cast.join(", ")))?;
+            write_with_hanging_indent(
+                formatter,
+                "\n",
+                0,
+                &format!("[{}: {}]", act.protocol, act.cast.join(", ")),
+            )?;
             for step in &act.steps {
-                hang(formatter, "\n", 0, &step.note)?;
+                write_with_hanging_indent(formatter, "\n", 0, &step.note)?;
                 number += usize::from(!step.told.is_empty());
                 let mut first = format!("{number:>3}  ");
                 for paragraph in &step.told {
-                    hang(formatter, &std::mem::replace(&mut first, " ".repeat(5)), 9, &paragraph.head)?;
+                    write_with_hanging_indent(
+                        formatter,
+                        &std::mem::replace(&mut first, " ".repeat(5)),
+                        9,
+                        &paragraph.head,
+                    )?;
                     for line in &paragraph.lines {
                         let indent = if line.starts_with("because") { 9 } else { 7 };
-                        hang(formatter, &" ".repeat(indent), 9, line)?;
+                        write_with_hanging_indent(formatter, &" ".repeat(indent), 9, line)?;
                     }
                 }
             }
-            hang(formatter, if *is_whole { "\nresult  " } else { "\nso far  " }, 8, &act.result)?;
-            act.advice.iter().try_for_each(|advice| hang(formatter, "note    ", 8, advice))?;
+            write_with_hanging_indent(
+                formatter,
+                if *is_whole { "\nresult  " } else { "\nso far  " },
+                8,
+                &act.result,
+            )?;
+            act.advice
+                .iter()
+                .try_for_each(|advice| write_with_hanging_indent(formatter, "note    ", 8, advice))?;
         }
-        story.unmet.iter().try_for_each(|unmet| hang(formatter, "OTHER   ", 8, unmet))?;
+        story
+            .unmet
+            .iter()
+            .try_for_each(|unmet| write_with_hanging_indent(formatter, "OTHER   ", 8, unmet))?;
         if *is_whole && story.unmet.is_empty() {
-            hang(formatter, "shows   ", 8, &story.shows)
+            write_with_hanging_indent(formatter, "shows   ", 8, &story.shows)
         } else {
             Ok(())
         }

@@ -10,7 +10,7 @@ use synod_consensus::sim::{Options, Subject, committee};
 use synod_testnet::simulation::mutants as whole_nodes;
 
 use super::processor::Clock;
-use super::{simulate, violated};
+use super::{simulate, violation_failure};
 use crate::context::Context;
 use crate::failure::Outcome;
 
@@ -23,54 +23,54 @@ const LIMIT: Duration = Duration::from_secs(18);
 pub(super) fn print(subject: Subject, context: &Context) -> Outcome<()> {
     let progress = context.output.progress("hunting mutants");
     let mut fates = Vec::new();
-    for (prey, template) in preys(subject) {
+    for (prey, template) in mutants_with_options(subject) {
         progress.say(prey.id.to_owned());
         let clock = Clock::start();
-        let outcome = hunt(prey, &template, &simulate, |_| clock.spent() < LIMIT);
-        fates.push(Hunted { outcome, cpu_seconds: clock.spent().as_secs_f64() });
+        let outcome = hunt(prey, &template, &simulate, |_| clock.elapsed_cpu_time() < LIMIT);
+        fates.push(MutantResult { outcome, cpu_seconds: clock.elapsed_cpu_time().as_secs_f64() });
     }
     drop(progress);
     let is_alive =
-        |hunted: &Hunted| hunted.outcome.oracle.is_none() || hunted.cpu_seconds > LIMIT.as_secs_f64();
+        |hunted: &MutantResult| hunted.outcome.oracle.is_none() || hunted.cpu_seconds > LIMIT.as_secs_f64();
     let survivors: Vec<String> =
         fates.iter().filter(|hunted| is_alive(hunted)).map(|hunted| hunted.outcome.mutant.clone()).collect();
     context.output.result(&Table { fates });
     if survivors.is_empty() {
         return Ok(());
     }
-    Err(violated(survivors.len(), &format!("{} survived", survivors.join(", "))))
+    Err(violation_failure(survivors.len(), &format!("{} survived", survivors.join(", "))))
 }
 
 /// Returns a protocol's mutants (deliberately injected bugs), each with the simulator options that should
 /// detect it.
-fn preys(subject: Subject) -> Vec<(&'static Mutant, Options)> {
+fn mutants_with_options(subject: Subject) -> Vec<(&'static Mutant, Options)> {
     match subject {
         Subject::Pow => {
             let model = MUTANTS.iter().map(|prey| (prey, Options::seed(0)));
             let real = whole_nodes::MUTANTS.iter().map(|prey| (prey, Options::real(0)));
             model.chain(real).collect()
         }
-        Subject::Pbft => of(committee::mutants::MUTANTS, subject),
-        Subject::Paxos => of(committee::paxos_mutants::MUTANTS, subject),
-        Subject::Zab => of(committee::zab_mutants::MUTANTS, subject),
-        Subject::FastPaxos => of(committee::fast_paxos_mutants::MUTANTS, subject),
-        Subject::Bpcon => of(committee::bpcon_mutants::MUTANTS, subject),
-        Subject::EPaxos => of(committee::epaxos_mutants::MUTANTS, subject),
-        Subject::Switching => of(committee::switching_mutants::MUTANTS, subject),
+        Subject::Pbft => pair_with_options(committee::mutants::MUTANTS, subject),
+        Subject::Paxos => pair_with_options(committee::paxos_mutants::MUTANTS, subject),
+        Subject::Zab => pair_with_options(committee::zab_mutants::MUTANTS, subject),
+        Subject::FastPaxos => pair_with_options(committee::fast_paxos_mutants::MUTANTS, subject),
+        Subject::Bpcon => pair_with_options(committee::bpcon_mutants::MUTANTS, subject),
+        Subject::EPaxos => pair_with_options(committee::epaxos_mutants::MUTANTS, subject),
+        Subject::Switching => pair_with_options(committee::switching_mutants::MUTANTS, subject),
     }
 }
 
-fn of(mutants: &'static [Mutant], subject: Subject) -> Vec<(&'static Mutant, Options)> {
+fn pair_with_options(mutants: &'static [Mutant], subject: Subject) -> Vec<(&'static Mutant, Options)> {
     mutants.iter().map(|prey| (prey, Options::of(subject, 0))).collect()
 }
 
 #[derive(Serialize)]
 struct Table {
-    fates: Vec<Hunted>,
+    fates: Vec<MutantResult>,
 }
 
 #[derive(Serialize)]
-struct Hunted {
+struct MutantResult {
     #[serde(flatten)]
     outcome: MutantOutcome,
     cpu_seconds: f64,
@@ -83,7 +83,7 @@ impl fmt::Display for Table {
             "{:<26} {:<9} {:>5} {:>6}  {:<64} shown by",
             "mutant", "caught by", "seeds", "CPU s", "what is wrong"
         )?;
-        for Hunted { outcome, cpu_seconds } in &self.fates {
+        for MutantResult { outcome, cpu_seconds } in &self.fates {
             let oracle = outcome.oracle.as_deref().unwrap_or("SURVIVED");
             let shown_by = outcome.shown_by.as_deref().unwrap_or("");
             let seeds = outcome.seeds;

@@ -17,7 +17,7 @@ use synod_types::U256;
 use synod_types::address::address_of;
 use synod_types::amount::SYN;
 
-use super::payer::payer;
+use super::payer::select_dev_account;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
@@ -63,22 +63,22 @@ impl Mine {
         let session = context.session()?;
         interrupt::arm();
         let height = if session.network_has_committee() {
-            order(&session, context, self.blocks)?
+            produce_committee_blocks(&session, context, self.blocks)?
         } else {
-            wait(&session, context, self.blocks)?
+            wait_for_mined_blocks(&session, context, self.blocks)?
         };
-        context.output.result(&Made { blocks: self.blocks, height });
+        context.output.result(&BlocksReport { blocks: self.blocks, height });
         Ok(())
     }
 }
 
 /// Sends zero-value payments until the chain has grown by `blocks`. Returns the new height.
-fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
+fn produce_committee_blocks(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     // Skip accounts with pending transactions, which would block the new payments.
     let fits =
         |account: &AccountView| account.balance >= U256::from(SYN) && account.pending_nonce == account.nonce;
     // Start from the last dev account, because users tend to use the first ones.
-    let key = dev_key(payer(session, (0..DEV_ACCOUNTS).rev(), fits)?);
+    let key = dev_key(select_dev_account(session, (0..DEV_ACCOUNTS).rev(), fits)?);
     let address = address_of(&key.public());
     let key = AccountKey::Native(key);
     let wallet = context.wallet()?;
@@ -111,14 +111,14 @@ fn send_empty_payments(
         let record = signing::sign(payment, &session.network, key)?;
         session.node.submit(&record.raw)?;
         *next_nonce += 1;
-        height = included(session, &record)?;
+        height = wait_until_final(session, &record)?;
         progress.say(bar(height.saturating_sub(begin), blocks, "block"));
     }
     Ok(height)
 }
 
 /// Waits until a payment is final. Returns the height of its block.
-fn included(session: &Session, record: &Signed) -> Outcome<u64> {
+fn wait_until_final(session: &Session, record: &Signed) -> Outcome<u64> {
     let begun = Instant::now();
     loop {
         let view = session.node.transaction(record.id)?;
@@ -136,10 +136,14 @@ fn included(session: &Session, record: &Signed) -> Outcome<u64> {
 }
 
 /// Waits until the chain has grown by `blocks`, and mines them if no node does. Returns the new height.
-fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
-    let nodes = context.own_nodes(&session.status)?;
+fn wait_for_mined_blocks(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
+    let nodes = context.testnet_statuses(&session.status)?;
     let is_on_demand = !nodes.is_empty() && nodes.iter().all(|node| node.mining.is_none());
-    let begin = if is_on_demand { catch_up(session, &nodes, context)? } else { session.status.head.height.0 };
+    let begin = if is_on_demand {
+        wait_until_caught_up(session, &nodes, context)?
+    } else {
+        session.status.head.height.0
+    };
     let progress = context.output.progress(bar(0, blocks, "block"));
     loop {
         let status = session.node.status()?;
@@ -152,7 +156,7 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
         }
         progress.say(bar(height.saturating_sub(begin), blocks, "block"));
         if is_on_demand {
-            on_demand::extend(&session.node)?;
+            on_demand::try_mine_next_block(&session.node)?;
         } else {
             session.node.pause(MINED_LOOK)?;
         }
@@ -161,7 +165,7 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
 
 /// Waits for the session's node to reach the height of the other `nodes`, and returns its height. A node that has just
 /// started would otherwise extend a branch that the others have dropped.
-fn catch_up(session: &Session, nodes: &[StatusView], context: &Context) -> Outcome<u64> {
+fn wait_until_caught_up(session: &Session, nodes: &[StatusView], context: &Context) -> Outcome<u64> {
     let started = Instant::now();
     loop {
         let status = session.node.status()?;
@@ -180,12 +184,12 @@ fn catch_up(session: &Session, nodes: &[StatusView], context: &Context) -> Outco
 }
 
 #[derive(Serialize)]
-struct Made {
+struct BlocksReport {
     blocks: u64,
     height: u64,
 }
 
-impl fmt::Display for Made {
+impl fmt::Display for BlocksReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "✓ {}; the chain is at block {}", count(self.blocks, "new block"), self.height)
     }

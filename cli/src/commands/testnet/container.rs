@@ -25,14 +25,14 @@ pub(super) struct ContainerFlags {
     #[arg(long)]
     foreground: bool,
     /// Serve the RPC and the explorer on 0.0.0.0 or :: until the network stops [default: 127.0.0.1]
-    #[arg(long, value_name = "IP", value_parser = ip, conflicts_with = "faults")]
+    #[arg(long, value_name = "IP", value_parser = parse_listen_ip, conflicts_with = "faults")]
     listen: Option<IpAddr>,
     /// Let remote callers send transactions that the nodes sign with the well-known test accounts
     #[arg(long, requires = "listen")]
     unlock_test_accounts: bool,
 }
 
-fn ip(text: &str) -> Result<IpAddr, &'static str> {
+fn parse_listen_ip(text: &str) -> Result<IpAddr, &'static str> {
     let ip = text.parse().ok().filter(|ip: &IpAddr| ip.is_unspecified() || *ip == Ipv4Addr::LOCALHOST);
     ip.ok_or("expected 0.0.0.0, :: or 127.0.0.1, because other commands must find the nodes on loopback")
 }
@@ -62,7 +62,7 @@ impl ContainerFlags {
         let outcome = match start() {
             // A rejected command must not stop a network that was already running.
             Err(refusal) if was_running => return Err(refusal),
-            started => started.and_then(|()| stay(testnet, context, earlier)),
+            started => started.and_then(|()| follow_logs_until_stopped(testnet, context, earlier)),
         };
         outcome.and(testnet.down(false).map(drop).map_err(failure))
     }
@@ -92,7 +92,7 @@ impl ContainerFlags {
 }
 
 /// Prints the nodes' logs until a signal arrives. Fails if all nodes have stopped.
-fn stay(testnet: &Testnet, context: &Context, mut tails: logs::Tails) -> Outcome<()> {
+fn follow_logs_until_stopped(testnet: &Testnet, context: &Context, mut tails: logs::Tails) -> Outcome<()> {
     let mut last_running = Instant::now();
     while !interrupt::flag().load(std::sync::atomic::Ordering::Relaxed) {
         tails.print_added(testnet, context)?;

@@ -10,10 +10,10 @@ use synod_testnet::accounts::{DEV_ACCOUNTS, dev_accounts};
 use synod_types::amount::{SYN, parse_amount};
 use synod_types::{Bytes, U256};
 
-use super::payer::payer;
+use super::payer::select_dev_account;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::paying::dry_run::{Trial, runs_code};
+use crate::paying::dry_run::{DryRun, runs_code};
 use crate::paying::intent::{Intent, SendOptions};
 use crate::paying::payment::{Paid, Payment, WaitOptions};
 use crate::wallet::draft::Wei;
@@ -55,7 +55,7 @@ impl Faucet {
         let needed = self.amount.saturating_add(U256::from(SYN));
         let number = match self.earlier_payer(context, &session, &to)? {
             Some(number) => number,
-            None => payer(&session, 0..DEV_ACCOUNTS, |account| account.balance >= needed)?,
+            None => select_dev_account(&session, 0..DEV_ACCOUNTS, |account| account.balance >= needed)?,
         };
         let signer = session.names.signer(&format!("dev{number}"))?;
         let options = SendOptions::of_testnet(self.waiting, self.again, self.retry_now);
@@ -71,10 +71,11 @@ impl Faucet {
             question: "",
             options: &options,
         };
-        let mut sent = payment.make(&intent, || gas(&payment, &signer.account(), &to, self.amount))?;
-        let (view, paid) = payment.watch(&mut sent)?;
+        let mut sent =
+            payment.make(&intent, || gas_limit_for(&payment, &signer.account(), &to, self.amount))?;
+        let (view, paid) = payment.wait_for_outcome(&mut sent)?;
         let balance = Wei(session.node.account(to.address)?.balance);
-        payment.report(&mut sent, &Given { paid, balance })?;
+        payment.report(&mut sent, &FaucetReport { paid, balance })?;
         match view.receipt {
             Some(receipt) if !receipt.succeeded => Err(Failure::new(
                 Exit::Refused,
@@ -105,7 +106,7 @@ impl Faucet {
 
 /// Returns the gas limit for the payment. A contract runs code when it receives coins, so its gas must be
 /// estimated.
-fn gas(payment: &Payment<'_>, from: &Account, to: &Account, value: U256) -> Outcome<u64> {
+fn gas_limit_for(payment: &Payment<'_>, from: &Account, to: &Account, value: U256) -> Outcome<u64> {
     let context = payment.context;
     let session = payment.session;
     if !runs_code(session, to.address)? {
@@ -116,18 +117,19 @@ fn gas(payment: &Payment<'_>, from: &Account, to: &Account, value: U256) -> Outc
     let from = Some(from.address);
     let to = Some(to.address);
     let request = CallRequest { from, to, value, ..CallRequest::default() };
-    Trial { context, session, book: &book, abi, force: false }.gas(request, &FeeOptions::default())
+    DryRun { context, session, book: &book, abi, force: false }
+        .estimate_gas_limit(request, &FeeOptions::default())
 }
 
 /// The faucet's payment, and the recipient's new balance.
 #[derive(Serialize)]
-struct Given {
+struct FaucetReport {
     #[serde(flatten)]
     paid: Paid,
     balance: Wei,
 }
 
-impl fmt::Display for Given {
+impl fmt::Display for FaucetReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}\n  balance  {}", self.paid, self.balance)
     }

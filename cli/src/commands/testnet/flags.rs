@@ -11,10 +11,10 @@ use synod_types::committee::{Quorums, fault_model, usual_members};
 use synod_types::genesis::{CHAIN_ID_LIMIT, DEFAULT_CODE_BYTES, Ordering};
 use synod_types::rules::Consortium;
 
-use crate::choice::{forks, orderings};
+use crate::choice::{fork_parser, ordering_parser};
 use crate::failure::{Failure, Outcome};
 use crate::rules::parse_code_bytes;
-use crate::testnet_errors::anew;
+use crate::testnet_errors::reset_hint;
 
 /// The offset of a node's getwork port from its RPC port. Networks with different RPC ports thus get
 /// different getwork ports too.
@@ -26,7 +26,7 @@ pub(super) struct Flags {
     #[arg(long)]
     nodes: Option<usize>,
     /// Ordering (consensus protocol) of the network [default: pbft]
-    #[arg(long, value_parser = orderings())]
+    #[arg(long, value_parser = ordering_parser())]
     pub(super) ordering: Option<Ordering>,
     /// Under proof of work: mining threads per node; 0 turns mining off [default: 1]
     #[arg(long)]
@@ -35,13 +35,13 @@ pub(super) struct Flags {
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=3600))]
     spacing: Option<u32>,
     /// Under a committee: produce an empty block after this much idle time, such as 2s [default: never]
-    #[arg(long, value_name = "TIME", value_parser = heartbeat)]
+    #[arg(long, value_name = "TIME", value_parser = parse_heartbeat)]
     heartbeat: Option<Span>,
     /// Chain id; the project templates of Ethereum tools expect 31337 [default: random]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..CHAIN_ID_LIMIT))]
     chain_id: Option<u64>,
     /// EVM hard fork to run [default: osaka]
-    #[arg(long, value_parser = forks())]
+    #[arg(long, value_parser = fork_parser())]
     pub(super) fork: Option<ForkName>,
     /// The maximum size of a contract's code, up to 64KiB [default: 24KiB]
     #[arg(long, value_name = "SIZE", value_parser = parse_code_bytes)]
@@ -82,16 +82,16 @@ pub(super) struct Flags {
     no_sync: bool,
 }
 
-fn heartbeat(text: &str) -> Result<Span, String> {
+fn parse_heartbeat(text: &str) -> Result<Span, String> {
     let heartbeat = text.parse()?;
     CommitteeConfig::heartbeat_problem(heartbeat).map_or(Ok(heartbeat), Err)
 }
 
 impl Flags {
     /// Returns the options for a new network: the defaults, overridden by these flags.
-    pub(super) fn first(&self) -> Options {
+    pub(super) fn new_network_options(&self) -> Options {
         let ordering = self.ordering.unwrap_or(Ordering::Pbft);
-        self.over(&Options {
+        self.override_options(&Options {
             nodes: usual_members(ordering),
             ordering,
             mining_threads: 1,
@@ -117,7 +117,7 @@ impl Flags {
     /// Returns the options for a network that replaces `old`. Options without a flag keep their old values
     /// where the consensus protocol allows it. The seed is not kept, so that the new chain differs from the
     /// old one.
-    pub(super) fn over(&self, old: &Options) -> Options {
+    pub(super) fn override_options(&self, old: &Options) -> Options {
         let ordering = self.ordering.unwrap_or(old.ordering);
         let has_enough = fault_model(ordering).is_none_or(|model| Quorums::new(old.nodes, model).is_ok());
         let rpc_port = self.rpc_port.unwrap_or(old.rpc_port);
@@ -201,7 +201,7 @@ impl Flags {
 
     /// Rejects flags that conflict with the existing network. Settings that a committee can change at runtime
     /// are not checked here.
-    pub(super) fn demand_met(&self, made: &Options, endpoints: &Endpoints) -> Outcome<()> {
+    pub(super) fn require_match_with_network(&self, made: &Options, endpoints: &Endpoints) -> Outcome<()> {
         let mut present = Options { chain_id: Some(endpoints.chain_id), ..made.clone() };
         // Compare with the current state, because nodes may have joined and users may have edited the
         // settings.
@@ -221,7 +221,8 @@ impl Flags {
             present.consortium.closed = true;
             present.consortium.free = true;
         }
-        let unmet: Vec<String> = self.beyond(&present).into_iter().map(|(flag, has)| flag + &has).collect();
+        let unmet: Vec<String> =
+            self.differing_flags(&present).into_iter().map(|(flag, has)| flag + &has).collect();
         if unmet.is_empty() {
             return Ok(());
         }
@@ -229,25 +230,28 @@ impl Flags {
             codes::OTHER_OPTIONS,
             format!("the existing network was made without {}", unmet.join(", ")),
         )
-        .hint(format!("start it unchanged with `synod testnet up`, or {}", self.anew(made))))
+        .hint(format!("start it unchanged with `synod testnet up`, or {}", self.reset_hint(made))))
     }
 
     /// Returns a hint with the `synod testnet reset` command that recreates the test network with these
     /// flags. `made` holds the existing network's options, so that unchanged options can be omitted.
-    pub(super) fn anew(&self, made: &Options) -> String {
-        let flags = self.changes(made).into_iter();
+    pub(super) fn reset_hint(&self, made: &Options) -> String {
+        let flags = self.changed_flags(made).into_iter();
         let ports = self.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}"));
-        anew(&flags.chain(ports).collect::<Vec<_>>().join(" "))
+        reset_hint(&flags.chain(ports).collect::<Vec<_>>().join(" "))
     }
 
     /// Returns the flags, with their values, by which a reset changes the options `made`. Port flags are ignored.
-    pub(super) fn changes(&self, made: &Options) -> Vec<String> {
-        self.beyond(&Options { seed: None, ..made.clone() }).into_iter().map(|(flag, _)| flag).collect()
+    pub(super) fn changed_flags(&self, made: &Options) -> Vec<String> {
+        self.differing_flags(&Options { seed: None, ..made.clone() })
+            .into_iter()
+            .map(|(flag, _)| flag)
+            .collect()
     }
 
     /// Returns the command-line flags whose values differ from the existing network's options (`has`), each
     /// with a note that gives the existing value. Port flags are ignored.
-    fn beyond(&self, has: &Options) -> Vec<(String, String)> {
+    fn differing_flags(&self, has: &Options) -> Vec<(String, String)> {
         fn value<T: PartialEq + std::fmt::Display>(
             flag: &str,
             given: Option<T>,

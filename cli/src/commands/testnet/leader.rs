@@ -10,7 +10,7 @@ use synod_testnet::network::Testnet;
 use synod_testnet::soak::leads;
 
 use super::failure;
-use super::nodes::{TIMEOUT, ask_all};
+use super::nodes::{TIMEOUT, query_all_statuses};
 use crate::client::CallError;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -61,7 +61,7 @@ pub(super) fn leader_number(testnet: &Testnet, context: &Context) -> Outcome<usi
 /// Returns the number and status of each node that responds. Fails if none does.
 fn running_statuses(nodes: &[Endpoint], context: &Context) -> Outcome<Vec<(usize, StatusView)>> {
     let mut statuses = Vec::new();
-    for (number, response) in ask_all(nodes, TIMEOUT, context)?.into_iter().enumerate() {
+    for (number, response) in query_all_statuses(nodes, TIMEOUT, context)?.into_iter().enumerate() {
         match response {
             Ok(status) => statuses.push((number, status)),
             Err(CallError::Denied(denied)) => return Err(denied),

@@ -54,28 +54,28 @@ impl Logs {
             // Print the existing lines first, in the same format as the lines that follow.
             let named = nodes.len() > 1;
             for node in &nodes {
-                for line in last_lines(&log_file(node), self.limit()).lines() {
-                    print(context, named, &node.name, line);
+                for line in last_lines(&log_file(node), self.line_limit()).lines() {
+                    print_line(context, named, &node.name, line);
                 }
             }
-            follow(&nodes, context);
+            follow_logs(&nodes, context);
             return Ok(());
         }
         let nodes = nodes
             .into_iter()
-            .map(|node| NodeLog { log: last_lines(&log_file(&node), self.limit()), name: node.name });
-        context.output.result(&Ends { nodes: nodes.collect() });
+            .map(|node| NodeLog { log: last_lines(&log_file(&node), self.line_limit()), name: node.name });
+        context.output.result(&LogExcerpts { nodes: nodes.collect() });
         Ok(())
     }
 
-    fn limit(&self) -> usize {
+    fn line_limit(&self) -> usize {
         self.lines.min(100_000)
     }
 }
 
 /// The last lines of several logs.
 #[derive(Serialize)]
-struct Ends {
+struct LogExcerpts {
     nodes: Vec<NodeLog>,
 }
 
@@ -85,7 +85,7 @@ struct NodeLog {
     log: String,
 }
 
-impl fmt::Display for Ends {
+impl fmt::Display for LogExcerpts {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         for NodeLog { name, log } in &self.nodes {
             if self.nodes.len() > 1 {
@@ -110,7 +110,7 @@ impl fmt::Display for Line<'_> {
     }
 }
 
-fn print(context: &Context, named: bool, name: &str, line: &str) {
+fn print_line(context: &Context, named: bool, name: &str, line: &str) {
     match (context.output.is_json(), named) {
         (true, _) => context.output.line(&Line { name, line }),
         (false, true) => context.output.text(&Line { name, line }.to_string()),
@@ -118,14 +118,14 @@ fn print(context: &Context, named: bool, name: &str, line: &str) {
     }
 }
 
-fn follow(nodes: &[Endpoint], context: &Context) {
+fn follow_logs(nodes: &[Endpoint], context: &Context) {
     interrupt::arm();
-    reader::end_with_reader();
+    reader::exit_when_stdout_closes();
     let mut tails: Vec<Tail> = nodes.iter().map(|node| Tail::at_end(log_file(node))).collect();
     while !interrupt::flag().load(Ordering::Relaxed) {
         for (node, tail) in nodes.iter().zip(&mut tails) {
-            for line in tail.added() {
-                print(context, nodes.len() > 1, &node.name, &line);
+            for line in tail.read_new_lines() {
+                print_line(context, nodes.len() > 1, &node.name, &line);
             }
         }
         std::thread::sleep(LOOK_EVERY);
@@ -145,7 +145,7 @@ impl Tails {
     pub(super) fn print_added(&mut self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         for node in testnet.endpoints().iter().flat_map(|endpoints| &endpoints.nodes) {
             let at_start = || Tail { path: log_file(node), place: None, rest: Vec::new() };
-            for line in &self.0.entry(node.name.clone()).or_insert_with(at_start).added() {
+            for line in &self.0.entry(node.name.clone()).or_insert_with(at_start).read_new_lines() {
                 context.output.result_and_stay(&Line { name: &node.name, line })?;
             }
         }
@@ -169,7 +169,7 @@ impl Tail {
     }
 
     /// Returns the complete lines written since the last call, or nothing if the file cannot be read.
-    fn added(&mut self) -> Vec<String> {
+    fn read_new_lines(&mut self) -> Vec<String> {
         let Ok(mut file) = File::open(&self.path) else { return Vec::new() };
         let Ok(metadata) = file.metadata() else { return Vec::new() };
         // A new inode or a shorter file means that the log was rotated, so start from the beginning.
@@ -207,14 +207,14 @@ mod tests {
         };
         add("old\n");
         let mut tail = Tail::at_end(path.clone());
-        assert_eq!(tail.added(), Vec::<String>::new());
+        assert_eq!(tail.read_new_lines(), Vec::<String>::new());
         add("one\ntw");
-        assert_eq!(tail.added(), ["one"]);
+        assert_eq!(tail.read_new_lines(), ["one"]);
         add("o\n");
-        assert_eq!(tail.added(), ["two"]);
+        assert_eq!(tail.read_new_lines(), ["two"]);
         std::fs::rename(&path, folder.path().join("node.log.1")).unwrap();
-        assert_eq!(tail.added(), Vec::<String>::new());
+        assert_eq!(tail.read_new_lines(), Vec::<String>::new());
         add("three\n");
-        assert_eq!(tail.added(), ["three"]);
+        assert_eq!(tail.read_new_lines(), ["three"]);
     }
 }

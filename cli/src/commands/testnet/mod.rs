@@ -106,8 +106,8 @@ impl TestnetCommand {
             Self::Time(time) => time.run(&testnet, context),
             Self::Faucet(faucet) => faucet.run(context),
             Self::Fault(fault) => fault.run(&testnet, context),
-            Self::Attack(attack) => attack.run(admitted(&testnet, context)?, context),
-            Self::Soak(soak) => soak.run(admitted(&testnet, context)?, context),
+            Self::Attack(attack) => attack.run(require_rpc_access(&testnet, context)?, context),
+            Self::Soak(soak) => soak.run(require_rpc_access(&testnet, context)?, context),
             Self::Proxy { root } => fault::run_proxy(&root),
         }
     }
@@ -131,8 +131,10 @@ fn testnet(context: &Context) -> Outcome<Testnet> {
 }
 
 /// Fails if any node denies RPC access, so that an attack or a soak test does not start without valid tokens.
-fn admitted<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet> {
-    for answer in nodes::ask_all(&testnet.endpoints().map_err(failure)?.nodes, nodes::TIMEOUT, context)? {
+fn require_rpc_access<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet> {
+    for answer in
+        nodes::query_all_statuses(&testnet.endpoints().map_err(failure)?.nodes, nodes::TIMEOUT, context)?
+    {
         if let Err(CallError::Denied(failure)) = answer {
             return Err(failure);
         }

@@ -17,10 +17,10 @@ use crate::wallet::network::Network;
 /// Updates `testnet/names.json` if the home directory has a test network. Errors are ignored, because the
 /// explorer also works without names.
 pub(crate) fn publish(context: &Context) {
-    let _ = write(context);
+    let _ = write_names_file(context);
 }
 
-fn write(context: &Context) -> Option<()> {
+fn write_names_file(context: &Context) -> Option<()> {
     let home = context.home().ok()?;
     let endpoints = read_endpoints(&home.testnet()).ok()?;
     let genesis_hash = endpoints.genesis_hash.parse().ok()?;

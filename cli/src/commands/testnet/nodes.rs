@@ -14,7 +14,7 @@ use synod_testnet::process::{self, ANSWER};
 
 use super::browser::{AddedChain, FundedKeys};
 use super::failure;
-use super::fault::name_ended;
+use super::fault::run_and_report_ended_faults;
 use super::leader::{LEADER, find_node};
 use crate::client::locate::Located;
 use crate::client::{CallError, Node};
@@ -79,7 +79,7 @@ impl Status {
         let endpoints = testnet.endpoints().map_err(failure)?;
         let (states, answers) = std::thread::scope(|scope| {
             let states = scope.spawn(|| testnet.status());
-            let answers = ask_all(&endpoints.nodes, ANSWER, context);
+            let answers = query_all_statuses(&endpoints.nodes, ANSWER, context);
             (states.join().expect("asking does not panic"), answers)
         });
         let states = states.map_err(failure)?;
@@ -145,7 +145,8 @@ impl Join {
         let allow = format!("synod validator allow node {}", joined.name);
         if let Some((.., rpc)) = best {
             let again = format!("{} runs, but is not listed yet: {allow}", joined.name);
-            admit_local_node(&context.within(rpc), &joined.name).map_err(|failure| failure.hint(again))?;
+            admit_local_node(&context.nested_for_node(rpc), &joined.name)
+                .map_err(|failure| failure.hint(again))?;
         } else {
             context.output.warning(format_args!(
                 "the other nodes are stopped or require a token; if the network is closed, run \
@@ -161,7 +162,7 @@ impl Join {
 impl Down {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let (stopped, ended_faults) =
-            name_ended(testnet, context, || testnet.down(self.kill).map_err(failure))?;
+            run_and_report_ended_faults(testnet, context, || testnet.down(self.kill).map_err(failure))?;
         context.output.result(&Done { ended_faults, ..Done::new(&stopped, "stopped") });
         Ok(())
     }
@@ -226,7 +227,7 @@ pub(super) fn located(node: &Endpoint) -> Outcome<Located> {
 ///
 /// # Errors
 /// Fails if the token file is unreadable or invalid.
-pub(super) fn ask_all(
+pub(super) fn query_all_statuses(
     nodes: &[Endpoint],
     within: Duration,
     context: &Context,
@@ -257,7 +258,7 @@ pub(super) fn statuses(
     context: &Context,
 ) -> Outcome<Vec<(Endpoint, StatusView)>> {
     let nodes: Vec<Endpoint> = nodes.into_iter().collect();
-    let answers = ask_all(&nodes, TIMEOUT, context)?;
+    let answers = query_all_statuses(&nodes, TIMEOUT, context)?;
     Ok(nodes.into_iter().zip(answers).filter_map(|(node, answer)| Some((node, answer.ok()?))).collect())
 }
 

@@ -13,7 +13,7 @@ use crate::failure::{Exit, Failure, Outcome};
 ///
 /// # Errors
 /// Fails if the network is not a test network, or if no account qualifies.
-pub(super) fn payer(
+pub(super) fn select_dev_account(
     session: &Session,
     numbers: impl Iterator<Item = u8>,
     fits: impl Fn(&AccountView) -> bool,

@@ -20,13 +20,13 @@ use synod_testnet::process;
 use synod_testnet::rival::RivalNode;
 use synod_types::{B256, BlockHash, Height, TransactionId, UnixMillis};
 
-use super::nodes::{self, ask_all, located};
+use super::nodes::{self, located, query_all_statuses};
 use crate::client::{Node, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::on_demand;
 use crate::output::{count, row};
-use crate::testnet_errors::{anew, failure};
+use crate::testnet_errors::{failure, reset_hint};
 use crate::wallet::text::bar;
 
 /// The maximum depth. Nodes can report the events of this many blocks as removed.
@@ -88,15 +88,16 @@ impl Reorg {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let running = running_nodes(testnet, context)?;
         let rival = RivalNode::create(testnet).map_err(failure)?;
-        let statuses = agreed_statuses(&running, context)?;
+        let statuses = wait_for_common_tip(&running, context)?;
         let tip = &statuses[0].head;
-        let fork_height = tip.height.0.checked_sub(self.depth).ok_or_else(|| self.too_deep(tip.height))?;
+        let fork_height =
+            tip.height.0.checked_sub(self.depth).ok_or_else(|| self.too_deep_failure(tip.height))?;
         let Some(source) = statuses.iter().position(|status| status.base_height == Height(0)) else {
             return Err(Failure::failed(
                 codes::PRUNED,
                 "the competing branch needs the whole chain, but every node has pruned it",
             )
-            .hint(anew("--ordering pow --mine 0")));
+            .hint(reset_hint("--ordering pow --mine 0")));
         };
         let node = client(&running[source], context)?;
         let block_at =
@@ -135,7 +136,7 @@ impl Reorg {
         Ok(())
     }
 
-    fn too_deep(&self, height: Height) -> Failure {
+    fn too_deep_failure(&self, height: Height) -> Failure {
         let message =
             format!("cannot drop {}, because the chain ends at block {height}", count(self.depth, "block"));
         Failure::usage(codes::TOO_DEEP, message)
@@ -151,7 +152,7 @@ fn running_nodes(testnet: &Testnet, context: &Context) -> Outcome<Vec<Endpoint>>
             codes::NO_MINING,
             "a committee orders this network, and its blocks are final",
         )
-        .hint(format!("for a mined network, {}", anew("--ordering pow --mine 0"))));
+        .hint(format!("for a mined network, {}", reset_hint("--ordering pow --mine 0"))));
     }
     let (running, stopped): (Vec<_>, Vec<_>) =
         endpoints.nodes.into_iter().partition(|node| process::running_pid(node).is_some());
@@ -165,17 +166,17 @@ fn running_nodes(testnet: &Testnet, context: &Context) -> Outcome<Vec<Endpoint>>
 }
 
 /// Returns the nodes' statuses once they all have the same tip.
-fn agreed_statuses(running: &[Endpoint], context: &Context) -> Outcome<Vec<StatusView>> {
+fn wait_for_common_tip(running: &[Endpoint], context: &Context) -> Outcome<Vec<StatusView>> {
     let started = Instant::now();
     loop {
-        let responses = running.iter().zip(ask_all(running, nodes::TIMEOUT, context)?);
+        let responses = running.iter().zip(query_all_statuses(running, nodes::TIMEOUT, context)?);
         let statuses =
             responses.map(|(node, response)| response.map_err(|error| Failure::from(error).at(&node.name)));
         let statuses: Vec<StatusView> = statuses.collect::<Outcome<_>>()?;
         if let Some(miner) = statuses.iter().find(|status| status.mining.is_some()) {
             let message = format!("{} mines continuously, and would race the competing branch", miner.name);
             return Err(Failure::failed(codes::STILL_MINING, message)
-                .hint(format!("for a network that mines on demand, {}", anew("--mine 0"))));
+                .hint(format!("for a network that mines on demand, {}", reset_hint("--mine 0"))));
         }
         if statuses.iter().all(|status| status.head.hash == statuses[0].head.hash) {
             return Ok(statuses);

@@ -14,9 +14,9 @@ use synod_testnet::snapshots::{Scope, Snapshot as Saved};
 use synod_types::UnixMillis;
 
 use super::failure;
-use super::fault::name_ended;
+use super::fault::run_and_report_ended_faults;
 use super::nodes::Done;
-use super::up::tell_moved;
+use super::up::report_moved_ports;
 use crate::client::interrupt;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -64,13 +64,13 @@ impl Snapshot {
             context.output.result(&Done::new(&[name], "deleted"));
             return Ok(());
         }
-        let Some(name) = self.name else { return list(testnet, context) };
+        let Some(name) = self.name else { return list_snapshots(testnet, context) };
         let beside = wallet_paths(testnet, context)?;
-        let (saved, ended_faults) = name_ended(testnet, context, || {
+        let (saved, ended_faults) = run_and_report_ended_faults(testnet, context, || {
             let _progress = context.output.progress("copying the nodes' files");
-            testnet.save(&name, &scope(&beside)).map_err(failure)
+            testnet.save(&name, &interruptible_scope(&beside)).map_err(failure)
         })?;
-        context.output.result(&Made { saved, ended_faults });
+        context.output.result(&SnapshotReport { saved, ended_faults });
         Ok(())
     }
 }
@@ -79,18 +79,18 @@ impl Restore {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let beside = wallet_paths(testnet, context)?;
         let before = testnet.endpoints().ok();
-        let ((saved, started), ended_faults) = name_ended(testnet, context, || {
+        let ((saved, started), ended_faults) = run_and_report_ended_faults(testnet, context, || {
             let _progress = context.output.progress("restoring the snapshot");
-            testnet.restore(&self.name, &scope(&beside)).map_err(failure)
+            testnet.restore(&self.name, &interruptible_scope(&beside)).map_err(failure)
         })?;
-        tell_moved(context, &started);
-        super::up::tell_renumbered(context, before.as_ref(), &started);
+        report_moved_ports(context, &started);
+        super::up::report_changed_rpc_addresses(context, before.as_ref(), &started);
         context.output.result(&Restored { saved, ready_ms: started.ready_ms, ended_faults });
         Ok(())
     }
 }
 
-pub(super) fn scope(beside: &[PathBuf]) -> Scope<'_> {
+pub(super) fn interruptible_scope(beside: &[PathBuf]) -> Scope<'_> {
     interrupt::arm();
     Scope { beside, is_interrupted: &|| interrupt::flag().load(Ordering::Relaxed) }
 }
@@ -124,7 +124,7 @@ pub(super) fn wallet_paths(testnet: &Testnet, context: &Context) -> Outcome<Vec<
     })
 }
 
-fn list(testnet: &Testnet, context: &Context) -> Outcome<()> {
+fn list_snapshots(testnet: &Testnet, context: &Context) -> Outcome<()> {
     let mut snapshots = Vec::new();
     for snapshot in testnet.snapshots().map_err(failure)? {
         match snapshot {
@@ -149,7 +149,7 @@ struct Row {
 
 /// The output of `synod testnet snapshot NAME`.
 #[derive(Serialize)]
-struct Made {
+struct SnapshotReport {
     #[serde(flatten)]
     saved: Saved,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -179,19 +179,19 @@ impl fmt::Display for Row {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Saved { name, nodes, created_at, bytes, .. } = &self.saved;
         let nodes = count(nodes.len() as u64, "node");
-        let size = megabytes(*bytes);
-        let height = height(&self.saved);
+        let size = format_megabytes(*bytes);
+        let height = format_height(&self.saved);
         let made = ago(UnixMillis(*created_at));
         write!(formatter, "{name:<16} {height:<12} {nodes:<8} {size:>8}  {made}")
     }
 }
 
-impl fmt::Display for Made {
+impl fmt::Display for SnapshotReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Saved { name, nodes, bytes, .. } = &self.saved;
         let nodes = count(nodes.len() as u64, "node");
-        let size = megabytes(*bytes);
-        write!(formatter, "saved {name}: {}, {nodes}, {size}", height(&self.saved))
+        let size = format_megabytes(*bytes);
+        write!(formatter, "saved {name}: {}, {nodes}, {size}", format_height(&self.saved))
     }
 }
 
@@ -199,16 +199,21 @@ impl fmt::Display for Restored {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Saved { name, nodes, .. } = &self.saved;
         let nodes = count(nodes.len() as u64, "node");
-        write!(formatter, "back at {name}: {}, {nodes} ready in {} ms", height(&self.saved), self.ready_ms)
+        write!(
+            formatter,
+            "back at {name}: {}, {nodes} ready in {} ms",
+            format_height(&self.saved),
+            self.ready_ms
+        )
     }
 }
 
-fn height(saved: &Saved) -> String {
+fn format_height(saved: &Saved) -> String {
     saved.height.map_or("block ?".to_owned(), |height| format!("block {height}"))
 }
 
 /// Formats a size in MB, rounded up to one decimal place.
-fn megabytes(bytes: u64) -> String {
+fn format_megabytes(bytes: u64) -> String {
     let tenths = bytes.div_ceil(100_000);
     format!("{}.{} MB", tenths / 10, tenths % 10)
 }

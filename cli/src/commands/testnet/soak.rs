@@ -35,10 +35,10 @@ pub(crate) struct Soak {
     #[arg(long, default_value_t = 4)]
     payers: u8,
     /// Under a committee: seconds for which one member is paused
-    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(0..=u64::MAX))]
+    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::whole_seconds_parser::<u64>(0..=u64::MAX))]
     pause: u64,
     /// Under a committee: seconds for which the network is left without a quorum
-    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(0..=u64::MAX))]
+    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::whole_seconds_parser::<u64>(0..=u64::MAX))]
     outage: u64,
 }
 
@@ -67,7 +67,7 @@ impl Soak {
         drop(progress);
         let report = soaked.map_err(failure)?;
         let violated = !report.violations.is_empty();
-        context.output.result(&Soaked { report, seconds: begun.elapsed().as_secs() });
+        context.output.result(&SoakOutput { report, seconds: begun.elapsed().as_secs() });
         if violated {
             return Err(Failure::new(
                 Exit::Verification,
@@ -80,13 +80,13 @@ impl Soak {
 }
 
 #[derive(Serialize)]
-struct Soaked {
+struct SoakOutput {
     #[serde(flatten)]
     report: SoakReport,
     seconds: u64,
 }
 
-impl fmt::Display for Soaked {
+impl fmt::Display for SoakOutput {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let report = &self.report;
         writeln!(

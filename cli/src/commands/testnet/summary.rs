@@ -47,17 +47,17 @@ impl fmt::Display for Ready {
             (false, nodes) => format!("ready: {} started in {ready_ms} ms", count(nodes as u64, "node")),
         };
         writeln!(formatter, "{what}")?;
-        chain(formatter, endpoints)?;
+        write_chain(formatter, endpoints)?;
         for node in &endpoints.nodes {
-            addresses(formatter, node)?;
+            write_addresses(formatter, node)?;
         }
         if endpoints.has_miners() {
-            miners(formatter, endpoints)?;
+            write_mining_instructions(formatter, endpoints)?;
         }
-        accounts(formatter, endpoints)?;
+        write_funded_accounts(formatter, endpoints)?;
         writeln!(formatter, "Try: synod wallet send --from dev0 --to dev1 12.5")?;
         writeln!(formatter, "Follow transactions and console.log: synod chain watch")?;
-        if !is_found_by_shell() {
+        if !is_first_on_path() {
             writeln!(formatter, "export PATH=\"{}:$PATH\"", binary_folder())?;
         }
         Ok(())
@@ -69,34 +69,34 @@ impl fmt::Display for Renewed {
         let Started { endpoints, ready_ms, .. } = &self.started;
         let nodes = count(endpoints.nodes.len() as u64, "node");
         writeln!(formatter, "ready: a new chain on {nodes}, up in {ready_ms} ms")?;
-        chain(formatter, endpoints)?;
+        write_chain(formatter, endpoints)?;
         if !self.changed_flags.is_empty() {
             writeln!(formatter, "  changed: {}", self.changed_flags.join(" "))?;
         }
         for node in &endpoints.nodes {
             let mut old_nodes = self.before.iter().flat_map(|before| &before.nodes);
             if !old_nodes.any(|old| old.name == node.name && old.rpc == node.rpc && old.web == node.web) {
-                addresses(formatter, node)?;
+                write_addresses(formatter, node)?;
             }
         }
         if endpoints.has_miners() && !self.before.as_ref().is_some_and(Endpoints::has_miners) {
-            miners(formatter, endpoints)?;
+            write_mining_instructions(formatter, endpoints)?;
         }
         write!(formatter, "Balances and contracts are reset. The wallet keeps its keys.")
     }
 }
 
-fn chain(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
+fn write_chain(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
     writeln!(formatter, "  ordering (consensus protocol): {}", endpoints.ordering)?;
     writeln!(formatter, "  chain {}", endpoints.chain_id)?;
     writeln!(formatter, "  genesis {}", endpoints.genesis_hash)
 }
 
-fn addresses(formatter: &mut fmt::Formatter<'_>, node: &Endpoint) -> fmt::Result {
+fn write_addresses(formatter: &mut fmt::Formatter<'_>, node: &Endpoint) -> fmt::Result {
     writeln!(formatter, "  {:<7} {:<24} explorer {}", node.name, node.rpc, node.web)
 }
 
-fn miners(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
+fn write_mining_instructions(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
     let Some(url) = endpoints.nodes.iter().find_map(|node| node.getwork.as_ref()) else { return Ok(()) };
     let (user, password) = MINERS;
     writeln!(formatter, "Mine with `synod mine --to dev0`.")?;
@@ -104,7 +104,7 @@ fn miners(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Res
     writeln!(formatter, "  minerd -a sha256d -o {url} -u {user} -p {password}")
 }
 
-fn accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
+fn write_funded_accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
     writeln!(formatter, "Funded accounts with 1,000,000 SYN each; their keys are public:")?;
     for account in &endpoints.accounts {
         writeln!(formatter, "  {:<5} {}", account.name, account.address)?;
@@ -120,7 +120,7 @@ fn accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::R
 }
 
 /// Returns true if the first `synod` on the `PATH` is this executable.
-fn is_found_by_shell() -> bool {
+fn is_first_on_path() -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let found = std::env::split_paths(&path).map(|folder| folder.join("synod")).find(|file| file.is_file());
     match (found.map(std::fs::canonicalize), std::env::current_exe().and_then(std::fs::canonicalize)) {

@@ -27,16 +27,18 @@ use crate::failure::{Failure, Outcome};
 )]
 pub(crate) struct Time {
     /// How far to move the time forward, such as +90s, +1h or +7d
-    #[arg(allow_hyphen_values = true, value_parser = forward)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_forward_duration)]
     by: Option<Duration>,
 }
 
-fn forward(text: &str) -> Result<Duration, &'static str> {
-    crate::duration::any(text).map_err(|_| match text.strip_prefix('-').map(crate::duration::any) {
-        Some(Ok(_)) => {
-            "the time never goes back; `synod testnet restore NAME` brings back a snapshot with its time"
+fn parse_forward_duration(text: &str) -> Result<Duration, &'static str> {
+    crate::duration::parse_any(text).map_err(|_| {
+        match text.strip_prefix('-').map(crate::duration::parse_any) {
+            Some(Ok(_)) => {
+                "the time never goes back; `synod testnet restore NAME` brings back a snapshot with its time"
+            }
+            _ => "write a length of time in seconds, minutes, hours or days, such as +90s, +1h30m or +7d",
         }
-        _ => "write a length of time in seconds, minutes, hours or days, such as +90s, +1h30m or +7d",
     })
 }
 

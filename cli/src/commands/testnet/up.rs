@@ -22,10 +22,10 @@ use super::failure;
 use super::flags::Flags;
 use super::nodes::{Done, client, statuses};
 use super::summary::{Ready, Renewed};
-use crate::client::local_node::switch_command;
+use crate::client::local_node::switch_network_command;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::testnet_errors::anew;
+use crate::testnet_errors::reset_hint;
 use crate::wallet::network::Pin;
 
 /// The duration of the hash rate measurement that determines a new network's initial difficulty.
@@ -71,8 +71,8 @@ impl Up {
 
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         self.container.run(testnet, context, || {
-            super::fault::name_ended(testnet, context, || self.start(testnet, context))?;
-            super::attack::remind(testnet, context);
+            super::fault::run_and_report_ended_faults(testnet, context, || self.start(testnet, context))?;
+            super::attack::warn_of_former_attackers(testnet, context);
             Ok(())
         })
     }
@@ -82,8 +82,8 @@ impl Up {
         let existing = testnet.options().ok();
         let before = testnet.endpoints().ok();
         let options = match &existing {
-            Some(made) => self.fit(testnet, made)?,
-            None => prepared(&self.flags, self.flags.first())?,
+            Some(made) => self.reconcile_flags(testnet, made)?,
+            None => prepare_new_options(&self.flags, self.flags.new_network_options())?,
         };
         let mut started = testnet.up(&options).map_err(failure)?;
         if !started.created {
@@ -91,48 +91,50 @@ impl Up {
             if existing.is_none() {
                 // Another command created the network in the meantime, so the flags have not been checked
                 // against it yet.
-                self.fit(testnet, &made)?;
+                self.reconcile_flags(testnet, &made)?;
             }
             if let Err(refusal) = self.check_committee(&made, &mut started.endpoints, context) {
-                stop_again(testnet, &started)?;
+                stop_started_nodes(testnet, &started)?;
                 return Err(refusal);
             }
         }
         drop(progress);
-        tell_renumbered(context, before.as_ref(), &started);
+        report_changed_rpc_addresses(context, before.as_ref(), &started);
         warn_of_differences(&self.flags, &started, context);
         context.output.result(&Ready { started });
         Ok(())
     }
 
     /// Checks the flags against an existing network, and applies the port flags if the network is stopped.
-    fn fit(&self, testnet: &Testnet, made: &Options) -> Outcome<Options> {
+    fn reconcile_flags(&self, testnet: &Testnet, made: &Options) -> Outcome<Options> {
         let flags = &self.flags;
-        let wanted = self.flags.over(made);
+        let wanted = self.flags.override_options(made);
         if wanted.ordering.has_committee() != made.ordering.has_committee() {
             let message =
                 format!("the existing network was made with {}, not with {}", made.ordering, wanted.ordering);
-            let hint = format!("start it unchanged with `synod testnet up`, or {}", flags.anew(made));
+            let hint = format!("start it unchanged with `synod testnet up`, or {}", flags.reset_hint(made));
             return Err(Failure::failed(codes::OTHER_ORDERING, message).hint(hint));
         }
         let to_mine = match flags.ordering {
-            None => format!("{} --ordering pow", flags.anew(made).trim_end()),
-            Some(_) => anew("--ordering pow"),
+            None => format!("{} --ordering pow", flags.reset_hint(made).trim_end()),
+            Some(_) => reset_hint("--ordering pow"),
         };
         flags.check(made.ordering, &to_mine)?;
         let endpoints = Folder::lock(testnet.root()).and_then(|folder| folder.endpoints());
         // Ignore errors here: startup repairs an interrupted restore, and reports any other damage.
         let Ok(endpoints) = endpoints else { return Ok(wanted) };
-        flags.demand_met(made, &endpoints)?;
+        flags.require_match_with_network(made, &endpoints)?;
         if testnet.set_ports(&wanted).map_err(failure)? {
             return Ok(wanted);
         }
         // If the requested port was taken at startup and still is, repeating the same command must succeed.
-        let is_lost = |(kind, _, port, _): &Missed| {
+        let is_lost = |(kind, _, port, _): &PortMismatch| {
             ports::first_ports(made)[*kind] == *port
                 && listen::bind((Ipv4Addr::LOCALHOST, *port).into()).is_err()
         };
-        let Some((_, flag, port, has)) = missed(flags, &endpoints).find(|mismatch| !is_lost(mismatch)) else {
+        let Some((_, flag, port, has)) =
+            mismatched_ports(flags, &endpoints).find(|mismatch| !is_lost(mismatch))
+        else {
             return Ok(wanted);
         };
         let all: Vec<String> =
@@ -172,7 +174,7 @@ impl Up {
         let present = &endpoints.ordering;
         let refuse = |code, problem: String, change: String| {
             Err(Failure::failed(code, format!("the existing network {problem}"))
-                .hint(format!("start it with `synod testnet up`{change}; or {}", flags.anew(made))))
+                .hint(format!("start it with `synod testnet up`{change}; or {}", flags.reset_hint(made))))
         };
         if let Some(wanted) = flags.ordering.filter(|wanted| wanted.name() != present) {
             let change = format!(", then change its ordering with `synod validator order {wanted}`");
@@ -213,7 +215,7 @@ impl Up {
 }
 
 /// Stops the nodes that this command has started.
-fn stop_again(testnet: &Testnet, started: &Started) -> Outcome<()> {
+fn stop_started_nodes(testnet: &Testnet, started: &Started) -> Outcome<()> {
     if started.started.len() == started.endpoints.nodes.len() {
         return testnet.down(false).map(drop).map_err(failure);
     }
@@ -235,7 +237,7 @@ impl Reset {
             Err(TestnetError::NoNetwork(_)) => return Up::with(self.flags).start(testnet, context),
             old => old.map_err(failure)?,
         };
-        let options = self.flags.over(&old);
+        let options = self.flags.override_options(&old);
         self.flags.check(options.ordering, TO_MINE)?;
         Plan::new(&options).map_err(failure)?;
         let before = testnet.endpoints().ok();
@@ -244,16 +246,16 @@ impl Reset {
             context.output.warning("a mined network cannot keep --closed, --free and --mintable");
         }
         let progress = context.output.progress("starting a new chain");
-        let started = testnet.up(&prepared(&self.flags, options)?).map_err(failure)?;
+        let started = testnet.up(&prepare_new_options(&self.flags, options)?).map_err(failure)?;
         drop(progress);
         warn_of_differences(&self.flags, &started, context);
-        context.output.result(&Renewed { started, before, changed_flags: self.flags.changes(&old) });
+        context.output.result(&Renewed { started, before, changed_flags: self.flags.changed_flags(&old) });
         Ok(())
     }
 }
 
 /// Checks the options of a new network, and adds this machine's hash rate if its nodes mine.
-fn prepared(flags: &Flags, mut options: Options) -> Outcome<Options> {
+fn prepare_new_options(flags: &Flags, mut options: Options) -> Outcome<Options> {
     flags.check(options.ordering, TO_MINE)?;
     if options.mining_threads > 0 {
         options.hash_rate = measure(Kernel::best(), 1, CALIBRATION).per_second();
@@ -263,10 +265,10 @@ fn prepared(flags: &Flags, mut options: Options) -> Outcome<Options> {
 
 /// A port flag whose requested port the network does not use. The fields are the flag's index in
 /// `Flags::ports`, its name, the requested port, and the first node's actual port.
-type Missed = (usize, &'static str, u16, u16);
+type PortMismatch = (usize, &'static str, u16, u16);
 
 /// Returns the port flags whose values differ from the first node's actual ports.
-fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> {
+fn mismatched_ports(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = PortMismatch> {
     let has = endpoints.nodes.first().map(ports::of_node).unwrap_or_default();
     flags.ports().into_iter().enumerate().filter_map(move |(kind, given)| {
         let (flag, port) = given?;
@@ -285,7 +287,7 @@ fn warn_of_differences(flags: &Flags, started: &Started, context: &Context) {
         context.output.warning(format_args!(
             "the wallet uses {}; set another SYNOD_HOME for tests, or switch with `{}`",
             network.title(),
-            switch_command(&started.endpoints.genesis_hash, Some(&node.rpc))
+            switch_network_command(&started.endpoints.genesis_hash, Some(&node.rpc))
         ));
     }
     for variable in LISTEN_VARIABLES.into_iter().chain(NODE_VARIABLES) {
@@ -298,23 +300,23 @@ fn warn_of_differences(flags: &Flags, started: &Started, context: &Context) {
     }
     let network = context.home().ok().and_then(|home| Folder::read_network(&home.testnet()).ok());
     let edited_ports = network.map(|network| network.edited_ports).unwrap_or_default();
-    for (_, flag, port, has) in missed(flags, &started.endpoints) {
+    for (_, flag, port, has) in mismatched_ports(flags, &started.endpoints) {
         let reason =
             if edited_ports.contains(&has) { "is overridden by node0/node.toml" } else { "is taken" };
         context.output.warning(format_args!("{flag} {port} {reason}, so node0 has port {has}"));
     }
-    tell_moved(context, started);
+    report_moved_ports(context, started);
 }
 
 /// Tells the user which nodes have new ports, because other programs use the old ones.
-pub(super) fn tell_moved(context: &Context, started: &Started) {
+pub(super) fn report_moved_ports(context: &Context, started: &Started) {
     for Moved { name, from, to } in &started.moved {
         context.output.note(format_args!("{from} is taken, so {name} now listens on {to}"));
     }
 }
 
 /// Reports the nodes whose RPC address has changed since `before` for a reason other than a port conflict.
-pub(super) fn tell_renumbered(context: &Context, before: Option<&Endpoints>, started: &Started) {
+pub(super) fn report_changed_rpc_addresses(context: &Context, before: Option<&Endpoints>, started: &Started) {
     for (old, new) in before.iter().flat_map(|before| &before.nodes).zip(&started.endpoints.nodes) {
         if old.rpc != new.rpc && started.moved.iter().all(|moved| moved.name != new.name) {
             context

@@ -23,7 +23,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
 use crate::ownership::keeping_owner;
-use crate::settings::recipient;
+use crate::settings::resolve_recipient;
 use crate::wallet::draft::Wei;
 
 /// The hint shown when the account balances cannot be read from the directory that the user named.
@@ -56,7 +56,7 @@ pub(crate) struct Balances {
 
 /// The output of `synod validator balances`.
 #[derive(Debug, Serialize)]
-struct Written {
+struct BalancesFileReport {
     file: PathBuf,
     chain_id: u64,
     genesis_hash: B256,
@@ -85,22 +85,25 @@ struct Held {
 
 impl Balances {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let folder = stopped_folder(context, &self.folder)?;
+        let folder = resolve_data_directory(context, &self.folder)?;
         let progress = context.output.progress("reading blocks");
         let found = keeping_owner(&folder, || {
-            certified_balances(&folder).map_err(|error| unreadable(codes::NO_BALANCES, &error))
+            certified_balances(&folder).map_err(|error| unreadable_state_failure(codes::NO_BALANCES, &error))
         })?;
         drop(progress);
-        let heir =
-            self.contracts_to.as_deref().map(|account| recipient(context, account, false)).transpose()?;
-        let (balances, contracts) = share(&found, heir);
-        write_public(&self.out, text(&found, &balances).as_bytes(), Existing::Keep)
+        let heir = self
+            .contracts_to
+            .as_deref()
+            .map(|account| resolve_recipient(context, account, false))
+            .transpose()?;
+        let (balances, contracts) = split_exported_and_omitted(&found, heir);
+        write_public(&self.out, format_balances_file(&found, &balances).as_bytes(), Existing::Keep)
             .map_err(|error| Failure::file(&self.out, &error))?;
         let held = |(address, balance): &(Address, U256)| Held {
             address: format_address(address),
             balance: Wei(*balance),
         };
-        context.output.result(&Written {
+        context.output.result(&BalancesFileReport {
             file: self.out,
             chain_id: found.genesis.chain_id,
             genesis_hash: found.genesis.hash(),
@@ -119,7 +122,7 @@ impl Balances {
 }
 
 /// Returns `given` if it is a directory, and otherwise the data directory of the local node with that name.
-pub(super) fn stopped_folder(context: &Context, given: &Path) -> Outcome<PathBuf> {
+pub(super) fn resolve_data_directory(context: &Context, given: &Path) -> Outcome<PathBuf> {
     if given.is_dir() {
         return Ok(given.to_owned());
     }
@@ -131,7 +134,7 @@ type Shares = Vec<(Address, U256)>;
 
 /// Returns the balances to export and the contract balances that are omitted. If `heir` is given, that
 /// account receives all contract balances instead.
-fn share(found: &CertifiedBalances, heir: Option<Address>) -> (Shares, Shares) {
+fn split_exported_and_omitted(found: &CertifiedBalances, heir: Option<Address>) -> (Shares, Shares) {
     let mut balances = found.accounts.clone();
     if found.contracts.is_empty() {
         return (balances, Vec::new());
@@ -153,7 +156,7 @@ fn sum(balances: &[(Address, U256)]) -> U256 {
 
 /// Formats the balances file. Accounts with publicly known private keys are commented out, because a
 /// production network rejects them.
-fn text(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
+fn format_balances_file(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
     let mut text = format!(
         "# Balances after block {} ({}) of network {}, genesis {}.\n# {} members signed that block {} is final.\n",
         found.height,
@@ -172,7 +175,7 @@ fn text(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
 }
 
 /// Builds the error for a data directory whose latest state cannot be read.
-pub(super) fn unreadable(code: &'static str, error: &BalancesError) -> Failure {
+pub(super) fn unreadable_state_failure(code: &'static str, error: &BalancesError) -> Failure {
     let hint = match error {
         BalancesError::OnlyGenesis => {
             "use the data directory of the member or follower with the highest final block"
@@ -182,7 +185,7 @@ pub(super) fn unreadable(code: &'static str, error: &BalancesError) -> Failure {
     Failure::failed(code, error.to_string()).hint(hint)
 }
 
-impl fmt::Display for Written {
+impl fmt::Display for BalancesFileReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let file = self.file.display();
         let accounts = count(self.accounts as u64, "account");
@@ -231,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn contracts_money_goes_to_the_heir_or_is_left_out() {
+    fn contract_balances_are_credited_to_the_heir_account_or_omitted_from_the_export() {
         let found = CertifiedBalances {
             genesis: synod_ledger::testing::genesis(),
             ordering: "pbft".to_owned(),
@@ -242,11 +245,17 @@ mod tests {
             accounts: vec![(address(1), U256::from(5))],
             contracts: vec![(address(8), U256::from(2)), (address(9), U256::from(1))],
         };
-        assert_eq!(share(&found, None), (found.accounts.clone(), found.contracts.clone()));
-        assert_eq!(share(&found, Some(address(1))), (vec![(address(1), U256::from(8))], Vec::new()));
-        let (balances, _) = share(&found, Some(address(2)));
+        assert_eq!(
+            split_exported_and_omitted(&found, None),
+            (found.accounts.clone(), found.contracts.clone())
+        );
+        assert_eq!(
+            split_exported_and_omitted(&found, Some(address(1))),
+            (vec![(address(1), U256::from(8))], Vec::new())
+        );
+        let (balances, _) = split_exported_and_omitted(&found, Some(address(2)));
         assert_eq!(balances, [(address(1), U256::from(5)), (address(2), U256::from(3))]);
-        let text = text(&found, &balances);
+        let text = format_balances_file(&found, &balances);
         assert!(text.contains("=5wei\n") && text.lines().filter(|line| line.starts_with('#')).count() == 2);
     }
 }

@@ -7,7 +7,7 @@ use synod_types::codec;
 use synod_types::hash::sha256;
 
 use crate::committee::change::{Approvers, CurrentCommittee};
-use crate::committee::file::{difference, parse, read, write};
+use crate::committee::file::{describe_difference, parse, read, write};
 use crate::committee::ready::{self, Force};
 use crate::committee::submission::SubmissionOptions;
 use crate::context::Context;
@@ -37,9 +37,9 @@ pub(crate) struct Submit {
 
 impl Sign {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let current = CurrentCommittee::ask(context)?;
+        let current = CurrentCommittee::fetch(context)?;
         let mut signed = read(&self.file, &current)?;
-        let what = difference(&current, &signed)?;
+        let what = describe_difference(&current, &signed)?;
         // Only warn here. Members can still be started or upgraded before `submit`, which enforces the check.
         match ready::check(context, &current, &signed.change, Force::default(), false) {
             Err(failure) if failure.exit() != Exit::Interrupted => context.output.warning(failure),
@@ -59,9 +59,9 @@ impl Submit {
     }
 
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let current = CurrentCommittee::ask(context)?;
+        let current = CurrentCommittee::fetch(context)?;
         let signed = read(&self.file, &current)?;
-        let what = difference(&current, &signed)?;
+        let what = describe_difference(&current, &signed)?;
         ready::check(context, &current, &signed.change, self.force, true)?;
         self.submission.submit_change(context, &current, &signed, &what)
     }

@@ -62,7 +62,7 @@ impl Key {
                      member's key",
             ));
         }
-        let keys = NodeKeys::fresh(true)?;
+        let keys = NodeKeys::generate(true)?;
         let password = self.password.choose("the member's keys", &context.output)?;
         let progress = context.output.progress("encrypting keys");
         keeping_owner(&self.folder, || keys.write(&self.folder, Some(&password)))?;

@@ -67,7 +67,7 @@ pub(crate) enum Validator {
 )]
 pub(crate) struct Add {
     /// Name of the new member; on a test network, a local node's name also supplies the key
-    #[arg(value_parser = crate::settings::new_name)]
+    #[arg(value_parser = crate::settings::parse_new_name)]
     name: String,
     /// Validator public key (64 hex digits), as printed by `synod init --genesis` or `synod validator key`
     #[arg(long, value_name = "KEY", value_parser = parse_key)]
@@ -116,13 +116,13 @@ impl Validator {
         let (request, options) = match self {
             Self::Add(Add { name, key, options }) => {
                 let key = key.map(|key| key.to_string()).unwrap_or_default();
-                (format!("add {} {key}", change::full_name(name)), options)
+                (format!("add {} {key}", change::expand_node_number(name)), options)
             }
             Self::Remove(Remove { name, options }) => {
-                (format!("remove {}", change::full_name(name)), options)
+                (format!("remove {}", change::expand_node_number(name)), options)
             }
             Self::Rejoin(Rejoin { name, options, .. }) => {
-                (format!("rejoin {}", change::full_name(name)), options)
+                (format!("rejoin {}", change::expand_node_number(name)), options)
             }
             Self::Order(command) => command.request(),
             Self::Submit(command) => return command.resume(context),
@@ -134,15 +134,15 @@ impl Validator {
 
 impl Add {
     fn run(self, context: &Context) -> Outcome<()> {
-        let current = CurrentCommittee::ask(context)?;
+        let current = CurrentCommittee::fetch(context)?;
         let key = match self.key {
             Some(key) => key,
             None => change::key_of_node(context, &self.name, "with --key")?,
         };
-        let name = change::full_name(&self.name);
+        let name = change::expand_node_number(&self.name);
         let mut members = current.record.members.clone();
         change::check_is_new(&members, &key)?;
-        members.push(ready::newcomer(context, &current, &name, key)?);
+        members.push(ready::joining_member_entry(context, &current, &name, key)?);
         let change = current.change(members)?;
         self.options.sign_and_submit(context, current, change, &format!("add {name}"))
     }
@@ -150,7 +150,7 @@ impl Add {
 
 impl Remove {
     fn run(self, context: &Context) -> Outcome<()> {
-        let current = CurrentCommittee::ask(context)?;
+        let current = CurrentCommittee::fetch(context)?;
         let at = current.find(&self.name)?;
         let mut members = current.record.members.clone();
         let name = members.remove(at).name;

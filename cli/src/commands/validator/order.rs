@@ -9,7 +9,7 @@ use synod_types::genesis::Ordering;
 
 use crate::committee::change::{self, CurrentCommittee};
 
-use crate::choice::committees;
+use crate::choice::committee_ordering_parser;
 use crate::committee::options::ChangeOptions;
 use crate::committee::ready;
 use crate::context::Context;
@@ -27,7 +27,7 @@ use crate::output::shown;
 )]
 pub(crate) struct Order {
     /// Consensus protocol to switch to
-    #[arg(value_parser = committees())]
+    #[arg(value_parser = committee_ordering_parser())]
     ordering: Ordering,
     /// Also add a member, as NAME=KEY or as the NAME of a local test node; can be repeated
     #[arg(long, value_name = "NAME[=KEY]")]
@@ -50,7 +50,7 @@ impl Order {
     }
 
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let current = CurrentCommittee::ask(context)?;
+        let current = CurrentCommittee::fetch(context)?;
         let name = self.ordering.name();
         if current.record.ordering == name {
             let failure = Failure::usage(codes::SAME_ORDERING, format!("{name} orders this network already"));
@@ -66,7 +66,7 @@ impl Order {
             what += &format!(", remove {}", shown(&gone.name));
         }
         for new in &self.add {
-            let new = joining(context, &current, new)?;
+            let new = parse_joining_member(context, &current, new)?;
             change::check_is_new(&members, &new.key)?;
             what += &format!(", add {}", shown(&new.name));
             members.push(new);
@@ -77,10 +77,10 @@ impl Order {
     }
 }
 
-fn joining(context: &Context, current: &CurrentCommittee, text: &str) -> Outcome<Member> {
+fn parse_joining_member(context: &Context, current: &CurrentCommittee, text: &str) -> Outcome<Member> {
     let (name, key) = match text.split_once('=') {
         Some((name, key)) => (name, parse_key(key).map_err(|problem| Failure::usage(codes::KEY, problem))?),
         None => (text, change::key_of_node(context, text, "as --add NAME=KEY")?),
     };
-    ready::newcomer(context, current, &change::full_name(name), key)
+    ready::joining_member_entry(context, current, &change::expand_node_number(name), key)
 }

@@ -42,7 +42,7 @@ impl Rejoin {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         // Confirm the committee with a quorum. A lagging node could report an old incarnation, whose
         // successor may already have cast votes that the new journal would not contain.
-        let current = CurrentCommittee::ask_quorum(context)?;
+        let current = CurrentCommittee::fetch_confirmed_by_quorum(context)?;
         let at = current.find(&self.name)?;
         let mut members = current.record.members.clone();
         let member = &mut members[at];
@@ -67,7 +67,7 @@ impl Rejoin {
         }
         member.incarnation = keeping_owner(&folder, || {
             prepare_rejoin(&folder, member, current.record.epoch, genesis)
-                .map_err(|error| refusal(error, &member.name, &folder))
+                .map_err(|error| rejoin_failure(error, &member.name, &folder))
         })?;
         let what = format!("readmit {} as incarnation {}", shown(&member.name), member.incarnation);
         let change = current.change(members)?;
@@ -75,7 +75,7 @@ impl Rejoin {
     }
 }
 
-fn refusal(error: RejoinError, name: &str, folder: &Path) -> Failure {
+fn rejoin_failure(error: RejoinError, name: &str, folder: &Path) -> Failure {
     let name = shell_word(name);
     let no_key = || {
         let message =

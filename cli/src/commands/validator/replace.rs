@@ -62,7 +62,7 @@ struct NextKey {
 
 impl Replace {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let current = CurrentCommittee::ask(context)?;
+        let current = CurrentCommittee::fetch(context)?;
         let at = current.find(&self.name)?;
         let mut members = current.record.members.clone();
         let name = members[at].name.clone();
@@ -79,7 +79,7 @@ impl Replace {
                     )
                     .hint("generate a key on the member's machine with `synod validator key FOLDER --next`")
                 })?;
-                keeping_owner(&folder, || local_key(context, &folder))?
+                keeping_owner(&folder, || next_key_of_local_node(context, &folder))?
             }
         };
         if let Some(owner) = members.iter().find(|member| member.key == key) {
@@ -89,7 +89,7 @@ impl Replace {
             )
             .hint("generate a new key on the member's machine with `synod validator key FOLDER --next`"));
         }
-        members[at] = ready::newcomer(context, &current, &name, key)?;
+        members[at] = ready::joining_member_entry(context, &current, &name, key)?;
         let change = current.change(members)?;
         self.options.sign_and_submit(
             context,
@@ -102,10 +102,10 @@ impl Replace {
 
 /// Returns the new validator public key for a node of the local test network, generating the key if needed. A
 /// validator cannot vote without a vote journal, so a journal is also created if the node has lost its own.
-fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
-    let (key, _) = next_key(folder, &PasswordSource::from_file(None))?;
+fn next_key_of_local_node(context: &Context, folder: &Path) -> Outcome<PublicKey> {
+    let (key, _) = load_or_create_next_key(folder, &PasswordSource::from_file(None))?;
     if !has_votes(folder) {
-        let present = CurrentCommittee::ask_quorum(context)?.record;
+        let present = CurrentCommittee::fetch_confirmed_by_quorum(context)?.record;
         if present.find(&key).is_none() {
             begin_seat_in(folder, &key, Epoch(present.epoch.0.saturating_add(1)))
                 .map_err(|error| Failure::failed(codes::FILE, error.to_string()))?;
@@ -119,7 +119,7 @@ fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
 pub(super) fn show_next_key(context: &Context, folder: &Path, password: &PasswordSource) -> Outcome<()> {
     let is_reused =
         KeyPaths::of_folder(folder).validator_files().is_ok_and(|files| !files.pending.is_empty());
-    let (key, file) = keeping_owner(folder, || next_key(folder, password))?;
+    let (key, file) = keeping_owner(folder, || load_or_create_next_key(folder, password))?;
     // After a restore without `validator.json`, a retired and possibly stolen key looks like a pending one.
     if is_reused {
         context.output.warning(format_args!(
@@ -147,7 +147,7 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
 
 /// Returns the replacement public key and its file, generating the key if none exists. A new key gets
 /// the same password protection as the node's other keys.
-fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<(PublicKey, PathBuf)> {
+fn load_or_create_next_key(folder: &Path, password: &PasswordSource) -> Outcome<(PublicKey, PathBuf)> {
     let paths = KeyPaths::of_folder(folder);
     let failed = |error: identity::IdentityError| Failure::failed(codes::VALIDATOR_KEY, error.to_string());
     let genesis = if paths.node().exists() { read_genesis(folder).ok() } else { None };

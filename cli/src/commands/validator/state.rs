@@ -12,7 +12,7 @@ use synod_node::driver::certified_state;
 use synod_types::amount::format_syn;
 use synod_types::{B256, Height};
 
-use super::balances::{stopped_folder, unreadable};
+use super::balances::{resolve_data_directory, unreadable_state_failure};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
@@ -46,7 +46,7 @@ pub(crate) struct State {
 
 /// The output of `synod validator state`.
 #[derive(Debug, Serialize)]
-struct Written {
+struct StateFileReport {
     file: PathBuf,
     chain_id: u64,
     height: Height,
@@ -72,10 +72,10 @@ impl State {
             let message = format!("{} exists already and will not be replaced", self.out.display());
             return Err(Failure::failed(codes::EXISTS, message).hint("choose another file with --out"));
         }
-        let folder = stopped_folder(context, &self.folder)?;
+        let folder = resolve_data_directory(context, &self.folder)?;
         let progress = context.output.progress("reading the state");
         let found = keeping_owner(&folder, || {
-            certified_state(&folder).map_err(|error| unreadable(codes::NO_STATE, &error))
+            certified_state(&folder).map_err(|error| unreadable_state_failure(codes::NO_STATE, &error))
         })?;
         let uncertified_blocks = found.uncertified;
         let file = StateFile::new(found);
@@ -85,7 +85,7 @@ impl State {
         let state = &file.state;
         let warnings = vec![file.warning()];
         warnings.iter().for_each(|warning| context.output.warning(warning));
-        context.output.result(&Written {
+        context.output.result(&StateFileReport {
             file: self.out,
             chain_id: state.chain_id,
             height: file.height,
@@ -105,7 +105,7 @@ impl State {
     }
 }
 
-impl fmt::Display for Written {
+impl fmt::Display for StateFileReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let file = self.file.display();
         writeln!(formatter, "✓ {file}: the state after block {} of network {}", self.height, self.chain_id)?;

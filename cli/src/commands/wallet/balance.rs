@@ -11,7 +11,7 @@ use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 
 use crate::amount::decimal;
-use crate::client::checks::{CheckFlags, remark};
+use crate::client::checks::{CheckFlags, verification_note};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
@@ -110,7 +110,7 @@ impl Balance {
         for account in &accounts {
             let Checked { value: view, check } =
                 session.node.checked_account(account.address, self.linearizable)?;
-            context.checking.admit(&check)?;
+            context.checking.require_proof_if_checked(&check)?;
             let checked = check.is_proven();
             if !matches!(balances.check, Check::Unproven(_)) {
                 balances.check = check;
@@ -176,7 +176,13 @@ impl fmt::Display for Balances {
         for held in &self.accounts {
             writeln!(formatter, "{held}")?;
         }
-        write!(formatter, "at block {} of {}{}", self.height, self.network.title(), remark(&self.check))
+        write!(
+            formatter,
+            "at block {} of {}{}",
+            self.height,
+            self.network.title(),
+            verification_note(&self.check)
+        )
     }
 }
 

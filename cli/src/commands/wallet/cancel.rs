@@ -23,7 +23,7 @@ use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::count;
 use crate::paying::hints::{LIST_UNRESOLVED, Rerun, explain};
-use crate::paying::payment::{Payment, open};
+use crate::paying::payment::{Payment, unlock_key};
 use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::list::runs::parse_name;
 use crate::wallet::payments::engine::{Settings, filler_recipient};
@@ -76,7 +76,7 @@ impl Cancel {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         match &self.id {
-            Some(id) => self.cancel_payment(context, &session, id.complete(context, &session)?),
+            Some(id) => self.cancel_payment(context, &session, id.resolve_full_id(context, &session)?),
             None => self.cancel_runs(context, &session),
         }
     }
@@ -141,7 +141,7 @@ impl Cancel {
             let fees = self.replacement.fees.decide(Some(&seen), TRANSFER_GAS)?;
             settings.fees = fees.salted(random_salt()?, !signer.signs_as_ethereum(), seen.next_base_fee);
             settings.filler_recipient = filler_recipient(&session.node.account(sender)?);
-            key = Some(open(context, &signer, &self.replacement.password)?);
+            key = Some(unlock_key(context, &signer, &self.replacement.password)?);
         }
         interrupt::arm();
         let result = payer.cancel(targets, settings, key.as_ref()).map_err(|error| {

@@ -9,7 +9,7 @@ use synod_api::codes;
 use synod_types::Address;
 use synod_types::address::format_address;
 
-use super::new::free_name;
+use super::new::parse_unused_name;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{in_quotes, shown};
@@ -100,7 +100,7 @@ impl Add {
         self.label.as_deref().map(Labels::check).transpose()?;
         let name = match names.contact(&self.name)? {
             Some(Account { name: Some(name), address }) if address == account.address => name,
-            _ => free_name(context, &self.name).map_err(|failure| match failure.code() {
+            _ => parse_unused_name(context, &self.name).map_err(|failure| match failure.code() {
                 codes::NAME_TAKEN => failure.into_usage(),
                 _ => failure,
             })?,

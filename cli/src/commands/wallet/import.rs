@@ -11,12 +11,12 @@ use synod_node::keyfile::AccountKey;
 use synod_types::address::format_address;
 use zeroize::Zeroizing;
 
-use super::new::{new_name, put_label};
+use super::new::{set_label, validate_new_account};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::mnemonic::Kind;
 use crate::wallet::password::PasswordSource;
-use crate::wallet::secret::{Choice, Secret, of_keystore, recognise, what_is_missing};
+use crate::wallet::secret::{Choice, Secret, keystore_failure, recognise, what_is_missing};
 use crate::wallet::terminal::{DiscardInputGuard, NoEchoTerminal, Typed, is_terminal};
 
 /// The maximum size of the imported secret, in bytes. Every supported key format is far smaller.
@@ -43,7 +43,7 @@ pub(crate) struct Import {
     /// Kind of account [default: native]
     ///
     /// Choose `ethereum` for recovery phrases and private keys from MetaMask and other Ethereum tools.
-    #[arg(long, value_parser = crate::wallet::values::kind(), ignore_case = true)]
+    #[arg(long, value_parser = crate::wallet::values::account_kind_parser(), ignore_case = true)]
     kind: Option<Kind>,
     /// Index of the account to derive from the recovery phrase
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..1 << 31))]
@@ -72,7 +72,7 @@ impl Import {
         // reaches the shell.
         let source = self.from_file.as_deref().unwrap_or(Path::new("-"));
         let _left = DiscardInputGuard::when(is_terminal(source));
-        let name = new_name(context, &self.name, self.label.as_deref())?;
+        let name = validate_new_account(context, &self.name, self.label.as_deref())?;
         let keystore = context.keystore()?;
         let choice = Choice { kind: self.kind, index: self.index };
         let text = read_secret(source, choice)?;
@@ -96,11 +96,11 @@ impl Import {
             }
             Secret::Ethereum(store) => {
                 let password = self.password.ask(name.as_ref())?;
-                let key = store.open_with(&password).map_err(|error| of_keystore(&error))?;
+                let key = store.open_with(&password).map_err(|error| keystore_failure(&error))?;
                 keystore.create(&name, &AccountKey::Ethereum(key), &password)?
             }
         };
-        put_label(context, &key, self.label.as_deref())?;
+        set_label(context, &key, self.label.as_deref())?;
         context.output.result(&Imported {
             name: name.to_string(),
             address: format_address(&key.address()),

@@ -30,17 +30,17 @@ use crate::wallet::payments::store::Store;
 )]
 pub(crate) struct PinnedNetwork {
     /// Switch to the connected node's network, which must have this genesis hash
-    #[arg(long, value_name = "HASH", value_parser = genesis_hash)]
+    #[arg(long, value_name = "HASH", value_parser = parse_genesis_hash)]
     accept: Option<B256>,
     /// Adopt the payment records of the earlier network whose genesis hash begins with these eight digits
-    #[arg(long, value_name = "GENESIS", value_parser = short_hash, conflicts_with = "separate")]
+    #[arg(long, value_name = "GENESIS", value_parser = parse_short_hash, conflicts_with = "separate")]
     link: Option<String>,
     /// Declare that the references and runs of this other network are unrelated to the current one
-    #[arg(long, value_name = "GENESIS", value_parser = short_hash)]
+    #[arg(long, value_name = "GENESIS", value_parser = parse_short_hash)]
     separate: Option<String>,
 }
 
-fn short_hash(text: &str) -> Result<String, String> {
+fn parse_short_hash(text: &str) -> Result<String, String> {
     let digits = text.trim().trim_start_matches("0x").to_ascii_lowercase();
     let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     let short = if is_hex { digits.get(..8) } else { None };
@@ -49,7 +49,7 @@ fn short_hash(text: &str) -> Result<String, String> {
         .ok_or_else(|| "give at least the first eight hex digits of the genesis hash".to_owned())
 }
 
-fn genesis_hash(text: &str) -> Result<B256, String> {
+fn parse_genesis_hash(text: &str) -> Result<B256, String> {
     let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
     digits
         .and_then(|_| text.parse().ok())
@@ -66,11 +66,11 @@ impl PinnedNetwork {
         let pin = Pin::new(&context.wallet()?);
         if let Some(hash) = self.accept {
             let mut node = match LocalNode::of(hash).and_then(LocalNode::running_url) {
-                Some(url) if context.named_nodes()?.is_empty() => context.within(url).node()?,
+                Some(url) if context.named_nodes()?.is_empty() => context.nested_for_node(url).node()?,
                 _ => context.node()?,
             };
             let with_advice = |failure: Failure| match LocalNode::of(hash) {
-                Some(recorded) => failure.hint(recorded.advice()),
+                Some(recorded) => failure.hint(recorded.unreachable_hint()),
                 None => failure,
             };
             let mut status =
@@ -97,14 +97,14 @@ impl PinnedNetwork {
             pin.write(&network)?;
         }
         if let Some(earlier) = self.link.as_ref().or(self.separate.as_ref()) {
-            self.decide(context, earlier)?;
+            self.link_or_separate_records(context, earlier)?;
         }
         context.output.result(&NetworkReport { network: pin.read()? });
         Ok(())
     }
 
     /// Links or separates the records of every account on the `earlier` network.
-    fn decide(&self, context: &Context, earlier: &str) -> Outcome<()> {
+    fn link_or_separate_records(&self, context: &Context, earlier: &str) -> Outcome<()> {
         let session = context.session()?;
         let wallet = context.wallet()?;
         let accounts = Store::accounts_on(&wallet, earlier)?;

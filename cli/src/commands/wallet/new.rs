@@ -31,7 +31,7 @@ pub(crate) struct New {
     /// Name for the account: a-z, 0-9 and -, starting with a letter
     name: String,
     /// Kind of account to create
-    #[arg(long, value_parser = crate::wallet::values::kind(), ignore_case = true, default_value = "native")]
+    #[arg(long, value_parser = crate::wallet::values::account_kind_parser(), ignore_case = true, default_value = "native")]
     kind: Kind,
     /// Free-text note about the account
     #[arg(long, value_name = "TEXT")]
@@ -54,12 +54,12 @@ struct Created {
 
 impl New {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let name = new_name(context, &self.name, self.label.as_deref())?;
+        let name = validate_new_account(context, &self.name, self.label.as_deref())?;
         let keystore = context.keystore()?;
         let password = self.password.choose(name.as_ref(), &context.output)?;
         let words = Words::from_entropy(&*random_secret()?);
         let key = keystore.create(&name, &words.account_key(self.kind, 0), &password)?;
-        put_label(context, &key, self.label.as_deref())?;
+        set_label(context, &key, self.label.as_deref())?;
         context.output.result(&Created {
             name: name.to_string(),
             address: format_address(&key.address()),
@@ -78,8 +78,8 @@ impl New {
 ///
 /// # Errors
 /// Fails if the name or label is invalid, or if the name is taken.
-pub(super) fn new_name(context: &Context, text: &str, label: Option<&str>) -> Outcome<Name> {
-    let name = free_name(context, text)?;
+pub(super) fn validate_new_account(context: &Context, text: &str, label: Option<&str>) -> Outcome<Name> {
+    let name = parse_unused_name(context, text)?;
     if let Some(label) = label {
         Labels::read(&context.wallet()?).and_then(|_| Labels::check(label))?;
     }
@@ -93,7 +93,7 @@ pub(super) fn new_name(context: &Context, text: &str, label: Option<&str>) -> Ou
 ///
 /// # Errors
 /// Fails if the name is invalid, or already belongs to an account, a contact or a contract.
-pub(super) fn free_name(context: &Context, text: &str) -> Outcome<Name> {
+pub(super) fn parse_unused_name(context: &Context, text: &str) -> Outcome<Name> {
     let name: Name = text.parse().map_err(|error: NameError| {
         Failure::usage(codes::BAD_NAME, format!("{} is not a valid name: {error}", in_quotes(text)))
             .hint("for example: alice, cold-storage-2")
@@ -119,7 +119,7 @@ pub(super) fn free_name(context: &Context, text: &str) -> Outcome<Name> {
 ///
 /// # Errors
 /// Fails if [`Labels::set`] fails.
-pub(super) fn put_label(context: &Context, key: &StoredKey, label: Option<&str>) -> Outcome<()> {
+pub(super) fn set_label(context: &Context, key: &StoredKey, label: Option<&str>) -> Outcome<()> {
     match label {
         Some(label) => Labels::read(&context.wallet()?)?.set(key.address(), label),
         None => Ok(()),

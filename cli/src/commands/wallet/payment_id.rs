@@ -40,7 +40,7 @@ impl PaymentId {
     }
 
     /// Returns the whole id. A prefix is looked up among the listed payments, and then among the recent ones.
-    pub(super) fn complete(&self, context: &Context, session: &Session) -> Outcome<TransactionId> {
+    pub(super) fn resolve_full_id(&self, context: &Context, session: &Session) -> Outcome<TransactionId> {
         let prefix = match self {
             Self::Whole(id) => return Ok(*id),
             Self::Prefix(prefix) => prefix,

@@ -36,7 +36,7 @@ impl Reconcile {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let wallet = context.wallet()?;
         if let Some(network) = Pin::new(&wallet).read()? {
-            demand_current_node(context, &network)?;
+            require_current_node(context, &network)?;
             let question = format!("Have the operators rolled back {}?", network.title());
             context.confirm(&question, self.yes || network.testnet || context.output.is_json())?;
             // The stored committees and nonces may come from lost blocks, and would refute honest nodes.
@@ -66,8 +66,8 @@ impl Reconcile {
 }
 
 /// Fails if the most advanced node is known to lag. This needs no session, which the stored proofs could prevent.
-fn demand_current_node(context: &Context, network: &Network) -> Outcome<()> {
-    let first = context.answering()?;
+fn require_current_node(context: &Context, network: &Network) -> Outcome<()> {
+    let first = context.responding_node()?;
     let mut nodes = vec![(first.node, first.status)];
     for node in context.named_nodes()? {
         if let Ok(status) = node.status_within(STATUS_TIMEOUT) {

@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_types::address::format_address;
 
-use super::new::free_name;
+use super::new::parse_unused_name;
 use super::remove::stored_key;
 use crate::context::Context;
 use crate::failure::Outcome;
@@ -35,7 +35,7 @@ struct Renamed {
 impl Rename {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let names = Names::offline(context.home()?);
-        let name = free_name(context, &self.new_name)?;
+        let name = parse_unused_name(context, &self.new_name)?;
         let (old_name, address) = match names.contact(&self.name)? {
             Some(Account { name: Some(old_name), address }) => {
                 contacts::change(&context.wallet()?, |contacts| {

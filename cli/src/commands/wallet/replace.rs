@@ -13,9 +13,9 @@ use super::payment_id::PaymentId;
 use super::source::Source;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::paying::dry_run::renew_gas;
+use crate::paying::dry_run::raise_gas_limit_if_needed;
 use crate::paying::hints::{LIST_UNRESOLVED, Rerun, explain};
-use crate::paying::payment::{Framing, Payment, Sent, WaitOptions, open};
+use crate::paying::payment::{Framing, Payment, Sent, WaitOptions, unlock_key};
 use crate::wallet::draft::{Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::password::PasswordSource;
@@ -65,7 +65,7 @@ pub(super) enum Change {
 impl Bump {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
-        let id = self.id.complete(context, &session)?;
+        let id = self.id.resolve_full_id(context, &session)?;
         self.replacement.run(context, &session, id, Change::Bump { force: self.force })
     }
 }
@@ -78,18 +78,18 @@ impl Replacement {
         id: TransactionId,
         change: Change,
     ) -> Outcome<()> {
-        let (original, content) = find(context, session, id)?;
+        let (original, content) = find_transaction(context, session, id)?;
         let signer = session.names.signer(&format_address(&content.sender))?;
         let rerun = if change == Change::Cancel { Rerun::Cancels } else { Rerun::Bumps };
         let mut payment = Payment::new(context, session, content.sender, &self.waiting, rerun)?;
         let account = session.node.checked_account(content.sender, false)?.value;
         if account.nonce > content.nonce {
-            return Err(already_included(&payment, id, content.nonce, change)?);
+            return Err(already_included_failure(&payment, id, content.nonce, change)?);
         }
-        let key = open(context, &signer, &self.password)?;
+        let key = unlock_key(context, &signer, &self.password)?;
         let mut payer = payment.payer()?;
         payer.synchronise().map_err(explain)?;
-        demand_no_rival(&payer, id)?;
+        refuse_evicting_other_payment(&payer, id)?;
         let seen = suggested(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let current = current_transaction(session, &payer, content)?;
@@ -106,7 +106,7 @@ impl Replacement {
         let transaction = match change {
             Change::Bump { force } => {
                 let mut bumped = Unsigned { valid_until: fees.valid_until, ..current.clone() };
-                renew_gas(context, session, &mut bumped, &self.fees, force)?;
+                raise_gas_limit_if_needed(context, session, &mut bumped, &self.fees, force)?;
                 if fees.max_fee == 0 && bumped == current {
                     let message = "the replacement would be the same transaction: without fees, there is no \
                                    fee to raise";
@@ -120,7 +120,7 @@ impl Replacement {
                 Unsigned::new(current.sender, current.nonce, Call::empty(filler_recipient(&account)), &fees)
             }
         };
-        super::submit::show(context, session, &transaction)?;
+        super::submit::show_transaction(context, session, &transaction)?;
         let replacement = signing::sign(transaction, &session.network, &key)?;
         let settings = Settings {
             fees: offer.salted(random_salt()?, !signer.signs_as_ethereum(), seen.next_base_fee),
@@ -133,13 +133,13 @@ impl Replacement {
         let Some(key) = payer.engine().payment(0) else { return submitted.map(drop) };
         let mut sent = Sent { payer, key };
         let finished = submitted.and_then(|_| payment.finish(&mut sent));
-        finished.or_else(|failure| explain_loss(&payment, id, sent, failure))
+        finished.or_else(|failure| explain_failed_cancellation(&payment, id, sent, failure))
     }
 }
 
 /// Builds the error for a transaction whose nonce is used. If the wallet has recorded the payment, the hint leads to
 /// `wallet resume`. After `chain tx`, the wallet would not know that the user has seen the payment succeed.
-fn already_included(
+fn already_included_failure(
     payment: &Payment<'_>,
     id: TransactionId,
     nonce: u64,
@@ -148,7 +148,7 @@ fn already_included(
     let message = format!("{id} cannot be replaced, because a block has already used its nonce");
     let failure = |message| Failure::new(Exit::Refused, codes::ALREADY_INCLUDED, message);
     let look_up = format!("`synod chain tx {id}` shows its status");
-    let mut payer = payment.reader()?;
+    let mut payer = payment.read_only_payer()?;
     payer.synchronise_for_listing()?;
     let is_recorded = payer.store.slot(nonce)?.is_some_and(|slot| slot.attempt_with_id(id).is_some());
     let current = payer.store.locate_current(id)?;
@@ -190,12 +190,12 @@ fn cancellation_framing(session: &Session, payer: &Payer<'_>, original: &Signed)
         Some(&original.call)
     };
     match cancelled {
-        Some(call) => Ok(Framing::Cancellation(describe(session, call)?)),
+        Some(call) => Ok(Framing::Cancellation(describe_call(session, call)?)),
         None => Ok(Framing::Filler),
     }
 }
 
-fn describe(session: &Session, call: &Call) -> Outcome<String> {
+fn describe_call(session: &Session, call: &Call) -> Outcome<String> {
     match call.to {
         Some(_) => Source::Node(session).describe(call.amount_sent()),
         None => Ok(format!("{} to a new contract", Wei(call.value))),
@@ -203,7 +203,7 @@ fn describe(session: &Session, call: &Call) -> Outcome<String> {
 }
 
 /// Fails if a replacement of `id` would evict a different payment.
-fn demand_no_rival(payer: &Payer<'_>, id: TransactionId) -> Outcome<()> {
+fn refuse_evicting_other_payment(payer: &Payer<'_>, id: TransactionId) -> Outcome<()> {
     let journal = payer.journal();
     let Some(rival) = journal.find(id).and_then(|key| payer.engine().rival(journal, key)) else {
         return Ok(());
@@ -221,13 +221,13 @@ fn current_transaction(session: &Session, payer: &Payer<'_>, given: Unsigned) ->
     let Some(latest) = slot.offer().or(accepted).filter(|latest| latest.fees.max_fee >= given.max_fee) else {
         return Ok(given);
     };
-    let (_, latest) = stored(session, given.sender, slot, latest)?;
+    let (_, latest) = transaction_from_journal(session, given.sender, slot, latest)?;
     Ok(if latest.call() == given.call() || latest.call().is_empty() { latest } else { given })
 }
 
 /// Tells the user what became of a payment whose cancellation failed. For example, prints the payment's
 /// receipt if it was executed first.
-fn explain_loss(
+fn explain_failed_cancellation(
     payment: &Payment<'_>,
     id: TransactionId,
     mut sent: Sent<'_>,
@@ -253,13 +253,13 @@ fn explain_loss(
 }
 
 /// Looks up the transaction `id` in the wallet's payment journals, and then on the nodes.
-fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Signed, Unsigned)> {
+fn find_transaction(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Signed, Unsigned)> {
     if let Some((sender, store)) =
         Store::find(&context.wallet()?, &session.network, |journal| journal.find(id).is_some())?
     {
         let found = store.journal().slots().find_map(|slot| Some((slot, slot.attempt_with_id(id)?)));
         let (slot, attempt) = found.expect("the journal has the transaction");
-        return stored(session, sender, slot, attempt);
+        return transaction_from_journal(session, sender, slot, attempt);
     }
     let mut failure = Failure::failed(
         codes::UNKNOWN_TRANSACTION,
@@ -283,7 +283,12 @@ fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Sig
 ///
 /// The journal stores no signed bytes for the rows of a payment list, so the result's `raw` field may be
 /// empty. Replacing a recorded transaction does not need those bytes.
-fn stored(session: &Session, sender: Address, slot: &Slot, attempt: &Attempt) -> Outcome<(Signed, Unsigned)> {
+fn transaction_from_journal(
+    session: &Session,
+    sender: Address,
+    slot: &Slot,
+    attempt: &Attempt,
+) -> Outcome<(Signed, Unsigned)> {
     if let Some(raw) = &attempt.raw {
         return signing::verify(raw, &session.network);
     }

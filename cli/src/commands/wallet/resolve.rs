@@ -100,8 +100,9 @@ impl Resolve {
 
     fn resolve_payment(&self, context: &Context, id: &PaymentId, decision: Decision) -> Outcome<()> {
         let session = context.session()?;
-        let id = id.complete(context, &session)?;
-        let transaction = self.transaction.as_ref().map(|id| id.complete(context, &session)).transpose()?;
+        let id = id.resolve_full_id(context, &session)?;
+        let transaction =
+            self.transaction.as_ref().map(|id| id.resolve_full_id(context, &session)).transpose()?;
         let wallet = context.wallet()?;
         let sender = match Store::find(&wallet, &session.network, |journal| journal.locate(id).is_some())? {
             Some((sender, _)) => Some(sender),

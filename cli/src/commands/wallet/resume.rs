@@ -40,7 +40,7 @@ pub(crate) struct Resume {
 impl Resume {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
-        let id = self.id.complete(context, &session)?;
+        let id = self.id.resolve_full_id(context, &session)?;
         let found = Store::find_payment(&context.wallet()?, &session.network, id)?;
         let (sender, store) = found.ok_or_else(|| {
             not_found(id).hint("`synod wallet payments` lists what is still owed, with the current ids")

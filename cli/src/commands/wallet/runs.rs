@@ -92,7 +92,7 @@ impl Runs {
         }
         let shows_references = self.references || self.name.is_some();
         if let (Some(name), true) = (&self.name, runs.is_empty()) {
-            return Err(unknown_run(name));
+            return Err(unknown_run_failure(name));
         }
         runs.sort_by_key(|run| run.began);
         context.output.result(&Listing { runs, unchecked: source.is_unchecked(), shows_references });
@@ -164,7 +164,7 @@ pub(super) fn payer_of_run(
     }
     found.sort_unstable();
     match found[..] {
-        [] => Err(unknown_run(name)),
+        [] => Err(unknown_run_failure(name)),
         [(_, sender)] | [.., (false, _), (true, sender)] => Ok(sender),
         _ => Err(Failure::usage(
             codes::SEVERAL_RUNS,
@@ -174,7 +174,7 @@ pub(super) fn payer_of_run(
     }
 }
 
-fn unknown_run(name: &str) -> Failure {
+fn unknown_run_failure(name: &str) -> Failure {
     Failure::failed(codes::UNKNOWN_RUN, format!("there is no run called {} here", in_quotes(name)))
         .hint("`synod wallet runs` lists all runs")
 }

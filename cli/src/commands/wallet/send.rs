@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::{payment_gas, request_for, token_gas, token_warning};
 use crate::paying::intent::{Intent, Reference, SendOptions};
-use crate::paying::payment::{Paid, Payment, Sent, verdict};
+use crate::paying::payment::{Paid, Payment, Sent, require_success};
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::{Wei, both};
 use crate::wallet::names::{Account, Signer};
@@ -75,7 +75,7 @@ struct Sending<'a> {
 
 /// The output of `wallet send` when the amount is `all`.
 #[derive(Serialize)]
-struct Emptied {
+struct SendAllReport {
     #[serde(flatten)]
     paid: Paid,
     /// The balance that remains in the account after the payment has been executed.
@@ -97,30 +97,34 @@ impl Send {
         let payment = self.options.payment(context, &session, from.address)?.with_reference(&self.reference);
         let sending = Sending { command: &self, payment, signer, from, to };
         match (&self.token, wei) {
-            (None, Some(wei)) => sending.coins(wei),
-            (None, None) => sending.all_coins(),
+            (None, Some(wei)) => sending.send_coins(wei),
+            (None, None) => sending.send_all_coins(),
             (Some(name), _) => {
                 let token = Token::named(&session, name)?;
                 let amount = (!is_all).then(|| token.units().read(&self.amount)).transpose();
-                sending.tokens(&token, amount.map_err(|problem| Failure::usage(codes::BAD_AMOUNT, problem))?)
+                sending.send_tokens(
+                    &token,
+                    amount.map_err(|problem| Failure::usage(codes::BAD_AMOUNT, problem))?,
+                )
             }
         }
     }
 }
 
 impl Sending<'_> {
-    fn coins(&self, amount: U256) -> Outcome<()> {
+    fn send_coins(&self, amount: U256) -> Outcome<()> {
         let question = format!("Pay {} to {}?", both(amount), self.to.short());
         let data = Bytes::new();
-        let mut sent = self.payment.make(&self.intent(amount, &data, &question), || self.gas(amount))?;
+        let mut sent =
+            self.payment.make(&self.intent(amount, &data, &question), || self.gas_limit(amount))?;
         self.payment.finish(&mut sent)
     }
 
-    fn all_coins(&self) -> Outcome<()> {
+    fn send_all_coins(&self) -> Outcome<()> {
         let sweep =
             Sweep { signer: &self.signer, to: &self.to, options: &self.command.options, limit: U256::MAX };
-        let mut sent = sweep.make(&self.payment, |amount| self.gas(amount))?;
-        let (view, paid) = self.payment.watch(&mut sent)?;
+        let mut sent = sweep.make(&self.payment, |amount| self.gas_limit(amount))?;
+        let (view, paid) = self.payment.wait_for_outcome(&mut sent)?;
         let ask = |_| self.payment.session.node.checked_account(self.from.address, false).ok();
         let account = view
             .receipt
@@ -129,23 +133,29 @@ impl Sending<'_> {
             .filter(|account| !matches!(account.check, Check::Unproven(_)));
         let account = account.map(|account| account.value);
         let left = account.as_ref().map(|account| Wei(account.balance.saturating_add(account.immature)));
-        let reasons = account.map(|account| reasons(&account, &view));
-        self.payment.report(&mut sent, &Emptied { paid, left, reasons: reasons.unwrap_or_default() })?;
-        verdict(&view)
+        let reasons = account.map(|account| remaining_balance_reasons(&account, &view));
+        self.payment
+            .report(&mut sent, &SendAllReport { paid, left, reasons: reasons.unwrap_or_default() })?;
+        require_success(&view)
     }
 
     /// Sends `amount` of a token, or the account's whole token balance if `amount` is `None`.
-    fn tokens(&self, token: &Token, amount: Option<U256>) -> Outcome<()> {
+    fn send_tokens(&self, token: &Token, amount: Option<U256>) -> Outcome<()> {
         let request = Purpose::request_for_all(Some(token.contract.address), self.to.address);
         let earlier = if amount.is_none() { self.payment.resume(&request)? } else { None };
         let mut sent = match earlier {
             Some(sent) => sent,
-            None => self.transfer(token, amount, &request)?,
+            None => self.submit_token_transfer(token, amount, &request)?,
         };
         self.payment.finish(&mut sent)
     }
 
-    fn transfer(&self, token: &Token, asked: Option<U256>, request_for_all: &str) -> Outcome<Sent<'_>> {
+    fn submit_token_transfer(
+        &self,
+        token: &Token,
+        asked: Option<U256>,
+        request_for_all: &str,
+    ) -> Outcome<Sent<'_>> {
         let held = token.balance(self.payment.session, self.from.address, BlockReference::Latest)?;
         let amount = asked.unwrap_or(held);
         let data = Token::transfer(self.to.address, amount);
@@ -200,7 +210,7 @@ impl Sending<'_> {
         Ok(())
     }
 
-    fn gas(&self, amount: U256) -> Outcome<u64> {
+    fn gas_limit(&self, amount: U256) -> Outcome<u64> {
         self.check_recipient(None)?;
         let Send { options, force, .. } = self.command;
         payment_gas(&self.payment, self.from.address, &self.to, amount, &options.fees, *force)
@@ -208,7 +218,7 @@ impl Sending<'_> {
 }
 
 /// Explains why an account still has a balance after sending `all`.
-fn reasons(account: &AccountView, view: &TransactionStatusView) -> Vec<String> {
+fn remaining_balance_reasons(account: &AccountView, view: &TransactionStatusView) -> Vec<String> {
     let offered = view
         .transaction
         .as_ref()
@@ -225,7 +235,7 @@ fn reasons(account: &AccountView, view: &TransactionStatusView) -> Vec<String> {
     parts.into_iter().filter_map(describe_part).collect()
 }
 
-impl fmt::Display for Emptied {
+impl fmt::Display for SendAllReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}", self.paid)?;
         match self.left {

@@ -16,8 +16,8 @@ use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::node_flags::with_node_flags;
 use crate::output::shell_word;
-use crate::paying::dry_run::demand_gas_offline;
-use crate::paying::payment::open;
+use crate::paying::dry_run::require_gas_limit_for_contract;
+use crate::paying::payment::unlock_key;
 use crate::wallet::draft::{Draft, Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Names;
@@ -82,16 +82,16 @@ impl Sign {
         let to = names.account(&self.to)?;
         let from = signer.account();
         let fees = self.fees.decide(None, TRANSFER_GAS)?;
-        demand_gas_offline(context, &network, &to, &self.fees)?;
+        require_gas_limit_for_contract(context, &network, &to, &self.fees)?;
         // Fail early, before prompting for the password.
         if let Some(path) = self.out.as_deref().filter(|path| path.exists()) {
-            return Err(taken(path));
+            return Err(file_exists_failure(path));
         }
         Recipients::default()
             .warning(None, to.address)
             .into_iter()
             .for_each(|warning| context.output.warning(warning));
-        let key = open(context, &signer, &self.password)?;
+        let key = unlock_key(context, &signer, &self.password)?;
         let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
         let transaction = Unsigned::new(from.address, self.nonce, call, &fees);
         context.output.note(Draft {
@@ -105,7 +105,7 @@ impl Sign {
         if let Some(path) = &self.out {
             let text = format!("{}\n", record.raw);
             write_private(path, text.as_bytes(), Existing::Keep).map_err(|error| match error.kind() {
-                std::io::ErrorKind::AlreadyExists => taken(path),
+                std::io::ErrorKind::AlreadyExists => file_exists_failure(path),
                 _ => Failure::file(path, &error),
             })?;
         }
@@ -144,7 +144,7 @@ impl Sign {
 
 /// Builds the error for an existing output file. The file is never overwritten, because it may hold another
 /// signed payment.
-fn taken(path: &Path) -> Failure {
+fn file_exists_failure(path: &Path) -> Failure {
     Failure::failed(codes::FILE, format!("{} exists already", path.display())).hint(
         "choose another file with --out; this one may hold a signed payment that has not been submitted",
     )

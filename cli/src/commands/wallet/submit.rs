@@ -10,7 +10,7 @@ use synod_types::address::format_address;
 
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::paying::dry_run::demand_success;
+use crate::paying::dry_run::require_successful_simulation;
 use crate::paying::hints::Rerun;
 use crate::paying::payment::{Framing, Payment, Sent, WaitOptions};
 use crate::wallet::draft::{Draft, Unsigned};
@@ -40,19 +40,19 @@ pub(crate) struct Submit {
 
 impl Submit {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let transaction = decode(&read(&self.transaction)?)?;
+        let transaction = decode_transaction(&read_hex_or_file(&self.transaction)?)?;
         let session = context.session()?;
-        let (signed, content) = verify(&transaction, &session)?;
+        let (signed, content) = verify_signature(&transaction, &session)?;
         let mut payment = Payment::new(context, &session, content.sender, &self.waiting, Rerun::Resubmits)?;
         // A node that fails here must not stop a submission that other nodes can serve.
         if session.node.account(content.sender).is_ok_and(|account| account.nonce > content.nonce) {
             payment.framing = Framing::Past;
         }
-        show(context, &session, &content)?;
-        demand_success(context, &session, signed.id, &content, self.force)?;
+        show_transaction(context, &session, &content)?;
+        require_successful_simulation(context, &session, signed.id, &content, self.force)?;
         // This wallet chooses no nonces for an account whose key it lacks, so it keeps no journal for that account.
         let has_key = session.names.signer(&format_address(&content.sender)).is_ok();
-        let mut payer = if has_key { payment.payer()? } else { payment.reader()? };
+        let mut payer = if has_key { payment.payer()? } else { payment.read_only_payer()? };
         if payer.store.slot(signed.nonce)?.and_then(|slot| slot.inclusion).is_some_and(|known| known.settled)
         {
             payment.framing = Framing::Past;
@@ -62,7 +62,7 @@ impl Submit {
     }
 }
 
-pub(super) fn show(context: &Context, session: &Session, transaction: &Unsigned) -> Outcome<()> {
+pub(super) fn show_transaction(context: &Context, session: &Session, transaction: &Unsigned) -> Outcome<()> {
     let account = |address| session.names.account(&format_address(&address));
     let from = account(transaction.sender)?;
     let to = transaction.to.map(account).transpose()?;
@@ -76,7 +76,7 @@ pub(super) fn show(context: &Context, session: &Session, transaction: &Unsigned)
     Ok(())
 }
 
-fn read(argument: &str) -> Outcome<String> {
+fn read_hex_or_file(argument: &str) -> Outcome<String> {
     // Bare hex of this length is almost certainly a transaction rather than a file name.
     let is_hex = argument.starts_with("0x") || argument.len() > 160 && files::hex(argument).is_ok();
     if is_hex && !Path::new(argument).exists() {
@@ -88,7 +88,7 @@ fn read(argument: &str) -> Outcome<String> {
     })
 }
 
-fn decode(text: &str) -> Outcome<Transaction> {
+fn decode_transaction(text: &str) -> Outcome<Transaction> {
     let malformed = |problem: String| {
         Failure::usage(codes::MALFORMED, format!("this is not a signed transaction: {problem}"))
             .hint("create a signed transaction with `synod wallet sign`")
@@ -100,7 +100,7 @@ fn decode(text: &str) -> Outcome<Transaction> {
     Transaction::from_bytes(&bytes).map_err(|error| malformed(error.to_string()))
 }
 
-fn verify(transaction: &Transaction, session: &Session) -> Outcome<(Signed, Unsigned)> {
+fn verify_signature(transaction: &Transaction, session: &Session) -> Outcome<(Signed, Unsigned)> {
     signing::verify(&transaction.to_bytes(), &session.network).map_err(|error| {
         Failure::new(
             Exit::Refused,

@@ -5,7 +5,7 @@ use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 
 use crate::failure::{Failure, Outcome};
-use crate::paying::intent::{Intent, SendOptions, lack_of_funds};
+use crate::paying::intent::{Intent, SendOptions, insufficient_funds_failure};
 use crate::paying::payment::{Payment, Sent};
 use crate::wallet::draft::both;
 use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
@@ -56,7 +56,7 @@ impl Sweep<'_> {
                 let fee = format_syn(fee);
                 let message =
                     format!("{name} can spend {has} SYN, and the fee is {fee} SYN: nothing is left to send");
-                lack_of_funds(message, &check)
+                insufficient_funds_failure(message, &check)
             })
         };
         // The amount and the gas limit depend on each other. Simulate with the largest possible amount, then

@@ -53,7 +53,7 @@ pub(in crate::committee) fn review(
         review.settings = amended.after.settings.clone();
     }
     let mut warnings = review.warnings("mint first, or keep the fees lower");
-    warnings.extend(amended.and_then(Amended::of_carrier));
+    warnings.extend(amended.and_then(Amended::submitter_warning));
     Ok(warnings)
 }
 
@@ -117,25 +117,26 @@ impl Amended {
             let lacking: Vec<_> =
                 asked.iter().copied().filter(|member| !member.rules.contains(&name)).collect();
             if !lacking.is_empty() {
-                let message = format!("the release of {} does not know the rule {name}", names(&lacking));
+                let message =
+                    format!("the release of {} does not know the rule {name}", join_names(&lacking));
                 return Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
                     .hint("update synod on each of those nodes, restart it, and try again"));
             }
         }
         if !absent.is_empty() {
-            let names = names(&absent);
+            let names = join_names(&absent);
             context.output.warning(format_args!(
                 "{names} could not be queried; a node on an older release will stop at this change"
             ));
         }
-        self.of_nodes(&asked)
+        self.node_warnings(&asked)
             .into_iter()
-            .chain(self.of_accounts())
+            .chain(self.account_warning())
             .for_each(|line| context.output.warning(line));
         Ok(())
     }
 
-    fn of_nodes(&self, members: &[&ReadyMemberView]) -> Vec<String> {
+    fn node_warnings(&self, members: &[&ReadyMemberView]) -> Vec<String> {
         let mut followers: Vec<&FollowerView> = members.iter().flat_map(|member| &member.followers).collect();
         followers.sort_by_key(|follower| follower.peer_id);
         followers.dedup_by_key(|follower| follower.peer_id);
@@ -161,7 +162,7 @@ impl Amended {
             lines.push(format!(
                 "the RPC and the explorer of {} require no token, so anyone who can reach them can \
                  read the chain; see `synod node token --help` to restrict access",
-                names(&open)
+                join_names(&open)
             ));
         }
         let is_denied =
@@ -182,7 +183,7 @@ impl Amended {
         lines
     }
 
-    fn of_accounts(&self) -> Option<String> {
+    fn account_warning(&self) -> Option<String> {
         let after = &self.after.settings;
         let listed = self.before.listed_accounts;
         self.amendments.iter().find_map(|amendment| match amendment {
@@ -209,7 +210,7 @@ impl Amended {
     /// If a rule change raises fees or disables Ethereum transactions, returns a warning that states which
     /// account may submit it. That account must also be able to pay for reverting the change; see
     /// [`Amended::demand_way_back`].
-    fn of_carrier(&self) -> Option<String> {
+    fn submitter_warning(&self) -> Option<String> {
         let before = &self.before.settings;
         let after = &self.after.settings;
         let account = if after.ethereum_transactions { "an account" } else { "a native account" };
@@ -257,6 +258,6 @@ impl Amended {
     }
 }
 
-fn names(members: &[&ReadyMemberView]) -> String {
+fn join_names(members: &[&ReadyMemberView]) -> String {
     members.iter().map(|member| shown(&member.name)).collect::<Vec<_>>().join(", ")
 }

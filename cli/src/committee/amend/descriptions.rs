@@ -7,7 +7,7 @@ use synod_types::amount::format_syn;
 use synod_types::rules::{Amendment, Role, Setting, Who};
 
 use crate::committee::change::CurrentCommittee;
-use crate::rules::value;
+use crate::rules::format_value;
 
 /// Describes how the amendments would change the current `rules`. The text completes the prompt "Let the
 /// committee …".
@@ -21,7 +21,7 @@ pub(in crate::committee) fn of(
         _ => format_address(address),
     };
     let words = |amendment: &Amendment| match amendment {
-        Amendment::Set(setting) => of_setting(*setting, rules),
+        Amendment::Set(setting) => describe_setting(*setting, rules),
         Amendment::AllowNode(name, id) => match rules.nodes.iter().find(|node| node.name == *name) {
             Some(old) => format!("allow the node {name} with the peer id {id} instead of {}", old.peer_id),
             None => format!("allow the node {name} with the peer id {id}"),
@@ -40,7 +40,7 @@ pub(in crate::committee) fn of(
     amendments.iter().map(words).collect::<Vec<_>>().join(", ")
 }
 
-fn of_setting(setting: Setting, rules: &RulesView) -> String {
+fn describe_setting(setting: Setting, rules: &RulesView) -> String {
     let words = match setting {
         Setting::Closed(true) => "close the network to all but members and listed nodes",
         Setting::Closed(false) => "open the network to every node",
@@ -57,8 +57,8 @@ fn of_setting(setting: Setting, rules: &RulesView) -> String {
             return format!(
                 "change {} from {} to {}",
                 setting.key(),
-                present.map(value).unwrap_or_default(),
-                value(setting)
+                present.map(format_value).unwrap_or_default(),
+                format_value(setting)
             );
         }
     };

@@ -12,7 +12,7 @@ use synod_types::committee::CHANGE_LIMIT;
 use synod_types::rules::{Amendment, NodeId, Role, Setting, Terms, Who};
 use synod_types::{Address, U256};
 
-use super::change::{CurrentCommittee, full_name};
+use super::change::{CurrentCommittee, expand_node_number};
 use super::options::ChangeOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -57,7 +57,7 @@ impl Request {
         if options.out.is_none() && options.submission.resume(context, self.request())? {
             return Ok(());
         }
-        let current = CurrentCommittee::ask(context)?;
+        let current = CurrentCommittee::fetch(context)?;
         let rules = current.rules(None)?;
         let amendments = self.amendments(context, &current, &rules)?;
         let what = descriptions::of(&current, &rules, &amendments);
@@ -98,12 +98,14 @@ impl Request {
         rules: &RulesView,
     ) -> Outcome<Vec<Amendment>> {
         match self {
-            Self::Set(settings) => news(settings, rules),
+            Self::Set(settings) => amendments_for_settings(settings, rules),
             Self::AllowNode(name, peer) => {
-                let name = if peer.is_some() { name } else { full_name(&name) };
+                let name = if peer.is_some() { name } else { expand_node_number(&name) };
                 let id = peer.map_or_else(|| peer_of_local_node(context, &name), Ok)?;
                 match rules.nodes.iter().find(|node| node.name == name) {
-                    Some(node) if node.peer_id == id => Err(nothing(format!("{name} is listed already"))),
+                    Some(node) if node.peer_id == id => {
+                        Err(no_change_failure(format!("{name} is listed already")))
+                    }
                     // Reusing the name would replace the other node's entry and disconnect that node.
                     Some(other) => Err(Failure::usage(
                         codes::NAME_TAKEN,
@@ -115,7 +117,7 @@ impl Request {
             }
             Self::DenyNode(name) => {
                 let listed = |name: &String| rules.nodes.iter().any(|node| node.name == *name);
-                let found = [name.clone(), full_name(&name)].into_iter().find(listed);
+                let found = [name.clone(), expand_node_number(&name)].into_iter().find(listed);
                 let hint = match current.find(&name) {
                     Ok(_) => {
                         "committee members may always connect; use `synod validator remove` to remove a \
@@ -128,8 +130,8 @@ impl Request {
                 };
                 Ok(vec![Amendment::DenyNode(found.ok_or_else(unknown)?)])
             }
-            Self::Accounts(accounts, role) => relisted(current, rules, &accounts, role),
-            Self::Mint(wei, _) if wei.is_zero() => Err(nothing("the amount is 0".to_owned())),
+            Self::Accounts(accounts, role) => amendments_for_accounts(current, rules, &accounts, role),
+            Self::Mint(wei, _) if wei.is_zero() => Err(no_change_failure("the amount is 0".to_owned())),
             Self::Mint(wei, _) if wei.bit_len() > 128 => {
                 Err(Failure::usage(codes::BAD_AMOUNT, "the amount is too large"))
             }
@@ -144,7 +146,7 @@ impl Request {
 ///
 /// Restricting senders also restricts deployers, unless the command sets `deployers` explicitly. Otherwise
 /// `allow account` without `--deploy` would let the account deploy.
-fn news(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>> {
+fn amendments_for_settings(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>> {
     let is_repeated =
         |(at, setting): &(usize, &Setting)| settings[..*at].iter().any(|other| other.key() == setting.key());
     if let Some((_, repeated)) = settings.iter().enumerate().find(is_repeated) {
@@ -160,14 +162,14 @@ fn news(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>
         settings.push(Setting::Deployers(Who::Listed));
     }
     if settings.is_empty() {
-        return Err(nothing("these rules are already in force".to_owned()));
+        return Err(no_change_failure("these rules are already in force".to_owned()));
     }
     Ok(settings.into_iter().map(Amendment::Set).collect())
 }
 
 /// Returns the amendments that give `role` to the accounts, or that remove them from the allowlist if `role`
 /// is `None`.
-fn relisted(
+fn amendments_for_accounts(
     current: &CurrentCommittee,
     rules: &RulesView,
     accounts: &[String],
@@ -194,7 +196,7 @@ fn relisted(
         }
     }
     if changed.is_empty() {
-        return Err(nothing("each of these accounts already has that permission".to_owned()));
+        return Err(no_change_failure("each of these accounts already has that permission".to_owned()));
     }
     let amendment =
         |account| role.map_or(Amendment::DenyAccount(account), |role| Amendment::AllowAccount(account, role));
@@ -212,7 +214,7 @@ fn peer_of_local_node(context: &Context, name: &str) -> Outcome<NodeId> {
     })
 }
 
-fn nothing(why: String) -> Failure {
+fn no_change_failure(why: String) -> Failure {
     Failure::new(Exit::Refused, codes::NO_CHANGE, format!("nothing would change: {why}"))
         .hint("`synod chain rules` shows the rules")
 }

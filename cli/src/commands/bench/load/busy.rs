@@ -71,7 +71,7 @@ impl Busy {
             return None;
         }
         let members: Vec<BTreeMap<&str, Duration>> =
-            before.iter().zip(after).map(|(before, after)| after.groups_since(before)).collect();
+            before.iter().zip(after).map(|(before, after)| after.cpu_time_by_group_since(before)).collect();
         let names: BTreeSet<&str> = members.iter().flat_map(|groups| groups.keys().copied()).collect();
         let mut threads = Vec::new();
         for name in names {
@@ -91,7 +91,7 @@ impl Busy {
 
 impl Reading {
     /// Returns the CPU time that each group of threads has used since the reading `before`.
-    fn groups_since(&self, before: &Self) -> BTreeMap<&str, Duration> {
+    fn cpu_time_by_group_since(&self, before: &Self) -> BTreeMap<&str, Duration> {
         let mut groups: BTreeMap<&str, Duration> = BTreeMap::new();
         let mut unexplained = self.total.saturating_sub(before.total);
         for (id, thread) in &self.threads {
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn pools_new_threads_and_exited_threads_add_up_to_the_process() {
+    fn cpu_time_of_pools_new_threads_and_exited_threads_adds_up_to_the_process_total() {
         let before = [reading(9, &[(1, "verify-0", 1), (2, "start", 5), (3, "log", 3)]), reading(0, &[])];
         let after = [
             reading(19, &[(1, "verify-0", 6), (3, "log", 3), (4, "verify-11", 3)]),

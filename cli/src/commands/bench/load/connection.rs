@@ -23,7 +23,7 @@ impl Connection {
     pub(crate) fn open(url: &Url) -> Outcome<Self> {
         client::Connection::open(url, RequestTimeout::of(TIMEOUT))
             .map(Self)
-            .map_err(|error| silent(url, &error))
+            .map_err(|error| unreachable_failure(url, &error))
     }
 
     /// Posts a request body, and returns the response body.
@@ -31,7 +31,9 @@ impl Connection {
     /// # Errors
     /// Fails if the connection breaks or the response is not valid HTTP.
     pub(crate) fn post(&mut self, body: &[u8]) -> Outcome<Vec<u8>> {
-        self.0.post(body, RequestTimeout::of(TIMEOUT)).map_err(|error| silent(self.0.url(), &error))
+        self.0
+            .post(body, RequestTimeout::of(TIMEOUT))
+            .map_err(|error| unreachable_failure(self.0.url(), &error))
     }
 
     /// Makes one JSON-RPC call and decodes its result.
@@ -47,7 +49,7 @@ impl Connection {
     }
 }
 
-fn silent(url: &Url, error: &HttpError) -> Failure {
+fn unreachable_failure(url: &Url, error: &HttpError) -> Failure {
     Failure::new(
         Exit::Unreachable,
         codes::NODE_UNREACHABLE,

@@ -49,7 +49,7 @@ impl Follower {
         let stopped = Arc::clone(&stop);
         let thread = std::thread::Builder::new()
             .name("follower".to_owned())
-            .spawn(move || follow(socket, &shared_blocks, &stopped))
+            .spawn(move || record_settled_blocks(socket, &shared_blocks, &stopped))
             .map_err(|error| failed(error.into()))?;
         Ok(Self { settled, stop, thread: Some(thread) })
     }
@@ -85,7 +85,7 @@ fn subscribe(url: &Url) -> Result<WebSocket, Box<dyn std::error::Error>> {
 
 /// Records the height and arrival time of each final-block notification, until the connection ends or `stop`
 /// is set.
-fn follow(mut socket: WebSocket, settled: &Mutex<Vec<Settled>>, stop: &AtomicBool) {
+fn record_settled_blocks(mut socket: WebSocket, settled: &Mutex<Vec<Settled>>, stop: &AtomicBool) {
     #[derive(Deserialize)]
     struct Message {
         params: Params,

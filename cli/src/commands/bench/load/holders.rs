@@ -11,7 +11,7 @@ use synod_vm::bench::{token_data, transfer_data};
 use super::connection::Connection;
 use super::lane::{self, Item};
 use super::network::Network;
-use super::payers::{Terms, fund, nonce, pause_for_money, salt, take_turns};
+use super::payers::{Terms, fetch_nonce, fund, pause_for_funding, random_salt, schedule_round_robin};
 use super::step::TIMEOUT;
 use crate::failure::Outcome;
 
@@ -33,7 +33,7 @@ impl Holders {
     /// Deploys a token and creates `count` accounts with coins and tokens. Returns once every node has their
     /// balances.
     pub(crate) fn funded(count: u32, terms: &Terms, network: &Network) -> Outcome<Self> {
-        let salt = salt()?;
+        let salt = random_salt()?;
         let key = |number: u32| {
             EthereumKey::from_bytes(&sha256(&[b"synod/bench/holder/v1", &salt, &number.to_be_bytes()]).0)
         };
@@ -50,15 +50,15 @@ impl Holders {
         let item = |((to, data), nonce)| Item {
             due: Duration::ZERO,
             number: 0,
-            hex: in_hex(&signed(&owner, nonce, to, data, terms)).1,
+            hex: id_and_hex(&sign_transaction(&owner, nonce, to, data, terms)).1,
         };
         let items: Vec<Item> = calls.map(item).collect();
         let begun = Instant::now();
         lane::submit(&mut Connection::open(&network.nodes[0])?, SEND, &items, begun, begun + TIMEOUT)?;
         for url in &network.nodes {
             let mut connection = Connection::open(url)?;
-            while nonce(&mut connection, from)? < items.len() as u64 {
-                pause_for_money(begun)?;
+            while fetch_nonce(&mut connection, from)? < items.len() as u64 {
+                pause_for_funding(begun)?;
             }
         }
         Ok(Self { next_nonce: vec![0; keys.len()], keys, token })
@@ -73,8 +73,8 @@ impl Holders {
         count: u32,
         lanes: usize,
     ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
-        take_turns(&mut self.next_nonce, rate, count, lanes, |payer, payee, nonce| {
-            in_hex(&signed(
+        schedule_round_robin(&mut self.next_nonce, rate, count, lanes, |payer, payee, nonce| {
+            id_and_hex(&sign_transaction(
                 &self.keys[payer].0,
                 nonce,
                 Some(self.token),
@@ -89,7 +89,8 @@ impl Holders {
 pub(crate) fn recoveries_per_second(terms: &Terms) -> f64 {
     const COUNT: u64 = 2_048;
     let key = EthereumKey::from_bytes(&[1; 32]).expect("a valid key");
-    let sign = |nonce| signed(&key, nonce, Some(Address::ZERO), transfer_data(Address::ZERO, 1), terms);
+    let sign =
+        |nonce| sign_transaction(&key, nonce, Some(Address::ZERO), transfer_data(Address::ZERO, 1), terms);
     let transactions: Vec<_> = (0..COUNT).map(sign).collect();
     let begun = Instant::now();
     for transaction in &transactions {
@@ -100,7 +101,7 @@ pub(crate) fn recoveries_per_second(terms: &Terms) -> f64 {
 }
 
 /// Signs a payment of 1 wei or, if `data` is not empty, a contract creation or token transfer.
-pub(crate) fn signed(
+pub(crate) fn sign_transaction(
     key: &EthereumKey,
     nonce: u64,
     to: Option<Address>,
@@ -129,6 +130,6 @@ pub(crate) fn signed(
 }
 
 /// Returns a transaction's id, and its hex encoding for use as the parameter of [`SEND`].
-pub(crate) fn in_hex(signed: &EthereumTransaction) -> (TransactionId, Box<[u8]>) {
+pub(crate) fn id_and_hex(signed: &EthereumTransaction) -> (TransactionId, Box<[u8]>) {
     (Transaction::Ethereum(signed.clone()).id(B256::ZERO), hex::encode(signed.raw()).into_bytes().into())
 }

@@ -10,7 +10,7 @@ use synod_api::codes;
 use synod_api::types::ErrorCode;
 
 use super::connection::Connection;
-use super::network::go_on;
+use super::network::check_not_interrupted;
 use crate::failure::{Failure, Outcome};
 use crate::output::shown;
 
@@ -58,7 +58,7 @@ pub(crate) fn submit(
     let mut next = 0;
     let mut again = Vec::<usize>::new();
     while next < items.len() || !again.is_empty() {
-        go_on()?;
+        check_not_interrupted()?;
         let now = Instant::now();
         if now > give_up {
             return Ok(sent);
@@ -74,9 +74,9 @@ pub(crate) fn submit(
             continue;
         }
         let called = Instant::now();
-        let answer = connection.post(&request(method, items, &batch))?;
+        let answer = connection.post(&batch_request_body(method, items, &batch))?;
         sent.calls.push(called.elapsed());
-        again = refused(&answer, &batch)?;
+        again = items_to_retry(&answer, &batch)?;
         sent.taken += (batch.len() - again.len()) as u32;
         sent.put_off += again.len() as u32;
         if !again.is_empty() {
@@ -86,7 +86,7 @@ pub(crate) fn submit(
     Ok(sent)
 }
 
-fn request(method: &str, items: &[Item], batch: &[usize]) -> Vec<u8> {
+fn batch_request_body(method: &str, items: &[Item], batch: &[usize]) -> Vec<u8> {
     let mut body = Vec::with_capacity(batch.iter().map(|at| items[*at].hex.len() + 100).sum());
     let mut separator = b'[';
     for at in batch {
@@ -104,7 +104,7 @@ fn request(method: &str, items: &[Item], batch: &[usize]) -> Vec<u8> {
 
 /// Parses the response to a batch, and returns the items that were rejected temporarily and must be
 /// resubmitted.
-fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
+fn items_to_retry(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
     #[derive(Deserialize)]
     struct Answer<'a> {
         id: Option<usize>,
@@ -117,7 +117,7 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
     if !answer.starts_with(b"[") {
         let text = String::from_utf8_lossy(answer).into_owned();
         let error = serde_json::from_slice::<Answer<'_>>(answer).ok().and_then(|response| response.error);
-        return if error.is_some_and(|error| is_passing(error.get())) {
+        return if error.is_some_and(|error| is_temporary_rejection(error.get())) {
             Ok(batch.to_vec())
         } else {
             Err(broken(text))
@@ -133,7 +133,7 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
         match answer.error.map(serde_json::value::RawValue::get) {
             _ if answer.id != Some(*at) => return Err(broken("not in order".to_owned())),
             None => {}
-            Some(error) if is_passing(error) => again.push(*at),
+            Some(error) if is_temporary_rejection(error) => again.push(*at),
             Some(error) => {
                 let read: serde_json::Value = serde_json::from_str(error).unwrap_or_default();
                 let reason = read["message"].as_str().unwrap_or(error);
@@ -149,7 +149,7 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
 
 /// Returns true if a rejection is temporary: the mempool or the sender's share of it is full, or the node is
 /// busy.
-fn is_passing(error: &str) -> bool {
+fn is_temporary_rejection(error: &str) -> bool {
     let error: serde_json::Value = serde_json::from_str(error).unwrap_or_default();
     let passing = [ErrorCode::NonceTooHigh, ErrorCode::PoolFull, ErrorCode::Busy, ErrorCode::LimitExceeded];
     passing.iter().any(|code| error["data"]["code"] == code.as_str())
@@ -165,26 +165,26 @@ mod tests {
     use synod_api::client::Url;
 
     #[test]
-    fn what_is_refused_for_the_moment_goes_again_and_anything_else_ends_the_load() {
+    fn temporary_rejections_are_retried_and_other_errors_abort_the_load() {
         let answer = br#"[{"jsonrpc":"2.0","id":4,"result":{}},
             {"jsonrpc":"2.0","id":5,"error":{"code":1,"message":"m","data":{"code":"nonce_too_high"}}}]"#;
-        assert_eq!(refused(answer, &[4, 5]).unwrap(), [5]);
-        assert!(refused(answer, &[4]).is_err(), "an answer too many");
-        assert!(refused(answer, &[5, 4]).is_err(), "answers of other calls");
+        assert_eq!(items_to_retry(answer, &[4, 5]).unwrap(), [5]);
+        assert!(items_to_retry(answer, &[4]).is_err(), "an answer too many");
+        assert!(items_to_retry(answer, &[5, 4]).is_err(), "answers of other calls");
         let bad =
             br#"[{"id":4,"error":{"code":1,"message":"m","data":{"code":"bad_signature","hint":"h"}}}]"#;
-        let failure = refused(bad, &[4]).unwrap_err();
+        let failure = items_to_retry(bad, &[4]).unwrap_err();
         assert_eq!(
             (&*failure.to_string(), failure.next_step()),
             ("the node rejected the load: m", Some("h"))
         );
         let whole = br#"{"jsonrpc":"2.0","id":null,"error":{"code":1,"message":"m","data":{"code":"busy"}}}"#;
-        assert_eq!(refused(whole, &[4, 5]).unwrap(), [4, 5]);
+        assert_eq!(items_to_retry(whole, &[4, 5]).unwrap(), [4, 5]);
     }
 
     /// An item that the node keeps rejecting until the deadline does not count as accepted.
     #[test]
-    fn what_no_node_takes_in_time_does_not_count_as_taken() {
+    fn an_item_rejected_until_the_deadline_is_not_counted_as_accepted() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = Url::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
         let node = std::thread::spawn(move || {
@@ -214,9 +214,9 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_one_request_with_a_number_for_each_call() {
+    fn a_batch_is_one_json_rpc_request_with_an_id_for_each_call() {
         let item = |number: u32| Item { due: Duration::ZERO, number, hex: b"ab".to_vec().into() };
-        let body = request("m", &[item(0), item(1)], &[0, 1]);
+        let body = batch_request_body("m", &[item(0), item(1)], &[0, 1]);
         let read: serde_json::Value = serde_json::from_slice(&body).unwrap();
         assert_eq!(read[1]["params"], serde_json::json!(["0xab"]));
         assert_eq!(read[1]["id"], 1);

@@ -16,7 +16,7 @@ use synod_testnet::process;
 use synod_types::genesis::Ordering;
 
 use super::connection::Connection;
-use super::network::{go_on, options};
+use super::network::{check_not_interrupted, options};
 use crate::client::interrupt;
 use crate::failure::{Failure, Outcome};
 use synod_api::client::Url;
@@ -67,13 +67,13 @@ impl Members {
                 .spawn();
             members.children.push(child.map_err(|error| failed(&error))?);
         }
-        members.assemble()?;
+        members.wait_until_connected()?;
         Ok(members)
     }
 
     /// Waits until all members are connected and have a leader. A member that connected after the first
     /// consensus decisions would never receive them.
-    fn assemble(&mut self) -> Outcome<()> {
+    fn wait_until_connected(&mut self) -> Outcome<()> {
         let begun = Instant::now();
         while begun.elapsed() < TIMEOUT {
             let mut leader = None;
@@ -99,7 +99,7 @@ impl Members {
                 self.leader = leader;
                 return Ok(());
             }
-            go_on()?;
+            check_not_interrupted()?;
             std::thread::sleep(Duration::from_millis(20));
         }
         Err(Failure::failed(
@@ -131,7 +131,7 @@ impl Members {
     ///
     /// # Errors
     /// Fails if the user presses Ctrl-C.
-    pub(crate) fn catch_up(&mut self) -> Outcome<()> {
+    pub(crate) fn wait_for_equal_heights(&mut self) -> Outcome<()> {
         let begun = Instant::now();
         let height = |url| -> Outcome<u64> {
             let view: OrderedView = Connection::open(url)?.call("synod_ordered", json!([]))?;
@@ -144,7 +144,7 @@ impl Members {
             if heights.is_ok_and(|heights| heights.windows(2).all(|pair| pair[0] == pair[1])) {
                 break;
             }
-            go_on()?;
+            check_not_interrupted()?;
             std::thread::sleep(Duration::from_millis(20));
         }
         Ok(())

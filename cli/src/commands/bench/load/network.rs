@@ -29,11 +29,11 @@ const LARGE_START_TIMEOUT: Duration = Duration::from_secs(600);
 pub(crate) struct Network {
     /// The RPC address of each node that receives load.
     pub(crate) nodes: Vec<Url>,
-    own: Option<Own>,
+    own: Option<TemporaryNetwork>,
 }
 
 /// A temporary network that the benchmark started. It is deleted on drop.
-struct Own {
+struct TemporaryNetwork {
     testnet: Testnet,
     endpoints: Vec<Endpoint>,
 }
@@ -66,7 +66,7 @@ impl Network {
         cache: Option<Size>,
     ) -> Outcome<Self> {
         let options = options(ordering, nodes.unwrap_or_else(|| usual_members(ordering)), sync)?;
-        let own = Own::create(folder, &options, |plan| {
+        let own = TemporaryNetwork::create(folder, &options, |plan| {
             plan.genesis.alloc.extend(recipients::balances(accounts));
             for node in &mut plan.nodes {
                 node.config.storage.cache = cache;
@@ -93,7 +93,7 @@ impl Network {
         let options = Options { faults: !round_trip.is_zero(), ..options(ordering, members + 1, true)? };
         // A node that joined later would bypass the fault proxy.
         let mut links = Vec::new();
-        let own = Own::create(folder, &options, |plan| {
+        let own = TemporaryNetwork::create(folder, &options, |plan| {
             plan.genesis.members.truncate(members);
             links.extend(plan.links.iter().map(|link| (link.from, link.to)));
             for node in &mut plan.nodes {
@@ -107,13 +107,14 @@ impl Network {
             let effect = Effect::Delay(round_trip.as_millis() as u64 / 2);
             let fault =
                 Fault { name: "delay".to_owned(), effect, links, nodes: Vec::new(), ends_in_ms: None };
-            proxy::command(testnet.fault_control().map_err(failed)?, &Order::Begin(fault)).map_err(failed)?;
+            proxy::command(testnet.fault_control().map_err(start_failure)?, &Order::Begin(fault))
+                .map_err(start_failure)?;
         }
         Ok(network)
     }
 
-    fn up(mut own: Own, options: &Options) -> Outcome<Self> {
-        own.endpoints = own.testnet.up(options).map_err(failed)?.endpoints.nodes;
+    fn up(mut own: TemporaryNetwork, options: &Options) -> Outcome<Self> {
+        own.endpoints = own.testnet.up(options).map_err(start_failure)?.endpoints.nodes;
         let urls = own.endpoints.iter().map(|node| Url::parse(&node.rpc));
         let nodes = urls.collect::<Result<_, _>>().map_err(|error| Failure::failed(codes::BENCH, error))?;
         Ok(Self { nodes, own: Some(own) })
@@ -125,7 +126,7 @@ impl Network {
     /// Fails if a node does not stop or start.
     pub(crate) fn restart(&self) -> Outcome<()> {
         let Some(own) = &self.own else { return Ok(()) };
-        own.testnet.down(false).map_err(failed)?;
+        own.testnet.down(false).map_err(start_failure)?;
         own.start_large()
     }
 
@@ -149,12 +150,12 @@ impl Network {
     }
 }
 
-impl Own {
+impl TemporaryNetwork {
     /// Writes the files of a new network below `folder`, after `adjust` has changed its plan.
     fn create(folder: &Path, options: &Options, adjust: impl FnOnce(&mut Plan)) -> Outcome<Self> {
         // From here on, Ctrl-C must stop the processes.
         interrupt::arm();
-        let testnet = Testnet::new(&this_program()?, &folder.join("testnet"));
+        let testnet = Testnet::new(&current_executable()?, &folder.join("testnet"));
         let endpoints = write_files(testnet.root(), options, adjust)?;
         Ok(Self { testnet, endpoints })
     }
@@ -162,31 +163,31 @@ impl Own {
     /// Starts all nodes and waits until they are ready. With a large genesis, this can take longer than
     /// [`Testnet::up`] waits.
     fn start_large(&self) -> Outcome<()> {
-        let synod = this_program()?;
+        let synod = current_executable()?;
         let mut children = Vec::new();
         for node in &self.endpoints {
-            children.push((process::start(&synod, node).map_err(failed)?, node));
+            children.push((process::start(&synod, node).map_err(start_failure)?, node));
         }
         let begun = Instant::now();
         while !self.endpoints.iter().all(process::is_ready) {
             for (child, node) in &mut children {
                 if matches!(child.try_wait(), Ok(Some(_))) {
                     // For a node that has exited, this call fails at once with the end of its log.
-                    process::wait_ready(child, node).map_err(failed)?;
+                    process::wait_ready(child, node).map_err(start_failure)?;
                 }
             }
             if begun.elapsed() > LARGE_START_TIMEOUT {
                 let failure = Failure::failed(codes::BENCH, "the nodes did not load the state in time");
                 return Err(failure.hint("choose fewer --accounts or --nodes"));
             }
-            go_on()?;
+            check_not_interrupted()?;
             std::thread::sleep(Duration::from_millis(50));
         }
         Ok(())
     }
 }
 
-impl Drop for Own {
+impl Drop for TemporaryNetwork {
     fn drop(&mut self) {
         // Cleanup is best effort: leftovers stay in a temporary directory.
         let _ = self.testnet.remove();
@@ -198,7 +199,7 @@ impl Drop for Own {
 /// # Errors
 /// Fails if no ports are free.
 pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<Options> {
-    let first = ports()?;
+    let first = first_free_port()?;
     Ok(Options {
         nodes,
         ordering,
@@ -223,33 +224,33 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
 }
 
 fn write_files(root: &Path, options: &Options, adjust: impl FnOnce(&mut Plan)) -> Outcome<Vec<Endpoint>> {
-    let folder = Folder::lock(root).map_err(failed)?;
+    let folder = Folder::lock(root).map_err(start_failure)?;
     if folder.has_network() {
         let failure =
             Failure::failed(codes::BENCH, format!("{} already holds a test network", root.display()));
         return Err(failure.hint("choose another --folder; deleting that directory would destroy its chain"));
     }
-    folder.clear_leftovers().map_err(failed)?;
-    let mut plan = Plan::new(options).map_err(failed)?;
+    folder.clear_leftovers().map_err(start_failure)?;
+    let mut plan = Plan::new(options).map_err(start_failure)?;
     adjust(&mut plan);
     for node in &mut plan.nodes {
         node.config.rpc.calls_per_second = Some(CALLS_PER_SECOND);
     }
-    Ok(folder.write(&plan, options).map_err(failed)?.nodes)
+    Ok(folder.write(&plan, options).map_err(start_failure)?.nodes)
 }
 
-fn this_program() -> Outcome<PathBuf> {
+fn current_executable() -> Outcome<PathBuf> {
     std::env::current_exe().map_err(|error| {
         Failure::failed(codes::BENCH, format!("cannot find the path of this program: {error}"))
     })
 }
 
 /// Finds a range of free ports for the nodes, and returns its first port.
-fn ports() -> Outcome<u16> {
+fn first_free_port() -> Outcome<u16> {
     block().map_err(|error| Failure::failed(codes::BENCH, format!("no free ports for the nodes: {error}")))
 }
 
-fn failed(error: synod_testnet::error::TestnetError) -> Failure {
+fn start_failure(error: synod_testnet::error::TestnetError) -> Failure {
     Failure::failed(codes::BENCH, format!("the network did not start: {error}"))
 }
 
@@ -257,7 +258,7 @@ fn failed(error: synod_testnet::error::TestnetError) -> Failure {
 ///
 /// # Errors
 /// Fails if the user has pressed Ctrl-C.
-pub(crate) fn go_on() -> Outcome<()> {
+pub(crate) fn check_not_interrupted() -> Outcome<()> {
     if interrupt::flag().load(std::sync::atomic::Ordering::Relaxed) {
         return Err(crate::client::CallError::Interrupted.into());
     }

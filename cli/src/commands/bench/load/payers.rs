@@ -15,7 +15,7 @@ use synod_types::{
 
 use super::connection::Connection;
 use super::lane::{self, Item};
-use super::network::{Network, go_on};
+use super::network::{Network, check_not_interrupted};
 use super::recipients;
 use crate::failure::{Failure, Outcome};
 
@@ -47,7 +47,7 @@ impl Payers {
     /// Creates and funds `count` accounts. The keys are random, so no earlier benchmark has used their
     /// nonces.
     pub(crate) fn funded(count: u32, terms: &Terms, network: &Network) -> Outcome<Self> {
-        let salt = salt()?;
+        let salt = random_salt()?;
         let key = |number: u32| {
             let key =
                 SecretKey::from_seed(&sha256(&[b"synod/bench/payer/v1", &salt, &number.to_be_bytes()]).0);
@@ -60,7 +60,7 @@ impl Payers {
     }
 
     /// Directs the transfers to this many genesis [`recipients`]. With 0, the senders pay each other.
-    pub(crate) fn paying(self, recipients: u32) -> Self {
+    pub(crate) fn with_genesis_recipients(self, recipients: u32) -> Self {
         Self { recipients, ..self }
     }
 
@@ -73,7 +73,7 @@ impl Payers {
         count: u32,
         lanes: usize,
     ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
-        take_turns(&mut self.next_nonce, rate, count, lanes, |payer, payee, nonce| {
+        schedule_round_robin(&mut self.next_nonce, rate, count, lanes, |payer, payee, nonce| {
             // The turn follows from the nonce, so a later load step continues with unpaid recipients.
             let turn = nonce * self.keys.len() as u64 + payer as u64;
             let to = match self.recipients {
@@ -81,13 +81,13 @@ impl Payers {
                 accounts => recipients::address(turn % u64::from(accounts)),
             };
             let (id, transaction) = terms.transfer(&self.keys[payer].0, nonce, to, U256::from(1));
-            (id, item(&transaction, Duration::ZERO, 0).hex)
+            (id, load_item(&transaction, Duration::ZERO, 0).hex)
         })
     }
 }
 
 /// Returns a random salt from which to derive new keys.
-pub(super) fn salt() -> Outcome<[u8; 32]> {
+pub(super) fn random_salt() -> Outcome<[u8; 32]> {
     let mut salt = [0; 32];
     getrandom::fill(&mut salt).map_err(|error| {
         Failure::failed(codes::BENCH, format!("cannot get random bytes from the operating system: {error}"))
@@ -98,7 +98,7 @@ pub(super) fn salt() -> Outcome<[u8; 32]> {
 /// Schedules `count` transfers round-robin among the accounts, and advances `next_nonce`. The callback `sign`
 /// takes the payer's index, the payee's index and the nonce, and returns the transaction's id and hex
 /// encoding.
-pub(super) fn take_turns(
+pub(super) fn schedule_round_robin(
     next_nonce: &mut [u64],
     rate: u32,
     count: u32,
@@ -185,13 +185,13 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
         let address = address_of(&key.public());
         let to = accounts.iter().skip(usize::from(dev)).step_by(usize::from(DEV_ACCOUNTS));
         let to: Vec<Address> = to.copied().collect();
-        shares.push((key, address, nonce(&mut connections[0], address)?, to));
+        shares.push((key, address, fetch_nonce(&mut connections[0], address)?, to));
     }
     let value = U256::from(FUNDS_SYN) * U256::from(SYN);
     loop {
         let mut open = 0;
         for (key, address, first, to) in &shares {
-            let at = nonce(&mut connections[0], *address)?;
+            let at = fetch_nonce(&mut connections[0], *address)?;
             let done = usize::try_from(at.saturating_sub(*first)).unwrap_or(usize::MAX).min(to.len());
             // The mempool limits the pending transactions per sender, so submit only the next window of
             // nonces.
@@ -200,7 +200,7 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
             let items: Vec<Item> = now
                 .iter()
                 .zip(at..)
-                .map(|(to, nonce)| item(&terms.transfer(key, nonce, *to, value).1, Duration::ZERO, 0))
+                .map(|(to, nonce)| load_item(&terms.transfer(key, nonce, *to, value).1, Duration::ZERO, 0))
                 .collect();
             let give_up = Instant::now() + TIMEOUT;
             lane::submit(&mut connections[0], "synod_submit", &items, Instant::now(), give_up)?;
@@ -208,12 +208,12 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
         if open == 0 {
             break;
         }
-        pause_for_money(begun)?;
+        pause_for_funding(begun)?;
     }
     for connection in &mut connections[1..] {
         for (_, address, first, to) in &shares {
-            while nonce(connection, *address)? < first + to.len() as u64 {
-                pause_for_money(begun)?;
+            while fetch_nonce(connection, *address)? < first + to.len() as u64 {
+                pause_for_funding(begun)?;
             }
         }
     }
@@ -224,23 +224,23 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
 ///
 /// # Errors
 /// Fails if funding has timed out, or if the user has pressed Ctrl-C.
-pub(super) fn pause_for_money(begun: Instant) -> Outcome<()> {
+pub(super) fn pause_for_funding(begun: Instant) -> Outcome<()> {
     if begun.elapsed() > TIMEOUT {
         let message = "timed out while funding the sending accounts from dev0 to dev9";
         return Err(Failure::failed(codes::BENCH, message)
             .hint("use a test network on which dev0 to dev9 are funded"));
     }
-    go_on()?;
+    check_not_interrupted()?;
     std::thread::sleep(Duration::from_millis(50));
     Ok(())
 }
 
-pub(crate) fn item(transaction: &Transaction, due: Duration, number: u32) -> Item {
+pub(crate) fn load_item(transaction: &Transaction, due: Duration, number: u32) -> Item {
     let hex = alloy_primitives::hex::encode(transaction.to_bytes());
     Item { due, number, hex: hex.into_bytes().into() }
 }
 
-pub(crate) fn nonce(connection: &mut Connection, address: Address) -> Outcome<u64> {
+pub(crate) fn fetch_nonce(connection: &mut Connection, address: Address) -> Outcome<u64> {
     let account: AccountView = connection.call("synod_account", json!([format_address(&address)]))?;
     Ok(account.nonce)
 }

@@ -15,7 +15,7 @@ use super::busy::{self, Busy};
 use super::connection::Connection;
 use super::follower::Follower;
 use super::lane::{self, Item, Sent};
-use super::network::{Network, go_on};
+use super::network::{Network, check_not_interrupted};
 use super::storage_work::{self, StorageWork};
 use crate::failure::{Failure, Outcome};
 
@@ -159,7 +159,7 @@ pub(super) struct Block {
 }
 
 /// The result of searching the chain for the submitted transactions.
-struct Counted {
+struct FinalTransactions {
     /// The height of each transaction's block, indexed by `Item::number`, or 0 if the transaction was not
     /// found.
     heights: Vec<u64>,
@@ -176,7 +176,7 @@ impl Step<'_> {
         let nodes = &self.network.nodes;
         let followers = nodes.iter().map(Follower::start).collect::<Outcome<Vec<_>>>()?;
         let mut reader = Connection::open(&nodes[0])?;
-        let first = tip(&mut reader)? + 1;
+        let first = fetch_tip_height(&mut reader)? + 1;
         let begun = Instant::now() + Duration::from_millis(50);
         let from = begun + self.warm_up;
         let to = begun + self.warm_up + self.steady;
@@ -199,15 +199,15 @@ impl Step<'_> {
                     })
                 })
                 .collect();
-            let probing = scope.spawn(|| probe(&mut Connection::open(&nodes[0])?, from, to));
+            let probing = scope.spawn(|| probe_rpc_latency(&mut Connection::open(&nodes[0])?, from, to));
             sleep_until(from)?;
             let nodes_before = self.network.cpu();
-            let load_before = own_cpu();
+            let load_before = own_cpu_time();
             threads_before = busy::read(self.network);
             storage_before = storage_work::read(self.network)?;
             sleep_until(to)?;
             let nodes_after = self.network.cpu();
-            let load_after = own_cpu();
+            let load_after = own_cpu_time();
             threads_after = busy::read(self.network);
             storage_after = storage_work::read(self.network)?;
             let share = |before: Duration, after: Duration| {
@@ -226,8 +226,8 @@ impl Step<'_> {
         })?;
 
         let taken: u32 = sent.iter().map(|lane| lane.taken).sum();
-        let counted = self.count(&mut reader, &followers[0], first, taken)?;
-        agree(self.network, counted.heights.iter().max().copied().unwrap_or_default())?;
+        let counted = self.find_final_transactions(&mut reader, &followers[0], first, taken)?;
+        check_nodes_agree(self.network, counted.heights.iter().max().copied().unwrap_or_default())?;
         // A transaction counts as final when the node that received it reports its block, as a client would
         // see it.
         let reported_at: Vec<HashMap<u64, Instant>> = followers
@@ -273,21 +273,21 @@ impl Step<'_> {
 
     /// Reads the final blocks from height `first` onwards, until all accepted transactions are found or the
     /// search times out.
-    fn count(
+    fn find_final_transactions(
         &self,
         reader: &mut Connection,
         follower: &Follower,
         first: u64,
         taken: u32,
-    ) -> Outcome<Counted> {
+    ) -> Outcome<FinalTransactions> {
         let numbers: HashMap<&TransactionId, usize> =
             self.ids.iter().enumerate().map(|(number, id)| (id, number)).collect();
-        let mut counted = Counted { heights: vec![0; self.ids.len()], twice: 0, blocks: 0 };
+        let mut counted = FinalTransactions { heights: vec![0; self.ids.len()], twice: 0, blocks: 0 };
         let mut next = first;
         let mut missing = taken;
         let mut news = Instant::now();
         while missing > 0 && news.elapsed() < TIMEOUT {
-            go_on()?;
+            check_not_interrupted()?;
             if follower.newest().is_none_or(|newest| newest.height < next) {
                 std::thread::sleep(Duration::from_millis(20));
                 continue;
@@ -314,19 +314,19 @@ impl Step<'_> {
 }
 
 /// Checks that all nodes reach height `last` and have the same block there.
-pub(crate) fn agree(network: &Network, last: u64) -> Outcome<()> {
+pub(crate) fn check_nodes_agree(network: &Network, last: u64) -> Outcome<()> {
     let mut hashes = Vec::new();
     for url in &network.nodes {
         let mut connection = Connection::open(url)?;
         let begun = Instant::now();
-        while tip(&mut connection)? < last {
+        while fetch_tip_height(&mut connection)? < last {
             if begun.elapsed() > TIMEOUT {
                 return Err(Failure::failed(
                     codes::BENCH,
                     format!("the node at {url} did not reach height {last} in time"),
                 ));
             }
-            go_on()?;
+            check_not_interrupted()?;
             std::thread::sleep(Duration::from_millis(20));
         }
         let block: serde_json::Value = connection.call("synod_block", json!([last, false]))?;
@@ -341,13 +341,13 @@ pub(crate) fn agree(network: &Network, last: u64) -> Outcome<()> {
     Ok(())
 }
 
-pub(crate) fn tip(connection: &mut Connection) -> Outcome<u64> {
+pub(crate) fn fetch_tip_height(connection: &mut Connection) -> Outcome<u64> {
     let status: serde_json::Value = connection.call("synod_status", json!([]))?;
     Ok(status["head"]["height"].as_u64().unwrap_or_default())
 }
 
 /// Measures RPC latency under load, by sending an account query at regular intervals between `from` and `to`.
-fn probe(connection: &mut Connection, from: Instant, to: Instant) -> Outcome<Vec<Duration>> {
+fn probe_rpc_latency(connection: &mut Connection, from: Instant, to: Instant) -> Outcome<Vec<Duration>> {
     sleep_until(from)?;
     let mut times = Vec::new();
     let mut due = from;
@@ -361,14 +361,14 @@ fn probe(connection: &mut Connection, from: Instant, to: Instant) -> Outcome<Vec
     Ok(times)
 }
 
-pub(crate) fn own_cpu() -> Duration {
+pub(crate) fn own_cpu_time() -> Duration {
     let pid = i32::try_from(std::process::id()).unwrap_or_default();
     synod_testnet::process::cpu_time(pid).unwrap_or_default()
 }
 
 pub(crate) fn sleep_until(at: Instant) -> Outcome<()> {
     loop {
-        go_on()?;
+        check_not_interrupted()?;
         let left = at.saturating_duration_since(Instant::now());
         if left.is_zero() {
             return Ok(());

@@ -8,7 +8,7 @@ use serde_json::json;
 use synod_api::types::{CacheView, StatusView};
 
 use super::connection::Connection;
-use super::network::{Network, go_on};
+use super::network::{Network, check_not_interrupted};
 use crate::failure::Outcome;
 
 /// A large state's cost lies mostly in its checkpoints, so a period with fewer than this misjudges it.
@@ -48,7 +48,7 @@ pub(super) fn read(network: &Network) -> Outcome<Vec<CacheView>> {
 pub(crate) fn await_preload(network: &Network) -> Outcome<()> {
     let begun = Instant::now();
     while read(network)?.iter().any(|cache| cache.preloading) && begun.elapsed() < PRELOAD_TIMEOUT {
-        go_on()?;
+        check_not_interrupted()?;
         std::thread::sleep(Duration::from_millis(100));
     }
     Ok(())

@@ -10,9 +10,9 @@ use std::fmt::Write as _;
 use serde::Serialize;
 use synod_types::genesis::Ordering;
 
-use super::other_systems::{OtherSystemResult, ratios};
+use super::other_systems::{OtherSystemResult, format_comparison};
 use super::{Load, OrderingBench, OrderingResult, PAYLOAD, StepResult};
-use crate::chart::{self, Words};
+use crate::chart::{self, ChartLabels};
 use crate::commands::bench::{DiskSync, Figures, Scratch};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
@@ -21,7 +21,7 @@ use crate::progress::Progress;
 const NO_MINING: &str =
     "there is no leader to send payloads to, and the difficulty alone sets the rate of blocks";
 /// The labels of the chart.
-const WORDS: Words = Words { things: "payloads", steps: "payloads in flight" };
+const WORDS: ChartLabels = ChartLabels { things: "payloads", steps: "payloads in flight" };
 
 #[derive(Serialize)]
 struct AllResult {
@@ -50,12 +50,14 @@ impl OrderingBench {
         let (committees, others): (Vec<Ordering>, Vec<Ordering>) =
             Ordering::ALL.into_iter().partition(|ordering| ordering.has_committee());
         let orderings =
-            committees.into_iter().map(|ordering| self.measure_one(scratch, ordering, &loads, progress));
+            committees.into_iter().map(|ordering| self.measure_ordering(scratch, ordering, &loads, progress));
         let orderings = orderings.collect::<Outcome<Vec<OrderingResult>>>()?;
         let beside = self.beside.measure(&self.in_flight, self.length, progress)?;
         if let Some(path) = &self.svg {
-            let lines: Vec<chart::Series> =
-                series(&orderings).into_iter().chain(beside.iter().map(OtherSystemResult::series)).collect();
+            let lines: Vec<chart::Series> = chart_series(&orderings)
+                .into_iter()
+                .chain(beside.iter().map(OtherSystemResult::series))
+                .collect();
             std::fs::write(path, chart::draw(&lines, &WORDS)).map_err(|error| Failure::file(path, &error))?;
         }
         let left_out = others.into_iter().map(|ordering| LeftOut { ordering, reason: NO_MINING }).collect();
@@ -65,7 +67,7 @@ impl OrderingBench {
 }
 
 /// Converts the results into one chart series per protocol.
-fn series(orderings: &[OrderingResult]) -> Vec<chart::Series> {
+fn chart_series(orderings: &[OrderingResult]) -> Vec<chart::Series> {
     let point = |step: &StepResult| {
         let Load::InFlight(in_flight) = step.load else { return None };
         let ms = |micros: u128| micros as f64 / 1e3;
@@ -90,11 +92,17 @@ impl AllResult {
         for result in &self.orderings {
             for step in &result.steps {
                 // Writing to a String cannot fail.
-                let _ = writeln!(text, "{:<10} {:>7} {}", result.protocol.name(), result.members, row(step));
+                let _ = writeln!(
+                    text,
+                    "{:<10} {:>7} {}",
+                    result.protocol.name(),
+                    result.members,
+                    format_row(step)
+                );
             }
         }
         text.extend(self.beside.iter().map(OtherSystemResult::rows));
-        text += &ratios(&self.orderings, &self.beside);
+        text += &format_comparison(&self.orderings, &self.beside);
         for result in &self.orderings {
             if let Some(gap) = &result.leader_killed {
                 let _ = writeln!(text, "{}: {}", result.protocol, gap.line());
@@ -114,7 +122,7 @@ impl AllResult {
     }
 }
 
-fn row(step: &StepResult) -> String {
+fn format_row(step: &StepResult) -> String {
     let ms = |micros: u128| micros as f64 / 1e3;
     let Load::InFlight(number) = step.load else { return String::new() };
     let times = &step.final_after;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use synod_api::codes;
 
-use super::{Lane, Line, Window, count, one_after_another};
+use super::{Lane, LeaderConnection, Window, count_payloads_in_logs, send_closed_loop};
 use crate::commands::bench::load::connection::Connection;
 use crate::commands::bench::load::members::Members;
 use crate::commands::bench::load::step::sleep_until;
@@ -57,8 +57,8 @@ pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
                 let urls = &urls;
                 scope.spawn(move || {
                     let connection = Connection::open(&urls[leader])?;
-                    let mut line = Line { urls, at: leader, connection, keep_running: true };
-                    one_after_another(&mut line, lane, LANES, LANES, window)
+                    let mut line = LeaderConnection { urls, at: leader, connection, keep_running: true };
+                    send_closed_loop(&mut line, lane, LANES, LANES, window)
                 })
             })
             .collect();
@@ -67,7 +67,7 @@ pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
         let lanes = sending.into_iter().map(|lane| lane.join().expect("a lane does not panic"));
         Ok::<_, Failure>((lanes.collect::<Outcome<Vec<Lane>>>()?, killed))
     })?;
-    let gap = longest(lanes.iter().flat_map(|lane| lane.answers.iter().copied()).collect(), killed)
+    let gap = longest_gap_after(lanes.iter().flat_map(|lane| lane.answers.iter().copied()).collect(), killed)
         .ok_or_else(|| {
             Failure::failed(
                 codes::BENCH,
@@ -75,13 +75,14 @@ pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
             )
         })?;
     let sent = lanes.iter().map(|lane| lane.sent).sum();
-    members.catch_up()?;
-    let found = count(members.stop()?.iter().map(|node| node.folder.clone()), &lanes, quorum)?;
+    members.wait_for_equal_heights()?;
+    let found =
+        count_payloads_in_logs(members.stop()?.iter().map(|node| node.folder.clone()), &lanes, quorum)?;
     Ok(Gap { gap_ms: gap.as_secs_f64() * 1e3, sent, lost: sent - found.counted, twice: found.twice })
 }
 
 /// Returns the longest interval between two successive responses that ends after `killed`.
-fn longest(mut answers: Vec<Instant>, killed: Instant) -> Option<Duration> {
+fn longest_gap_after(mut answers: Vec<Instant>, killed: Instant) -> Option<Duration> {
     answers.sort_unstable();
     let gaps = answers.windows(2).filter(|pair| pair[1] > killed);
     gaps.map(|pair| pair[1] - pair[0]).max()
@@ -93,11 +94,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_gap_is_the_longest_silence_that_ends_after_the_kill() {
+    fn the_gap_is_the_longest_pause_between_responses_that_ends_after_the_leader_is_killed() {
         let start = Instant::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
         let answers = vec![at(0), at(900), at(1_300), at(1_310), at(1_000)];
-        assert_eq!(longest(answers, at(1_001)), Some(Duration::from_millis(300)));
-        assert_eq!(longest(vec![at(0), at(900)], at(1_000)), None);
+        assert_eq!(longest_gap_after(answers, at(1_001)), Some(Duration::from_millis(300)));
+        assert_eq!(longest_gap_after(vec![at(0), at(900)], at(1_000)), None);
     }
 }

@@ -28,41 +28,45 @@ pub(super) struct Extent {
 }
 
 /// Finds the highest block on which all chains agree, and the first height at which they differ.
-pub(super) fn extent(sources: &[Source]) -> Outcome<Extent> {
+pub(super) fn find_divergence(sources: &[Source]) -> Outcome<Extent> {
     // If each chain agrees with the longest one, all agree.
     let Some(longest) = sources.iter().max_by_key(|source| source.tip()) else {
         return Ok(Extent { agreed: Height(0), parted: None });
     };
     let mut whole = Extent { agreed: longest.tip(), parted: None };
     for source in sources.iter().filter(|source| !std::ptr::eq(*source, longest)) {
-        let found = extent_of_two(source, longest)?;
+        let found = find_divergence_of_pair(source, longest)?;
         whole.agreed = whole.agreed.min(found.agreed);
         whole.parted = [whole.parted, found.parted].into_iter().flatten().min();
     }
     Ok(whole)
 }
 
-fn extent_of_two(left: &Source, right: &Source) -> Outcome<Extent> {
+fn find_divergence_of_pair(left: &Source, right: &Source) -> Outcome<Extent> {
     let mut low = 0;
     let mut high = left.tip().min(right.tip()).0.saturating_add(1);
     while low + 1 < high {
         let middle = low + (high - low) / 2;
-        match common_from(left, right, Height(middle))? {
+        match compare_next_shared_block(left, right, Height(middle))? {
             Some((height, true)) => low = height.0,
             _ => high = middle,
         }
     }
-    let parted = common_from(left, right, Height(high))?.map(|(height, _)| height);
+    let parted = compare_next_shared_block(left, right, Height(high))?.map(|(height, _)| height);
     Ok(Extent { agreed: Height(low), parted })
 }
 
 /// Returns the lowest height at or above `height` at which both audited nodes have a block, and whether the
 /// two blocks are equal. A node may lack blocks if its data directory is damaged or it started from a
 /// snapshot.
-fn common_from(left: &Source, right: &Source, mut height: Height) -> Outcome<Option<(Height, bool)>> {
+fn compare_next_shared_block(
+    left: &Source,
+    right: &Source,
+    mut height: Height,
+) -> Outcome<Option<(Height, bool)>> {
     loop {
-        let Some((at, ours)) = left.block_from(height)? else { return Ok(None) };
-        let Some((there, theirs)) = right.block_from(at)? else { return Ok(None) };
+        let Some((at, ours)) = left.first_block_from(height)? else { return Ok(None) };
+        let Some((there, theirs)) = right.first_block_from(at)? else { return Ok(None) };
         if at == there {
             return Ok(Some((at, ours == theirs)));
         }
@@ -82,7 +86,7 @@ pub(super) struct Claim {
 
 /// A Byzantine member that signed two different blocks for the same consensus slot, with the evidence.
 #[derive(Debug)]
-pub(super) struct Liar {
+pub(super) struct DoubleSigner {
     pub(super) committee: Committee,
     pub(super) evidence: Evidence,
 }
@@ -94,17 +98,17 @@ pub(super) struct Findings {
     /// the consensus order.
     pub(super) fork: Vec<Claim>,
     /// The members that signed two different blocks for the same consensus slot.
-    pub(super) liars: Vec<Liar>,
+    pub(super) liars: Vec<DoubleSigner>,
 }
 
 /// Compares the nodes' certificates, starting at the height where the chains diverge.
 ///
 /// If the chains do not diverge, the newest certificates are compared, because a node may hold a certificate
 /// for a block that is not on its own chain.
-pub(super) fn contradictions(sources: &[Source], parted: Option<Height>) -> Outcome<Findings> {
+pub(super) fn find_conflicting_certificates(sources: &[Source], parted: Option<Height>) -> Outcome<Findings> {
     let mut heights = BTreeSet::new();
     for source in sources {
-        let mut next = parted.unwrap_or_else(|| source.certified().min(source.tip()));
+        let mut next = parted.unwrap_or_else(|| source.certified_height().min(source.tip()));
         for _ in 0..PLACES {
             let Some(found) =
                 source.certificates_from(next)?.first().map(|certificate| certificate.statement.height)
@@ -151,7 +155,7 @@ fn findings_of(sources: &[Source], places: BTreeMap<Position, Vec<Claim>>) -> Ou
             claim.signed.sort_by_key(|attestation| attestation.member);
             claim.signed.dedup_by_key(|attestation| attestation.member);
         }
-        for liar in liars(&claims, &committee) {
+        for liar in double_signers(&claims, &committee) {
             if found.liars.iter().all(|known| known.member().key != liar.member().key) {
                 found.liars.push(liar);
             }
@@ -166,7 +170,7 @@ fn findings_of(sources: &[Source], places: BTreeMap<Position, Vec<Claim>>) -> Ou
 }
 
 /// Returns the members that signed more than one of the blocks in `claims`.
-fn liars(claims: &[Claim], committee: &Committee) -> Vec<Liar> {
+fn double_signers(claims: &[Claim], committee: &Committee) -> Vec<DoubleSigner> {
     let mut first = BTreeMap::<MemberIndex, &Attestation>::new();
     let mut found = BTreeMap::new();
     for attestation in claims.iter().flat_map(|claim| &claim.signed) {
@@ -174,13 +178,13 @@ fn liars(claims: &[Claim], committee: &Committee) -> Vec<Liar> {
         let known = *first.entry(member).or_insert(attestation);
         if known.statement != attestation.statement {
             let evidence = Evidence { member, first: known.into(), second: attestation.into() };
-            found.entry(member).or_insert(Liar { committee: committee.clone(), evidence });
+            found.entry(member).or_insert(DoubleSigner { committee: committee.clone(), evidence });
         }
     }
     found.into_values().collect()
 }
 
-impl Liar {
+impl DoubleSigner {
     /// Returns the Byzantine member's entry in the committee's member list.
     pub(super) fn member(&self) -> &Member {
         &self.committee.record().members[usize::from(self.evidence.member.0)]
@@ -223,7 +227,7 @@ impl Committees {
 /// Returns the hash of the block at `height`, from the first source that has such a block.
 pub(super) fn hash_at(sources: &[Source], height: Height) -> Outcome<Option<BlockHash>> {
     for source in sources {
-        if let Some((_, hash)) = source.block_from(height)?.filter(|(found, _)| *found == height) {
+        if let Some((_, hash)) = source.first_block_from(height)?.filter(|(found, _)| *found == height) {
             return Ok(Some(hash));
         }
     }

@@ -46,7 +46,7 @@ impl Source {
         let node = Node::new(located);
         let status = Box::new(node.status()?);
         if status.ordering == "pow" {
-            return Err(no_committee(&name));
+            return Err(no_committee_failure(&name));
         }
         Ok(Self { name, kind: Kind::Node(node, status) })
     }
@@ -55,13 +55,13 @@ impl Source {
         let chain = StoredChain::read(folder)
             .map_err(|error| Failure::failed(codes::UNREADABLE_FOLDER, error.to_string()))?;
         if !chain.genesis().ordering.has_committee() {
-            return Err(no_committee(&name));
+            return Err(no_committee_failure(&name));
         }
         Ok(Self { name, kind: Kind::Folder(Box::new(chain)) })
     }
 
     /// Returns the genesis hash, which identifies the network of the audited node.
-    pub(super) fn network(&self) -> B256 {
+    pub(super) fn genesis_hash(&self) -> B256 {
         match &self.kind {
             Kind::Node(_, status) => status.genesis_hash,
             Kind::Folder(chain) => chain.genesis().hash(),
@@ -86,7 +86,7 @@ impl Source {
     }
 
     /// Returns the height of the highest block for which the audited node has a finality certificate.
-    pub(super) fn certified(&self) -> Height {
+    pub(super) fn certified_height(&self) -> Height {
         match &self.kind {
             Kind::Node(_, status) => status.settled_height,
             Kind::Folder(chain) => chain.certified(),
@@ -94,7 +94,7 @@ impl Source {
     }
 
     /// Returns the number of damaged records that were skipped in a data directory, or 0 for a running node.
-    pub(super) fn damaged(&self) -> u64 {
+    pub(super) fn damaged_record_count(&self) -> u64 {
         match &self.kind {
             Kind::Node(..) => 0,
             Kind::Folder(chain) => chain.damaged(),
@@ -102,7 +102,7 @@ impl Source {
     }
 
     /// Returns the height and hash of the audited node's lowest block at or above `height`.
-    pub(super) fn block_from(&self, height: Height) -> Outcome<Option<(Height, BlockHash)>> {
+    pub(super) fn first_block_from(&self, height: Height) -> Outcome<Option<(Height, BlockHash)>> {
         match &self.kind {
             Kind::Folder(chain) => Ok(chain.block_from(height)),
             Kind::Node(node, status) => {
@@ -147,7 +147,7 @@ impl Source {
     }
 }
 
-fn no_committee(name: &str) -> Failure {
+fn no_committee_failure(name: &str) -> Failure {
     Failure::usage(codes::NO_COMMITTEE, format!("{name} uses proof of work, which has no certificates"))
         .hint("use `synod chain diff` to compare two proof-of-work nodes")
 }

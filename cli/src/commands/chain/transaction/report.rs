@@ -15,11 +15,11 @@ use super::cause::Explanation;
 use super::delegations::Delegations;
 use super::token_events::TokenEvents;
 use crate::client::Node;
-use crate::client::checks::{or_not_checked, remark};
+use crate::client::checks::{or_not_checked, verification_note};
 use crate::date;
 use crate::decoder::{Callee, CodeMatch, Decoder};
 use crate::failure::{Failure, Outcome};
-use crate::formats::finality_words;
+use crate::formats::describe_finality;
 use crate::home::Home;
 use crate::output::row;
 use crate::wallet::fees::TRANSFER_GAS;
@@ -141,7 +141,7 @@ impl fmt::Display for Report {
         let Self { view, check, failure, has_committee, .. } = self;
         match (view.status, view.height, view.depth) {
             (TransactionStatus::Included, Some(height), Some(depth)) => {
-                let how_deep = or_not_checked(finality_words(depth, view.settled, *has_committee), check);
+                let how_deep = or_not_checked(describe_finality(depth, view.settled, *has_committee), check);
                 let outcome = match &view.receipt {
                     Some(receipt) if receipt.succeeded => "✓ succeeded",
                     Some(_) => "✗ FAILED",
@@ -183,7 +183,8 @@ impl fmt::Display for Report {
         if let Some(hash) = &view.block_hash {
             row!(formatter, "  block    {hash}")?;
         }
-        let remark = if view.status == TransactionStatus::Included { remark(check) } else { String::new() };
+        let remark =
+            if view.status == TransactionStatus::Included { verification_note(check) } else { String::new() };
         write!(formatter, "  id       {}{remark}", view.id)
     }
 }

@@ -77,7 +77,7 @@ impl TokenEvents {
         Self { transfers, approvals, tokens }
     }
 
-    fn quantity(&self, event: &TokenEvent) -> String {
+    fn format_quantity(&self, event: &TokenEvent) -> String {
         let address = format_address(&event.token);
         let token = self.tokens.iter().find(|token| token.contract.address == event.token);
         match (&event.quantity, token) {
@@ -151,7 +151,7 @@ impl fmt::Display for TokenEvents {
         for transfer in self.transfers.iter().take(MAX_SHOWN) {
             let from = format_address(&transfer.from);
             let to = format_address(&transfer.to);
-            row!(formatter, "  transfer {}", self.quantity(transfer))?;
+            row!(formatter, "  transfer {}", self.format_quantity(transfer))?;
             if transfer.from.is_zero() {
                 row!(formatter, "           minted to {to}")?;
             } else if transfer.to.is_zero() {
@@ -164,7 +164,7 @@ impl fmt::Display for TokenEvents {
         for approval in self.approvals.iter().take(MAX_SHOWN) {
             let owner = format_address(&approval.from);
             let spender = format_address(&approval.to);
-            row!(formatter, "  approval {}", self.quantity(approval))?;
+            row!(formatter, "  approval {}", self.format_quantity(approval))?;
             row!(formatter, "           owner {owner}, spender {spender}")?;
         }
         write_omitted(formatter, self.approvals.len(), "more approval")

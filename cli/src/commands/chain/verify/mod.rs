@@ -94,10 +94,11 @@ impl Verify {
             }
             ProofError::Refuted(problem) => refuted(problem),
         })?;
-        let genesis = self.genesis.as_ref().map(|path| read_genesis(path, bad_genesis)).transpose()?;
+        let genesis =
+            self.genesis.as_ref().map(|path| read_genesis(path, bad_genesis_failure)).transpose()?;
         self.check_subject(&proof.subject, context)?;
         let verified = Verified {
-            ground: proof.trust(self.block, genesis.as_ref()).map_err(untrusted)?,
+            ground: proof.trust(self.block, genesis.as_ref()).map_err(untrusted_block_failure)?,
             height: proof.block.height.0,
             block_hash: proof.block.header.hash().to_string(),
             trusted: self.block.is_some(),
@@ -142,12 +143,12 @@ impl Verify {
     }
 }
 
-fn bad_genesis(problem: String) -> Failure {
+fn bad_genesis_failure(problem: String) -> Failure {
     Failure::usage(codes::BAD_GENESIS, problem)
 }
 
 /// Words a reason to distrust the proof's block in terms of the command's flags.
-fn untrusted(error: TrustError) -> Failure {
+fn untrusted_block_failure(error: TrustError) -> Failure {
     refuted(match error {
         TrustError::OtherBlock(hash) => {
             format!("it is about block {hash}, not about the one given with --block")

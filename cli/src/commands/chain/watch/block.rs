@@ -14,7 +14,7 @@ use synod_types::{Address, Height, TransactionId};
 use super::connection::Connection;
 use super::failed_calls::FailedCall;
 use super::filter::Filter;
-use super::history::{BlockRecord, TransactionRecord, chain_changed};
+use super::history::{BlockRecord, TransactionRecord, chain_changed_error};
 use super::lines::Summary;
 use super::pace::{Pace, Relevance};
 use crate::client::{CallError, Node};
@@ -88,7 +88,7 @@ impl<'a> BlockReader<'a> {
             block => block,
         }?;
         if block.height != height {
-            return Err(chain_changed());
+            return Err(chain_changed_error());
         }
         Ok(block)
     }
@@ -116,13 +116,13 @@ impl<'a> BlockReader<'a> {
                 content.summary.add(candidate.relevance, 1);
             }
             if !timely.is_empty() {
-                self.report(&timely, connection, &mut content)?;
+                self.report_transactions(&timely, connection, &mut content)?;
             }
             self.pace.spend(begun.elapsed());
         }
         // A report tolerates failed lookups. If the node has stopped meanwhile, the next poll makes a whole one.
         if !admitted.is_empty() && connection.status()?.started_at != status.started_at {
-            return Err(chain_changed());
+            return Err(chain_changed_error());
         }
         content.record.is_complete = content.summary.is_empty();
         Ok(content)
@@ -194,7 +194,7 @@ impl<'a> BlockReader<'a> {
         candidates
     }
 
-    fn report(
+    fn report_transactions(
         &mut self,
         group: &[Candidate],
         connection: &Connection,
@@ -216,9 +216,9 @@ impl<'a> BlockReader<'a> {
             if view.block_hash != Some(block.hash)
                 || traced.is_some_and(|trace| trace.block_hash != block.hash)
             {
-                return Err(chain_changed());
+                return Err(chain_changed_error());
             }
-            let transaction = view.transaction.as_ref().ok_or_else(chain_changed)?;
+            let transaction = view.transaction.as_ref().ok_or_else(chain_changed_error)?;
             let is_direct = self.filter.relevance(transaction) == Some(Relevance::Certain);
             if !is_direct && !self.filter.matches_effects(&view, traced) {
                 let is_whole = trace.is_none() || traced.is_some_and(|trace| trace.omitted == 0);
@@ -228,7 +228,7 @@ impl<'a> BlockReader<'a> {
                 continue;
             }
             let check = connection.unpinned.clone().unwrap_or(check);
-            self.context.checking.admit(&check).map_err(CallError::Denied)?;
+            self.context.checking.require_proof_if_checked(&check).map_err(CallError::Denied)?;
             content.record.shown.push(TransactionRecord::from(transaction));
             content.reports.push(reporter.report(view, check, trace));
         }

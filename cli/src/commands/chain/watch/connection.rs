@@ -26,14 +26,14 @@ impl Connection {
     pub(super) fn open(context: &Context) -> Outcome<(Self, StatusView)> {
         let Reading { node, status, unpinned } = context.reading_newest()?;
         if !node.checks_answers() {
-            context.checking.admit(&Check::Skipped)?;
+            context.checking.require_proof_if_checked(&Check::Skipped)?;
         }
         let connection = Self {
             node,
             unpinned,
             network: Network::from(&status),
             has_committee: has_committee(&status),
-            is_own_test_network: own_genesis(context) == Some(status.genesis_hash),
+            is_own_test_network: testnet_genesis_hash(context) == Some(status.genesis_hash),
         };
         Ok((connection, status))
     }
@@ -48,7 +48,7 @@ impl Connection {
         // During a reset, the test network has no addresses, and an unrelated node may listen at the default one.
         let is_chosen_by_default = context.named_nodes()?.is_empty();
         let follows_own = self.is_own_test_network && is_chosen_by_default;
-        if follows_own && own_genesis(context).is_none() {
+        if follows_own && testnet_genesis_hash(context).is_none() {
             return Ok(None);
         }
         let new = match Self::open(context) {
@@ -68,7 +68,7 @@ impl Connection {
         if self.network.testnet && new.network.testnet {
             return Ok(Some(new));
         }
-        Err(other_network(&new.node)
+        Err(other_network_failure(&new.node)
             .hint("check --rpc and SYNOD_RPC; to watch that network, run the command again"))
     }
 
@@ -80,7 +80,7 @@ impl Connection {
     }
 
     /// Starts to verify a committee's responses, if the user has accepted its genesis since the last call.
-    pub(super) fn renew_trust(&mut self, context: &Context) {
+    pub(super) fn start_verifying_if_trusted(&mut self, context: &Context) {
         if self.unpinned.is_some()
             && self.has_committee
             && let Ok((new, _)) = Self::open(context)
@@ -96,7 +96,7 @@ impl Connection {
     pub(super) fn status(&self) -> Result<StatusView, CallError> {
         let status = self.node.status()?;
         if status.genesis_hash != self.network.genesis_hash {
-            return Err(CallError::Silent(other_network(&self.node)));
+            return Err(CallError::Silent(other_network_failure(&self.node)));
         }
         if !status.serves_chain() {
             let reason = status.reason.as_deref().unwrap_or("it has just started");
@@ -120,11 +120,11 @@ impl Connection {
     }
 }
 
-fn own_genesis(context: &Context) -> Option<B256> {
+fn testnet_genesis_hash(context: &Context) -> Option<B256> {
     endpoints(&context.home().ok()?).ok()??.genesis_hash.parse().ok()
 }
 
-fn other_network(node: &Node) -> Failure {
+fn other_network_failure(node: &Node) -> Failure {
     let message = format!("the node at {} now belongs to another network", node.url());
     Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
 }

@@ -10,7 +10,7 @@ use synod_types::{BlockHash, Height, TransactionId};
 
 use super::filter::Filter;
 use super::history::{BlockRecord, Fork, TransactionRecord};
-use super::lines::block_range;
+use super::lines::format_block_range;
 use super::pace::{MAX_BURST, Relevance};
 use crate::client::Node;
 use crate::output::count;
@@ -106,7 +106,8 @@ fn add_unprinted(record: &mut BlockRecord, node: &Node, filter: &Filter) {
 impl fmt::Display for Reorganisation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let height = |block: Option<&DroppedBlock>| block.map_or(Height(0), |block| block.height);
-        let blocks = block_range(height(self.dropped_blocks.first()), height(self.dropped_blocks.last()));
+        let blocks =
+            format_block_range(height(self.dropped_blocks.first()), height(self.dropped_blocks.last()));
         let transactions = count(self.dropped_transactions.len() as u64, "transaction");
         let at_least = if self.complete { "" } else { "at least " };
         write!(

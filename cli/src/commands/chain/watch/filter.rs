@@ -69,7 +69,7 @@ impl Filter {
         let mut accounts = call.from.iter().chain(&call.to).chain(&call.accessed);
         self.is_empty()
             || accounts.any(|address| self.has(*address))
-            || self.is_among_words(call.data.get(SELECTOR_BYTES..).unwrap_or_default())
+            || self.matches_abi_words(call.data.get(SELECTOR_BYTES..).unwrap_or_default())
     }
 
     /// Returns true if a subject has signed one of the EIP-7702 authorisations, or is its delegate.
@@ -82,7 +82,7 @@ impl Filter {
     }
 
     /// Returns true if ABI-encoded values include one of the subjects. The zero address would match every zero.
-    fn is_among_words(&self, data: &[u8]) -> bool {
+    fn matches_abi_words(&self, data: &[u8]) -> bool {
         let mut addresses = self.0.iter().map(|subject| subject.address).filter(|address| !address.is_zero());
         addresses.any(|address| data.chunks_exact(32).any(|word| word == address.into_word().as_slice()))
     }
@@ -90,7 +90,7 @@ impl Filter {
     fn matches_log(&self, log: &LogView) -> bool {
         self.has(log.address)
             || self.0.iter().any(|subject| log.topics.contains(&subject.address.into_word()))
-            || self.is_among_words(&log.data)
+            || self.matches_abi_words(&log.data)
     }
 
     fn matches_call(&self, call: &TracedCall) -> bool {

@@ -128,7 +128,7 @@ impl History {
                 .checked_sub(1)
                 .map(|height| Cursor { height: Height(height), hash: header.parent });
         }
-        let block = below_oldest.ok_or_else(chain_changed)?;
+        let block = below_oldest.ok_or_else(chain_changed_error)?;
         Ok(Fork { block, is_exact: false })
     }
 
@@ -145,6 +145,6 @@ impl History {
 }
 
 /// Returns the error for responses that belong to different branches. The next poll reads them again.
-pub(super) fn chain_changed() -> CallError {
+pub(super) fn chain_changed_error() -> CallError {
     CallError::Silent(Failure::failed(codes::BUSY, "the node's chain changed while it was read"))
 }

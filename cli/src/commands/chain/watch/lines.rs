@@ -245,7 +245,7 @@ impl fmt::Display for Line {
             Self::EmptyPayments { transactions, from_height, to_height } => write!(
                 formatter,
                 "✓ {transactions} empty payments in {}, as `synod testnet mine` makes them",
-                block_range(*from_height, *to_height)
+                format_block_range(*from_height, *to_height)
             ),
             Self::FailedCall(call) => call.fmt(formatter),
             Self::OmittedCalls { node, calls } => {
@@ -262,7 +262,7 @@ impl fmt::Display for Line {
             Self::Gap { from_height, to_height } => write!(
                 formatter,
                 "! skipped {}, which the node has pruned; a node with the whole chain has the transactions",
-                block_range(*from_height, *to_height)
+                format_block_range(*from_height, *to_height)
             ),
             Self::Behind { height, last_height } => write!(
                 formatter,
@@ -296,7 +296,11 @@ impl fmt::Display for Line {
 
 impl fmt::Display for Summary {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "! summary of {} (unverified)", block_range(self.from_height, self.to_height))?;
+        write!(
+            formatter,
+            "! summary of {} (unverified)",
+            format_block_range(self.from_height, self.to_height)
+        )?;
         if self.transactions > 0 {
             let transactions = count(self.transactions, "transaction");
             write!(
@@ -317,6 +321,6 @@ impl fmt::Display for Summary {
 }
 
 /// Formats a range of heights as `block 5` or `blocks 5 to 7`.
-pub(super) fn block_range(first: Height, last: Height) -> String {
+pub(super) fn format_block_range(first: Height, last: Height) -> String {
     if first == last { format!("block {first}") } else { format!("blocks {first} to {last}") }
 }

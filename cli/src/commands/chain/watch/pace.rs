@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_burst_is_admitted_and_then_the_rate_counts() {
+    fn a_burst_of_reports_is_admitted_and_later_reports_are_rate_limited() {
         let start = Instant::now();
         let mut pace = Pace::new(start);
         assert!(!pace.admit(MAX_BURST + 1, Relevance::Certain, start));
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn possible_matches_leave_half_of_each_allowance() {
+    fn possible_matches_may_use_only_half_of_the_report_and_time_budgets() {
         let now = Instant::now();
         let mut pace = Pace::new(now);
         while pace.admit(1, Relevance::Possible, now) {}

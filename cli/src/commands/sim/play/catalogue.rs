@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use synod_consensus::sim::scene::{self, PUZZLES, Puzzle, SCENES};
 
-use crate::commands::sim::show::{refused, warn_about_expectations};
+use crate::commands::sim::show::{script_failure, warn_about_expectations};
 use crate::context::Context;
 use crate::failure::Outcome;
 
@@ -59,7 +59,7 @@ impl Catalogue {
         } else {
             let position = scene::position(&name, &script);
             if let Some(refusal) = &position.refusal {
-                return Err(refused(path, refusal));
+                return Err(script_failure(path, refusal));
             }
             warn_about_expectations(path, &position.story, context);
             self.scenes
@@ -95,7 +95,7 @@ impl Catalogue {
 
 pub(super) fn parse_puzzle(name: &str, text: &str) -> Outcome<Puzzle> {
     Puzzle::parse(name, text).map_err(|refusal| {
-        let failure = refused(name, &refusal);
+        let failure = script_failure(name, &refusal);
         if refusal.possible.is_empty() {
             return failure.hint("`synod sim play lost-disk --script` prints an example of a puzzle");
         }

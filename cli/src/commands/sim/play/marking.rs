@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_consensus::sim::scene::{GamePosition, Puzzle, Refusal, Verdict};
 
-use crate::commands::sim::show::{read_script_file, refused, with_possible_moves};
+use crate::commands::sim::show::{read_script_file, script_failure, with_possible_moves};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
@@ -55,7 +55,7 @@ fn play_own_sections(puzzle: &Puzzle) -> Outcome<GamePosition> {
     }
     if let Some(companion) = puzzle.companion_position() {
         if let Some(refusal) = &companion.refusal {
-            return Err(refused(name, refusal));
+            return Err(script_failure(name, refusal));
         }
         if let Some(unmet) = companion.story.unmet.first() {
             return Err(

@@ -17,7 +17,7 @@ use synod_node::rpc::hosts;
 use tokio::sync::Semaphore;
 
 use super::catalogue::Catalogue;
-use crate::commands::sim::show::{SCRIPT_LIMIT, plain_script, player};
+use crate::commands::sim::show::{SCRIPT_LIMIT, normalise_script, player};
 
 const HTML: &str = "text/html; charset=utf-8";
 const CSS: &str = "text/css; charset=utf-8";
@@ -66,21 +66,25 @@ impl Playground {
                 response(StatusCode::OK, JSON, self.catalogue.to_json().to_string())
             }
             (Method::GET | Method::HEAD, path) => embedded_file(path).unwrap_or_else(not_found),
-            (Method::POST, "/position") => self.position(None, body).await,
+            (Method::POST, "/position") => self.respond_with_position(None, body).await,
             (Method::POST, path) => match path.strip_prefix("/position/") {
-                Some(puzzle) => self.position(Some(puzzle.to_owned()), body).await,
+                Some(puzzle) => self.respond_with_position(Some(puzzle.to_owned()), body).await,
                 None => not_found(),
             },
             _ => not_found(),
         }
     }
 
-    async fn position(self: Arc<Self>, puzzle: Option<String>, body: Incoming) -> Response<String> {
+    async fn respond_with_position(
+        self: Arc<Self>,
+        puzzle: Option<String>,
+        body: Incoming,
+    ) -> Response<String> {
         let Ok(body) = Limited::new(body, SCRIPT_LIMIT).collect().await else {
             let reason = format!("a script has at most {} KiB", SCRIPT_LIMIT >> 10);
             return response(StatusCode::PAYLOAD_TOO_LARGE, TEXT, reason);
         };
-        let script = plain_script(&String::from_utf8_lossy(&body.to_bytes()));
+        let script = normalise_script(&String::from_utf8_lossy(&body.to_bytes()));
         // The replay owns the permit, because it continues even if its client disconnects.
         let permit = Arc::clone(&self.replays).acquire_owned().await;
         let replay = tokio::task::spawn_blocking(move || {

@@ -3,7 +3,7 @@
 
 use synod_consensus::sim::scene::{Act, Event, Kind, Step, Story};
 
-use super::wrapped;
+use super::wrap_lines;
 use crate::output::shown;
 
 /// The assumed width of a character, in pixels. The estimate is generous, because the reader's fonts are
@@ -42,14 +42,18 @@ pub(super) fn draw(story: &Story) -> String {
     let most = story.acts.iter().map(|act| act.cast.len()).max().unwrap_or(1);
     let width = LEAST_WIDTH.max(most * LEAST_COLUMN + 2 * MARGIN);
     let mut canvas = Canvas { shapes: String::new(), width, column: 0, y: MARGIN };
-    for line in wrapped(&story.title, (width - 2 * MARGIN) / 10) {
-        canvas.text("title", MARGIN, "start", &line);
+    for line in wrap_lines(&story.title, (width - 2 * MARGIN) / 10) {
+        canvas.draw_text("title", MARGIN, "start", &line);
         canvas.y += LINE + 6;
     }
-    story.acts.iter().for_each(|act| canvas.act(act));
-    canvas.band(&if story.unmet.is_empty() { story.shows.clone() } else { story.unmet.join("; ") });
+    story.acts.iter().for_each(|act| canvas.draw_act(act));
+    canvas.draw_caption_band(&if story.unmet.is_empty() {
+        story.shows.clone()
+    } else {
+        story.unmet.join("; ")
+    });
     let height = canvas.y + MARGIN;
-    let title = escaped(&story.title);
+    let title = escape_xml(&story.title);
     let shapes = canvas.shapes;
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
@@ -59,7 +63,7 @@ pub(super) fn draw(story: &Story) -> String {
 }
 
 /// Escapes text for XML. U+FFFE and U+FFFF cannot be represented in XML, so they are replaced.
-fn escaped(text: &str) -> String {
+fn escape_xml(text: &str) -> String {
     let text = shown(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
@@ -92,80 +96,80 @@ impl Canvas {
         MARGIN + member * self.column + self.column / 2
     }
 
-    fn text(&mut self, class: &str, x: usize, anchor: &str, text: &str) {
+    fn draw_text(&mut self, class: &str, x: usize, anchor: &str, text: &str) {
         let y = self.y + 12;
-        let text = escaped(text);
+        let text = escape_xml(text);
         let class = if class.is_empty() { String::new() } else { format!(" class=\"{class}\"") };
         self.shapes += &format!("<text{class} x=\"{x}\" y=\"{y}\" text-anchor=\"{anchor}\">{text}</text>\n");
     }
 
-    fn rectangle(&mut self, class: &str, x: usize, width: usize, height: usize) {
+    fn draw_rectangle(&mut self, class: &str, x: usize, width: usize, height: usize) {
         let y = self.y;
         self.shapes += &format!(
             "<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"4\"/>\n"
         );
     }
 
-    fn act(&mut self, act: &Act) {
+    fn draw_act(&mut self, act: &Act) {
         self.column = (self.width - 2 * MARGIN) / act.cast.len();
         self.y += 8;
         for (member, name) in act.cast.iter().enumerate() {
-            self.text("name", self.x(member), "middle", name);
+            self.draw_text("name", self.x(member), "middle", name);
         }
         self.y += LINE + 4;
         let top = self.y;
         let behind = self.shapes.len();
         self.y += 6;
         for step in &act.steps {
-            self.band(&step.note);
+            self.draw_caption_band(&step.note);
             for row in rows(step) {
-                if row.to.is_empty() { self.boxes(&row) } else { self.arrows(&row) }
+                if row.to.is_empty() { self.draw_boxes(&row) } else { self.draw_arrows(&row) }
             }
         }
         let lines: String =
             (0..act.cast.len()).map(|at| format!("M{} {top}V{}", self.x(at), self.y)).collect();
         self.shapes.insert_str(behind, &format!("<path class=\"life\" d=\"{lines}\"/>\n"));
-        self.band(&format!("Result: {}", act.result));
+        self.draw_caption_band(&format!("Result: {}", act.result));
     }
 
     /// Draws a caption on a shaded band across the full width of the diagram.
-    fn band(&mut self, text: &str) {
-        let lines = wrapped(text, (self.width - 3 * MARGIN) / LETTER);
+    fn draw_caption_band(&mut self, text: &str) {
+        let lines = wrap_lines(text, (self.width - 3 * MARGIN) / LETTER);
         if lines.is_empty() {
             return;
         }
-        self.rectangle("band", MARGIN, self.width - 2 * MARGIN, lines.len() * LINE + 8);
+        self.draw_rectangle("band", MARGIN, self.width - 2 * MARGIN, lines.len() * LINE + 8);
         self.y += 4;
         for line in lines {
-            self.text("", MARGIN + 8, "start", &line);
+            self.draw_text("", MARGIN + 8, "start", &line);
             self.y += LINE;
         }
         self.y += 10;
     }
 
-    fn boxes(&mut self, row: &Row<'_>) {
+    fn draw_boxes(&mut self, row: &Row<'_>) {
         let (class, before) = match row.event.kind {
             Kind::Write => ("write", "disk: "),
             Kind::Decide => ("decide", ""),
             Kind::Object => ("object", ""),
             _ => ("act", ""),
         };
-        let lines = wrapped(&format!("{before}{}", row.event.text), (self.column - 14) / LETTER);
+        let lines = wrap_lines(&format!("{before}{}", row.event.text), (self.column - 14) / LETTER);
         let width = lines.iter().map(|line| line.chars().count()).max().unwrap_or(0) * LETTER + 10;
         let top = self.y;
         for member in &row.from {
             self.y = top;
-            self.rectangle(class, self.x(*member) - width / 2, width, lines.len() * LINE + 6);
+            self.draw_rectangle(class, self.x(*member) - width / 2, width, lines.len() * LINE + 6);
             self.y += 3;
             for line in &lines {
-                self.text("", self.x(*member), "middle", line);
+                self.draw_text("", self.x(*member), "middle", line);
                 self.y += LINE;
             }
         }
         self.y += 9;
     }
 
-    fn arrows(&mut self, row: &Row<'_>) {
+    fn draw_arrows(&mut self, row: &Row<'_>) {
         let (class, dashes, outcome) = match row.event.kind {
             Kind::Lose => ("lost", " broken", " is lost"),
             Kind::Delay => ("arrow", " broken", " is delayed"),
@@ -174,11 +178,11 @@ impl Canvas {
         let from = self.x(row.from[0]);
         let ends: Vec<usize> = row.to.iter().map(|to| self.x(*to)).collect();
         let left = ends.iter().copied().fold(from, usize::min);
-        for line in wrapped(&format!("{}{outcome}", row.event.text), (self.width - 2 * MARGIN) / LETTER) {
+        for line in wrap_lines(&format!("{}{outcome}", row.event.text), (self.width - 2 * MARGIN) / LETTER) {
             let width = line.chars().count() * LETTER;
             let x = (left + 8).min(self.width - MARGIN - width);
-            self.rectangle("paper", x, width, LINE);
-            self.text("", x, "start", &line);
+            self.draw_rectangle("paper", x, width, LINE);
+            self.draw_text("", x, "start", &line);
             self.y += LINE;
         }
         let y = self.y + 5;

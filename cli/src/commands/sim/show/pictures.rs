@@ -46,7 +46,7 @@ impl Pictures {
     }
 
     /// Fails if `--svg` or `--html` would overwrite the scene's script file.
-    pub(super) fn spare(&self, script: &Path) -> Outcome<()> {
+    pub(super) fn refuse_overwriting_script(&self, script: &Path) -> Outcome<()> {
         let Ok(script) = script.canonicalize() else { return Ok(()) };
         match self.svg.iter().chain(&self.html).find(|path| path.canonicalize().is_ok_and(|it| it == script))
         {

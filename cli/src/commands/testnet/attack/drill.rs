@@ -15,8 +15,8 @@ use synod_testnet::network::Testnet;
 use synod_testnet::soak::leads;
 
 use super::payments::{Paid, pay};
-use super::witness::{Seen, Witness};
-use super::{begin, client, end, failure, guard, is_voting};
+use super::witness::{Observations, Witness};
+use super::{begin_attack, client, end_attack, failure, guard, is_voting};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
@@ -39,12 +39,12 @@ pub(super) fn run(
     let progress = context.output.progress("looking for the leader");
     let mut shown = DrillReport { drills: Vec::new() };
     for kind in kinds {
-        let liar = leader(testnet)?;
-        guard::check(testnet, &liar, force)?;
+        let liar = current_leader(testnet)?;
+        guard::check_attack_allowed(testnet, &liar, force)?;
         progress.say(format!("{kind}: {} {}", liar.name, kind.does()));
-        let drill = attack(testnet, &liar, *kind, length);
+        let drill = run_attack(testnet, &liar, *kind, length);
         // Restore the node even if the attack failed, so that no Byzantine member is left running.
-        let restored = restore(testnet, &liar);
+        let restored = restore_honest_member(testnet, &liar);
         let drill = drill?;
         restored?;
         if !context.output.is_json() {
@@ -63,7 +63,7 @@ pub(super) fn run(
 }
 
 /// Returns the node that is currently the leader.
-fn leader(testnet: &Testnet) -> Outcome<Endpoint> {
+fn current_leader(testnet: &Testnet) -> Outcome<Endpoint> {
     let nodes = testnet.endpoints().map_err(failure)?.nodes;
     let ask = |node: &Endpoint| {
         let client = client(node).ok()?;
@@ -78,48 +78,50 @@ fn leader(testnet: &Testnet) -> Outcome<Endpoint> {
     testnet.find(&name).map_err(failure)
 }
 
-fn attack(testnet: &Testnet, liar: &Endpoint, kind: Attack, length: Duration) -> Outcome<Drill> {
+fn run_attack(testnet: &Testnet, liar: &Endpoint, kind: Attack, length: Duration) -> Outcome<Drill> {
     let nodes = testnet.endpoints().map_err(failure)?.nodes;
     let mut others: Vec<&Endpoint> = nodes.iter().filter(|node| node.name != liar.name).collect();
     let witness = Witness::new(testnet, liar)?;
-    begin(testnet, liar, kind)?;
+    begin_attack(testnet, liar, kind)?;
     // False sync responses only matter to a node that lags, so one honest node is stopped during the attack.
     let absent = if kind == Attack::LyingSync { others.pop() } else { None };
     if let Some(absent) = absent {
         testnet.stop(&absent.name, false).map_err(failure)?;
     }
     let paid = pay(&others, liar, length);
-    let caught_up_ms = absent.map(|absent| catch_up(testnet, absent, others[0])).transpose()?;
+    let caught_up_ms = absent.map(|absent| measure_catch_up_ms(testnet, absent, others[0])).transpose()?;
     Ok(Drill {
         kind: kind.name(),
         liar: liar.name.clone(),
         does: kind.does(),
         paid: paid?,
         caught_up_ms,
-        seen: witness.seen(),
+        seen: witness.observations(),
     })
 }
 
 /// Starts the node `absent`, and returns the milliseconds that it takes to catch up with `other`.
-fn catch_up(testnet: &Testnet, absent: &Endpoint, other: &Endpoint) -> Outcome<u64> {
+fn measure_catch_up_ms(testnet: &Testnet, absent: &Endpoint, other: &Endpoint) -> Outcome<u64> {
     let goal = client(other)?.status();
     let begun = Instant::now();
     testnet.start(&absent.name).map_err(failure)?;
     let goal = goal?.settled_height;
-    until(&format!("{} to catch up", absent.name), || Ok(client(absent)?.status()?.settled_height >= goal))?;
+    wait_until(&format!("{} to catch up", absent.name), || {
+        Ok(client(absent)?.status()?.settled_height >= goal)
+    })?;
     Ok(begun.elapsed().as_millis() as u64)
 }
 
 /// Restarts the Byzantine member as an honest node, and has the committee readmit it.
-fn restore(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
-    end(testnet, liar)?;
+fn restore_honest_member(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
+    end_attack(testnet, liar)?;
     // The payments do not use this account, so their nonces cannot conflict.
     let from = format!("dev{}", DEV_ACCOUNTS - 1);
     testnet.synod(&["validator", "rejoin", &liar.name, "--from", &from, "--json"]).map_err(failure)?;
-    until(&format!("{} to vote again", liar.name), || Ok(is_voting(&client(liar)?.status()?.facts)))
+    wait_until(&format!("{} to vote again", liar.name), || Ok(is_voting(&client(liar)?.status()?.facts)))
 }
 
-fn until(what: &str, holds: impl Fn() -> Outcome<bool>) -> Outcome<()> {
+fn wait_until(what: &str, holds: impl Fn() -> Outcome<bool>) -> Outcome<()> {
     let begun = Instant::now();
     while !holds()? {
         if begun.elapsed() > TIMEOUT {
@@ -150,7 +152,7 @@ struct Drill {
     #[serde(skip_serializing_if = "Option::is_none")]
     caught_up_ms: Option<u64>,
     #[serde(flatten)]
-    seen: Seen,
+    seen: Observations,
 }
 
 impl fmt::Display for DrillReport {

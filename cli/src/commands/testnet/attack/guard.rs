@@ -19,7 +19,11 @@ use crate::failure::{Exit, Failure, Outcome};
 ///
 /// # Errors
 /// Fails if the attack is not allowed. Nothing has been changed in that case.
-pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<CommitteeView> {
+pub(super) fn check_attack_allowed(
+    testnet: &Testnet,
+    liar: &Endpoint,
+    force: bool,
+) -> Outcome<CommitteeView> {
     let damaged = |error: String| Failure::failed(codes::DAMAGED, error);
     let config = liar.settings().map_err(|error| damaged(error.to_string()))?;
     let genesis = home::read_genesis(&liar.folder).map_err(|error| damaged(error.to_string()))?;
@@ -36,7 +40,7 @@ pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<
         )
         .hint("start the network with `synod testnet up`"));
     };
-    match untolerated(&committee, &others) {
+    match fault_tolerance_problem(&committee, &others) {
         Some(problem) if !force => Err(Failure::new(Exit::Refused, codes::NOT_TOLERATED, problem).hint(
             "the attack may halt or break the chain, so save it with `synod testnet snapshot NAME` before you add --force",
         )),
@@ -45,7 +49,7 @@ pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<
 }
 
 /// Returns the reason why the committee cannot tolerate one more Byzantine member, or `None` if it can.
-fn untolerated(committee: &CommitteeView, others: &[Endpoint]) -> Option<String> {
+fn fault_tolerance_problem(committee: &CommitteeView, others: &[Endpoint]) -> Option<String> {
     let CommitteeView { ordering, faults, members, .. } = committee;
     let model = Ordering::from_name(ordering).and_then(fault_model)?;
     if let Some(assumption) = model.assumption() {

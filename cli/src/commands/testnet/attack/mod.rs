@@ -24,11 +24,11 @@ use synod_node::driver::has_lied;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 
-use self::witness::{Seen, Witness};
+use self::witness::{Observations, Witness};
 use super::failure;
 use super::leader::find_node;
 use super::nodes::client;
-use crate::choice::attacks;
+use crate::choice::attack_parser;
 use crate::client::interrupt;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -51,17 +51,17 @@ pub(crate) struct AttackCommand {
     #[arg(required_unless_present_any = ["all", "split"], conflicts_with_all = ["all", "split"])]
     node: Option<String>,
     /// Kind of attack
-    #[arg(required_unless_present_any = ["all", "split"], value_parser = attacks())]
+    #[arg(required_unless_present_any = ["all", "split"], value_parser = attack_parser())]
     kind: Option<Attack>,
     /// Duration of the attack, such as 60s or 5m [default: until you stop the node; with --all, 5s for each
     /// kind]
-    #[arg(long = "for", value_name = "TIME", value_parser = crate::duration::positive)]
+    #[arg(long = "for", value_name = "TIME", value_parser = crate::duration::parse_positive)]
     length: Option<Duration>,
     /// Run every kind of attack in turn: the leader misbehaves while payments continue, and then rejoins
     #[arg(long)]
     all: bool,
     /// With --all, run only these kinds of attack, separated by commas
-    #[arg(long, value_name = "KINDS", requires = "all", value_delimiter = ',', value_parser = attacks())]
+    #[arg(long, value_name = "KINDS", requires = "all", value_delimiter = ',', value_parser = attack_parser())]
     only: Vec<Attack>,
     /// Use more Byzantine members than the committee tolerates, so that two blocks become final at one height
     #[arg(long, conflicts_with_all = ["all", "length"])]
@@ -82,11 +82,11 @@ impl AttackCommand {
             return drill::run(testnet, context, &kinds, self.length.unwrap_or(EACH), self.force);
         };
         let liar = find_node(node, testnet, context)?;
-        guard::check(testnet, &liar, self.force)?;
+        guard::check_attack_allowed(testnet, &liar, self.force)?;
         let witness = Witness::new(testnet, &liar)?;
         let progress = context.output.progress(format!("restarting {}", liar.name));
-        begin(testnet, &liar, kind)?;
-        let mut lied = Lied {
+        begin_attack(testnet, &liar, kind)?;
+        let mut lied = AttackReport {
             node: liar.name.clone(),
             kind: kind.name(),
             does: kind.does(),
@@ -97,9 +97,9 @@ impl AttackCommand {
             progress.say(format!("{} {}", liar.name, kind.does()));
             // Ctrl-C only ends the attack early. The node is still restored and the result printed.
             let _ = client(&liar)?.pause(length);
-            lied.seen = Some(witness.seen());
-            lied.no_chance = lied.seen.as_ref().and_then(|seen| seen.no_chance(kind));
-            end(testnet, &liar)?;
+            lied.seen = Some(witness.observations());
+            lied.no_chance = lied.seen.as_ref().and_then(|seen| seen.reason_for_no_opportunity(kind));
+            end_attack(testnet, &liar)?;
         }
         drop(progress);
         context.output.result(&lied);
@@ -109,7 +109,7 @@ impl AttackCommand {
 
 /// Warns about each validator that lost its right to vote by running an earlier `synod testnet attack`, and
 /// has not rejoined.
-pub(super) fn remind(testnet: &Testnet, context: &Context) {
+pub(super) fn warn_of_former_attackers(testnet: &Testnet, context: &Context) {
     let nodes = testnet.endpoints().map(|endpoints| endpoints.nodes).unwrap_or_default();
     for Endpoint { name, .. } in nodes.iter().filter(|node| has_lied(&node.folder)) {
         context.output.warning(format_args!(
@@ -121,19 +121,19 @@ pub(super) fn remind(testnet: &Testnet, context: &Context) {
 
 /// Restarts a node so that it runs the attack `kind`. An attacker must be a voting validator; otherwise this
 /// function restarts the node in honest mode and returns an error.
-fn begin(testnet: &Testnet, liar: &Endpoint, kind: Attack) -> Outcome<()> {
+fn begin_attack(testnet: &Testnet, liar: &Endpoint, kind: Attack) -> Outcome<()> {
     testnet.attack(&liar.name, kind).map_err(failure)?;
     let votes = client(liar)?.status().map(|status| is_voting(&status.facts));
     match votes {
         Ok(true) => Ok(()),
         Ok(false) => {
-            end(testnet, liar)?;
+            end_attack(testnet, liar)?;
             let message = format!("{} has no vote, so it cannot attack", liar.name);
             Err(Failure::new(Exit::Refused, codes::NO_VOTE, message)
                 .hint(format!("restore its vote with `synod validator rejoin {}`", liar.name)))
         }
         Err(error) => {
-            end(testnet, liar)?;
+            end_attack(testnet, liar)?;
             Err(Failure::from(error))
         }
     }
@@ -144,7 +144,7 @@ fn is_voting(facts: &std::collections::BTreeMap<String, String>) -> bool {
 }
 
 /// Restarts the Byzantine member as an honest node, which follows the chain without voting.
-fn end(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
+fn end_attack(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
     testnet.stop(&liar.name, false).map_err(failure)?;
     testnet.start(&liar.name).map_err(failure)?;
     Ok(())
@@ -152,20 +152,20 @@ fn end(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
 
 /// The report on one node's attack, which is either still running or finished.
 #[derive(Serialize)]
-struct Lied {
+struct AttackReport {
     node: String,
     kind: &'static str,
     does: &'static str,
     /// The honest members' observations, available once the attack has ended.
     #[serde(skip_serializing_if = "Option::is_none")]
-    seen: Option<Seen>,
+    seen: Option<Observations>,
     /// Why the attacking node could not carry out its attack, for example because it was not the leader.
     /// `None` if it may have had an opportunity.
     #[serde(skip_serializing_if = "Option::is_none")]
     no_chance: Option<&'static str>,
 }
 
-impl fmt::Display for Lied {
+impl fmt::Display for AttackReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, does, seen, .. } = self;
         let Some(seen) = seen else {

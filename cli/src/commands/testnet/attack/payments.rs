@@ -73,7 +73,7 @@ pub(super) fn pay_once(payer: u8, node: &Endpoint) -> Outcome<()> {
             format!("a payment was not final at {} after {TIMEOUT:?}", node.name),
         )
     };
-    payer.wait(id, &payment)?.map(drop).ok_or_else(late)
+    payer.submit_and_wait(id, &payment)?.map(drop).ok_or_else(late)
 }
 
 struct Payer {
@@ -115,7 +115,7 @@ impl Payer {
         let mut paid = Paid::default();
         while (paid.payments == 0 || Instant::now() < until) && paid.lost == 0 {
             let (id, payment) = self.sign(nonce)?;
-            match self.wait(id, &payment)? {
+            match self.submit_and_wait(id, &payment)? {
                 Some(wait) => {
                     paid.payments += 1;
                     paid.longest_wait_ms = paid.longest_wait_ms.max(wait.as_millis() as u64);
@@ -128,7 +128,7 @@ impl Payer {
     }
 
     /// Submits a payment, and returns its time to finality, or `None` on timeout.
-    fn wait(&self, id: TransactionId, payment: &Transaction) -> Outcome<Option<Duration>> {
+    fn submit_and_wait(&self, id: TransactionId, payment: &Transaction) -> Outcome<Option<Duration>> {
         let begun = Instant::now();
         let mut is_submitted = false;
         while begun.elapsed() < TIMEOUT {

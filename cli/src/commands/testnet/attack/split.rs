@@ -19,7 +19,7 @@ use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_types::{BlockHash, Bytes, Height};
 
-use super::super::snapshot::{scope, wallet_paths};
+use super::super::snapshot::{interruptible_scope, wallet_paths};
 use super::payments::pay_once;
 use super::{client, failure, guard, is_voting};
 use crate::context::Context;
@@ -32,8 +32,8 @@ use crate::output::count;
 /// # Errors
 /// Fails unless `force` is set and all validators are running and voting.
 pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<()> {
-    let committee = guard::check(testnet, &testnet.find("0").map_err(failure)?, true)?;
-    let members = committee.members.iter().map(|member| voter(testnet, &member.name));
+    let committee = guard::check_attack_allowed(testnet, &testnet.find("0").map_err(failure)?, true)?;
+    let members = committee.members.iter().map(|member| find_voting_member(testnet, &member.name));
     let members: Vec<Endpoint> = members.collect::<Outcome<_>>()?;
     // Any two quorums overlap in this many members, and all of those must be Byzantine for a fork.
     let (liars, honest) = members.split_at(2 * committee.quorum as usize - members.len());
@@ -48,7 +48,7 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
             .hint("add --force to proceed; the network is saved in a snapshot first"));
     }
     let progress = context.output.progress("saving the network");
-    let (snapshot, tip) = save(testnet, context)?;
+    let (snapshot, tip) = save_snapshot(testnet, context)?;
     progress.say("deciding one block with each side");
     let height = Height(tip + 1);
     let (first_half, second_half) = honest.split_at(honest.len() / 2);
@@ -60,7 +60,7 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
         }
         pay_once(payer, &side[0])?;
         let certificate = client(&side[0])?.certificate(Some(BlockReference::Height(height)))?;
-        Ok::<_, Failure>(Final::new(&side[0], certificate, &members))
+        Ok::<_, Failure>(FinalBlock::new(&side[0], certificate, &members))
     };
     let blocks = decide(0, first_half).and_then(|first| Ok([first, decide(1, second_half)?]));
     testnet.down(false).map_err(failure)?;
@@ -80,9 +80,9 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
 }
 
 /// Returns a member's node, after checking that it is running, voting and allowed to attack.
-fn voter(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
+fn find_voting_member(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
     let node = testnet.find(name).map_err(failure)?;
-    guard::check(testnet, &node, true)?;
+    guard::check_attack_allowed(testnet, &node, true)?;
     if is_voting(&client(&node)?.status()?.facts) && !synod_node::driver::has_lied(&node.folder) {
         return Ok(node);
     }
@@ -95,12 +95,13 @@ fn voter(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
 }
 
 /// Saves a snapshot of the network under an unused name. Returns the name and the chain's height.
-fn save(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
+fn save_snapshot(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
     let taken: Vec<String> =
         testnet.snapshots().map_err(failure)?.into_iter().flatten().map(|snapshot| snapshot.name).collect();
     let mut names = (1..=taken.len() + 1).map(|number| format!("before-split-{number}"));
     let name = names.find(|name| !taken.contains(name)).expect("there is one name more than snapshots");
-    let saved = testnet.save(&name, &scope(&wallet_paths(testnet, context)?)).map_err(failure)?;
+    let saved =
+        testnet.save(&name, &interruptible_scope(&wallet_paths(testnet, context)?)).map_err(failure)?;
     Ok((name, saved.height.unwrap_or(0)))
 }
 
@@ -108,7 +109,7 @@ fn save(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
 #[derive(Serialize)]
 struct Split {
     height: Height,
-    blocks: [Final; 2],
+    blocks: [FinalBlock; 2],
     /// The Byzantine validators, which signed the finality certificates of both conflicting blocks.
     liars: Vec<String>,
     /// The name of the snapshot taken before the attack.
@@ -117,7 +118,7 @@ struct Split {
 
 /// One of the two conflicting blocks, with the honest node at which it is final and its certificate.
 #[derive(Serialize)]
-struct Final {
+struct FinalBlock {
     node: String,
     block_hash: BlockHash,
     signers: Vec<String>,
@@ -125,7 +126,7 @@ struct Final {
     certificate: Bytes,
 }
 
-impl Final {
+impl FinalBlock {
     fn new(node: &Endpoint, view: CertificateView, members: &[Endpoint]) -> Self {
         let signers = view.signers.iter().filter_map(|index| members.get(usize::from(*index)));
         let signers = signers.map(|member| member.name.clone()).collect();
@@ -137,7 +138,7 @@ impl fmt::Display for Split {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { height, blocks, liars, snapshot } = self;
         writeln!(formatter, "two different blocks are final at height {height}:")?;
-        for Final { node, block_hash, signers, .. } in blocks {
+        for FinalBlock { node, block_hash, signers, .. } in blocks {
             writeln!(formatter, "  at {node}  {block_hash}, certified by {}", signers.join(", "))?;
         }
         writeln!(

@@ -29,13 +29,13 @@ const TWINS: &str = "TWO PEERS CLAIM TO BE ONE MEMBER";
 pub(super) struct Witness {
     liar: String,
     others: Vec<Endpoint>,
-    before: Glance,
+    before: Sample,
 }
 
 /// A sample of the honest nodes' status, metrics and logs at one moment, combined over all nodes that
 /// respond.
 #[derive(Default)]
-struct Glance {
+struct Sample {
     /// A description of the misbehaviour that each piece of evidence proves, by evidence id.
     evidence: BTreeMap<B256, String>,
     /// The highest leader term (view, ballot or epoch) that any node reports.
@@ -55,7 +55,7 @@ struct Glance {
 
 /// The honest members' observations since the attack began.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Seen {
+pub(super) struct Observations {
     /// Descriptions of the misbehaviour for which there is signed evidence.
     evidence: BTreeSet<String>,
     /// The number of messages that honest members rejected as provably invalid or contradictory.
@@ -82,14 +82,14 @@ impl Witness {
     pub(super) fn new(testnet: &Testnet, liar: &Endpoint) -> Outcome<Self> {
         let nodes = testnet.endpoints().map_err(failure)?.nodes;
         let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
-        Ok(Self { before: Glance::at(&others, &liar.name), liar: liar.name.clone(), others })
+        Ok(Self { before: Sample::collect_from(&others, &liar.name), liar: liar.name.clone(), others })
     }
 
     /// Returns what the honest members have observed since the baseline was recorded.
-    pub(super) fn seen(&self) -> Seen {
-        let now = Glance::at(&self.others, &self.liar);
+    pub(super) fn observations(&self) -> Observations {
+        let now = Sample::collect_from(&self.others, &self.liar);
         let fresh = now.evidence.into_iter().filter(|(id, _)| !self.before.evidence.contains_key(id));
-        Seen {
+        Observations {
             evidence: fresh.map(|(_, proves)| proves).collect(),
             refused_messages: now.refused.saturating_sub(self.before.refused),
             leader_changes: now.term.saturating_sub(self.before.term),
@@ -101,10 +101,10 @@ impl Witness {
     }
 }
 
-impl Seen {
+impl Observations {
     /// Returns the reason why the Byzantine member had no opportunity for this attack, or `None` if it may
     /// have had one.
-    pub(super) fn no_chance(&self, kind: Attack) -> Option<&'static str> {
+    pub(super) fn reason_for_no_opportunity(&self, kind: Attack) -> Option<&'static str> {
         let needs_lead = matches!(kind, Attack::Slow | Attack::Censor | Attack::Withhold);
         if !self.evidence.is_empty() || self.refused_messages > 0 || self.twins {
             None
@@ -118,8 +118,8 @@ impl Seen {
     }
 }
 
-impl Glance {
-    fn at(nodes: &[Endpoint], liar: &str) -> Self {
+impl Sample {
+    fn collect_from(nodes: &[Endpoint], liar: &str) -> Self {
         let mut glance = Self::default();
         for node in nodes {
             let Ok(client) = client(node) else { continue };
@@ -137,7 +137,7 @@ impl Glance {
                 glance.liar_leads |= status.ordering == "fast-paxos"
                     || lead.is_none_or(|(_, leader)| is_member(&client, leader, liar));
             }
-            glance.refused += refused(node).unwrap_or(0);
+            glance.refused += invalid_message_count(node).unwrap_or(0);
             let log = std::fs::read(log_file(node)).unwrap_or_default();
             glance.twins += String::from_utf8_lossy(&log).matches(TWINS).count();
         }
@@ -152,14 +152,14 @@ fn is_member(client: &Node, index: u64, name: &str) -> bool {
     members.iter().find(|member| u64::from(member.index) == index).is_none_or(|member| member.name == name)
 }
 
-fn refused(node: &Endpoint) -> Option<u64> {
+fn invalid_message_count(node: &Endpoint) -> Option<u64> {
     let metrics =
         http::get(&node.with_token(&format!("{}/metrics", node.web)).ok()?, RequestTimeout::of(ANSWER))
             .ok()?;
     metrics.lines().find_map(|line| line.strip_prefix(INVALID)?.trim().parse().ok())
 }
 
-impl fmt::Display for Seen {
+impl fmt::Display for Observations {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut seen = Vec::new();
         if let Some(first) = self.evidence.first() {
@@ -190,8 +190,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_has_lied_only_if_it_had_a_chance() {
-        let idle = Seen {
+    fn an_attack_counts_only_if_the_byzantine_member_had_an_opportunity() {
+        let idle = Observations {
             evidence: BTreeSet::new(),
             refused_messages: 0,
             leader_changes: 0,
@@ -200,16 +200,16 @@ mod tests {
             has_waiting: false,
             liar_led: false,
         };
-        let busy = Seen { blocks: 3, ..idle.clone() };
+        let busy = Observations { blocks: 3, ..idle.clone() };
         for (seen, kind, had_chance) in [
             (idle.clone(), Attack::Equivocate, false),
-            (Seen { twins: true, ..idle.clone() }, Attack::Twins, true),
-            (Seen { has_waiting: true, ..idle }, Attack::Silent, true),
+            (Observations { twins: true, ..idle.clone() }, Attack::Twins, true),
+            (Observations { has_waiting: true, ..idle }, Attack::Silent, true),
             (busy.clone(), Attack::Silent, true),
             (busy.clone(), Attack::Censor, false),
-            (Seen { liar_led: true, ..busy }, Attack::Censor, true),
+            (Observations { liar_led: true, ..busy }, Attack::Censor, true),
         ] {
-            assert_eq!(seen.no_chance(kind).is_none(), had_chance, "{kind}: {seen:?}");
+            assert_eq!(seen.reason_for_no_opportunity(kind).is_none(), had_chance, "{kind}: {seen:?}");
         }
     }
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::place::offset;
-use super::units::{kilobits, milliseconds, percent};
+use super::place::parse_clock_offset_ms;
+use super::units::{parse_kilobits, parse_milliseconds, parse_percent};
 use crate::choice::word_of;
 
 /// The fault names that `synod testnet fault heal` accepts.
@@ -28,7 +28,7 @@ const NAMES: [&str; 12] = [
 #[derive(Debug, Args)]
 pub(crate) struct Lasting {
     /// End the fault after this time, such as 500ms, 30s, 2m or 1h
-    #[arg(long = "for", value_name = "TIME", value_parser = crate::duration::positive)]
+    #[arg(long = "for", value_name = "TIME", value_parser = crate::duration::parse_positive)]
     pub(super) time: Option<Duration>,
 }
 
@@ -89,7 +89,7 @@ pub(crate) struct Cut {
 )]
 pub(crate) struct Delay {
     /// Delay in milliseconds, or with a unit such as 0.5s; at most one minute
-    #[arg(value_parser = milliseconds)]
+    #[arg(value_parser = parse_milliseconds)]
     pub(super) milliseconds: u64,
     #[command(flatten)]
     pub(super) places: Where,
@@ -105,7 +105,7 @@ pub(crate) struct Delay {
 #[command(after_help = "Example:\n  synod testnet fault loss 10 2")]
 pub(crate) struct Loss {
     /// Percentage of packets to lose
-    #[arg(value_parser = percent::<99>)]
+    #[arg(value_parser = parse_percent::<99>)]
     pub(super) percent: u8,
     #[command(flatten)]
     pub(super) places: Where,
@@ -121,7 +121,7 @@ pub(crate) struct Loss {
 #[command(after_help = "Example:\n  synod testnet fault corrupt 1 0-1")]
 pub(crate) struct Corrupt {
     /// Percentage of data chunks to corrupt
-    #[arg(value_parser = percent::<100>)]
+    #[arg(value_parser = parse_percent::<100>)]
     pub(super) percent: u8,
     #[command(flatten)]
     pub(super) places: Where,
@@ -134,7 +134,7 @@ pub(crate) struct Corrupt {
 #[command(after_help = "Example:\n  synod testnet fault bandwidth 256 2")]
 pub(crate) struct Bandwidth {
     /// Bandwidth in kbit/s, or with a unit such as 2Mbit/s
-    #[arg(value_parser = kilobits)]
+    #[arg(value_parser = parse_kilobits)]
     pub(super) kilobits: u64,
     #[command(flatten)]
     pub(super) places: Where,
@@ -150,7 +150,7 @@ pub(crate) struct Bandwidth {
 #[command(after_help = "Example:\n  synod testnet fault duplicate 20")]
 pub(crate) struct Duplicate {
     /// Percentage of messages to deliver twice
-    #[arg(value_parser = percent::<100>)]
+    #[arg(value_parser = parse_percent::<100>)]
     pub(super) percent: u8,
     /// The receiving nodes [default: all]
     pub(super) nodes: Vec<String>,
@@ -166,7 +166,7 @@ pub(crate) struct Duplicate {
 #[command(after_help = "Example:\n  synod testnet fault reorder 20")]
 pub(crate) struct Reorder {
     /// Percentage of messages to deliver late
-    #[arg(value_parser = percent::<100>)]
+    #[arg(value_parser = parse_percent::<100>)]
     pub(super) percent: u8,
     /// The receiving nodes [default: all]
     pub(super) nodes: Vec<String>,
@@ -205,7 +205,7 @@ pub(crate) struct Crash {
 )]
 pub(crate) struct Clock {
     /// How far the clock is ahead (+1h) or behind (-90s)
-    #[arg(allow_hyphen_values = true, value_parser = offset)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_clock_offset_ms)]
     pub(super) offset: i64,
     /// Nodes whose clocks to skew, such as node2, 2 or `leader`
     #[arg(required = true)]

@@ -74,22 +74,22 @@ impl Fault {
         if self.node_arguments().iter().any(|argument| argument.contains(LEADER)) {
             topology.leader = Some(leader_number(testnet, context)?);
         }
-        let replaced = self.replaced();
-        let order = self.order(&topology, &endpoints, network.options.ordering.has_committee())?;
+        let replaced = self.superseded_kinds();
+        let order = self.into_proxy_order(&topology, &endpoints, network.options.ordering.has_committee())?;
         let control = testnet.fault_control().map_err(failure)?;
         let ask = |order: &Order| proxy::command(control, order).map_err(failure);
         // Note which nodes are down, so that `heal` can wait until they are ready again.
         let before = match order {
-            Order::Heal { .. } => resting(&ask(&Order::Show)?, &endpoints),
+            Order::Heal { .. } => nodes_out_of_service(&ask(&Order::Show)?, &endpoints),
             _ => Vec::new(),
         };
         let mut answer = ask(&order)?;
         if !replaced.is_empty() {
             answer = ask(&Order::Heal { names: replaced.iter().map(|name| (*name).to_owned()).collect() })?;
         }
-        let still = resting(&answer, &endpoints);
+        let still = nodes_out_of_service(&answer, &endpoints);
         let healed = before.iter().filter(|node| !still.contains(node));
-        wait_for(&healed.filter_map(|node| endpoints.get(*node)).collect::<Vec<_>>());
+        wait_for_nodes(&healed.filter_map(|node| endpoints.get(*node)).collect::<Vec<_>>());
         context.output.result(&FaultsReport::new(answer, &topology));
         Ok(())
     }
@@ -116,7 +116,7 @@ impl Fault {
     /// Returns the kinds of active network fault that end when this fault is injected. A partition without a
     /// time limit ends cuts and delays, and a delay of all links without a time limit ends partitions and
     /// cuts. A fault with a time limit ends nothing, so earlier faults still apply after it expires.
-    fn replaced(&self) -> &'static [&'static str] {
+    fn superseded_kinds(&self) -> &'static [&'static str] {
         match self {
             Self::Partition(Partition { lasting: Lasting { time: None }, .. }) => &["cut", "delay"],
             Self::Delay(Delay { places, lasting: Lasting { time: None }, .. })
@@ -129,25 +129,37 @@ impl Fault {
     }
 
     /// Converts the command-line arguments into a request to the proxy process that injects the faults.
-    fn order(self, topology: &Topology, endpoints: &[Endpoint], has_committee: bool) -> Outcome<Order> {
+    fn into_proxy_order(
+        self,
+        topology: &Topology,
+        endpoints: &[Endpoint],
+        has_committee: bool,
+    ) -> Outcome<Order> {
         let links = |name, effect, wanted: Where, lasting| -> Outcome<Order> {
-            Ok(begin(name, effect, topology.links(&wanted.places)?, Vec::new(), lasting))
+            Ok(start_fault_order(name, effect, topology.parse_links(&wanted.places)?, Vec::new(), lasting))
         };
-        let nodes = |name, effect, nodes, lasting| Ok(begin(name, effect, Vec::new(), nodes, lasting));
+        let nodes =
+            |name, effect, nodes, lasting| Ok(start_fault_order(name, effect, Vec::new(), nodes, lasting));
         match self {
             Self::Heal(Heal { names }) => Ok(Order::Heal { names }),
             Self::Show(_) => Ok(Order::Show),
             Self::Partition(Partition { groups, hold, lasting }) => {
                 let effect = if hold { Effect::Hold } else { Effect::Cut };
-                Ok(begin("partition", effect, topology.between(&groups)?, Vec::new(), lasting))
+                Ok(start_fault_order(
+                    "partition",
+                    effect,
+                    topology.links_between_groups(&groups)?,
+                    Vec::new(),
+                    lasting,
+                ))
             }
             Self::Cut(Cut { places: wanted, hold, lasting }) => {
-                let wanted = topology.links(&wanted)?;
+                let wanted = topology.parse_links(&wanted)?;
                 // A TCP connection cannot be closed in only one direction, so a one-way cut holds the data
                 // back instead.
                 let is_one_way = wanted.iter().any(|(from, to)| !wanted.contains(&(*to, *from)));
                 let effect = if hold || is_one_way { Effect::Hold } else { Effect::Cut };
-                Ok(begin("cut", effect, wanted, Vec::new(), lasting))
+                Ok(start_fault_order("cut", effect, wanted, Vec::new(), lasting))
             }
             Self::Delay(Delay { milliseconds, places, lasting }) => {
                 links("delay", Effect::Delay(milliseconds), places, lasting)
@@ -167,22 +179,28 @@ impl Fault {
             )
             .hint("create a network with a committee, or try `synod testnet fault loss` and `delay`")),
             Self::Duplicate(Duplicate { percent, nodes: wanted, lasting }) => {
-                nodes("duplicate", Effect::Duplicate(percent), topology.nodes_or_all(&wanted)?, lasting)
+                nodes("duplicate", Effect::Duplicate(percent), topology.parse_nodes_or_all(&wanted)?, lasting)
             }
             Self::Reorder(Reorder { percent, nodes: wanted, lasting }) => {
-                nodes("reorder", Effect::Reorder(percent), topology.nodes_or_all(&wanted)?, lasting)
+                nodes("reorder", Effect::Reorder(percent), topology.parse_nodes_or_all(&wanted)?, lasting)
             }
-            Self::Pause(Pause { nodes: wanted, lasting }) => {
-                nodes("pause", Effect::Pause, running(topology.nodes(&wanted)?, endpoints)?, lasting)
-            }
-            Self::Crash(Crash { nodes: wanted, lasting }) => {
-                nodes("crash", Effect::Crash, running(topology.nodes(&wanted)?, endpoints)?, lasting)
-            }
+            Self::Pause(Pause { nodes: wanted, lasting }) => nodes(
+                "pause",
+                Effect::Pause,
+                require_running(topology.parse_nodes(&wanted)?, endpoints)?,
+                lasting,
+            ),
+            Self::Crash(Crash { nodes: wanted, lasting }) => nodes(
+                "crash",
+                Effect::Crash,
+                require_running(topology.parse_nodes(&wanted)?, endpoints)?,
+                lasting,
+            ),
             Self::Clock(Clock { offset, nodes: wanted, lasting }) => {
-                nodes("clock", Effect::Clock(offset), topology.nodes(&wanted)?, lasting)
+                nodes("clock", Effect::Clock(offset), topology.parse_nodes(&wanted)?, lasting)
             }
             Self::Disk(Disk { nodes: wanted, lasting }) => {
-                nodes("disk", Effect::Disk, topology.nodes(&wanted)?, lasting)
+                nodes("disk", Effect::Disk, topology.parse_nodes(&wanted)?, lasting)
             }
         }
     }
@@ -191,7 +209,7 @@ impl Fault {
 /// Runs the operation `step`, and warns about each injected fault that ended during it. Faults end if the
 /// operation stops the proxy process that applies them. Returns the operation's result and the names of those
 /// faults.
-pub(super) fn name_ended<T>(
+pub(super) fn run_and_report_ended_faults<T>(
     testnet: &Testnet,
     context: &Context,
     step: impl FnOnce() -> Outcome<T>,
@@ -212,7 +230,7 @@ pub(super) fn name_ended<T>(
 }
 
 /// Builds the proxy command that starts a fault on the given links or nodes.
-fn begin(
+fn start_fault_order(
     name: &str,
     effect: Effect,
     links: Vec<(usize, usize)>,
@@ -224,7 +242,7 @@ fn begin(
 }
 
 /// Fails if any of `nodes` is not running, because such a node can be neither paused nor killed.
-fn running(nodes: Vec<usize>, endpoints: &[Endpoint]) -> Outcome<Vec<usize>> {
+fn require_running(nodes: Vec<usize>, endpoints: &[Endpoint]) -> Outcome<Vec<usize>> {
     match nodes.iter().find(|node| running_pid(&endpoints[**node]).is_none()) {
         None => Ok(nodes),
         Some(node) => Err(Failure::failed(codes::NOT_RUNNING, format!("node{node} is not running"))
@@ -234,7 +252,7 @@ fn running(nodes: Vec<usize>, endpoints: &[Endpoint]) -> Outcome<Vec<usize>> {
 
 /// Returns the nodes that a fault has put out of service: killed nodes, and nodes that may be waiting for
 /// disk space.
-fn resting(answer: &Answer, endpoints: &[Endpoint]) -> Vec<usize> {
+fn nodes_out_of_service(answer: &Answer, endpoints: &[Endpoint]) -> Vec<usize> {
     let runs = |node: &usize| endpoints.get(*node).is_some_and(|node| running_pid(node).is_some());
     let of = |fault: &proxy::Fault| -> Vec<usize> {
         match fault.effect {
@@ -247,7 +265,7 @@ fn resting(answer: &Answer, endpoints: &[Endpoint]) -> Vec<usize> {
 }
 
 /// Waits until all of `nodes` are ready, or until the timeout.
-fn wait_for(nodes: &[&Endpoint]) {
+fn wait_for_nodes(nodes: &[&Endpoint]) {
     let begun = Instant::now();
     while begun.elapsed() < TIMEOUT && !nodes.iter().all(|node| matches!(state(node), State::Ready(_))) {
         std::thread::sleep(Duration::from_millis(20));
@@ -273,6 +291,6 @@ pub(super) fn run_proxy(root: &Path) -> Outcome<()> {
 }
 
 /// Returns the error for a link fault on a network that was created without `--faults`.
-fn no_proxy() -> Failure {
+fn no_proxy_failure() -> Failure {
     failure(TestnetError::NoProxy)
 }

@@ -21,7 +21,7 @@ pub(super) struct FaultsReport {
 impl FaultsReport {
     pub(super) fn new(answer: Answer, topology: &Topology) -> Self {
         let Answer { rules, faults, .. } = answer;
-        let places = faults.iter().map(|fault| place(fault, topology)).collect();
+        let places = faults.iter().map(|fault| format_target(fault, topology)).collect();
         Self { rules, faults, places }
     }
 }
@@ -34,16 +34,16 @@ impl fmt::Display for FaultsReport {
         for (index, (fault, place)) in self.faults.iter().zip(&self.places).enumerate() {
             let end = if index + 1 == self.faults.len() { "" } else { "\n" };
             let left = match fault.ends_in_ms {
-                Some(ms) => format!("ends in {}", time(ms)),
+                Some(ms) => format!("ends in {}", format_duration(ms)),
                 None => "until it is healed".to_owned(),
             };
-            write!(formatter, "{:<9}  {}  {place}  {left}{end}", fault.name, amount(fault.effect))?;
+            write!(formatter, "{:<9}  {}  {place}  {left}{end}", fault.name, format_effect(fault.effect))?;
         }
         Ok(())
     }
 }
 
-fn time(ms: u64) -> String {
+fn format_duration(ms: u64) -> String {
     match ms {
         0..1_000 => format!("{ms} ms"),
         1_000..120_000 => format!("{} s", ms / 1_000),
@@ -51,7 +51,7 @@ fn time(ms: u64) -> String {
     }
 }
 
-fn amount(effect: Effect) -> String {
+fn format_effect(effect: Effect) -> String {
     match effect {
         Effect::Cut => "connections closed".to_owned(),
         Effect::Hold => "data held".to_owned(),
@@ -61,18 +61,18 @@ fn amount(effect: Effect) -> String {
         Effect::Bandwidth(kilobits) => format!("{kilobits} kbit/s"),
         Effect::Pause => "stopped".to_owned(),
         Effect::Crash => "killed".to_owned(),
-        Effect::Clock(ms) if ms < 0 => format!("{} behind", time(ms.unsigned_abs())),
-        Effect::Clock(ms) => format!("{} ahead", time(ms.unsigned_abs())),
+        Effect::Clock(ms) if ms < 0 => format!("{} behind", format_duration(ms.unsigned_abs())),
+        Effect::Clock(ms) => format!("{} ahead", format_duration(ms.unsigned_abs())),
         Effect::Disk => "full".to_owned(),
     }
 }
 
 /// Formats a fault's nodes or links in the syntax of the command line.
-fn place(fault: &Fault, topology: &Topology) -> String {
+fn format_target(fault: &Fault, topology: &Topology) -> String {
     if fault.links.is_empty() {
         return fault.nodes.iter().map(|node| format!("node{node}")).collect::<Vec<_>>().join(" ");
     }
-    if topology.are_all(&fault.links) {
+    if topology.covers_all_links(&fault.links) {
         return "all links".to_owned();
     }
     let links: BTreeSet<_> = fault.links.iter().copied().collect();

@@ -5,7 +5,7 @@
 use synod_testnet::plan::Link;
 use synod_testnet::proxy::{Answer, Effect, Fault};
 
-use super::place::{Topology, offset};
+use super::place::{Topology, parse_clock_offset_ms};
 use super::show::FaultsReport;
 
 /// Four nodes, and one that joined later.
@@ -22,9 +22,9 @@ fn texts(line: &str) -> Vec<String> {
 }
 
 #[test]
-fn groups_cut_the_links_between_them() {
+fn partition_groups_select_the_links_between_the_groups() {
     let pairs = |line: &str| -> Vec<(usize, usize)> {
-        let links = topology().between(&texts(line)).unwrap();
+        let links = topology().links_between_groups(&texts(line)).unwrap();
         assert!(links.iter().all(|(from, to)| links.contains(&(*to, *from))), "both directions");
         links.into_iter().filter(|(from, to)| from < to).collect()
     };
@@ -33,43 +33,43 @@ fn groups_cut_the_links_between_them() {
     assert_eq!(pairs("0,1,2 2,3"), [(0, 3), (1, 3)], "a bridge");
     assert_eq!(pairs("0,1 1,2 2,3 3,0"), [(0, 2), (1, 3)], "a ring");
     for wrong in ["0,0 1", "0 5", "a 1", "0, 1", "0,1,2,3 0"] {
-        assert!(topology().between(&texts(wrong)).is_err(), "{wrong}");
+        assert!(topology().links_between_groups(&texts(wrong)).is_err(), "{wrong}");
     }
 }
 
 #[test]
-fn links_are_read_in_both_directions_or_one() {
-    let links = |line: &str| topology().links(&texts(line)).unwrap();
+fn link_arguments_parse_as_bidirectional_or_one_way_links() {
+    let links = |line: &str| topology().parse_links(&texts(line)).unwrap();
     assert_eq!(links("0-1"), [(0, 1), (1, 0)]);
     assert_eq!(links("0:1 2>3"), [(0, 1), (2, 3)]);
     assert_eq!(links("node0-node1 0-1"), [(0, 1), (1, 0)]);
     assert_eq!(links("2"), [(0, 2), (1, 2), (2, 0), (2, 1), (2, 3), (3, 2)]);
     assert_eq!(links("").len(), 12);
     for wrong in ["1-1", "0-", "0-1-2", "-1", "4", "0-4", "9"] {
-        assert!(topology().links(&texts(wrong)).is_err(), "{wrong}");
+        assert!(topology().parse_links(&texts(wrong)).is_err(), "{wrong}");
     }
     let without_proxy = Topology::new(4, &[]);
-    assert!(without_proxy.links(&[]).is_err_and(|error| error.code() == "no_proxy"));
-    assert_eq!(without_proxy.nodes_or_all(&[]).unwrap(), [0, 1, 2, 3]);
+    assert!(without_proxy.parse_links(&[]).is_err_and(|error| error.code() == "no_proxy"));
+    assert_eq!(without_proxy.parse_nodes_or_all(&[]).unwrap(), [0, 1, 2, 3]);
 }
 
 #[test]
-fn offsets_are_read_as_people_write_them() {
+fn clock_offsets_are_parsed_with_sign_and_unit() {
     let offsets = [("+1h", 3_600_000), ("-90s", -90_000), ("−90s", -90_000), ("2s", 2_000), ("-5", -5_000)];
     for (text, ms) in offsets {
-        assert_eq!(offset(text), Ok(ms), "{text}");
+        assert_eq!(parse_clock_offset_ms(text), Ok(ms), "{text}");
     }
     for wrong in ["--1s", "99999h", "+", "+-1s", "1h ahead"] {
-        assert!(offset(wrong).is_err(), "{wrong}");
+        assert!(parse_clock_offset_ms(wrong).is_err(), "{wrong}");
     }
 }
 
 #[test]
-fn faults_are_shown_as_they_are_written() {
+fn active_faults_are_listed_in_command_line_syntax() {
     let fault = |name: &str, effect, line: &str, ends_in_ms| Fault {
         name: name.to_owned(),
         effect,
-        links: topology().links(&texts(line)).unwrap(),
+        links: topology().parse_links(&texts(line)).unwrap(),
         nodes: Vec::new(),
         ends_in_ms,
     };

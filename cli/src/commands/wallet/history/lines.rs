@@ -7,7 +7,7 @@ use synod_types::{Address, U256};
 use crate::amount::decimal;
 use crate::date;
 use crate::failure::Outcome;
-use crate::formats::depth_words;
+use crate::formats::describe_depth;
 use crate::output::{briefly, in_quotes, shown};
 use crate::wallet::statements::book::Book;
 
@@ -16,21 +16,27 @@ const WHEN: usize = 20;
 const NUMBER: usize = 16;
 
 /// Formats the account's pending transactions, followed by its history entries.
-pub(super) fn of(book: &Book<'_>, pending: &[PoolEntry], items: &[HistoryItem]) -> Outcome<Vec<String>> {
-    let waiting = pending.iter().map(|entry| waiting(book, entry));
-    waiting.chain(items.iter().map(|item| done(book, item))).collect()
+pub(super) fn format_history(
+    book: &Book<'_>,
+    pending: &[PoolEntry],
+    items: &[HistoryItem],
+) -> Outcome<Vec<String>> {
+    let waiting = pending.iter().map(|entry| format_pending_entry(book, entry));
+    waiting.chain(items.iter().map(|item| format_history_item(book, item))).collect()
 }
 
-fn waiting(book: &Book<'_>, entry: &PoolEntry) -> Outcome<String> {
+fn format_pending_entry(book: &Book<'_>, entry: &PoolEntry) -> Outcome<String> {
     let is_out = entry.sender == book.of.address;
-    let counterparty = counterparty(book, is_out, if is_out { entry.to } else { Some(entry.sender) })?;
-    let number = signed(book, Some(entry.sender), entry.to, entry.value, &format_syn(entry.value));
+    let counterparty =
+        describe_counterparty(book, is_out, if is_out { entry.to } else { Some(entry.sender) })?;
+    let number =
+        format_signed_amount(book, Some(entry.sender), entry.to, entry.value, &format_syn(entry.value));
     let reason = entry.reason.as_deref().map_or("in the mempool".into(), shown);
     Ok(format!("{:>WHEN$}  {number} SYN  {counterparty}  {reason}  {}", "pending", entry.id))
 }
 
-fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
-    let signed = |number: &str| signed(book, item.sender, item.to, item.value, number);
+fn format_history_item(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
+    let signed = |number: &str| format_signed_amount(book, item.sender, item.to, item.value, number);
     let amount = match book.token(item.token) {
         Some(token) if item.kind == HistoryKind::Nft => {
             format!("{} of {}", signed(&format!("#{}", item.value)), token.contract.short())
@@ -51,15 +57,15 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
             if is_out { "burned" } else { "minted" }.to_owned()
         }
         HistoryKind::Transaction if item.to.is_none() && other.is_some() && is_out => {
-            format!("{}, a new contract", counterparty(book, true, other)?)
+            format!("{}, a new contract", describe_counterparty(book, true, other)?)
         }
-        _ => counterparty(book, is_out, other)?,
+        _ => describe_counterparty(book, is_out, other)?,
     };
     let session = book.session;
     let depth = if session.network_has_committee() && item.height <= session.status.settled_height {
         "final".to_owned()
     } else {
-        depth_words(item.depth, false)
+        describe_depth(item.depth, false)
     };
     let parts = [
         Some(format!("{} UTC  {amount}  {counterparty}", date::brief(item.time))),
@@ -74,7 +80,7 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
 }
 
 /// Right-aligns an amount in its column, with `+` if the account received it and `-` if the account sent it.
-fn signed(
+fn format_signed_amount(
     book: &Book<'_>,
     sender: Option<Address>,
     to: Option<Address>,
@@ -92,7 +98,7 @@ fn signed(
 }
 
 /// Describes the counterparty of a history entry, such as `to bob (the plumber)` or `from 0x…`.
-fn counterparty(book: &Book<'_>, is_out: bool, other: Option<Address>) -> Outcome<String> {
+fn describe_counterparty(book: &Book<'_>, is_out: bool, other: Option<Address>) -> Outcome<String> {
     let Some(other) = other else {
         return Ok(if is_out { "a new contract" } else { "from the network" }.to_owned());
     };

@@ -59,7 +59,7 @@ pub(crate) struct History {
     #[arg(long, value_name = "DATE", value_parser = date::period)]
     until: Option<Period>,
     /// Decimal separator in the CSV output; with a comma, cells are separated by semicolons [default: point]
-    #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK", requires = "csv")]
+    #[arg(long, value_parser = crate::wallet::values::decimal_mark_parser(), ignore_case = true, value_name = "MARK", requires = "csv")]
     decimal: Option<Mark>,
 }
 
@@ -108,12 +108,12 @@ impl History {
         }
         let address = book.of.address;
         let mut pages = Pages::new(&session.node, address, HistoryKinds::All, self.cursor.clone());
-        let mut page = self.gather(&mut pages, &period)?;
+        let mut page = self.collect_page(&mut pages, &period)?;
         let shows_pending = self.cursor.is_none() && self.until.is_none();
-        let pending = if shows_pending { waiting(&session.node, address)? } else { Vec::new() };
+        let pending = if shows_pending { pending_transactions(&session.node, address)? } else { Vec::new() };
         book.learn_tokens(&page.items)?;
         warnings.extend(session.questions.warning().inspect(|warning| context.output.warning(warning)));
-        let lines = lines::of(&book, &pending, &page.items)?;
+        let lines = lines::format_history(&book, &pending, &page.items)?;
         let token_items = page.items.extract_if(.., |item| item.token.is_some()).collect();
         let all_kinds = pages.is_whole();
         let has_period = self.since.is_some() || self.until.is_some();
@@ -146,9 +146,9 @@ impl History {
     }
 
     /// Collects up to `limit` history entries within `period` into a single page.
-    fn gather(&self, pages: &mut Pages<'_>, period: &Period) -> Outcome<HistoryPage> {
+    fn collect_page(&self, pages: &mut Pages<'_>, period: &Period) -> Outcome<HistoryPage> {
         if self.until.is_some() {
-            skip_later(pages, period.end)?;
+            skip_pages_after(pages, period.end)?;
         }
         let mut gathered: Option<HistoryPage> = None;
         let mut room = self.limit;
@@ -167,7 +167,7 @@ impl History {
 }
 
 /// Advances `pages` past the full pages whose entries are all at or after the time `end`.
-fn skip_later(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
+fn skip_pages_after(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
     let is_later = |page: HistoryPage| {
         page.next_cursor.is_some() && page.items.iter().all(|item| date::millis(item.time) >= end)
     };
@@ -182,7 +182,7 @@ fn skip_later(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
 ///
 /// Some incoming transactions may be missing: the node lists all transactions of one sender, but only the
 /// first thousand of the whole mempool.
-fn waiting(node: &Node, address: Address) -> Outcome<Vec<PoolEntry>> {
+fn pending_transactions(node: &Node, address: Address) -> Outcome<Vec<PoolEntry>> {
     let mut entries = node.pool(Some(address))?.entries;
     let others = node.pool(None)?.entries;
     entries.extend(others.into_iter().filter(|entry| entry.to == Some(address) && entry.sender != address));

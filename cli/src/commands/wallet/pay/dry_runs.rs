@@ -26,7 +26,7 @@ use crate::wallet::tokens::Token;
 impl Paying<'_> {
     /// Simulates the unpaid rows of a payment list to set their gas limits, and adds each row that would fail
     /// to `faults`. Returns warnings, for example about tokens that would not arrive in full.
-    pub(super) fn try_out(&self, list: &mut List<'_>, faults: &mut Faults) -> Outcome<Vec<String>> {
+    pub(super) fn simulate_rows(&self, list: &mut List<'_>, faults: &mut Faults) -> Outcome<Vec<String>> {
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for entry in &mut list.entries {
             let (Some(key), false) = (entry.payment, entry.is_retried) else {
@@ -41,9 +41,10 @@ impl Paying<'_> {
         let mut warnings = Vec::new();
         for (asset, mut due) in due {
             match self.assets.of(asset).token() {
-                Some(token) => warnings
-                    .extend(self.try_transfers(token, &mut due, faults)?.into_iter().chain(token.doubt())),
-                None => self.try_payments(&mut due, faults)?,
+                Some(token) => warnings.extend(
+                    self.simulate_token_transfers(token, &mut due, faults)?.into_iter().chain(token.doubt()),
+                ),
+                None => self.simulate_coin_payments(&mut due, faults)?,
             }
         }
         Ok(warnings)
@@ -51,7 +52,7 @@ impl Paying<'_> {
 
     /// Applies the mempool's admission rules locally, so that a list that the node would reject is never
     /// signed.
-    pub(super) fn demand_admission(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
+    pub(super) fn check_mempool_admission(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
         let due = list.entries.iter().filter(|entry| entry.payment.is_none());
         let Some(limit) = due.map(|entry| Gas(entry.gas)).max() else { return Ok(()) };
         if self.signer.signs_as_ethereum() && self.fees.valid_until.is_some() {
@@ -90,10 +91,10 @@ impl Paying<'_> {
         rejections.iter().flatten().next().map_or(Ok(()), |rejection| Err(refused_locally(&rejection.into())))
     }
 
-    fn try_payments(&self, due: &mut [&mut Entry], faults: &mut Faults) -> Outcome<()> {
+    fn simulate_coin_payments(&self, due: &mut [&mut Entry], faults: &mut Faults) -> Outcome<()> {
         let names = &self.payment.session.names;
         let from = self.signer.account().address;
-        let contracts = self.contracts(due.iter().map(|entry| entry.transfer.to).collect())?;
+        let contracts = self.contract_recipients(due.iter().map(|entry| entry.transfer.to).collect())?;
         for entry in due.iter_mut().filter(|entry| contracts.contains(&entry.transfer.to)) {
             let to = Account { name: names.title(entry.transfer.to)?, address: entry.transfer.to };
             let fees = &self.command.options.fees;
@@ -110,7 +111,7 @@ impl Paying<'_> {
     }
 
     /// Returns the recipients that have code, are precompiles, or are saved as contracts in the wallet.
-    fn contracts(&self, recipients: BTreeSet<Address>) -> Outcome<BTreeSet<Address>> {
+    fn contract_recipients(&self, recipients: BTreeSet<Address>) -> Outcome<BTreeSet<Address>> {
         let session = self.payment.session;
         let recipients = Vec::from_iter(recipients);
         let progress = self.payment.context.output.progress("checking the recipients");
@@ -132,7 +133,7 @@ impl Paying<'_> {
 
     /// Simulates each token transfer independently, and gives all of them the gas limit of the most expensive
     /// one.
-    fn try_transfers(
+    fn simulate_token_transfers(
         &self,
         token: &Token,
         due: &mut [&mut Entry],

@@ -36,7 +36,11 @@ impl Paying<'_> {
     /// Refuses to start a new batch of payments while an earlier batch has identical payments pending. The
     /// user may have mistyped the `--run` name when trying to resume the earlier batch, and would then pay
     /// twice.
-    pub(super) fn demand_no_pending_twin(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
+    pub(super) fn require_no_pending_duplicate_run(
+        &self,
+        list: &List<'_>,
+        account: &AccountView,
+    ) -> Outcome<()> {
         if !list.is_new_run {
             return Ok(());
         }
@@ -52,13 +56,16 @@ impl Paying<'_> {
         let message = format!(
             "{}: equal payments of {} are still pending, so the new run {} was not started",
             ranges(rows.clone()),
-            runs(twins.iter().map(|(_, twin)| *twin)),
+            format_run_names(twins.iter().map(|(_, twin)| *twin)),
             quoted(name)
         );
         // Suggest the other run's name only for the same file. With a different file, it would pay the new
         // rows in the wrong run.
         let mut hint = if first.origin.list == list.origin.list {
-            format!("unless this money is owed twice, finish that run instead: `{}`", this_command_with(run))
+            format!(
+                "unless this money is owed twice, finish that run instead: `{}`",
+                this_command_with_run(run)
+            )
         } else {
             format!(
                 "finish that run with its own file, and start this run only if it is a different \
@@ -76,7 +83,7 @@ impl Paying<'_> {
 
     /// Refuses to continue a named run in other assets than it has paid so far, if a recipient recurs. The user has
     /// probably forgotten or changed `--token`, and every row would be paid again.
-    pub(super) fn demand_same_assets(&self, list: &mut List<'_>) -> Outcome<()> {
+    pub(super) fn require_same_assets(&self, list: &mut List<'_>) -> Outcome<()> {
         if self.command.run.is_none() || list.is_new_run {
             return Ok(());
         }
@@ -95,7 +102,7 @@ impl Paying<'_> {
              recipient in another asset",
             quoted(run),
             names.join(" and "),
-            numbers(&recurring)
+            format_row_numbers(&recurring)
         );
         let earlier_form = match Vec::from_iter(&assets)[..] {
             [None] => "without --token".to_owned(),
@@ -128,7 +135,7 @@ impl Paying<'_> {
 
     /// Returns warnings about a payment list: suspicious recipients, amounts that differ from earlier
     /// payments to the same recipient, and rows that `--again` only resumes instead of paying anew.
-    pub(super) fn doubts(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<Vec<String>> {
+    pub(super) fn list_warnings(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<Vec<String>> {
         let session = self.payment.session;
         let is_unpaid = |status| status == Status::Unpaid;
         let wanted = Vec::from_iter(list.that_are(is_unpaid).iter().map(|entry| entry.transfer.to));
@@ -142,14 +149,14 @@ impl Paying<'_> {
         }
         let mut warnings =
             Vec::from_iter(rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", ranges(rows))));
-        warnings.extend(changed_amounts(list, &due, self.command.run.is_some()));
-        warnings.extend(changed_notes(list));
-        warnings.extend(self.equal_debts(list, &due));
+        warnings.extend(changed_amounts_warning(list, &due, self.command.run.is_some()));
+        warnings.extend(changed_notes_warning(list));
+        warnings.extend(self.duplicate_owed_rows_warning(list, &due));
         let begun = list.that_are(|status| status != Status::Unpaid);
         if self.command.options.again && !begun.is_empty() {
             warnings.push(format!(
                 "{}: this command only finishes {}, and makes no new payment for them; for a separate payment of every row, use a new name after --run",
-                numbers(&begun), runs_of(list, &begun)
+                format_row_numbers(&begun), format_runs_that_paid(list, &begun)
             ));
         }
         let mut waiting = list.that_are(|status| status == Status::Pending);
@@ -157,8 +164,8 @@ impl Paying<'_> {
         if let Some(first) = waiting.first().and_then(|entry| list.payment(entry)) {
             warnings.push(format!(
                 "{}: cancelled or displaced in a block that is not settled, so this command waits for that block; {}",
-                numbers(&waiting),
-                Rerun::ContinuesList.early_retry(first.id)
+                format_row_numbers(&waiting),
+                Rerun::ContinuesList.early_retry_advice(first.id)
             ));
         }
         warnings.extend(session.lag());
@@ -166,7 +173,7 @@ impl Paying<'_> {
     }
 
     /// Returns a warning about the rows of a named run that equal the owed rows of other runs.
-    fn equal_debts(&self, list: &List<'_>, due: &[&Entry]) -> Option<String> {
+    fn duplicate_owed_rows_warning(&self, list: &List<'_>, due: &[&Entry]) -> Option<String> {
         let run = self.command.run.as_ref()?;
         let journal = list.payer.journal();
         let unpaid = journal.listed().filter(|payment| !journal.status_of(*payment).is_paid());
@@ -179,7 +186,7 @@ impl Paying<'_> {
         (!equal.is_empty()).then(|| {
             format!(
                 "{}: another run has equal unpaid rows, {consequence}; see `synod wallet payments`",
-                numbers(&equal)
+                format_row_numbers(&equal)
             )
         })
     }
@@ -203,7 +210,7 @@ impl Paying<'_> {
 
     /// Describes the rows of a payment list that were skipped as already paid, and builds a command that
     /// would pay only those rows again.
-    pub(super) fn skipped(&self, list: &List<'_>) -> Skipped {
+    pub(super) fn skipped_rows(&self, list: &List<'_>) -> Skipped {
         let is_made = |entry: &&Entry| {
             matches!(list.status(entry), Status::Paid(_) | Status::AssumedPaid | Status::Pending)
         };
@@ -219,14 +226,18 @@ impl Paying<'_> {
             (&finished, "not paid again: an equal payment was already pending or owed in"),
         ] {
             if !entries.is_empty() {
-                skipped.lines.push(format!("{} {what} {}", numbers(entries), runs_of(list, entries)));
+                skipped.lines.push(format!(
+                    "{} {what} {}",
+                    format_row_numbers(entries),
+                    format_runs_that_paid(list, entries)
+                ));
             }
         }
         let rows = |entries: &[&Entry]| entries.iter().map(|entry| entry.row).collect();
         if self.command.run.is_none() && own.len() == list.entries.len() {
-            skipped.remedy = Some((this_command_with(&list.unused_name), rows(&own)));
+            skipped.remedy = Some((this_command_with_run(&list.unused_name), rows(&own)));
         } else if !others.is_empty() && others.iter().all(is_made) {
-            skipped.remedy = Some((this_command_with(&list.origin.run), rows(&others)));
+            skipped.remedy = Some((this_command_with_run(&list.origin.run), rows(&others)));
         }
         skipped
     }
@@ -234,7 +245,7 @@ impl Paying<'_> {
 
 /// Finds the unpaid rows that have the same recipient, token and amount as a payment in another run (named
 /// batch of payments). Returns their row numbers, grouped by the most recent such run.
-pub(super) fn equal_payments(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
+pub(super) fn duplicates_in_other_runs(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
     let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     let unpaid: HashSet<_> =
         list.that_are(|status| status == Status::Unpaid).iter().map(|entry| entry.row).collect();
@@ -246,17 +257,17 @@ pub(super) fn equal_payments(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
 }
 
 /// Formats the entries' row numbers as ranges, such as `rows 2-5, 9`.
-pub(super) fn numbers(entries: &[&Entry]) -> String {
+pub(super) fn format_row_numbers(entries: &[&Entry]) -> String {
     ranges(entries.iter().map(|entry| entry.row))
 }
 
 /// Formats the names of the payment batches (runs) that paid the given rows, such as `run march` or `runs
 /// april, march`.
-pub(super) fn runs_of(list: &List<'_>, entries: &[&Entry]) -> String {
-    runs(entries.iter().filter_map(|entry| list.payment(entry)))
+pub(super) fn format_runs_that_paid(list: &List<'_>, entries: &[&Entry]) -> String {
+    format_run_names(entries.iter().filter_map(|entry| list.payment(entry)))
 }
 
-fn runs<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
+fn format_run_names<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
     let all: BTreeSet<&str> = payments.map(|payment| payment.origin.run.as_str()).collect();
     let named = Vec::from_iter(all.iter().copied().take(NAMED_RUNS).map(quoted)).join(", ");
     match all.len() {
@@ -272,7 +283,7 @@ fn runs<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
 /// A row is flagged if its recipient has a recent payment that matches no row of the list. A payment is
 /// recent if it is pending or belongs to the current run. Unless the user has named the run, and has thereby set it
 /// apart from earlier ones, the last run that paid this recipient is recent, too.
-fn changed_amounts(list: &List<'_>, due: &[&Entry], has_run_name: bool) -> Option<String> {
+fn changed_amounts_warning(list: &List<'_>, due: &[&Entry], has_run_name: bool) -> Option<String> {
     let payee = |payment: &RunPayment<'_>| (payment.transfer.token, payment.transfer.to);
     let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.payment)).collect();
     let is_listed = |payment: &RunPayment<'_>| {
@@ -295,7 +306,7 @@ fn changed_amounts(list: &List<'_>, due: &[&Entry], has_run_name: bool) -> Optio
     let waits = earlier.iter().any(|payment| payment.status == Status::Pending);
     (!rows.is_empty()).then(|| {
         let rows = ranges(rows);
-        let runs = runs(earlier.into_iter());
+        let runs = format_run_names(earlier.into_iter());
         let paid = if waits { "may still pay" } else { "paid" };
         format!(
             "{rows}: an earlier list {paid} the same recipient another amount, in {runs}; the new amount \
@@ -306,7 +317,7 @@ fn changed_amounts(list: &List<'_>, due: &[&Entry], has_run_name: bool) -> Optio
 
 /// Returns a warning about the rows that get the receipt of an equal payment with another note, such as an earlier
 /// invoice of the same supplier. The wallet cannot tell such a row from one whose note was only reworded.
-fn changed_notes(list: &List<'_>) -> Option<String> {
+fn changed_notes_warning(list: &List<'_>) -> Option<String> {
     let renamed: HashSet<_> = renamed_payments(list.payer.journal(), &list.entries).into_iter().collect();
     let has_other_note = |entry: &&Entry| {
         let is_renamed = entry.payment.is_some_and(|key| renamed.contains(&key));
@@ -317,7 +328,7 @@ fn changed_notes(list: &List<'_>) -> Option<String> {
     Some(format!(
         "{}: counted as an equal payment of this run that has another note (row {} says {}, and its payment {}); if \
          such a row is owed in addition, put the earlier row back into the file, and run the same command again",
-        numbers(&rows),
+        format_row_numbers(&rows),
         first.row,
         in_quotes(&briefly(&first.note)),
         in_quotes(&briefly(list.earlier_note(first)?))
@@ -326,7 +337,7 @@ fn changed_notes(list: &List<'_>) -> Option<String> {
 
 /// Rebuilds the user's command line with a different `--run` name. Omits `--out`, so that the results file is
 /// not overwritten, and hides URLs that contain passwords.
-fn this_command_with(run: &str) -> String {
+fn this_command_with_run(run: &str) -> String {
     let mut typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
     let mut words = vec!["synod".to_owned()];
     let mut last = Vec::new();

@@ -30,8 +30,8 @@ use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, in_quotes};
 use crate::paying::hints::{CONTINUE_LIST, Rerun, continue_list_after, explain, first_step};
-use crate::paying::intent::{SendOptions, demand_funds};
-use crate::paying::payment::{Payment, open};
+use crate::paying::intent::{SendOptions, require_funds};
+use crate::paying::payment::{Payment, unlock_key};
 use crate::table::{self, Mark, Reader, Row, Table, Tokens};
 use crate::wallet::asset::Transfer;
 use crate::wallet::asset::{Asset, Assets};
@@ -77,7 +77,7 @@ pub(crate) struct Pay {
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
     /// Decimal separator in the file, if it cannot be detected from the amounts
-    #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK")]
+    #[arg(long, value_parser = crate::wallet::values::decimal_mark_parser(), ignore_case = true, value_name = "MARK")]
     decimal: Option<Mark>,
     /// Show the summary without paying anything
     #[arg(long)]
@@ -116,7 +116,7 @@ impl Pay {
         session.node.ignore_hints();
         let signer = session.names.signer(&self.from)?;
         let asset = Asset::named(&session, self.token.as_deref())?;
-        let (table, assets) = self.read(context, &session, &asset, &text)?;
+        let (table, assets) = self.read_rows(context, &session, &asset, &text)?;
         let used = BTreeSet::from_iter(table.rows.iter().map(|row| row.token));
         for token in used.into_iter().filter_map(|token| assets.of(token).token()) {
             context.output.note(token.decimals_line());
@@ -130,7 +130,7 @@ impl Pay {
             .run(table)
     }
 
-    fn read(
+    fn read_rows(
         &self,
         context: &Context,
         session: &Session,
@@ -166,8 +166,8 @@ impl Paying<'_> {
         let origin = Origin { list: runs::digest(&command.file, &entries), time, ..Origin::default() };
         // A dry run or an invalid list pays nothing, so it takes no lock and only reads the journal.
         let is_real = !command.dry_run && faults.is_empty();
-        let _claim = is_real.then(|| self.claim(&origin.list)).transpose()?;
-        let payer = if is_real { self.payment.payer()? } else { self.payment.reader()? };
+        let _claim = is_real.then(|| self.lock_list(&origin.list)).transpose()?;
+        let payer = if is_real { self.payment.payer()? } else { self.payment.read_only_payer()? };
         let mut list = List::new(entries, payer, origin);
 
         let progress = context.output.progress("checking the rows");
@@ -180,28 +180,29 @@ impl Paying<'_> {
             list.foresee_stops(self.matching_settings()).map_err(explain)?;
         }
         let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
-        summary.warnings.extend(doubt.into_iter().chain(self.doubts(&mut list, &account)?));
+        summary.warnings.extend(doubt.into_iter().chain(self.list_warnings(&mut list, &account)?));
         drop(progress);
         // With insufficient funds every simulation would fail, and the summary gives a clearer message.
-        if summary.shortfall().is_none() {
-            summary.warnings.extend(self.try_out(&mut list, &mut faults)?);
+        if summary.insufficient_funds_failure().is_none() {
+            summary.warnings.extend(self.simulate_rows(&mut list, &mut faults)?);
         }
         faults.demand_none(&command.file.display().to_string())?;
-        self.demand_no_pending_twin(&list, &account)?;
-        self.demand_same_assets(&mut list)?;
-        self.demand_admission(&list, &account)?;
+        self.require_no_pending_duplicate_run(&list, &account)?;
+        self.require_same_assets(&mut list)?;
+        self.check_mempool_admission(&list, &account)?;
         summary.add_fees(&list, &account);
         let kept = self.out.as_ref().map(|out| out.write_preview(self, &list)).transpose()?.flatten();
         if command.dry_run {
             summary.warnings.extend(kept);
             self.warn_before_consent(&mut list, &account)?;
-            return summary.print(&list);
+            return summary.print_as_result(&list);
         }
-        summary.show(&list)?;
-        summary.shortfall().map_or(Ok(()), Err)?;
-        demand_funds(session, &from, summary.coins_needed(), &account)?;
+        summary.print_as_notes(&list)?;
+        summary.insufficient_funds_failure().map_or(Ok(()), Err)?;
+        require_funds(session, &from, summary.coins_needed(), &account)?;
         self.warn_before_consent(&mut list, &account)?;
-        let key = self.has_work(&list).then(|| self.approve(&summary)).transpose()?;
+        let key =
+            self.has_unfinished_rows(&list).then(|| self.confirm_and_unlock_key(&summary)).transpose()?;
         let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &account, &key));
         // Write the results even if paying failed, because some rows may have been paid.
         let written = self.out.as_ref().map_or(Ok(()), |out| out.write(self, &list));
@@ -212,7 +213,7 @@ impl Paying<'_> {
     /// Takes a lock that keeps two commands from paying the same list at once. The lock is identified by the
     /// `--run` name, or else by the list's `digest`. Fails if another command holds it, unless `--again` is
     /// set.
-    fn claim(&self, digest: &str) -> Outcome<Option<Claim>> {
+    fn lock_list(&self, digest: &str) -> Outcome<Option<Claim>> {
         let command = self.command;
         let network = self.payment.session.network.genesis_hash;
         let run = command.run.as_deref().unwrap_or(digest).to_lowercase();
@@ -242,7 +243,7 @@ impl Paying<'_> {
     }
 
     /// Returns true if any row still needs to be paid or confirmed.
-    fn has_work(&self, list: &List<'_>) -> bool {
+    fn has_unfinished_rows(&self, list: &List<'_>) -> bool {
         let needs_settling =
             self.command.options.waiting.wait == Wait::Final || self.payment.session.network_has_committee();
         list.entries.iter().any(|entry| match list.status(entry) {
@@ -252,12 +253,15 @@ impl Paying<'_> {
     }
 
     /// Asks the user to confirm the payments, and decrypts the signing key.
-    fn approve(&self, summary: &Summary<'_>) -> Outcome<AccountKey> {
+    fn confirm_and_unlock_key(&self, summary: &Summary<'_>) -> Outcome<AccountKey> {
         let context = self.payment.context;
         let session = self.payment.session;
         let options = &self.command.options;
-        context.confirm(&summary.question(), session.network.testnet || options.is_confirmed(context))?;
-        open(context, &self.signer, &options.password)
+        context.confirm(
+            &summary.confirmation_prompt(),
+            session.network.testnet || options.is_confirmed(context),
+        )?;
+        unlock_key(context, &self.signer, &options.password)
     }
 
     fn pay(&self, list: &mut List<'_>, account: &AccountView, key: &AccountKey) -> Outcome<()> {
@@ -274,7 +278,7 @@ impl Paying<'_> {
             raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
             ..self.matching_settings()
         };
-        list.pay(settings, key).map_err(|error| unfinished(error, list))
+        list.pay(settings, key).map_err(|error| with_resume_hint(error, list))
     }
 
     /// Returns the settings that decide which earlier payments the rows continue or replace.
@@ -292,16 +296,22 @@ impl Paying<'_> {
         self.payment.session.warn_if_unconfirmed(inclusions.map(|inclusion| inclusion.height).max());
         self.warn_of_left_out_rows(list);
         let results = Results::new(self, list, summary);
-        if self.command.options.waiting.wait != Wait::Submitted && results::verdict(list).is_ok() {
+        if self.command.options.waiting.wait != Wait::Submitted
+            && results::require_all_rows_succeeded(list).is_ok()
+        {
             let hint =
                 "without --checked, --json lists the rows' ids; check one with `synod chain tx ID --checked`";
-            self.payment.context.checking.admit(&results.check).map_err(|failure| failure.hint(hint))?;
+            self.payment
+                .context
+                .checking
+                .require_proof_if_checked(&results.check)
+                .map_err(|failure| failure.hint(hint))?;
         }
         self.payment.context.output.result_and_stay(&results)?;
         list.payer
             .store
             .finish_list(&Vec::from_iter(list.entries.iter().filter_map(|entry| entry.payment)))?;
-        let verdict = results::verdict(list);
+        let verdict = results::require_all_rows_succeeded(list);
         // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
         // every row again.
         if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
@@ -315,7 +325,7 @@ impl Paying<'_> {
 }
 
 /// Extends an error that interrupted a list with the number of paid rows and a hint on how to resume.
-fn unfinished(error: PaymentError, list: &List<'_>) -> Failure {
+fn with_resume_hint(error: PaymentError, list: &List<'_>) -> Failure {
     let paid = list.that_are(Status::is_paid).len();
     let pending = match list.that_are(|status| status == Status::Pending).len() {
         0 => String::new(),

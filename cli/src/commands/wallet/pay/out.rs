@@ -60,13 +60,13 @@ impl ResultsFile {
     /// Writes every row of the list with its current status.
     pub(super) fn write(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<()> {
         let mut text = TITLES.concat() + "\n";
-        text.extend(list.entries.iter().map(|entry| row(paying, list, entry)));
+        text.extend(list.entries.iter().map(|entry| format_csv_row(paying, list, entry)));
         write_private(&self.0, file(text).as_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&self.0, &error))
     }
 }
 
-fn row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
+fn format_csv_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
     let status = list.status(entry);
     let transfer = entry.transfer;
     let other_run = list.other_run(entry);

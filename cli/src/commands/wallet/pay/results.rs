@@ -14,11 +14,11 @@ use synod_types::Epoch;
 use synod_types::address::format_address;
 
 use super::Paying;
-use super::earlier::{Skipped, numbers};
+use super::earlier::{Skipped, format_row_numbers};
 use super::summary::Summary;
-use crate::client::checks::remark;
+use crate::client::checks::verification_note;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::formats::finality_words;
+use crate::formats::describe_finality;
 use crate::output::{count, shell_word};
 use crate::paying::hints::{Rerun, finish_salvage_advice, first_step};
 use crate::table::ranges;
@@ -161,16 +161,16 @@ impl<'a> Results<'a> {
         let mut sent = list.that_are(|status| matches!(status, Status::Paid(_) | Status::Pending));
         sent.retain(|entry| !entry.is_skipped && !is_rejected(list, entry));
         let own = || list.entries.iter().filter(|entry| !entry.is_skipped).map(|entry| list.status(entry));
-        let Skipped { lines, remedy } = paying.skipped(list);
+        let Skipped { lines, remedy } = paying.skipped_rows(list);
         Self {
             overview: Overview::new(paying, list, summary),
-            check: check(paying, list),
+            check: list_verification(paying, list),
             paid: own().filter(|status| status.is_paid()).count(),
             skipped: list.entries.len() - own().count(),
             fee: Wei(own().filter_map(Status::inclusion).map(|inclusion| inclusion.fee).sum()),
             pay_skipped: remedy.map(|(command, rows)| Remedy { command, rows }),
             headline: headline(paying, list, &sent),
-            arrivals: arrivals(paying, list),
+            arrivals: describe_differing_arrivals(paying, list),
             skipped_lines: lines,
         }
     }
@@ -178,7 +178,7 @@ impl<'a> Results<'a> {
 
 /// Returns an error if any row failed or has an uncertain outcome. The message lists all such rows. Uncertain
 /// outcomes take precedence over failures in the error code.
-pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
+pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
     const BY_HAND: &str = "a successful transaction is never sent again: if such a row is still owed, pay it from a file \
          with only that row, with a new name after --run";
     let ambiguous = list.that_are(|status| matches!(status, Status::Ambiguous(_)));
@@ -223,7 +223,7 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
             let next = match unsettled.and_then(|entry| list.payment(entry)) {
                 Some(payment) => format!(
                     "repeating the command retries only the failed rows, once their blocks are settled; {}",
-                    Rerun::ContinuesList.early_retry(payment.id)
+                    Rerun::ContinuesList.early_retry_advice(payment.id)
                 ),
                 None => "repeating the command retries only the failed rows".to_owned(),
             };
@@ -248,7 +248,7 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
     let parts = parts
         .iter()
         .filter(|(rows, _)| !rows.is_empty())
-        .map(|(rows, what)| format!("{} {what}", numbers(rows)));
+        .map(|(rows, what)| format!("{} {what}", format_row_numbers(rows)));
     let rows =
         |word| Vec::from_iter(list.that_are(|status| status.word() == word).iter().map(|entry| entry.row));
     let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous")});
@@ -267,7 +267,7 @@ fn is_rejected(list: &List<'_>, entry: &Entry) -> bool {
 
 /// Describes the rows whose recipients received a different amount than was sent, such as `9 GLD of 10 GLD,
 /// in row 2`.
-fn arrivals(paying: &Paying<'_>, list: &List<'_>) -> Option<String> {
+fn describe_differing_arrivals(paying: &Paying<'_>, list: &List<'_>) -> Option<String> {
     let differing = list.entries.iter().filter_map(|entry| {
         let amount = list.status(entry).inclusion()?.arrived()?;
         (amount != entry.transfer.amount).then_some((entry, Transfer { amount, ..entry.transfer }))
@@ -275,7 +275,7 @@ fn arrivals(paying: &Paying<'_>, list: &List<'_>) -> Option<String> {
     let (entries, arrived): (Vec<&Entry>, Vec<Transfer>) = differing.unzip();
     let [arrived, sent] = [sums(arrived.into_iter()), sums(entries.iter().map(|entry| entry.transfer))]
         .map(|sums| paying.assets.told(&sums));
-    (!entries.is_empty()).then(|| format!("{arrived} of {sent}, in {}", numbers(&entries)))
+    (!entries.is_empty()).then(|| format!("{arrived} of {sent}, in {}", format_row_numbers(&entries)))
 }
 
 /// Returns the first line of the results, such as `12.5 SYN in 3 rows, in blocks 4 to 5, final`.
@@ -300,14 +300,17 @@ fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
     };
     let session = paying.payment.session;
     let depth = session.node.transaction(last.id).ok().and_then(|view| view.depth).unwrap_or(1);
-    let finality =
-        finality_words(depth, list.payer.engine().counts_as_settled(*last), session.network_has_committee());
+    let finality = describe_finality(
+        depth,
+        list.payer.engine().counts_as_settled(*last),
+        session.network_has_committee(),
+    );
     format!("✓ {amount} in {}, in {blocks}, {finality}", count(sent.len() as u64, "row"))
 }
 
 /// Returns the light client's verification result for a payment list. The list counts as verified only if the
 /// outcome of every row has been proven.
-fn check(paying: &Paying<'_>, list: &List<'_>) -> Check {
+fn list_verification(paying: &Paying<'_>, list: &List<'_>) -> Check {
     let node = &paying.payment.session.node;
     match list
         .entries
@@ -323,7 +326,7 @@ fn check(paying: &Paying<'_>, list: &List<'_>) -> Check {
 
 impl fmt::Display for Results<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let remark = if self.check.is_proven() { remark(&self.check) } else { String::new() };
+        let remark = if self.check.is_proven() { verification_note(&self.check) } else { String::new() };
         writeln!(formatter, "{}{remark}", self.headline)?;
         if !self.fee.0.is_zero() {
             writeln!(formatter, "  fee      {}", self.fee)?;

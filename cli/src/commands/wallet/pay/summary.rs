@@ -11,11 +11,11 @@ use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 
 use super::Paying;
-use super::earlier::{equal_payments, numbers, runs_of};
+use super::earlier::{duplicates_in_other_runs, format_row_numbers, format_runs_that_paid};
 use super::results::Overview;
 use crate::failure::{Failure, Outcome};
 use crate::output::{briefly, count, in_quotes, quoted};
-use crate::paying::intent::lack_of_funds;
+use crate::paying::intent::insufficient_funds_failure;
 use crate::table::ranges;
 use crate::wallet::asset::{Sums, sums};
 use crate::wallet::draft::Wei;
@@ -54,7 +54,7 @@ pub(super) struct Summary<'a> {
     /// The number of already paid rows that `--again` pays a second time.
     pub(super) repeated: usize,
     /// The numbers of the unpaid rows that duplicate a payment in an earlier batch (run), keyed by that
-    /// batch's name. Computed by [`equal_payments`] before anything is signed.
+    /// batch's name. Computed by [`duplicates_in_other_runs`] before anything is signed.
     pub(super) equal: BTreeMap<String, Vec<usize>>,
     /// Descriptions of the parts of the CSV file that were ignored.
     pub(super) ignored: Vec<String>,
@@ -84,7 +84,7 @@ impl<'a> Summary<'a> {
         repeated: usize,
         ignored: Vec<String>,
     ) -> Outcome<Self> {
-        let needed = sum(unspent(list, account));
+        let needed = sum(unexecuted_rows(list, account));
         let mut held = Sums::from([(None, account.balance)]);
         let mut check = Check::Skipped;
         if needed.get(&None).is_some_and(|needed| *needed > account.balance) {
@@ -109,7 +109,7 @@ impl<'a> Summary<'a> {
             check,
             highest_fee: U256::ZERO,
             repeated,
-            equal: equal_payments(list),
+            equal: duplicates_in_other_runs(list),
             ignored,
             warnings: Vec::new(),
         })
@@ -118,7 +118,7 @@ impl<'a> Summary<'a> {
     /// Adds the maximum fee and related warnings to the summary. Call this after the rows' gas limits are
     /// set.
     pub(super) fn add_fees(&mut self, list: &List<'_>, account: &AccountView) {
-        let gas: U256 = unspent(list, account).map(|entry| U256::from(entry.gas)).sum();
+        let gas: U256 = unexecuted_rows(list, account).map(|entry| U256::from(entry.gas)).sum();
         self.highest_fee = gas.saturating_mul(U256::from(self.paying.fees.max_fee));
         if self.due.0 > 0 && self.paying.fees.max_fee < self.paying.base_fee {
             self.warnings.push(
@@ -131,7 +131,7 @@ impl<'a> Summary<'a> {
         let needed = self.coins_needed();
         if free < needed
             && needed <= account.balance
-            && unspent(list, account).all(|entry| entry.payment.is_none())
+            && unexecuted_rows(list, account).all(|entry| entry.payment.is_none())
         {
             self.warnings
                 .push(format!("after the account's pending payments, it may lack {}", Wei(needed - free)));
@@ -144,25 +144,25 @@ impl<'a> Summary<'a> {
     }
 
     /// Returns an error value if the account holds less of any asset than the rows need.
-    pub(super) fn shortfall(&self) -> Option<Failure> {
+    pub(super) fn insufficient_funds_failure(&self) -> Option<Failure> {
         let (token, needed) = self.needed.iter().find(|(token, needed)| **needed > self.held[*token])?;
         let asset = self.paying.assets.of(*token);
         let held = self.held[token];
         let name = self.paying.signer.account().short();
         let message = format!("{name} has {}, but the rows need {}", asset.told(held), asset.told(*needed));
         let details = serde_json::json!({"balance": held.to_string(), "needed": needed.to_string()});
-        Some(lack_of_funds(message, &self.check).details(details))
+        Some(insufficient_funds_failure(message, &self.check).details(details))
     }
 
     /// Returns the confirmation prompt, with the total amount and the number of rows.
-    pub(super) fn question(&self) -> String {
+    pub(super) fn confirmation_prompt(&self) -> String {
         let again =
             if self.repeated > 0 { format!(", {} of them once more", self.repeated) } else { String::new() };
         format!("Pay {} in {}{again}?", self.paying.assets.told(&self.due.1), count(self.due.0 as u64, "row"))
     }
 
     /// Prints the summary and its warnings as notes, separately from the command's result.
-    pub(super) fn show(&self, list: &List<'_>) -> Outcome<()> {
+    pub(super) fn print_as_notes(&self, list: &List<'_>) -> Outcome<()> {
         let output = &self.paying.payment.context.output;
         output.note(self.text(list)?);
         self.warnings.iter().for_each(|warning| output.warning(warning));
@@ -170,14 +170,14 @@ impl<'a> Summary<'a> {
     }
 
     /// Prints the summary as the result of a dry run.
-    pub(super) fn print(mut self, list: &List<'_>) -> Outcome<()> {
+    pub(super) fn print_as_result(mut self, list: &List<'_>) -> Outcome<()> {
         let lacking = self.coins_needed().saturating_sub(self.held[&None]);
         let for_fees = || format!("with the fees, the account lacks {} SYN", format_syn(lacking));
-        let shortfall = self.shortfall().map(|failure| failure.to_string());
+        let shortfall = self.insufficient_funds_failure().map(|failure| failure.to_string());
         let shortfall = shortfall.or_else(|| (!lacking.is_zero()).then(for_fees));
         let undecided = list.that_are(|status| matches!(status, Status::Ambiguous(_) | Status::Unknown));
         if !undecided.is_empty() {
-            self.warnings.push(format!("{} may have been paid already", numbers(&undecided)));
+            self.warnings.push(format!("{} may have been paid already", format_row_numbers(&undecided)));
         }
         let next = if !undecided.is_empty() {
             "without --dry-run, the command stops for your decision about the rows that may have been paid"
@@ -194,7 +194,7 @@ impl<'a> Summary<'a> {
             overview: Overview::new(self.paying, list, &self),
             due: self.due.1.get(&self.paying.main).copied().unwrap_or_default().to_string(),
             highest_fee: Wei(self.highest_fee),
-            repeated_rows: equal_rows(list).into_iter().map(|(row, _)| row).collect(),
+            repeated_rows: duplicate_rows(list).into_iter().map(|(row, _)| row).collect(),
             text: format!("{}nothing was paid; {next}", self.text(list)?),
         });
         self.warnings.iter().for_each(|warning| output.warning(warning));
@@ -207,8 +207,12 @@ impl<'a> Summary<'a> {
         for (title, fits) in SECTIONS {
             let entries = list.that_are(fits);
             let has_runs = entries.iter().any(|entry| entry.payment.is_some());
-            let runs = if has_runs { format!(" ({})", runs_of(list, &entries)) } else { String::new() };
-            text += &self.rows(list, &format!("{title}{runs}"), &entries)?;
+            let runs = if has_runs {
+                format!(" ({})", format_runs_that_paid(list, &entries))
+            } else {
+                String::new()
+            };
+            text += &self.format_rows(list, &format!("{title}{runs}"), &entries)?;
         }
         let mut line = |title: &str, value: String| text += &format!("  {title:<8} {value}\n");
         let age = if list.is_new_run { "new" } else { "started earlier" };
@@ -226,7 +230,7 @@ impl<'a> Summary<'a> {
                 format_gwei(U256::from(fees.max_fee))
             ),
         );
-        let equal = equal_rows(list);
+        let equal = duplicate_rows(list);
         if let Some((row, first)) = equal.first() {
             let rows = ranges(equal.iter().map(|(row, _)| *row));
             line(
@@ -237,13 +241,19 @@ impl<'a> Summary<'a> {
             );
         }
         if self.repeated > 0 {
-            line("again", format!("{} paid before, and will be paid once more", were(self.repeated)));
+            line(
+                "again",
+                format!("{} paid before, and will be paid once more", format_rows_were(self.repeated)),
+            );
         }
         let revived: Vec<_> = list.entries.iter().filter(|entry| entry.was_cancelled).collect();
         if !revived.is_empty() {
             line(
                 "revived",
-                format!("{}: cancelled earlier, but still in the file, so paid now", numbers(&revived)),
+                format!(
+                    "{}: cancelled earlier, but still in the file, so paid now",
+                    format_row_numbers(&revived)
+                ),
             );
         }
         for (run, rows) in &self.equal {
@@ -271,7 +281,7 @@ impl<'a> Summary<'a> {
     /// Formats a group of payment rows under `title`, for the summary shown before paying. The first `SHOWN`
     /// rows appear in full. For the others, only the row numbers and the addresses of named recipients are
     /// listed.
-    fn rows(&self, list: &List<'_>, title: &str, entries: &[&Entry]) -> Outcome<String> {
+    fn format_rows(&self, list: &List<'_>, title: &str, entries: &[&Entry]) -> Outcome<String> {
         let names = &self.paying.payment.session.names;
         let mut text = String::new();
         let account = |entry: &Entry| {
@@ -287,7 +297,7 @@ impl<'a> Summary<'a> {
         for (entry, amount) in first.iter().zip(amounts) {
             let to = account(entry)?.with_address();
             let line = format!("  row {:<4} {amount:>width$} to {to}  {}", entry.row, briefly(&entry.note));
-            let _ = writeln!(text, "{}{}", line.trim_end(), remark(list, entry));
+            let _ = writeln!(text, "{}{}", line.trim_end(), earlier_record_note(list, entry));
         }
         if !others.is_empty() {
             let _ = writeln!(text, "  and {}", ranges(others.iter().map(|entry| entry.row)));
@@ -304,7 +314,7 @@ impl<'a> Summary<'a> {
 }
 
 /// Returns what a row's line adds about the row's earlier record.
-fn remark(list: &List<'_>, entry: &Entry) -> String {
+fn earlier_record_note(list: &List<'_>, entry: &Entry) -> String {
     let mut remark = String::new();
     if let Some(note) = list.earlier_note(entry) {
         remark += &format!("  (its payment has the note {})", in_quotes(&briefly(note)));
@@ -321,7 +331,7 @@ fn is_due(list: &List<'_>, entry: &Entry) -> bool {
 
 /// Returns the rows of the payment list that the balance in `account` must still cover, because they had not
 /// been executed when that balance was read.
-fn unspent<'a>(list: &'a List<'_>, account: &'a AccountView) -> impl Iterator<Item = &'a Entry> {
+fn unexecuted_rows<'a>(list: &'a List<'_>, account: &'a AccountView) -> impl Iterator<Item = &'a Entry> {
     list.entries
         .iter()
         .filter(|entry| is_due(list, entry) || entry.payment.is_some_and(|key| key.nonce >= account.nonce))
@@ -331,12 +341,12 @@ fn sum<'a>(entries: impl Iterator<Item = &'a Entry>) -> Sums {
     sums(entries.map(|entry| entry.transfer))
 }
 
-fn were(rows: usize) -> String {
+fn format_rows_were(rows: usize) -> String {
     format!("{} {}", count(rows as u64, "row"), if rows == 1 { "was" } else { "were" })
 }
 
 /// Returns the number of each duplicate row, paired with the number of the first identical row.
-fn equal_rows(list: &List<'_>) -> Vec<(usize, usize)> {
+fn duplicate_rows(list: &List<'_>) -> Vec<(usize, usize)> {
     let mut firsts = HashMap::new();
     let pairs =
         list.entries.iter().map(|entry| (entry.row, *firsts.entry(entry.transfer).or_insert(entry.row)));

@@ -9,8 +9,8 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{TIMEOUT, Window, Written, failed, value};
-use crate::commands::bench::load::network::go_on;
+use super::{TIMEOUT, Window, WriteStats, system_failure, written_value};
+use crate::commands::bench::load::network::check_not_interrupted;
 use crate::failure::Outcome;
 
 /// The flow-control window: how many bytes may arrive before they are read.
@@ -18,8 +18,12 @@ const WINDOW_BYTES: u32 = 1 << 20;
 
 /// Sends writes to etcd until the measurement period ends. `shares` gives the number of writes to keep in
 /// flight on each connection.
-pub(super) fn drive(address: SocketAddr, shares: &[u32], window: Window) -> Outcome<Vec<Written>> {
-    let broken = |error: String| failed("etcd", address, error);
+pub(super) fn run_write_load(
+    address: SocketAddr,
+    shares: &[u32],
+    window: Window,
+) -> Outcome<Vec<WriteStats>> {
+    let broken = |error: String| system_failure("etcd", address, error);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| broken(error.to_string()))?;
     runtime.block_on(async {
@@ -28,12 +32,17 @@ pub(super) fn drive(address: SocketAddr, shares: &[u32], window: Window) -> Outc
             let sender = timeout(TIMEOUT, connect(address)).await;
             let sender = sender.unwrap_or_else(|_| Err("no response".to_owned())).map_err(broken)?;
             for _ in 0..*share {
-                writers.spawn(write(sender.clone(), address, put(&format!("synod-bench-{lane}")), window));
+                writers.spawn(write_until_deadline(
+                    sender.clone(),
+                    address,
+                    encode_put_request(&format!("synod-bench-{lane}")),
+                    window,
+                ));
             }
         }
         let mut all = Vec::new();
         while let Some(written) = writers.join_next().await {
-            go_on()?;
+            check_not_interrupted()?;
             all.push(written.expect("a writer does not panic").map_err(broken)?);
         }
         Ok(all)
@@ -52,25 +61,25 @@ async fn connect(address: SocketAddr) -> Result<SendRequest<Bytes>, String> {
 }
 
 /// Writes values sequentially, with one request in flight, until the measurement period ends.
-async fn write(
+async fn write_until_deadline(
     mut sender: SendRequest<Bytes>,
     address: SocketAddr,
     body: Bytes,
     window: Window,
-) -> Result<Written, String> {
+) -> Result<WriteStats, String> {
     tokio::time::sleep_until(window.begun.into()).await;
-    let mut written = Written::default();
+    let mut written = WriteStats::default();
     while Instant::now() < window.to {
         let sent = Instant::now();
         sender = sender.ready().await.map_err(|error| error.to_string())?;
-        let answer = timeout(TIMEOUT, one(&mut sender, address, body.clone())).await;
+        let answer = timeout(TIMEOUT, send_put(&mut sender, address, body.clone())).await;
         answer.unwrap_or_else(|_| Err("no response".to_owned()))?;
-        written.answered(sent, window);
+        written.record_response(sent, window);
     }
     Ok(written)
 }
 
-async fn one(sender: &mut SendRequest<Bytes>, address: SocketAddr, body: Bytes) -> Result<(), String> {
+async fn send_put(sender: &mut SendRequest<Bytes>, address: SocketAddr, body: Bytes) -> Result<(), String> {
     let request = http::Request::post(format!("http://{address}/etcdserverpb.KV/Put"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
@@ -95,9 +104,9 @@ async fn one(sender: &mut SendRequest<Bytes>, address: SocketAddr, body: Bytes) 
 }
 
 /// Encodes a gRPC frame with a `PutRequest` for `key`.
-fn put(key: &str) -> Bytes {
+fn encode_put_request(key: &str) -> Bytes {
     let mut message = Vec::new();
-    for (field, bytes) in [(1_u8, key.as_bytes()), (2, &value())] {
+    for (field, bytes) in [(1_u8, key.as_bytes()), (2, &written_value())] {
         message.push(field << 3 | 2);
         let mut length = bytes.len();
         while length >= 0x80 {
@@ -120,8 +129,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_put_is_a_frame_of_its_key_and_its_value() {
-        let frame = put("ab");
+    fn a_put_request_is_encoded_as_a_grpc_frame_with_its_key_and_value() {
+        let frame = encode_put_request("ab");
         let length = 4 + 3 + 512;
         assert_eq!(&frame[..9], [0, 0, 0, (length >> 8) as u8, length as u8, 0x0a, 2, b'a', b'b']);
         assert_eq!(&frame[9..12], [0x12, 0x80, 0x04]);

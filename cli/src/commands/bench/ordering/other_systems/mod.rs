@@ -57,14 +57,14 @@ struct OtherSystemStep {
 
 /// The latencies and the number of acknowledged writes of one task that writes to etcd or ZooKeeper.
 #[derive(Default)]
-struct Written {
+struct WriteStats {
     times: Vec<Duration>,
     /// The number of payloads acknowledged during the measurement period.
     steady: u64,
 }
 
-impl Written {
-    fn answered(&mut self, sent: Instant, window: Window) {
+impl WriteStats {
+    fn record_response(&mut self, sent: Instant, window: Window) {
         let now = Instant::now();
         self.steady += u64::from((window.from..window.to).contains(&now));
         if sent >= window.from {
@@ -75,7 +75,7 @@ impl Written {
 
 /// A function that puts write load on one system until the measurement period ends. The slice has one entry
 /// per connection: the number of payloads to keep in flight on it.
-type Drive = fn(SocketAddr, &[u32], Window) -> Outcome<Vec<Written>>;
+type Drive = fn(SocketAddr, &[u32], Window) -> Outcome<Vec<WriteStats>>;
 
 impl OtherSystems {
     /// Measures each comparison system whose addresses the user specified.
@@ -86,8 +86,8 @@ impl OtherSystems {
         progress: &Progress,
     ) -> Outcome<Vec<OtherSystemResult>> {
         let all: [(_, &[SocketAddr], Drive); 2] = [
-            ("etcd", &self.etcd, etcd::drive as Drive),
-            ("zookeeper", &self.zookeeper, zookeeper::drive as Drive),
+            ("etcd", &self.etcd, etcd::run_write_load as Drive),
+            ("zookeeper", &self.zookeeper, zookeeper::run_write_load as Drive),
         ];
         let mut results = Vec::new();
         for (name, addresses, drive) in all {
@@ -95,7 +95,7 @@ impl OtherSystems {
             let mut steps = Vec::new();
             for number in in_flight {
                 progress.say(format!("{name}: {number} payloads in flight"));
-                steps.push(step(*first, *number, steady, drive)?);
+                steps.push(run_step(*first, *number, steady, drive)?);
             }
             results.push(OtherSystemResult { name, members: addresses.len(), steps });
         }
@@ -103,7 +103,7 @@ impl OtherSystems {
     }
 }
 
-fn step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> Outcome<OtherSystemStep> {
+fn run_step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> Outcome<OtherSystemStep> {
     let begun = Instant::now() + Duration::from_millis(100);
     let from = begun + (steady / 4).min(Duration::from_secs(2));
     let window = Window { begun, from, to: from + steady };
@@ -119,7 +119,7 @@ fn step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> 
     })
 }
 
-fn failed(name: &str, address: SocketAddr, problem: impl std::fmt::Display) -> Failure {
+fn system_failure(name: &str, address: SocketAddr, problem: impl std::fmt::Display) -> Failure {
     Failure::failed(codes::BENCH, format!("{name} at {address}: {problem}"))
 }
 
@@ -159,7 +159,7 @@ impl OtherSystemResult {
 
 /// Compares each protocol with the better of etcd and ZooKeeper: throughput at the highest load, and latency
 /// at the lowest load.
-pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult]) -> String {
+pub(super) fn format_comparison(orderings: &[OrderingResult], beside: &[OtherSystemResult]) -> String {
     let mut text = String::new();
     let steps = || beside.iter().flat_map(|system| system.steps.iter().map(move |step| (system.name, step)));
     let by_rate = |at: u32| {
@@ -177,7 +177,7 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult])
             best.in_flight, best.committed_per_second
         );
         for ordering in orderings {
-            if let Some(step) = ordering.in_flight(best.in_flight) {
+            if let Some(step) = ordering.step_with_in_flight(best.in_flight) {
                 let ratio = step.committed_per_second / best.committed_per_second.max(f64::MIN_POSITIVE);
                 let _ = write!(text, " {} {ratio:.2}", ordering.protocol);
             }
@@ -193,7 +193,7 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult])
             p50 / 1e3
         );
         for ordering in orderings {
-            if let Some(step) = ordering.in_flight(best.in_flight) {
+            if let Some(step) = ordering.step_with_in_flight(best.in_flight) {
                 let _ = write!(text, " {} {:.2}", ordering.protocol, step.final_after.p50 as f64 / p50);
             }
         }
@@ -203,6 +203,6 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult])
 }
 
 /// Returns the constant value that the benchmark stores with every write to etcd or ZooKeeper.
-fn value() -> [u8; PAYLOAD] {
+fn written_value() -> [u8; PAYLOAD] {
     [b'0'; PAYLOAD]
 }

@@ -9,8 +9,8 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Instant;
 
-use super::{TIMEOUT, Window, Written, failed, value};
-use crate::commands::bench::load::network::go_on;
+use super::{TIMEOUT, Window, WriteStats, system_failure, written_value};
+use crate::commands::bench::load::network::check_not_interrupted;
 use crate::commands::bench::load::step::sleep_until;
 use crate::failure::Outcome;
 
@@ -87,7 +87,7 @@ impl Session {
     }
 
     /// Reads the next response and returns its error code, which is 0 on success.
-    fn answer(&mut self) -> io::Result<i32> {
+    fn read_error_code(&mut self) -> io::Result<i32> {
         let bytes = self.read()?;
         // A response begins with the request's number, the zxid and the error code.
         let code = bytes.get(12..16).and_then(|code| code.try_into().ok());
@@ -95,53 +95,62 @@ impl Session {
     }
 
     fn create(&mut self, path: &str) -> io::Result<()> {
-        let packet = self.request(CREATE).buffer(path.as_bytes()).buffer(&value());
+        let packet = self.request(CREATE).buffer(path.as_bytes()).buffer(&written_value());
         // One ACL entry that gives everybody all permissions, and then flags 0 for a persistent znode.
         self.write(packet.int(1).int(ALL).buffer(b"world").buffer(b"anyone").int(0))?;
-        match self.answer()? {
+        match self.read_error_code()? {
             0 | NODE_EXISTS => Ok(()),
             code => Err(io::Error::other(format!("cannot create {path}: error {code}"))),
         }
     }
 
     fn set(&mut self, path: &str) -> io::Result<()> {
-        let packet = self.request(SET_DATA).buffer(path.as_bytes()).buffer(&value()).int(-1);
+        let packet = self.request(SET_DATA).buffer(path.as_bytes()).buffer(&written_value()).int(-1);
         self.write(packet)
     }
 }
 
 /// Sends writes to ZooKeeper until the measurement period ends. `shares` gives the number of writes to keep
 /// in flight on each connection.
-pub(super) fn drive(address: SocketAddr, shares: &[u32], window: Window) -> Outcome<Vec<Written>> {
+pub(super) fn run_write_load(
+    address: SocketAddr,
+    shares: &[u32],
+    window: Window,
+) -> Outcome<Vec<WriteStats>> {
     std::thread::scope(|scope| {
         let lanes: Vec<_> = shares
             .iter()
             .zip(0_u32..)
-            .map(|(share, lane)| scope.spawn(move || one(address, lane, *share, window)))
+            .map(|(share, lane)| scope.spawn(move || write_on_one_connection(address, lane, *share, window)))
             .collect();
         lanes.into_iter().map(|lane| lane.join().expect("a lane does not panic")).collect()
     })
 }
 
-fn one(address: SocketAddr, lane: u32, share: u32, window: Window) -> Outcome<Written> {
-    let broken = |error: io::Error| failed("zookeeper", address, error);
+fn write_on_one_connection(
+    address: SocketAddr,
+    lane: u32,
+    share: u32,
+    window: Window,
+) -> Outcome<WriteStats> {
+    let broken = |error: io::Error| system_failure("zookeeper", address, error);
     let path = format!("/synod-bench-{lane}");
     let mut session = Session::open(address).map_err(broken)?;
     session.create(&path).map_err(broken)?;
     sleep_until(window.begun)?;
-    let mut written = Written::default();
+    let mut written = WriteStats::default();
     let mut sent = VecDeque::new();
     loop {
-        go_on()?;
+        check_not_interrupted()?;
         while sent.len() < share as usize && Instant::now() < window.to {
             sent.push_back(Instant::now());
             session.set(&path).map_err(broken)?;
         }
         let Some(first) = sent.pop_front() else { return Ok(written) };
-        match session.answer().map_err(broken)? {
-            0 => written.answered(first, window),
+        match session.read_error_code().map_err(broken)? {
+            0 => written.record_response(first, window),
             code => {
-                return Err(failed(
+                return Err(system_failure(
                     "zookeeper",
                     address,
                     format!("the server rejected a write: error {code}"),
@@ -157,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packets_are_jute() {
+    fn packets_use_zookeepers_jute_encoding() {
         let packet = Packet::default().int(1).long(-2).buffer(b"ab");
         assert_eq!(packet.0, [0, 0, 0, 1, 255, 255, 255, 255, 255, 255, 255, 254, 0, 0, 0, 2, b'a', b'b']);
     }
