@@ -18,7 +18,7 @@ use crate::dropped_payments::{self, DroppedPayment};
 use crate::home::Home;
 use crate::node_flags::with_node_flags;
 use crate::output::shown;
-use crate::reach::{lost_port_warning, nat_advice};
+use crate::reachability::{lost_port_warning, nat_advice};
 
 /// The name of the file in which the wallet lists the chain reorganisations that it has already checked for
 /// lost payments, so that it warns about each only once.

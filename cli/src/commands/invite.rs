@@ -28,8 +28,8 @@ use crate::client::local_address::local_url;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::node_start;
-use crate::reach::{lost_port_warning, nat_advice};
-use crate::setup::invited::refuse_testnet;
+use crate::reachability::{lost_port_warning, nat_advice};
+use crate::setup::invitation::refuse_testnet;
 use crate::wallet::password::PasswordSource;
 
 /// The maximum number of the node's own addresses in an invitation code, not counting one extra IPv6 address.

@@ -1,10 +1,10 @@
 //! `synod sim`: runs the deterministic simulator on one seed or many.
 
+mod cpu_clock;
 mod generals;
 mod models;
 mod mutant_names;
 mod play;
-mod processor;
 mod regions;
 mod show;
 #[cfg(feature = "mutants")]
@@ -22,7 +22,7 @@ use synod_consensus::sim::committee::{figures, twins};
 use synod_consensus::sim::{self, Fault, Options, RangeReport, Report, Subject, Timing};
 use synod_node::files;
 
-use self::processor::Clock;
+use self::cpu_clock::Clock;
 use crate::choice::{Choice, one_of, word_of};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};

@@ -1,11 +1,11 @@
 //! Sets up new nodes and networks, for `synod init`, `synod join` and `synod validator`.
 //!
-//! - [`invited`] obtains the genesis for an invitation, and [`checks`] checks a genesis.
+//! - [`invitation`] obtains the genesis for an invitation, and [`checks`] checks a genesis.
 //! - [`state`] carries the accounts and rules of a network that has ended into a new genesis.
 //! - [`nodes`] writes the data directories and configurations, and [`keys`] writes the encrypted keys.
 
 pub(crate) mod checks;
-pub(crate) mod invited;
+pub(crate) mod invitation;
 pub(crate) mod keys;
 pub(crate) mod lost_key;
 pub(crate) mod nodes;

@@ -17,11 +17,11 @@ use synod_testnet::process;
 use synod_testnet::soak::leads;
 use synod_types::genesis::Ordering;
 
+use super::load::closed_loop::{self, TimedTransfer};
 use super::load::connection::Connection;
 use super::load::network::Network;
 use super::load::payers::{Payers, Terms};
 use super::load::step::{check_nodes_agree, fetch_tip_height, sleep_until};
-use super::load::window::{self, TimedTransfer};
 use super::{Figures, Micros, Scratch};
 use crate::choice::attack_parser as kinds;
 use crate::choice::one_of;
@@ -137,7 +137,7 @@ impl Attacks {
             let terms = &terms;
             let shares = payers.keys.chunks(payers.keys.len().div_ceil(loaded.len()));
             let keep = |(url, share)| {
-                scope.spawn(move || window::run_closed_loop(url, share, terms, begun + length))
+                scope.spawn(move || closed_loop::run_closed_loop(url, share, terms, begun + length))
             };
             let windows: Vec<_> = loaded.iter().zip(shares).map(keep).collect();
             if let Some(absent) = absent {

@@ -13,7 +13,7 @@ use crate::context::Context;
 use crate::failure::Outcome;
 use crate::formats::{ago, hash_rate};
 use crate::output::{count, row, shown};
-use crate::reach;
+use crate::reachability;
 use crate::wallet::network::Network;
 
 /// Show the status of the node's chain, peers, mempool and miner
@@ -82,7 +82,7 @@ impl fmt::Display for StatusReport {
         }
         row!(formatter, "  fees     base fee {} gwei", format_gwei(U256::from(status.base_fee)))?;
         row!(formatter, "  peers    {}", status.peers)?;
-        if let Some(reach) = reach::describe_reachability(status) {
+        if let Some(reach) = reachability::describe_reachability(status) {
             row!(formatter, "           {reach}")?;
         }
         let pool = &status.mempool;
@@ -121,10 +121,10 @@ impl fmt::Display for StatusReport {
                 count(status.settled_reversals, "time")
             )?;
         }
-        if let Some(warning) = status.reach.as_ref().and_then(reach::lost_port_warning) {
+        if let Some(warning) = status.reach.as_ref().and_then(reachability::lost_port_warning) {
             row!(formatter, "  WARNING  {warning}")?;
         }
-        if let Some(warning) = reach::connectivity_warning(status) {
+        if let Some(warning) = reachability::connectivity_warning(status) {
             row!(formatter, "  WARNING  {warning}")?;
         }
         write_warnings_and_version(formatter, status)

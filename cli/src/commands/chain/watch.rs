@@ -37,9 +37,9 @@ use self::history::History;
 use self::lines::{Line, Printer};
 use crate::client::checks::CheckFlags;
 use crate::client::{CallError, interrupt};
+use crate::closed_stdout::exit_when_stdout_closes;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::reader::exit_when_stdout_closes;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The number of consecutive polls after which a failure or a lagging node is reported. Both are brief during a

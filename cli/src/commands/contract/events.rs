@@ -15,11 +15,11 @@ use synod_types::{B256, Height};
 
 use super::{ContractSession, ResolvedContract, Target, proxy};
 use crate::client::{CallError, interrupt};
+use crate::closed_stdout::exit_when_stdout_closes;
 use crate::context::{Context, Session};
 use crate::contract::event::selectors;
 use crate::decoder::{Decoder, EventLine, UpgradeTracker};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::reader::exit_when_stdout_closes;
 
 /// The number of recent blocks searched for events by default. The node also scans this many blocks per page
 /// of results.

@@ -9,7 +9,7 @@ use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, NoVote,
 use synod_types::committee::{Quorums, fault_model};
 use synod_types::genesis::Ordering;
 
-use super::{HealthyReport, check_synced_and_ready, concern_failure, folders, now_seconds};
+use super::{HealthyReport, check_synced_and_ready, concern_failure, data_directories, now_seconds};
 use crate::context::{Context, RespondingNode};
 use crate::failure::{Failure, Outcome};
 use crate::members::connections::lasting_disconnection_warnings;
@@ -124,7 +124,7 @@ fn byzantine_members(
             _ => None,
         });
         let staged_attack = || {
-            folders::was_made_byzantine(context, status, &member.name)
+            data_directories::was_made_byzantine(context, status, &member.name)
                 .then(|| " in `synod testnet attack`".to_owned())
         };
         Some((member.name.clone(), proven.or_else(staged_attack)?))

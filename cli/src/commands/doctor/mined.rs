@@ -11,7 +11,7 @@ use crate::context::RespondingNode;
 use crate::dropped_payments;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
-use crate::reach::{ASK_FOR_BLOCKS, left_behind_warning};
+use crate::reachability::{ASK_FOR_BLOCKS, left_behind_warning};
 
 /// The number of target block intervals without a block after which the chain counts as stuck. By chance
 /// alone, only one gap in 22,000 is this long.
@@ -250,7 +250,7 @@ mod tests {
 
     #[test]
     fn dependence_on_a_single_node_and_an_unreachable_peer_port_are_reported() {
-        use crate::reach::{connectivity_warning, describe_reachability};
+        use crate::reachability::{connectivity_warning, describe_reachability};
         let node = |peers, reachable, reached_from| {
             let listen = vec![([0; 4], 30307).into()];
             let reach =

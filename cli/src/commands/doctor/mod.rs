@@ -5,14 +5,14 @@
 //! determines why.
 //!
 //! - [`survey`] queries all known nodes and compares their responses.
-//! - [`folders`] reads evidence from the data directories of the local network.
+//! - [`data_directories`] reads evidence from the data directories of the local network.
 //! - [`mined`] has the checks for proof-of-work networks.
 //! - [`committee`] has the checks for committee networks.
 
 mod cache;
 mod catalogue;
 mod committee;
-mod folders;
+mod data_directories;
 mod mined;
 mod survey;
 
@@ -32,7 +32,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::notices::insert_local_data_directory;
 use crate::output::shown;
-use crate::reach;
+use crate::reachability;
 use crate::wallet::network::{Network, Pin};
 
 /// Diagnose problems with a node or its network, and suggest a fix
@@ -78,16 +78,16 @@ impl Doctor {
         // record.
         let mut answering = context.responding_node().map_err(|failure| {
             let is_local = context.named_nodes().is_ok_and(|named| named.is_empty());
-            folders::fork_of_stopped_node(context, |_| is_local)
+            data_directories::fork_of_stopped_node(context, |_| is_local)
                 .map_or(failure, |fork| concern_failure(&fork))
         })?;
         insert_local_data_directory(&mut answering.status, &answering.node);
         let status = &answering.status;
         let mut warnings: Vec<String> = other_network_warning(context, &answering).into_iter().collect();
         warnings.extend(key_file_warnings(context)?);
-        warnings.extend(reach::connectivity_warning(status).map(str::to_owned));
-        warnings.extend(status.reach.as_ref().and_then(reach::lost_port_warning));
-        let reach = reach::describe_reachability(status);
+        warnings.extend(reachability::connectivity_warning(status).map(str::to_owned));
+        warnings.extend(status.reach.as_ref().and_then(reachability::lost_port_warning));
+        let reach = reachability::describe_reachability(status);
         let names = member_names_by_peer_id(&answering);
         let witnesses = survey::query_all(context, &answering, &names, &mut warnings)?;
         warnings.extend(catalogue::warnings(context, &answering, &witnesses));
@@ -99,7 +99,7 @@ impl Doctor {
         };
         let fork = match network_concerns.iter().find(|concern| concern.code == codes::FORK) {
             Some(reported) => Some(reported.clone()),
-            None => folders::fork_of_stopped_node(context, is_down),
+            None => data_directories::fork_of_stopped_node(context, is_down),
         };
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
@@ -148,7 +148,7 @@ impl Doctor {
                 warnings.extend(mined::reorganisation_warning(status));
                 warnings.extend(mined::dropped_payment_warnings(&answering));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
-                mined::check_not_left_behind(status, crate::reach::lowest_peer_height(&answering.node))
+                mined::check_not_left_behind(status, crate::reachability::lowest_peer_height(&answering.node))
                     .and_then(|()| {
                         mined::check_health(status, now, spacing, mined::recent_block_interval(&answering))
                     })
@@ -258,7 +258,7 @@ fn check_synced_and_ready(status: &StatusView) -> Outcome<()> {
                 "{wait}. If it makes no progress, check its peers, and the MTU of its link (`ping -M do -s 1472 HOST`)"
             )
         } else {
-            format!("{wait}. If it makes no progress, {}", crate::reach::ASK_FOR_BLOCKS)
+            format!("{wait}. If it makes no progress, {}", crate::reachability::ASK_FOR_BLOCKS)
         }));
     }
     // Problems that stop the committee are diagnosed separately.

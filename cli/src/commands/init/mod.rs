@@ -50,7 +50,7 @@ use crate::settings::SettingsOptions;
 use crate::setup::checks::{check, read_genesis_to_join, refuse_mining};
 use crate::setup::nodes::{MadeNode, NodeAddress, Nodes};
 use crate::setup::state::StateFile;
-use crate::setup::{allow_command, invited};
+use crate::setup::{allow_command, invitation};
 use crate::wallet::draft::Wei;
 use crate::wallet::password::PasswordSource;
 
@@ -167,7 +167,7 @@ impl Init {
         let joined = match &self.invitation {
             Some(invitation) => {
                 self.settings.peers.extend(invitation.configured_peers().cloned());
-                Some(invited::genesis(context, invitation, self.genesis.as_deref())?.0)
+                Some(invitation::genesis(context, invitation, self.genesis.as_deref())?.0)
             }
             None => self.genesis.as_deref().map(read_genesis_to_join).transpose()?,
         };
@@ -217,7 +217,7 @@ impl Init {
         drop(progress);
         if let Some(invitation) = &self.invitation {
             for node in &made {
-                invited::save_host_names(context, invitation, node.folder.as_ref());
+                invitation::save_host_names(context, invitation, node.folder.as_ref());
             }
         }
         warnings.splice(0..0, of_nodes);

@@ -32,7 +32,7 @@ use crate::node_start;
 use crate::ownership::keeping_owner;
 use crate::settings::{SettingsOptions, reward_account_from_env};
 use crate::setup::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
-use crate::setup::{checks, invited};
+use crate::setup::{checks, invitation};
 use crate::wallet::keystore::random_secret;
 use crate::wallet::network::{Network, Pin};
 use crate::wallet::password::{Password, PasswordSource};
@@ -98,7 +98,7 @@ impl Join {
             .hint("choose a new data directory, and pass that file with --genesis"));
         }
         let (genesis, height) =
-            invited::genesis(context, &self.invitation, kept.as_deref().or(self.genesis.as_deref()))?;
+            invitation::genesis(context, &self.invitation, kept.as_deref().or(self.genesis.as_deref()))?;
         let password = match kept {
             Some(_) => self.password.ask("the node's key")?,
             None => self.create_data_directory(context, &folder, &genesis)?,
@@ -118,7 +118,7 @@ impl Join {
                 .output
                 .warning(format_args!("the invitation was not saved, and applies only to this run: {error}"));
         }
-        invited::save_host_names(context, &self.invitation, &folder);
+        invitation::save_host_names(context, &self.invitation, &folder);
         config
             .check()
             .and_then(|()| config.check_with(&genesis))

@@ -21,7 +21,7 @@ use crate::client::local_address::local_url;
 use crate::mining::earnings::Earnings;
 use crate::notices::{Notice, Notices, insert_data_directory};
 use crate::output::{Output, count, shell_word};
-use crate::reach::{ASK_FOR_BLOCKS, left_behind_warning, lowest_peer_height};
+use crate::reachability::{ASK_FOR_BLOCKS, left_behind_warning, lowest_peer_height};
 use crate::setup::{allow_command, nodes::CONFIG_FILE};
 use crate::wallet::draft::Wei;
 

@@ -9,7 +9,7 @@ use synod_consensus::sim::mutants::{MUTANTS, Mutant, MutantOutcome, hunt};
 use synod_consensus::sim::{Options, Subject, committee};
 use synod_testnet::simulation::mutants as whole_nodes;
 
-use super::processor::Clock;
+use super::cpu_clock::Clock;
 use super::{simulate, violation_failure};
 use crate::context::Context;
 use crate::failure::Outcome;

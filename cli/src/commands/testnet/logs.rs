@@ -19,9 +19,9 @@ use synod_testnet::process::{last_lines, log_file};
 use super::failure;
 use super::leader::find_node;
 use crate::client::interrupt;
+use crate::closed_stdout;
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::reader;
 
 /// How often to check the files for new lines.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -120,7 +120,7 @@ fn print_line(context: &Context, named: bool, name: &str, line: &str) {
 
 fn follow_logs(nodes: &[Endpoint], context: &Context) {
     interrupt::arm();
-    reader::exit_when_stdout_closes();
+    closed_stdout::exit_when_stdout_closes();
     let mut tails: Vec<Tail> = nodes.iter().map(|node| Tail::at_end(log_file(node))).collect();
     while !interrupt::flag().load(Ordering::Relaxed) {
         for (node, tail) in nodes.iter().zip(&mut tails) {

@@ -12,14 +12,15 @@
 //! - [`payers`], [`holders`]: funded accounts and their transfers, of coins and of a token respectively.
 //! - [`recipients`]: the accounts that make a state large.
 //! - [`step`]: load at a fixed rate for a fixed time, and its results.
-//! - [`busy`]: the CPU time of the nodes' threads during a step.
-//! - [`window`]: load with a fixed number of transfers in flight.
+//! - [`cpu_usage`]: the CPU time of the nodes' threads during a step.
+//! - [`closed_loop`]: load with a fixed number of transfers in flight.
 //!
 //! Soak tests have a separate load generator. A soak must survive killed nodes and record every
 //! acknowledgement, while a benchmark must keep its rate with little processor time.
 
-pub(super) mod busy;
+pub(super) mod closed_loop;
 pub(super) mod connection;
+pub(super) mod cpu_usage;
 pub(super) mod follower;
 pub(super) mod holders;
 pub(super) mod lane;
@@ -29,4 +30,3 @@ pub(super) mod payers;
 pub(super) mod recipients;
 pub(super) mod step;
 pub(super) mod storage_work;
-pub(super) mod window;

@@ -11,8 +11,8 @@ use synod_ledger::log::bench::Percentiles;
 use synod_types::TransactionId;
 
 use super::super::Micros;
-use super::busy::{self, Busy};
 use super::connection::Connection;
+use super::cpu_usage::{self, Busy};
 use super::follower::Follower;
 use super::lane::{self, Item, Sent};
 use super::network::{Network, check_not_interrupted};
@@ -203,12 +203,12 @@ impl Step<'_> {
             sleep_until(from)?;
             let nodes_before = self.network.cpu();
             let load_before = own_cpu_time();
-            threads_before = busy::read(self.network);
+            threads_before = cpu_usage::read(self.network);
             storage_before = storage_work::read(self.network)?;
             sleep_until(to)?;
             let nodes_after = self.network.cpu();
             let load_after = own_cpu_time();
-            threads_after = busy::read(self.network);
+            threads_after = cpu_usage::read(self.network);
             storage_after = storage_work::read(self.network)?;
             let share = |before: Duration, after: Duration| {
                 after.saturating_sub(before).as_secs_f64() / self.steady.as_secs_f64()

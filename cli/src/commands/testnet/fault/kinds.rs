@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::place::parse_clock_offset_ms;
+use super::topology::parse_clock_offset_ms;
 use super::units::{parse_kilobits, parse_milliseconds, parse_percent};
 use crate::choice::word_of;
 

@@ -5,14 +5,14 @@
 //! Faults therefore end on time even if this command is killed.
 //!
 //! - [`kinds`] defines the arguments of each fault.
-//! - [`place`] parses the links and nodes that a fault affects.
+//! - [`topology`] parses the links and nodes that a fault affects.
 //! - [`show`] formats the list of active faults.
 
 mod kinds;
-mod place;
 mod show;
 #[cfg(test)]
 mod tests;
+mod topology;
 mod units;
 
 use std::collections::BTreeSet;
@@ -32,8 +32,8 @@ use self::kinds::{
     Bandwidth, Clock, Corrupt, Crash, Cut, Delay, Disk, Duplicate, Heal, Lasting, Loss, Partition, Pause,
     Reorder, Show, Where,
 };
-use self::place::Topology;
 use self::show::FaultsReport;
+use self::topology::Topology;
 use super::failure;
 use super::leader::{LEADER, leader_number};
 use crate::context::Context;

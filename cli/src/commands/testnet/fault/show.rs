@@ -6,7 +6,7 @@ use std::fmt;
 use serde::Serialize;
 use synod_testnet::proxy::{Answer, Effect, Fault, Rule};
 
-use super::place::Topology;
+use super::topology::Topology;
 
 /// The active faults, printed as text or as JSON.
 #[derive(Debug, Serialize)]

@@ -5,8 +5,8 @@
 use synod_testnet::plan::Link;
 use synod_testnet::proxy::{Answer, Effect, Fault};
 
-use super::place::{Topology, parse_clock_offset_ms};
 use super::show::FaultsReport;
+use super::topology::{Topology, parse_clock_offset_ms};
 
 /// Four nodes, and one that joined later.
 fn topology() -> Topology {

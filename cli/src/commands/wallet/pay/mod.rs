@@ -1,16 +1,16 @@
 //! `synod wallet pay` makes one payment for each row of a CSV file.
 //!
-//! The command reads the file, locks the account, and compares the rows with [`earlier`] payments. It
+//! The command reads the file, locks the account, and compares the rows with [`earlier_payments`]. It
 //! simulates the rows ([`dry_runs`]), shows a [`summary`], and asks for confirmation once. It then decrypts the
-//! key, pays, writes the [`out`] file, and reports the [`results`].
+//! key, pays, writes the [`results_file`], and reports the [`results`].
 //!
 //! A dry run makes the same checks as a real run, but only warns about insufficient funds. It never
 //! overwrites an `--out` file that holds the results of real payments.
 
 mod dry_runs;
-mod earlier;
-mod out;
+mod earlier_payments;
 mod results;
+mod results_file;
 mod summary;
 
 use std::collections::BTreeSet;
@@ -22,8 +22,8 @@ use synod_node::keyfile::AccountKey;
 use synod_types::Address;
 use synod_types::hash::sha256;
 
-use self::out::ResultsFile;
 use self::results::Results;
+use self::results_file::ResultsFile;
 use self::summary::Summary;
 use crate::client::interrupt;
 use crate::context::{Context, Session};

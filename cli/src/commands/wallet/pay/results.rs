@@ -14,7 +14,7 @@ use synod_types::Epoch;
 use synod_types::address::format_address;
 
 use super::Paying;
-use super::earlier::{Skipped, format_row_numbers};
+use super::earlier_payments::{Skipped, format_row_numbers};
 use super::summary::Summary;
 use crate::client::checks::verification_note;
 use crate::failure::{Exit, Failure, Outcome};

@@ -11,7 +11,7 @@ use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 
 use super::Paying;
-use super::earlier::{duplicates_in_other_runs, format_row_numbers, format_runs_that_paid};
+use super::earlier_payments::{duplicates_in_other_runs, format_row_numbers, format_runs_that_paid};
 use super::results::Overview;
 use crate::failure::{Failure, Outcome};
 use crate::output::{briefly, count, in_quotes, quoted};
