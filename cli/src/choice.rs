@@ -41,7 +41,6 @@ pub(crate) fn ordering_parser() -> Choice<Ordering> {
     one_of(Ordering::ALL, Ordering::name)
 }
 
-/// Returns a parser for the name of an EVM fork.
 pub(crate) fn fork_parser() -> Choice<ForkName> {
     one_of(ForkName::ALL, ForkName::name)
 }

@@ -455,7 +455,6 @@ impl Paid {
         if self.check.is_proven() { Self { check: Check::Proven(None), ..self } } else { self }
     }
 
-    /// Replaces the payment's description with `title`.
     pub(crate) fn with_title(self, title: String) -> Self {
         Self { title, ..self }
     }

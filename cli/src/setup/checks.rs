@@ -10,7 +10,6 @@ use synod_types::genesis::Ordering;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 
-/// Reads the genesis of a network to join.
 pub(crate) fn read_genesis_to_join(path: &Path) -> Outcome<Genesis> {
     let refused = |problem: String| Failure::usage(codes::GENESIS, problem);
     let genesis = read_genesis(path, refused)?;

@@ -262,7 +262,6 @@ impl Configured {
         self.nodes.iter().any(|(_, _, keys)| keys.are_fresh())
     }
 
-    /// Returns true if any of the nodes is configured to mine.
     pub(crate) fn any_node_mines(&self) -> bool {
         self.nodes.iter().any(|(_, config, _)| config.mining.enabled)
     }

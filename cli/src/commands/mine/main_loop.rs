@@ -320,7 +320,6 @@ impl<'a> MiningLoop<'a> {
         }
     }
 
-    /// Returns the statistics of the whole mining run.
     pub(super) fn totals(&self) -> Mined {
         let hashes = self.miner.snapshot().total();
         let elapsed = self.begun.elapsed();

@@ -214,7 +214,6 @@ impl Up {
     }
 }
 
-/// Stops the nodes that this command has started.
 fn stop_started_nodes(testnet: &Testnet, started: &Started) -> Outcome<()> {
     if started.started.len() == started.endpoints.nodes.len() {
         return testnet.down(false).map(drop).map_err(failure);

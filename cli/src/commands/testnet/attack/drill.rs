@@ -62,7 +62,6 @@ pub(super) fn run(
     Ok(())
 }
 
-/// Returns the node that is currently the leader.
 fn current_leader(testnet: &Testnet) -> Outcome<Endpoint> {
     let nodes = testnet.endpoints().map_err(failure)?.nodes;
     let ask = |node: &Endpoint| {

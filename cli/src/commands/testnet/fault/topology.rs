@@ -24,7 +24,6 @@ impl Topology {
         Self { nodes, leader: None, links: links.iter().map(|link| (link.from, link.to)).collect() }
     }
 
-    /// Returns true if `links` covers every link of the network.
     pub(super) fn covers_all_links(&self, links: &[(usize, usize)]) -> bool {
         !links.is_empty() && links.len() == self.links.len()
     }
