@@ -8,7 +8,7 @@ use crate::committee::stage::body;
 use crate::committee::{History, MemberIndex, Signatures};
 
 /// Checks that a member echoes only one of two proposals for the same ballot and slot.
-pub fn one_echo_for_each_slot() -> bool {
+pub fn a_member_echoes_only_one_proposal_per_slot() -> bool {
     let mut stage = Stage::new(1);
     for text in ["one", "two"] {
         stage.propose(choice(0, 1, &body(text)), &body(text));
@@ -17,7 +17,7 @@ pub fn one_echo_for_each_slot() -> bool {
 }
 
 /// Checks that a member does not echo a proposal whose payload is missing.
-pub fn echoes_stand_on_bodies() -> bool {
+pub fn a_proposal_without_its_payload_is_not_echoed() -> bool {
     let mut stage = Stage::new(1);
     let vote = stage.pre_prepare(choice(0, 1, &body("one")));
     stage.receive(0, Message::PrePrepare { vote, body: None });
@@ -30,20 +30,20 @@ fn refuses_echoes(stage: &Stage, echoes: Signatures) -> bool {
 }
 
 /// Checks that a PREPARE with fewer echoes than a quorum is rejected.
-pub fn nothing_is_accepted_without_proof() -> bool {
+pub fn a_prepare_without_a_quorum_of_echoes_is_rejected() -> bool {
     let stage = Stage::new(1);
     refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 1))
 }
 
 /// Checks that one member's echo counts only once, even if a proof repeats it three times.
-pub fn one_signer_proves_nothing() -> bool {
+pub fn a_repeated_echo_counts_only_once() -> bool {
     let stage = Stage::new(1);
     let once = stage.signed(Phase::Echo, choice(0, 1, &body("one")), 1);
     refuses_echoes(&stage, Signatures::from_parts(1, vec![once.parts().1[0]; 3]))
 }
 
 /// Checks that three echoes are not a quorum in a committee of six.
-pub fn proofs_of_six_need_four() -> bool {
+pub fn three_echoes_are_not_a_quorum_of_six_members() -> bool {
     let stage = Stage::with_members(6, 1, Limits::default());
     refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 3))
 }
@@ -65,17 +65,17 @@ fn accepted_by(others: &[u8]) -> Stage {
 }
 
 /// Checks that two acceptances do not decide a slot in a committee of four, but three do.
-pub fn f_plus_one_decide_nothing() -> bool {
+pub fn f_plus_one_acceptances_do_not_decide_a_slot() -> bool {
     accepted_by(&[1]).appended.is_empty() && accepted_by(&[1, 2]).appended.len() == 1
 }
 
 /// Checks that the primary sends the commit certificate of a decided slot.
-pub fn the_primary_tells_what_is_decided() -> bool {
+pub fn the_primary_sends_the_commit_certificate() -> bool {
     accepted_by(&[1, 2]).has_sent(|message| matches!(message, Message::Committed(_)))
 }
 
 /// Checks that a NEW-BALLOT is rejected if it proposes a no-op for a slot in which a value was accepted.
-pub fn a_new_primary_cannot_choose() -> bool {
+pub fn a_new_ballot_that_drops_an_accepted_value_is_rejected() -> bool {
     let stage = Stage::new(3);
     let honest = stage.new_ballot(1, &[stage.proof(choice(0, 1, &body("accepted")))]);
     let nothing = vec![stage.pre_prepare(null(1, 1))];
@@ -86,7 +86,7 @@ pub fn a_new_primary_cannot_choose() -> bool {
 
 /// Checks that if promises report two proofs for a slot, the new primary proposes the value from the higher
 /// ballot.
-pub fn the_highest_ballot_wins() -> bool {
+pub fn a_new_leader_proposes_the_value_of_the_highest_ballot() -> bool {
     let mut stage = Stage::new(2);
     let old = choice(0, 1, &body("old"));
     let new = choice(1, 1, &body("new"));
@@ -100,14 +100,14 @@ pub fn the_highest_ballot_wins() -> bool {
 }
 
 /// A promise must be signed by the member that it names.
-pub fn promises_are_signed() -> bool {
+pub fn a_promise_with_the_wrong_signer_is_rejected() -> bool {
     let stage = Stage::new(1);
     let promise = stage.promise(2, 1, Vec::new());
     stage.is_refused(3, Message::Promise(Promise { member: MemberIndex(3), ..promise }))
 }
 
 /// A promise that contains a proof with too few echoes is rejected.
-pub fn forged_proofs_are_not_carried_over() -> bool {
+pub fn a_promise_with_too_few_echoes_is_rejected() -> bool {
     let stage = Stage::new(1);
     let one = choice(0, 1, &body("forged"));
     let forged = Proof { echoes: stage.signed(Phase::Echo, one, 1), ..stage.proof(one) };
@@ -116,7 +116,7 @@ pub fn forged_proofs_are_not_carried_over() -> bool {
 
 /// Checks that a member's PROMISE still reports an accepted proposal after a restart in which the block log
 /// lost the newest finality certificate.
-pub fn a_lost_certificate_loses_no_vote() -> bool {
+pub fn votes_survive_a_restart_that_loses_the_newest_certificate() -> bool {
     let mut stage = Stage::new(1);
     stage.receive(2, Message::Certified(stage.certificate(10)));
     let far = choice(0, 20, &body("far"));
@@ -135,7 +135,7 @@ pub fn a_lost_certificate_loses_no_vote() -> bool {
 
 /// A member that has left a ballot does not vote before the next one begins, even if the next primary already
 /// proposes.
-pub fn nobody_votes_between_ballots() -> bool {
+pub fn a_member_does_not_vote_during_a_ballot_change() -> bool {
     let mut stage = Stage::new(3);
     for member in [0, 2] {
         stage.receive(member, Message::Promise(stage.promise(member, 1, Vec::new())));
@@ -145,7 +145,7 @@ pub fn nobody_votes_between_ballots() -> bool {
 }
 
 /// After a restart, a member is still in the ballot that had begun.
-pub fn a_restart_knows_the_ballot() -> bool {
+pub fn the_current_ballot_survives_a_restart() -> bool {
     let mut stage = Stage::new(3);
     stage.receive(1, Message::NewBallot(stage.new_ballot(1, &[])));
     stage.restart(History::default());
@@ -153,7 +153,7 @@ pub fn a_restart_knows_the_ballot() -> bool {
 }
 
 /// If a primary collects votes but withholds the commit certificate, members send their votes to everyone.
-pub fn a_silent_collector_is_passed_over() -> bool {
+pub fn votes_are_broadcast_if_the_primary_withholds_the_certificate() -> bool {
     let mut stage = Stage::new(1);
     let one = choice(0, 1, &body("one"));
     stage.propose(one, &body("one"));
@@ -163,7 +163,7 @@ pub fn a_silent_collector_is_passed_over() -> bool {
 }
 
 /// Checks that a member joins a ballot change once f + 1 members (two of four) have requested it.
-pub fn f_plus_one_take_one_along() -> bool {
+pub fn a_member_joins_a_ballot_change_requested_by_f_plus_one() -> bool {
     let mut stage = Stage::new(0);
     for member in [2, 3] {
         stage.receive(member, Message::Promise(stage.promise(member, 3, Vec::new())));
@@ -174,7 +174,7 @@ pub fn f_plus_one_take_one_along() -> bool {
 
 /// Checks that a member that is the only one to move to the next ballot waits there for a quorum, instead of
 /// timing out and requesting yet another ballot.
-pub fn a_lone_wish_goes_no_further() -> bool {
+pub fn a_member_alone_in_a_ballot_change_waits_for_a_quorum() -> bool {
     let mut stage = Stage::new(2);
     for member in [0, 3] {
         stage.receive(member, Message::Complaint(crate::bpcon::Ballot(0)));
@@ -184,7 +184,7 @@ pub fn a_lone_wish_goes_no_further() -> bool {
 }
 
 /// A member that still votes in an old ballot is sent the NEW-BALLOT of the current one.
-pub fn whoever_is_behind_is_shown_the_ballot() -> bool {
+pub fn a_member_in_an_old_ballot_is_sent_the_new_ballot() -> bool {
     let mut stage = Stage::new(3);
     stage.receive(1, Message::NewBallot(stage.new_ballot(1, &[])));
     stage.take_sent();
@@ -194,7 +194,7 @@ pub fn whoever_is_behind_is_shown_the_ballot() -> bool {
 
 /// Checks that an idle member requests a new primary if, and only if, its last executed block gets no
 /// finality certificate. Covers both an ordinary block and the last block of an epoch.
-pub fn a_ballot_without_certificates_is_left() -> bool {
+pub fn a_missing_finality_certificate_triggers_a_ballot_change() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
         let mut stage = Stage::new(1);
         let one = choice(0, 1, &body("one"));
@@ -208,7 +208,7 @@ pub fn a_ballot_without_certificates_is_left() -> bool {
 }
 
 /// Checks that an unacknowledged vote is retransmitted.
-pub fn what_is_pending_is_said_again() -> bool {
+pub fn an_unacknowledged_vote_is_retransmitted() -> bool {
     let mut stage = Stage::new(1);
     stage.propose(choice(0, 1, &body("one")), &body("one"));
     stage.take_sent();
@@ -218,7 +218,7 @@ pub fn what_is_pending_is_said_again() -> bool {
 
 /// Checks that a primary that restarts from a compacted journal proposes in the first free slot of its
 /// ballot, even if it echoed a higher slot in an earlier ballot.
-pub fn a_restart_leaves_no_gap() -> bool {
+pub fn a_restarted_primary_proposes_in_the_first_free_slot() -> bool {
     let mut stage = Stage::with(1, Limits { journal_bytes: 1, ..Limits::default() });
     stage.propose(choice(0, 3, &body("three")), &body("three"));
     for member in [2, 3] {

@@ -12,7 +12,7 @@ use crate::epaxos::stage::{Members, Stage, ballot, payload, reach, value};
 use crate::epaxos::{Quorums, Vertex};
 
 /// Checks that promising a recovery ballot does not change the ballot in which a value was accepted (EPX-5).
-pub fn what_was_accepted_keeps_its_ballot() -> bool {
+pub fn a_recovery_promise_keeps_the_accepted_ballot() -> bool {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
     let one = body("one");
@@ -27,7 +27,7 @@ pub fn what_was_accepted_keeps_its_ballot() -> bool {
 }
 
 /// Checks that an ACCEPT does not overwrite the stored initial proposal of an instance (EPX-5).
-pub fn what_was_proposed_stays() -> bool {
+pub fn an_accept_does_not_overwrite_the_initial_proposal() -> bool {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
     let one = body("one");
@@ -37,7 +37,7 @@ pub fn what_was_proposed_stays() -> bool {
 }
 
 /// Checks that three of five members, although a classic quorum, cannot commit on the fast path (EPX-6).
-pub fn a_quorum_does_not_commit_at_once() -> bool {
+pub fn a_classic_quorum_cannot_commit_on_the_fast_path() -> bool {
     let mut stage = Stage::with(5, 0);
     stage.offer_payload(&body("one"));
     for member in [1, 2] {
@@ -48,7 +48,7 @@ pub fn a_quorum_does_not_commit_at_once() -> bool {
 
 /// Checks that the fast path requires the responses to match the coordinator's proposal, not only each other
 /// (EPX-6).
-pub fn answers_are_compared_with_the_proposal() -> bool {
+pub fn the_fast_path_requires_responses_that_match_the_proposal() -> bool {
     let mut stage = Stage::with(3, 0);
     stage.offer_payload(&body("one"));
     stage.receive(1, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0, 1, 0]) });
@@ -57,7 +57,7 @@ pub fn answers_are_compared_with_the_proposal() -> bool {
 
 /// Checks that a member does not report an executed and garbage-collected instance as unknown during recovery
 /// (EPX-11).
-pub fn a_covered_instance_is_not_unknown() -> bool {
+pub fn a_garbage_collected_instance_is_not_reported_as_unknown() -> bool {
     let mut all = Members::new(3);
     all.0[0].offer_payload(&body("one"));
     all.exchange_messages(|_, to, _| to != 2);
@@ -75,7 +75,7 @@ fn pre_accepted_state(deps: Vec<u64>) -> State {
 
 /// Checks that recovery does not adopt a pre-accepted value whose dependencies differ from the initial
 /// proposal (EPX-20).
-pub fn what_one_member_added_is_not_adopted() -> bool {
+pub fn recovery_does_not_adopt_a_value_with_changed_dependencies() -> bool {
     let reports = BTreeMap::from([
         (MemberIndex(1), pre_accepted_state(vec![0, 0, 4])),
         (MemberIndex(2), State::default()),
@@ -85,7 +85,7 @@ pub fn what_one_member_added_is_not_adopted() -> bool {
 
 /// Checks that recovery rules out a fast-path commit if the coordinator itself reports the instance as only
 /// pre-accepted (EPX-20).
-pub fn a_coordinator_that_reports_did_not_commit() -> bool {
+pub fn a_pre_accepted_coordinator_rules_out_a_fast_commit() -> bool {
     let reports = [0, 1].map(|member| (MemberIndex(member), pre_accepted_state(vec![0; 3])));
     decide_recovery(payload(1, 0), &reports.into(), Quorums::new(3, 1))
         == RecoveryDecision::Accept(Value::nop(3))
@@ -93,7 +93,7 @@ pub fn a_coordinator_that_reports_did_not_commit() -> bool {
 
 /// Checks that a cut (a batch of instances to execute) never includes an instance without its dependencies
 /// (EPX-32).
-pub fn a_cut_depends_on_nothing_above_it() -> bool {
+pub fn a_cut_includes_the_dependencies_of_its_instances() -> bool {
     let at = Vertex { number: 1, member: MemberIndex(0) };
     let from = reach(vec![0, 0]);
     let deps = reach(vec![0, 1]);

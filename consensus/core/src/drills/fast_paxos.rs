@@ -9,7 +9,7 @@ use crate::fast_paxos::messages::Message;
 use crate::fast_paxos::stage::{Stage, ballot, classic, fast};
 
 /// FPX-1: in a fast round of three members, all three must vote for the same value.
-pub fn two_of_three_decide_nothing() -> bool {
+pub fn two_of_three_votes_do_not_decide_a_fast_round() -> bool {
     let mut stage = Stage::with(3, 1);
     let first = ballot(1, 0);
     let one = body("one");
@@ -22,7 +22,7 @@ pub fn two_of_three_decide_nothing() -> bool {
 }
 
 /// Checks that a new leader opens fast rounds only above the slots that the promises report (FPX-3).
-pub fn only_what_nobody_reports_is_open() -> bool {
+pub fn fast_rounds_open_only_above_the_reported_slots() -> bool {
     let mut stage = Stage::new(0);
     stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
     let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &body("one"))]), (2, Vec::new())]);
@@ -30,7 +30,7 @@ pub fn only_what_nobody_reports_is_open() -> bool {
 }
 
 /// Checks that a member votes at most once in each round of a slot (FPX-4).
-pub fn one_vote_for_each_round() -> bool {
+pub fn a_member_votes_at_most_once_per_round() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
     stage.follow(first);
@@ -42,7 +42,7 @@ pub fn one_vote_for_each_round() -> bool {
 
 /// Checks that recovery picks a value with two of three reported votes, because the fourth member's vote may
 /// have chosen that value (FPX-5).
-pub fn what_may_be_chosen_is_proposed_again() -> bool {
+pub fn recovery_picks_the_value_that_may_have_been_chosen() -> bool {
     let first = ballot(1, 0);
     let one = body("one");
     let other = body("other");
@@ -51,7 +51,7 @@ pub fn what_may_be_chosen_is_proposed_again() -> bool {
 }
 
 /// Checks that votes from a fast round and a classic round do not add up to a quorum (FPX-6).
-pub fn rounds_do_not_add_up() -> bool {
+pub fn fast_and_classic_votes_do_not_form_one_quorum() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
     let one = body("one");
@@ -65,7 +65,7 @@ pub fn rounds_do_not_add_up() -> bool {
 /// Checks that after a collision, a member waits for the votes of all four members before it picks a value
 /// (uncoordinated recovery, FPX-8). Three votes are not enough, because members that saw different sets of
 /// three could pick different values.
-pub fn members_pick_from_all_votes() -> bool {
+pub fn uncoordinated_recovery_waits_for_all_votes() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
     stage.receive(0, Message::AnyUncoordinated { ballot: first, from: Slot(1) });
@@ -83,7 +83,7 @@ pub fn members_pick_from_all_votes() -> bool {
 /// Checks how a member responds when the leader proposes a no-op to fill a stalled slot (FPX-12). The member
 /// must vote for the no-op if it lacks the transaction batch proposed for that slot, and for the batch if it
 /// has it.
-pub fn the_no_op_replaces_a_missing_payload() -> bool {
+pub fn a_member_votes_for_the_no_op_only_if_it_lacks_the_payload() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
     let lost = body("lost");

@@ -7,7 +7,7 @@
 pub mod bpcon;
 pub mod epaxos;
 pub mod fast_paxos;
-pub mod pace;
 pub mod paxos;
 pub mod pbft;
+pub mod timing;
 pub mod zab;

@@ -19,7 +19,7 @@ fn leader_with_reported_votes(accepted: Vec<Vote>) -> Stage {
 }
 
 /// Checks that a member does not reuse a ballot after a restart (MPX-1).
-pub fn no_ballot_is_used_twice() -> bool {
+pub fn a_ballot_is_not_reused_after_a_restart() -> bool {
     let mut stage = Stage::new(0);
     stage.prepare([1].into_iter());
     let first = stage.last_prepare_ballot();
@@ -31,7 +31,7 @@ pub fn no_ballot_is_used_twice() -> bool {
 
 /// Checks that if a member learns of a chosen slot before it receives the proposal, it delivers the slot when
 /// the proposal brings the payload (MPX-8).
-pub fn a_body_that_comes_with_its_proposal_is_delivered() -> bool {
+pub fn a_chosen_slot_is_delivered_when_its_late_proposal_arrives() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     stage.receive(2, Message::Chosen { slot: Slot(1), digest: Some(payload.digest()) });
@@ -41,7 +41,7 @@ pub fn a_body_that_comes_with_its_proposal_is_delivered() -> bool {
 }
 
 /// Checks that accepting a proposal raises the promised ballot, so that lower ballots are rejected (MPX-2).
-pub fn the_promise_rises_on_accept() -> bool {
+pub fn accepting_a_proposal_raises_the_promised_ballot() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     stage.receive(2, Message::Accept { vote: vote(2, 2, 1, &payload), body: Some(payload.clone()) });
@@ -52,7 +52,7 @@ pub fn the_promise_rises_on_accept() -> bool {
 }
 
 /// Checks that a promise reports all accepted values, even if it needs several parts (MPX-3).
-pub fn a_promise_reports_everything() -> bool {
+pub fn a_promise_reports_all_accepted_values() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     for slot in 1..=5 {
@@ -68,7 +68,7 @@ pub fn a_promise_reports_everything() -> bool {
 
 /// Checks that a phase 1 promise includes a finality certificate in place of the log slots that its sender
 /// has pruned (MPX-4).
-pub fn trimming_is_told() -> bool {
+pub fn a_promise_includes_a_certificate_for_pruned_slots() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     for slot in 1..=3 {
@@ -81,7 +81,7 @@ pub fn trimming_is_told() -> bool {
 }
 
 /// Checks that a new leader proposes the reported value with the highest ballot (MPX-5).
-pub fn the_highest_ballot_wins() -> bool {
+pub fn a_new_leader_proposes_the_value_of_the_highest_ballot() -> bool {
     let mut stage = Stage::with(5, 0, Limits::default());
     stage.receive(1, Message::Heartbeat { ballot: ballot(5, 1) });
     let old = vote(1, 1, 1, &body("old"));
@@ -92,7 +92,7 @@ pub fn the_highest_ballot_wins() -> bool {
 }
 
 /// Checks that a new leader fills gaps between the reported slots with no-ops (MPX-5).
-pub fn gaps_are_filled() -> bool {
+pub fn a_new_leader_fills_gaps_with_no_ops() -> bool {
     let stage = leader_with_reported_votes(vec![vote(1, 1, 2, &body("two"))]);
     let is_noop = |message: &Message| matches!(message, Message::Accept { vote, .. } if vote.slot == Slot(1) && vote.digest.is_none());
     stage.has_sent(is_noop)
@@ -100,7 +100,7 @@ pub fn gaps_are_filled() -> bool {
 
 /// Checks that a new leader starts again with a higher ballot if it cannot obtain a transaction batch that an
 /// acceptor reported in phase 1 (MPX-5).
-pub fn a_lost_body_stops_no_leader() -> bool {
+pub fn a_leader_retries_phase_1_if_a_reported_payload_is_unavailable() -> bool {
     let mut stage = leader_with_reported_votes(vec![vote(1, 1, 1, &body("lost"))]);
     let Some(first) = stage.last_prepare_ballot() else { return false };
     for _ in 0..4 {
@@ -112,7 +112,7 @@ pub fn a_lost_body_stops_no_leader() -> bool {
 
 /// MPX-6: two of five members vote in the new ballot, and two others in an older one. Votes of different
 /// ballots do not add up to a quorum.
-pub fn votes_of_two_ballots_do_not_add_up() -> bool {
+pub fn votes_of_different_ballots_do_not_form_one_quorum() -> bool {
     let mut stage = Stage::with(5, 0, Limits::default());
     let payload = body("one");
     let old = vote(1, 1, 1, &payload);
@@ -127,7 +127,7 @@ pub fn votes_of_two_ballots_do_not_add_up() -> bool {
 
 /// Checks that a value reported in phase 1 is not delivered before a quorum accepts it in the new ballot
 /// (MPX-6).
-pub fn a_recovered_value_is_not_chosen_yet() -> bool {
+pub fn a_recovered_value_is_not_delivered_before_a_quorum_accepts_it() -> bool {
     let payload = body("one");
     let mut stage = leader_with_reported_votes(vec![vote(1, 1, 1, &payload)]);
     stage.receive(1, Message::Body(payload));
@@ -135,7 +135,7 @@ pub fn a_recovered_value_is_not_chosen_yet() -> bool {
 }
 
 /// Checks that a commit index applies only to values accepted in the same ballot (MPX-7).
-pub fn an_index_counts_within_its_ballot() -> bool {
+pub fn a_commit_index_applies_only_to_values_of_its_ballot() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("old");
     stage.receive(0, Message::Accept { vote: vote(1, 0, 1, &payload), body: Some(payload) });
@@ -145,7 +145,7 @@ pub fn an_index_counts_within_its_ballot() -> bool {
 
 /// Checks that log slots decided after the last block of a committee epoch are not passed to the ledger
 /// (MPX-10).
-pub fn slots_after_the_last_are_void() -> bool {
+pub fn slots_after_an_epochs_last_block_are_not_delivered() -> bool {
     let mut stage = Stage::new(1);
     stage.receive(0, Message::Chosen { slot: Slot(1), digest: None });
     let position = Position { epoch: Epoch(0), slot: Slot(1) };
@@ -156,7 +156,7 @@ pub fn slots_after_the_last_are_void() -> bool {
 
 /// Checks that a member that receives no messages never starts phase 1, and so cannot depose the leader
 /// (MPX-12).
-pub fn a_deaf_member_deposes_nobody() -> bool {
+pub fn a_member_that_receives_nothing_never_starts_phase_1() -> bool {
     let mut stage = Stage::new(2);
     stage.advance_ms(30_000);
     stage.last_prepare_ballot().is_none()

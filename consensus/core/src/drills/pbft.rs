@@ -24,7 +24,7 @@ pub fn quorums_share_an_honest_member() -> bool {
 }
 
 /// A repeated signature counts only once.
-pub fn one_signer_is_no_quorum() -> bool {
+pub fn a_repeated_signature_counts_only_once() -> bool {
     let (committee, signers) = committee::<Pbft>(4);
     let signed: BTreeMap<_, _> = [sign(&committee, &signers[0], &[7])].into();
     let signature = Signatures::new(&signed).parts().1[0];
@@ -50,22 +50,22 @@ fn read_height_with(third: Stand) -> Option<Height> {
 const STAND: Stand = Stand { epoch: Epoch(0), votes: true, height: Height(5) };
 
 /// Checks that a linearisable read waits for a quorum of responses, and uses the highest height among them.
-pub fn reads_hear_a_quorum() -> bool {
+pub fn a_linearisable_read_waits_for_a_quorum() -> bool {
     read_height_with(STAND) == Some(Height(5))
 }
 
 /// Checks that a linearisable read ignores a non-voting member, which may have forgotten what it signed.
-pub fn reads_hear_only_those_who_vote() -> bool {
+pub fn a_linearisable_read_ignores_non_voting_members() -> bool {
     read_height_with(Stand { votes: false, height: Height(0), ..STAND }).is_none()
 }
 
 /// Checks that a linearisable read ignores responses from another epoch.
-pub fn reads_hear_only_their_own_epoch() -> bool {
+pub fn a_linearisable_read_ignores_responses_from_other_epochs() -> bool {
     read_height_with(Stand { epoch: Epoch(1), height: Height(0), ..STAND }).is_none()
 }
 
 /// A signature from one epoch is invalid in the next.
-pub fn epochs_are_told_apart() -> bool {
+pub fn a_signature_is_invalid_in_another_epoch() -> bool {
     let (committee, signers) = committee::<Pbft>(4);
     let mut record = committee.record().clone();
     record.epoch = Epoch(1);
@@ -75,7 +75,7 @@ pub fn epochs_are_told_apart() -> bool {
 }
 
 /// A member votes for only one of two proposals for the same view and slot.
-pub fn one_proposal_for_each_slot() -> bool {
+pub fn a_member_votes_for_only_one_proposal_per_slot() -> bool {
     let mut stage = Stage::new(1);
     for text in ["one", "two"] {
         stage.propose(choice(0, 1, &body(text)), body(text));
@@ -85,7 +85,7 @@ pub fn one_proposal_for_each_slot() -> bool {
 
 /// Checks that a proposal too far ahead of the last stable checkpoint is buffered, and gets a vote once a
 /// newer checkpoint arrives.
-pub fn proposals_above_the_window_wait() -> bool {
+pub fn proposals_above_the_window_are_buffered_until_a_checkpoint() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("far");
     let far = choice(0, 20, &payload);
@@ -96,7 +96,7 @@ pub fn proposals_above_the_window_wait() -> bool {
 
 /// Checks that a member's memory stays bounded while its ledger lags, because it discards log slots far below
 /// the newest finality certificate.
-pub fn a_laggard_keeps_little() -> bool {
+pub fn a_lagging_member_keeps_a_bounded_number_of_slots() -> bool {
     let mut stage = Stage::new(1);
     for slot in 1..=60 {
         let payload = body(&slot.to_string());
@@ -111,7 +111,7 @@ pub fn a_laggard_keeps_little() -> bool {
 }
 
 /// Checks that if a slot has two prepared certificates, the new view proposes the value from the higher view.
-pub fn highest_view_wins() -> bool {
+pub fn a_new_view_proposes_the_value_of_the_highest_view() -> bool {
     let mut stage = Stage::new(2);
     let old = body("old");
     let new = body("new");
@@ -126,7 +126,7 @@ pub fn highest_view_wins() -> bool {
 }
 
 /// Checks that a member moves directly to a higher view once f + 1 members (two of four) have requested it.
-pub fn f_plus_one_take_one_along() -> bool {
+pub fn a_member_joins_a_view_change_requested_by_f_plus_one() -> bool {
     let mut stage = Stage::new(0);
     for member in [2, 3] {
         stage.receive(member, Message::ViewChange(stage.change(member, 3, Vec::new())));
@@ -136,7 +136,7 @@ pub fn f_plus_one_take_one_along() -> bool {
 }
 
 /// Members complain about a primary that keeps deciding slots but leaves one transaction out.
-pub fn censors_are_left() -> bool {
+pub fn members_complain_about_a_censoring_primary() -> bool {
     let mut stage = Stage::new(1);
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
     for slot in 1..=12 {
@@ -147,7 +147,7 @@ pub fn censors_are_left() -> bool {
 }
 
 /// However many views fail, the timeout stays below its cap.
-pub fn back_off_is_capped() -> bool {
+pub fn the_view_timeout_stays_below_its_cap() -> bool {
     let mut stage = Stage::with(0, Limits { timeout_cap_ms: 3_200, ..Limits::default() });
     for view in 1..=20 {
         for member in [2, 3] {
@@ -159,7 +159,7 @@ pub fn back_off_is_capped() -> bool {
 
 /// A member that has left a view does not vote before the next one begins, even if the next primary already
 /// proposes.
-pub fn nobody_votes_between_views() -> bool {
+pub fn a_member_does_not_vote_during_a_view_change() -> bool {
     let mut stage = Stage::new(3);
     for member in [0, 2] {
         stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
@@ -170,7 +170,7 @@ pub fn nobody_votes_between_views() -> bool {
 }
 
 /// A view change that contains a certificate with too few prepares is rejected.
-pub fn forged_certificates_are_refused() -> bool {
+pub fn a_view_change_with_too_few_prepares_is_rejected() -> bool {
     let stage = Stage::new(1);
     let mut forged = stage.prepared(choice(0, 1, &body("forged")));
     let (_, signatures) = forged.prepares.parts();
@@ -180,7 +180,7 @@ pub fn forged_certificates_are_refused() -> bool {
 
 /// Checks that a member that restarts with an old checkpoint in its block log still reports a value that it
 /// prepared far above that checkpoint.
-pub fn a_lost_certificate_loses_no_vote() -> bool {
+pub fn votes_survive_a_restart_that_loses_the_newest_certificate() -> bool {
     let mut stage = Stage::new(1);
     stage.receive(2, Message::Certified(stage.certificate(10)));
     let far = choice(0, 20, &body("far"));
@@ -209,7 +209,7 @@ fn new_view_with_prepared(prepared: Option<Choice>) -> Message {
 
 /// Checks that a member that restarts from a compacted vote journal still knows the proposals in its view's
 /// NEW-VIEW, and rejects a conflicting proposal.
-pub fn a_restart_keeps_what_a_view_proposes() -> bool {
+pub fn the_proposals_of_a_new_view_survive_a_restart() -> bool {
     let mut stage = Stage::with(3, Limits { journal_bytes: 1, ..Limits::default() });
     stage.propose(choice(0, 1, &body("first")), body("first"));
     stage.receive(1, new_view_with_prepared(Some(choice(0, 1, &body("carried over")))));
@@ -220,7 +220,7 @@ pub fn a_restart_keeps_what_a_view_proposes() -> bool {
 }
 
 /// Checks that a NEW-VIEW is rejected if it proposes a null request for a slot in which a value was prepared.
-pub fn new_views_follow_from_their_view_changes() -> bool {
+pub fn a_new_view_that_drops_a_prepared_value_is_rejected() -> bool {
     let stage = Stage::new(3);
     let Message::NewView(honest) = new_view_with_prepared(Some(choice(0, 1, &body("prepared")))) else {
         return false;
@@ -232,7 +232,7 @@ pub fn new_views_follow_from_their_view_changes() -> bool {
 }
 
 /// After a restart, a member is still in the view that had begun.
-pub fn a_restart_knows_the_view() -> bool {
+pub fn the_current_view_survives_a_restart() -> bool {
     let mut stage = Stage::new(3);
     stage.receive(1, new_view_with_prepared(None));
     stage.restart(History::default());
@@ -240,7 +240,7 @@ pub fn a_restart_knows_the_view() -> bool {
 }
 
 /// Checks that an unacknowledged vote is retransmitted at a bounded rate.
-pub fn what_is_pending_is_said_again() -> bool {
+pub fn an_unacknowledged_vote_is_retransmitted() -> bool {
     let mut stage = Stage::new(1);
     stage.propose(choice(0, 1, &body("one")), body("one"));
     stage.take_sent();
@@ -251,7 +251,7 @@ pub fn what_is_pending_is_said_again() -> bool {
 
 /// Checks that a member enters a new view even if it lacks a transaction batch that the NEW-VIEW proposes,
 /// and that it requests the batch.
-pub fn a_missing_body_holds_no_view_up() -> bool {
+pub fn a_missing_payload_does_not_block_a_new_view() -> bool {
     let mut stage = Stage::new(3);
     stage.receive(1, new_view_with_prepared(Some(choice(0, 1, &body("missing")))));
     let is_asked_for = stage.has_sent(|message| matches!(message, Message::AskBody { .. }));
@@ -259,7 +259,7 @@ pub fn a_missing_body_holds_no_view_up() -> bool {
 }
 
 /// A slot that is executed but not certified is voted for again in the next view, and is not executed again.
-pub fn what_is_executed_is_voted_for_again() -> bool {
+pub fn an_uncertified_slot_gets_a_new_vote_but_is_not_executed_again() -> bool {
     let mut stage = Stage::new(3);
     execute(&mut stage, choice(0, 1, &body("one")), body("one"), [0, 1, 2]);
     let again = choice(1, 1, &body("one"));
@@ -284,7 +284,7 @@ fn execute(stage: &mut Stage, choice: Choice, payload: Payload, voters: [u8; 3])
 
 /// Checks that a member keeps the transaction batch of an executed block that is not final yet, even across a
 /// journal compaction and a restart. Other members may still need to fetch the batch.
-pub fn the_last_copy_of_a_body_is_kept() -> bool {
+pub fn the_payload_of_a_non_final_block_survives_compaction() -> bool {
     let mut stage = Stage::with(1, Limits { journal_bytes: 1, ..Limits::default() });
     let payload = body("one");
     execute(&mut stage, choice(0, 1, &payload), payload.clone(), [0, 2, 3]);
@@ -298,7 +298,7 @@ pub fn the_last_copy_of_a_body_is_kept() -> bool {
 
 /// Checks that a payload dropped by journal compaction is journalled again on the next vote for it. This
 /// happens when a Byzantine primary proposes a decided payload again.
-pub fn a_body_left_out_is_written_again() -> bool {
+pub fn a_compacted_payload_is_journalled_again_on_the_next_vote() -> bool {
     let mut bodies = Bodies::default();
     let payload = body("one");
     let waited = bodies.hold(payload.clone(), Slot(1));
@@ -317,7 +317,7 @@ pub fn a_body_left_out_is_written_again() -> bool {
 
 /// Checks that if the COMMITs arrive before the proposal, the slot is executed when the proposal brings the
 /// payload (PBFT-10).
-pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
+pub fn a_committed_slot_is_executed_when_its_late_proposal_arrives() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     let one = choice(0, 1, &payload);
@@ -332,7 +332,7 @@ pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
 /// Checks that a primary does not overlook transactions that arrive while the mempool is building a batch. If
 /// the mempool reports its pending bytes during that time, the primary must not subtract the batch's size
 /// from the new figure.
-pub fn a_word_of_the_pool_stands() -> bool {
+pub fn transactions_that_arrive_while_a_batch_is_built_are_not_overlooked() -> bool {
     let mut stage = Stage::new(0);
     let payload = body("one");
     let oldest_since = Some(stage.now);
@@ -349,7 +349,7 @@ pub fn a_word_of_the_pool_stands() -> bool {
 
 /// Checks that a member that is the only one to move to the next view waits there for a quorum, instead of
 /// timing out and requesting yet another view.
-pub fn a_lone_wish_goes_no_further() -> bool {
+pub fn a_member_alone_in_a_view_change_waits_for_a_quorum() -> bool {
     let mut stage = Stage::new(2);
     for member in [0, 3] {
         stage.receive(member, Message::Complaint(View(0)));
@@ -359,7 +359,7 @@ pub fn a_lone_wish_goes_no_further() -> bool {
 }
 
 /// A member that still votes in an old view is sent the NEW-VIEW of the current one.
-pub fn whoever_is_behind_is_shown_the_view() -> bool {
+pub fn a_member_in_an_old_view_is_sent_the_new_view() -> bool {
     let mut stage = Stage::new(3);
     stage.receive(1, new_view_with_prepared(None));
     stage.take_sent();
@@ -368,14 +368,14 @@ pub fn whoever_is_behind_is_shown_the_view() -> bool {
 }
 
 /// A vote with another member's signature is rejected.
-pub fn votes_are_signed() -> bool {
+pub fn a_vote_with_the_wrong_signer_is_rejected() -> bool {
     let stage = Stage::new(1);
     let vote = stage.vote(2, Phase::Commit, choice(0, 1, &body("one")));
     stage.is_refused(3, Message::Commit(Vote { member: MemberIndex(3), ..vote }))
 }
 
 /// A primary with nothing to propose is not replaced.
-pub fn lulls_are_excused() -> bool {
+pub fn an_idle_primary_is_not_replaced() -> bool {
     let mut stage = Stage::new(1);
     stage.advance_ms(10_000);
     !stage.has_sent(|message| matches!(message, Message::Complaint(_)))
@@ -383,7 +383,7 @@ pub fn lulls_are_excused() -> bool {
 
 /// Checks that an idle member requests a view change if, and only if, its last executed block gets no
 /// finality certificate. Covers both an ordinary block and the last block of an epoch.
-pub fn a_view_without_certificates_is_left() -> bool {
+pub fn a_missing_finality_certificate_triggers_a_view_change() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
         let mut stage = Stage::new(1);
         execute(&mut stage, choice(0, 1, &body("one")), body("one"), [0, 2, 3]);
@@ -394,7 +394,7 @@ pub fn a_view_without_certificates_is_left() -> bool {
 }
 
 /// A committed block in the current view resets the timeout to its base.
-pub fn progress_ends_the_back_off() -> bool {
+pub fn a_committed_block_resets_the_timeout() -> bool {
     let mut stage = Stage::new(3);
     for member in [0, 2] {
         stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
@@ -407,7 +407,7 @@ pub fn progress_ends_the_back_off() -> bool {
 
 /// Checks that votes for log slots far ahead of the last stable checkpoint are dropped before their
 /// signatures are verified.
-pub fn what_comes_to_nothing_costs_nothing() -> bool {
+pub fn votes_far_ahead_are_dropped_before_signature_verification() -> bool {
     let mut stage = Stage::new(1);
     let far = Message::Commit(stage.vote(2, Phase::Commit, choice(0, 1_000_000, &body("far"))));
     stage.receive_if_awaited(2, far);
@@ -416,7 +416,7 @@ pub fn what_comes_to_nothing_costs_nothing() -> bool {
 
 /// A repeated vote is recognised by its bytes, so its signature is checked only once. A copy with another
 /// signature is checked.
-pub fn a_repeated_vote_costs_nothing() -> bool {
+pub fn a_repeated_vote_is_verified_only_once() -> bool {
     let mut stage = Stage::new(1);
     let vote = stage.vote(2, Phase::Commit, choice(0, 1, &body("one")));
     for _ in 0..100 {
@@ -429,7 +429,7 @@ pub fn a_repeated_vote_costs_nothing() -> bool {
 
 /// Checks that a peer that repeatedly requests the same transaction batch receives it only once per leader
 /// timeout.
-pub fn bodies_are_sent_within_a_share() -> bool {
+pub fn a_peer_is_sent_the_same_payload_only_once_per_timeout() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     stage.propose(choice(0, 1, &payload), payload.clone());

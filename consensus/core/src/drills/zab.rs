@@ -39,7 +39,7 @@ fn state_in_next_election_vote(stage: &mut Stage) -> Option<State> {
 }
 
 /// Checks that a prospective leader does not send NEWLEADER if a follower has a newer history (ZAB-2).
-pub fn a_leader_that_is_behind_gives_way() -> bool {
+pub fn a_leader_with_an_older_history_does_not_send_new_leader() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.start_discovery(&[0, 1]);
     let state = State { current: ZabEpoch(0), last: point(0, 1, 1) };
@@ -48,7 +48,7 @@ pub fn a_leader_that_is_behind_gives_way() -> bool {
 }
 
 /// ZAB-2, ZOOKEEPER-2845: a proposal that a member has received but not logged is not part of its history.
-pub fn a_vote_speaks_of_the_log() -> bool {
+pub fn an_election_vote_reports_only_logged_proposals() -> bool {
     let mut stage = with_one_committed();
     let late = entry(1, 2, 2, &body("two"));
     stage.receive(0, Message::Propose { entry: late, body: None });
@@ -56,7 +56,7 @@ pub fn a_vote_speaks_of_the_log() -> bool {
 }
 
 /// Checks that a member's ACKEPOCH counts for only one prospective leader per Zab epoch (ZAB-3).
-pub fn an_epoch_is_promised_once() -> bool {
+pub fn an_epoch_is_promised_to_only_one_leader() -> bool {
     let mut stage = Stage::new(1);
     stage.follow(0, 4);
     stage.advance_ms(5_000);
@@ -67,7 +67,7 @@ pub fn an_epoch_is_promised_once() -> bool {
 }
 
 /// ZAB-4, ZOOKEEPER-4643: a member writes the new epoch only after it has the complete history.
-pub fn the_log_comes_before_the_epoch() -> bool {
+pub fn the_history_is_journalled_before_the_current_epoch() -> bool {
     let mut stage = Stage::new(1);
     stage.receive_history(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
     stage.restart(History::default());
@@ -111,7 +111,7 @@ pub fn no_proposal_is_acknowledged_before_the_history() -> bool {
 }
 
 /// Checks that a leader's current epoch survives a restart (ZAB-5).
-pub fn a_leader_remembers_its_epoch() -> bool {
+pub fn a_leaders_current_epoch_survives_a_restart() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.lead(&[0, 1]);
     stage.restart(History::default());
@@ -120,7 +120,7 @@ pub fn a_leader_remembers_its_epoch() -> bool {
 
 /// Checks that a follower that was sent NEWLEADER also receives the proposals made while it synchronises
 /// (ZAB-6).
-pub fn who_was_sent_the_history_is_sent_what_follows() -> bool {
+pub fn a_synchronising_follower_also_receives_new_proposals() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.start_discovery(&[0, 1]);
     for member in [0, 1] {
@@ -139,7 +139,7 @@ pub fn who_was_sent_the_history_is_sent_what_follows() -> bool {
 
 /// Checks that a follower that joins late learns of all commits: COMMIT-LD must name the leader's newest
 /// committed slot, not just the end of the history with which the leader started (ZAB-6).
-pub fn who_joins_late_is_told_how_far_the_leader_is() -> bool {
+pub fn a_late_follower_is_sent_the_leaders_newest_commit_index() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.lead(&[0]);
     stage.offer_payload(&body("one"));
@@ -153,7 +153,7 @@ pub fn who_joins_late_is_told_how_far_the_leader_is() -> bool {
 
 /// ZAB-7, ZOOKEEPER-4925: a proposal after a gap is neither logged nor acknowledged, and a history with a gap
 /// is rejected.
-pub fn a_hole_is_not_skipped() -> bool {
+pub fn a_proposal_after_a_gap_is_neither_logged_nor_acknowledged() -> bool {
     let mut stage = with_one_committed();
     let two = body("two");
     let three = body("three");
@@ -172,7 +172,7 @@ pub fn a_hole_is_not_skipped() -> bool {
 }
 
 /// ZAB-8: TRUNC never removes a committed transaction.
-pub fn what_is_committed_stays() -> bool {
+pub fn truncation_never_removes_a_committed_transaction() -> bool {
     let mut stage = with_one_committed();
     stage.advance_ms(5_000);
     stage.receive_history(2, 2, Basis::Trunc(Point::default()), Vec::new());
@@ -181,7 +181,7 @@ pub fn what_is_committed_stays() -> bool {
 
 /// Checks that a stale TRUNC from the same leader does not remove transactions that the follower has
 /// acknowledged since (ZAB-8).
-pub fn a_late_truncation_cuts_nothing() -> bool {
+pub fn a_stale_truncation_keeps_acknowledged_transactions() -> bool {
     let mut stage = Stage::new(1);
     let one = body("one");
     let two = body("two");
@@ -199,7 +199,7 @@ pub fn a_late_truncation_cuts_nothing() -> bool {
 
 /// Checks that an interrupted synchronisation leaves the follower's history unchanged (ZAB-8,
 /// ZOOKEEPER-5094).
-pub fn half_a_history_is_dropped() -> bool {
+pub fn an_interrupted_synchronisation_leaves_the_log_unchanged() -> bool {
     let mut stage = with_one_committed();
     stage.advance_ms(5_000);
     let two = body("two");
@@ -214,7 +214,7 @@ pub fn half_a_history_is_dropped() -> bool {
 
 /// Checks that a follower discards a proposal whose transaction batch is still missing when the leader is
 /// lost. The proposal must not be logged when the batch arrives later (ZAB-9, ZOOKEEPER-4712).
-pub fn a_role_that_was_left_logs_nothing() -> bool {
+pub fn a_follower_discards_unlogged_proposals_when_it_loses_its_leader() -> bool {
     let mut stage = with_one_committed();
     let two = body("two");
     let three = body("three");
@@ -227,7 +227,7 @@ pub fn a_role_that_was_left_logs_nothing() -> bool {
 
 /// Checks that an election vote, which describes the log, is sent only after the log is durable (ZAB-9,
 /// ZOOKEEPER-4712).
-pub fn a_vote_waits_for_the_writer() -> bool {
+pub fn an_election_vote_waits_for_the_journal_sync() -> bool {
     !Zab::is_promise_free(&Message::Vote(Vote::default()))
 }
 
@@ -243,7 +243,7 @@ pub fn a_leader_without_followers_steps_down() -> bool {
 /// Checks that a member that joins an election late follows a candidate that has already moved on to Zab's
 /// discovery phase. The member could not count a quorum itself, because the candidate's supporters have
 /// stopped sending votes.
-pub fn whoever_looks_late_follows_who_gathers() -> bool {
+pub fn a_late_voter_follows_a_candidate_that_is_already_in_discovery() -> bool {
     let mut stage = Stage::with_members(5, 3, Limits::default());
     let supports = Some(MemberIndex(4));
     let looks = Vote { supports, state: Some(State::default()), hears: 5, ..Vote::default() };
@@ -256,7 +256,7 @@ pub fn whoever_looks_late_follows_who_gathers() -> bool {
 
 /// Checks that a follower abandons a silent leader quickly, even after many failed attempts have lengthened
 /// the timeout.
-pub fn a_silent_leader_is_given_up_soon() -> bool {
+pub fn a_follower_abandons_a_silent_leader_quickly() -> bool {
     let limits = Limits { timeout_cap_ms: 6_400, ..Limits::default() };
     let base = limits.base_timeout_ms;
     let cap = limits.timeout_cap_ms;
@@ -274,7 +274,7 @@ pub fn a_silent_leader_is_given_up_soon() -> bool {
 
 /// Checks that a follower's timeout does not keep doubling when its attempts to join a leader fail
 /// immediately, here because the leader offers an outdated Zab epoch.
-pub fn what_ends_early_doubles_nothing() -> bool {
+pub fn join_attempts_that_fail_immediately_do_not_double_the_timeout() -> bool {
     let mut stage = Stage::new(1);
     stage.follow(0, 9);
     stage.advance_ms(5_000);
@@ -291,7 +291,7 @@ pub fn what_ends_early_doubles_nothing() -> bool {
 
 /// Checks that when a former leader's proposal is truncated from its log, the transactions return to the
 /// mempool.
-pub fn what_is_cut_off_is_free_again() -> bool {
+pub fn truncated_transactions_return_to_the_mempool() -> bool {
     let mut stage = Stage::new(1);
     let epoch = stage.lead(&[0]);
     let payload = body("one");
@@ -305,7 +305,7 @@ pub fn what_is_cut_off_is_free_again() -> bool {
 
 /// Checks that a prospective leader returns to election when a member that it needs has already promised a
 /// later Zab epoch.
-pub fn an_outdated_epoch_is_given_up() -> bool {
+pub fn a_leader_with_an_outdated_epoch_returns_to_election() -> bool {
     let mut stage = Stage::with_members(5, 3, Limits::default());
     let epoch = stage.start_discovery(&[0, 1]);
     let gathers = stage.status_fact("phase") == "discovery";
@@ -316,7 +316,7 @@ pub fn an_outdated_epoch_is_given_up() -> bool {
 
 /// Checks that a member without a leader fetches the certified blocks, as it must when all other members have
 /// moved to the next committee epoch.
-pub fn whoever_is_left_behind_fetches() -> bool {
+pub fn a_member_without_a_leader_fetches_certified_blocks() -> bool {
     let mut stage = Stage::new(1);
     let certificate = stage.certificate(3);
     stage.receive(0, Message::Certified(certificate));
@@ -327,7 +327,7 @@ pub fn whoever_is_left_behind_fetches() -> bool {
 }
 
 /// Checks that log slots decided after the last block of a committee epoch are not passed to the ledger.
-pub fn slots_after_the_last_are_void() -> bool {
+pub fn slots_after_an_epochs_last_block_are_not_delivered() -> bool {
     let mut stage = with_one_committed();
     let two = body("two");
     stage.step(Input::Done(Outcome::Ended { position: Position { epoch: Epoch(0), slot: Slot(1) } }));
@@ -337,7 +337,7 @@ pub fn slots_after_the_last_are_void() -> bool {
 }
 
 /// Checks that a member sends even a large payload of a certified block, because a follower would not fetch that block.
-pub fn a_follower_gets_final_payloads() -> bool {
+pub fn a_follower_is_sent_even_large_final_payloads() -> bool {
     let payload = body(&"x".repeat(2 * Limits::default().final_payload_bytes));
     let mut stage = following();
     stage.propose(0, entry(1, 1, 1, &payload), &payload);
@@ -398,7 +398,7 @@ pub fn a_silent_link_causes_no_repeated_request() -> bool {
 }
 
 /// Checks that a leader steps down once it has used up its epoch's counter.
-pub fn a_used_up_counter_ends_the_epoch() -> bool {
+pub fn a_leader_steps_down_when_its_zxid_counter_runs_out() -> bool {
     let mut stage = Stage::with_members(3, 2, Limits { counter_limit: 1, ..Limits::default() });
     let epoch = stage.lead(&[0, 1]);
     let was_leading = stage.replica.protocol().is_leading();

@@ -22,27 +22,27 @@ macro_rules! zookeeper {
 
 zookeeper! {
     /// Transactions that were only in memory counted in the election, and servers diverged.
-    zookeeper_2845_an_election_vote_reports_only_logged_proposals: a_vote_speaks_of_the_log;
+    zookeeper_2845_an_election_vote_reports_only_logged_proposals: an_election_vote_reports_only_logged_proposals;
     /// Followers acknowledged before the log was synced, so committed transactions could be lost.
     zookeeper_3911_acknowledgements_wait_for_the_journal: acknowledgements_wait_for_the_journal;
     /// `currentEpoch` was written before the history, so committed transactions were truncated after a crash.
-    zookeeper_4643_the_history_is_journalled_before_the_current_epoch: the_log_comes_before_the_epoch;
+    zookeeper_4643_the_history_is_journalled_before_the_current_epoch: the_history_is_journalled_before_the_current_epoch;
     /// ACK-LD left before the history was synced.
     zookeeper_4646_acknowledgements_wait_for_the_journal: acknowledgements_wait_for_the_journal;
     /// The ACK of a proposal left before the ACK of NEWLEADER.
     zookeeper_4685_no_proposal_is_acknowledged_before_the_history: no_proposal_is_acknowledged_before_the_history;
     /// A server logged requests for a role that it had left.
-    zookeeper_4712_a_follower_discards_unlogged_proposals_when_it_loses_its_leader: a_role_that_was_left_logs_nothing;
-    zookeeper_4712_an_election_vote_waits_for_the_journal_sync: a_vote_waits_for_the_writer;
+    zookeeper_4712_a_follower_discards_unlogged_proposals_when_it_loses_its_leader: a_follower_discards_unlogged_proposals_when_it_loses_its_leader;
+    zookeeper_4712_an_election_vote_waits_for_the_journal_sync: an_election_vote_waits_for_the_journal_sync;
     /// A gap in a leader's messages became a gap in every log.
-    zookeeper_4925_a_proposal_after_a_gap_is_neither_logged_nor_acknowledged: a_hole_is_not_skipped;
+    zookeeper_4925_a_proposal_after_a_gap_is_neither_logged_nor_acknowledged: a_proposal_after_a_gap_is_neither_logged_nor_acknowledged;
     /// An interrupted synchronization left half of the history in memory.
-    zookeeper_5094_an_interrupted_synchronisation_leaves_the_log_unchanged: half_a_history_is_dropped;
+    zookeeper_5094_an_interrupted_synchronisation_leaves_the_log_unchanged: an_interrupted_synchronisation_leaves_the_log_unchanged;
     /// Found by model checking the protocol's description: a follower that joined during synchronization
     /// missed proposals.
-    zab_6_a_synchronising_follower_also_receives_new_proposals: who_was_sent_the_history_is_sent_what_follows;
+    zab_6_a_synchronising_follower_also_receives_new_proposals: a_synchronising_follower_also_receives_new_proposals;
     /// Found in the same way: a follower that joined late learned of too few commits.
-    zab_6_a_late_follower_is_sent_the_leaders_newest_commit_index: who_joins_late_is_told_how_far_the_leader_is;
+    zab_6_a_late_follower_is_sent_the_leaders_newest_commit_index: a_late_follower_is_sent_the_leaders_newest_commit_index;
 }
 
 /// ZAB-6: a proposal that arrives twice, within the history and by itself, is logged once.

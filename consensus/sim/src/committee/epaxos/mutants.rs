@@ -16,49 +16,49 @@ pub const MUTANTS: &[Mutant] = &[
         "epx-5-one-ballot",
         "a promise raises the ballot of what was accepted",
         "EPX-5",
-        epaxos::what_was_accepted_keeps_its_ballot
+        epaxos::a_recovery_promise_keeps_the_accepted_ballot
     ),
     caught_by!(
         "epx-5-initial-changes",
         "what a later ballot accepts counts as the coordinator's proposal",
         "EPX-5",
-        epaxos::what_was_proposed_stays
+        epaxos::an_accept_does_not_overwrite_the_initial_proposal
     ),
     caught_by!(
         "epx-6-classic-quorum",
         "a quorum commits at once",
         "EPX-6",
-        epaxos::a_quorum_does_not_commit_at_once
+        epaxos::a_classic_quorum_cannot_commit_on_the_fast_path
     ),
     caught_by!(
         "epx-6-replies-agree",
         "answers are compared with each other, not with the proposal",
         "EPX-6",
-        epaxos::answers_are_compared_with_the_proposal
+        epaxos::the_fast_path_requires_responses_that_match_the_proposal
     ),
     caught_by!(
         "epx-11-sealed-is-unknown",
         "an instance that a cut covers counts as unknown",
         "EPX-11",
-        epaxos::a_covered_instance_is_not_unknown
+        epaxos::a_garbage_collected_instance_is_not_reported_as_unknown
     ),
     caught_by!(
         "epx-20-adopt-what-is-known-here",
         "a recovery takes over dependencies that one member added",
         "EPX-20",
-        epaxos::what_one_member_added_is_not_adopted
+        epaxos::recovery_does_not_adopt_a_value_with_changed_dependencies
     ),
     caught_by!(
         "epx-20-coordinator-does-not-count",
         "a recovery does not see that the coordinator reports",
         "EPX-20",
-        epaxos::a_coordinator_that_reports_did_not_commit
+        epaxos::a_pre_accepted_coordinator_rules_out_a_fast_commit
     ),
     caught_by!(
         "epx-32-open-cut",
         "a cut covers what depends on instances above it",
         "EPX-32",
-        epaxos::a_cut_depends_on_nothing_above_it
+        epaxos::a_cut_includes_the_dependencies_of_its_instances
     ),
     caught_by!(
         "epx-36-without-quorum",

@@ -21,44 +21,44 @@ pub const MUTANTS: &[Mutant] = &[
         "fpx-1-majority",
         "a majority decides in a fast round",
         "FPX-1",
-        fast_paxos::two_of_three_decide_nothing
+        fast_paxos::two_of_three_votes_do_not_decide_a_fast_round
     ),
     caught_by!(
         "fpx-3-any-everywhere",
         "slots that somebody voted in are open to all",
         "FPX-3",
-        fast_paxos::only_what_nobody_reports_is_open
+        fast_paxos::fast_rounds_open_only_above_the_reported_slots
     ),
     caught_by!(
         "fpx-4-votes-twice",
         "a member votes for all that it hears",
         "FPX-4",
-        fast_paxos::one_vote_for_each_round
+        fast_paxos::a_member_votes_at_most_once_per_round
     ),
     running("fpx-4-forget-vote", "votes are not written down"),
     caught_by!(
         "fpx-5-fewest",
         "a leader proposes what fewest voted for",
         "FPX-5",
-        fast_paxos::what_may_be_chosen_is_proposed_again
+        fast_paxos::recovery_picks_the_value_that_may_have_been_chosen
     ),
     caught_by!(
         "fpx-6-mixed-rounds",
         "votes of two rounds are counted together",
         "FPX-6",
-        fast_paxos::rounds_do_not_add_up
+        fast_paxos::fast_and_classic_votes_do_not_form_one_quorum
     ),
     caught_by!(
         "fpx-8-any-quorum",
         "members end a collision by the votes of any quorum",
         "FPX-8",
-        fast_paxos::members_pick_from_all_votes
+        fast_paxos::uncoordinated_recovery_waits_for_all_votes
     ),
     caught_by!(
         "fpx-12-waits-for-ever",
         "a member waits for the first payload that it heard of, even if nobody has it",
         "FPX-12",
-        fast_paxos::the_no_op_replaces_a_missing_payload
+        fast_paxos::a_member_votes_for_the_no_op_only_if_it_lacks_the_payload
     ),
     caught_by!(
         "fpx-13-stays-open",

@@ -16,14 +16,14 @@ pub const MUTANTS: &[Mutant] = &[
         "mpx-1-ballot-reuse",
         "a ballot is used before it is durable, and again after a restart",
         "MPX-1",
-        paxos::no_ballot_is_used_twice
+        paxos::a_ballot_is_not_reused_after_a_restart
     ),
     running("mpx-2-greater", "an acceptor refuses the very ballot that it has promised"),
     caught_by!(
         "mpx-2-accept-raises-nothing",
         "the promise does not rise when something is accepted",
         "MPX-2",
-        paxos::the_promise_rises_on_accept
+        paxos::accepting_a_proposal_raises_the_promised_ballot
     ),
     running("mpx-2-forget-promised", "promises are not written down"),
     running("mpx-2-forget-accepted", "accepted values are not written down"),
@@ -32,64 +32,64 @@ pub const MUTANTS: &[Mutant] = &[
         "mpx-3-truncated-promise",
         "a promise ends after its first part",
         "MPX-3",
-        paxos::a_promise_reports_everything
+        paxos::a_promise_reports_all_accepted_values
     ),
     caught_by!(
         "mpx-4-trimmed-is-empty",
         "an acceptor that trimmed slots reports them as empty",
         "MPX-4",
-        paxos::trimming_is_told
+        paxos::a_promise_includes_a_certificate_for_pruned_slots
     ),
     running("certified-not-fetched", "missing certified blocks are not fetched"),
     caught_by!(
         "mpx-5-lowest-ballot",
         "the value of the lowest ballot wins",
         "MPX-5",
-        paxos::the_highest_ballot_wins
+        paxos::a_new_leader_proposes_the_value_of_the_highest_ballot
     ),
-    caught_by!("mpx-5-no-noop", "gaps are not filled", "MPX-5", paxos::gaps_are_filled),
+    caught_by!("mpx-5-no-noop", "gaps are not filled", "MPX-5", paxos::a_new_leader_fills_gaps_with_no_ops),
     caught_by!(
         "mpx-5-wait-for-a-lost-body",
         "a leader waits for ever for a payload that was lost with its only holder",
         "MPX-5",
-        paxos::a_lost_body_stops_no_leader
+        paxos::a_leader_retries_phase_1_if_a_reported_payload_is_unavailable
     ),
     caught_by!(
         "mpx-6-mixed-ballots",
         "votes of two ballots are counted together",
         "MPX-6",
-        paxos::votes_of_two_ballots_do_not_add_up
+        paxos::votes_of_different_ballots_do_not_form_one_quorum
     ),
     caught_by!(
         "mpx-6-recovered-is-chosen",
         "a recovered value counts as chosen before the new ballot accepts it",
         "MPX-6",
-        paxos::a_recovered_value_is_not_chosen_yet
+        paxos::a_recovered_value_is_not_delivered_before_a_quorum_accepts_it
     ),
     caught_by!(
         "mpx-7-commit-across-ballots",
         "a commit index counts for proposals of other ballots",
         "MPX-7",
-        paxos::an_index_counts_within_its_ballot
+        paxos::a_commit_index_applies_only_to_values_of_its_ballot
     ),
     caught_by!(
         "mpx-8-body-not-delivered",
         "a slot is not executed when its missing payload arrives",
         "MPX-8",
-        paxos::a_body_that_comes_with_its_proposal_is_delivered
+        paxos::a_chosen_slot_is_delivered_when_its_late_proposal_arrives
     ),
     running("delivered-out-of-order", "slots are executed in the order in which they are chosen"),
     caught_by!(
         "delivered-past-the-end",
         "slots after the epoch's last are executed",
         "MPX-10",
-        paxos::slots_after_the_last_are_void
+        paxos::slots_after_an_epochs_last_block_are_not_delivered
     ),
     caught_by!(
         "mpx-12-no-probe",
         "a member that hears no leader takes a ballot at once",
         "MPX-12",
-        paxos::a_deaf_member_deposes_nobody
+        paxos::a_member_that_receives_nothing_never_starts_phase_1
     ),
     caught_by!(
         "mpx-12-no-step-down",

@@ -5,8 +5,8 @@
 
 use crate::committee::stress;
 use crate::mutants::{Caught, Mutant, caught_by, running};
-use synod_consensus_core::drills::pace;
 use synod_consensus_core::drills::pbft;
+use synod_consensus_core::drills::timing;
 use synod_consensus_core::pbft::Pbft;
 
 /// All mutants (deliberate bugs) that the PBFT tests must detect.
@@ -18,7 +18,7 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-2-forget-begun",
         "the start of a view is not written down",
         "GEN-2",
-        pbft::a_restart_knows_the_view
+        pbft::the_current_view_survives_a_restart
     ),
     running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
     running("gen-7-other-ballot", "prepares of other views and digests are counted"),
@@ -26,52 +26,62 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-7-duplicate-signer",
         "one signer fills a certificate",
         "PBFT-15",
-        pbft::one_signer_is_no_quorum
+        pbft::a_repeated_signature_counts_only_once
     ),
     caught_by!(
         "gen-8-no-retransmit",
         "lost messages are not repeated",
         "GEN-8",
-        pbft::what_is_pending_is_said_again
+        pbft::an_unacknowledged_vote_is_retransmitted
     ),
     caught_by!(
         "gen-9-keep-all",
         "slots are kept until they are executed",
         "GEN-9",
-        pbft::a_laggard_keeps_little
+        pbft::a_lagging_member_keeps_a_bounded_number_of_slots
     ),
     running("gen-13-start-counts-nothing", "the journal's length counts from 0 after each start"),
     caught_by!(
         "gen-13-drop-executed-bodies",
         "a compacted journal drops payloads that are executed but not certified",
         "GEN-13",
-        pbft::the_last_copy_of_a_body_is_kept
+        pbft::the_payload_of_a_non_final_block_survives_compaction
     ),
     caught_by!(
         "gen-13-body-was-journalled",
         "a payload counts as written although the journal was compacted without it",
         "GEN-13",
-        pbft::a_body_left_out_is_written_again
+        pbft::a_compacted_payload_is_journalled_again_on_the_next_vote
     ),
     caught_by!(
         "demand-newer-word-lost",
         "a proposal is subtracted from a newer report of what waits in the pool",
         "GEN-8",
-        pbft::a_word_of_the_pool_stands
+        pbft::transactions_that_arrive_while_a_batch_is_built_are_not_overlooked
     ),
-    caught_by!("cry-4-no-epoch", "signed bytes do not name the epoch", "CRY-4", pbft::epochs_are_told_apart),
-    caught_by!("read-of-fewer", "a read counts fewer answers than a quorum", "A3", pbft::reads_hear_a_quorum),
+    caught_by!(
+        "cry-4-no-epoch",
+        "signed bytes do not name the epoch",
+        "CRY-4",
+        pbft::a_signature_is_invalid_in_another_epoch
+    ),
+    caught_by!(
+        "read-of-fewer",
+        "a read counts fewer answers than a quorum",
+        "A3",
+        pbft::a_linearisable_read_waits_for_a_quorum
+    ),
     caught_by!(
         "read-of-a-learner",
         "a read counts the answer of a member without a vote",
         "GEN-3",
-        pbft::reads_hear_only_those_who_vote
+        pbft::a_linearisable_read_ignores_non_voting_members
     ),
     caught_by!(
         "read-of-another-epoch",
         "a read counts the answers of another epoch's members",
         "A3",
-        pbft::reads_hear_only_their_own_epoch
+        pbft::a_linearisable_read_ignores_responses_from_other_epochs
     ),
     running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
     caught_by!(
@@ -86,7 +96,7 @@ pub const MUTANTS: &[Mutant] = &[
         "pbft-2-two-digests",
         "a second proposal for a slot is accepted, so one view has two certificates",
         "PBFT-2",
-        pbft::one_proposal_for_each_slot
+        pbft::a_member_votes_for_only_one_proposal_per_slot
     ),
     running("pbft-3-primary-prepares", "the primary's own prepare is counted"),
     running("pbft-3-commit-short", "one commit fewer than a quorum decides"),
@@ -95,127 +105,137 @@ pub const MUTANTS: &[Mutant] = &[
         "pbft-5-drop-above-window",
         "proposals above the window are dropped, not kept",
         "PBFT-5",
-        pbft::proposals_above_the_window_wait
+        pbft::proposals_above_the_window_are_buffered_until_a_checkpoint
     ),
     caught_by!(
         "pbft-6-vote-between-views",
         "a member still votes after it has left a view",
         "PBFT-6",
-        pbft::nobody_votes_between_views
+        pbft::a_member_does_not_vote_during_a_view_change
     ),
     running("pbft-7-carry-nothing", "a VIEW-CHANGE contains no certificates"),
     caught_by!(
         "pbft-7-unchecked",
         "certificates in view changes are not checked",
         "PBFT-7",
-        pbft::forged_certificates_are_refused
+        pbft::a_view_change_with_too_few_prepares_is_rejected
     ),
     caught_by!(
         "pbft-7-no-anchor",
         "votes are outside the window of the checkpoint that a restart finds",
         "PBFT-7",
-        pbft::a_lost_certificate_loses_no_vote
+        pbft::votes_survive_a_restart_that_loses_the_newest_certificate
     ),
     running("pbft-8-min-s-own", "a new view starts from one member's checkpoint, not the highest"),
     caught_by!(
         "pbft-8-lower-view",
         "the certificate of the lower view wins",
         "PBFT-8",
-        pbft::highest_view_wins
+        pbft::a_new_view_proposes_the_value_of_the_highest_view
     ),
     caught_by!(
         "pbft-8-verify-o-off",
         "a new view's proposals are not checked",
         "PBFT-8",
-        pbft::new_views_follow_from_their_view_changes
+        pbft::a_new_view_that_drops_a_prepared_value_is_rejected
     ),
     caught_by!(
         "pbft-8-restart-proposes",
         "after a restart, an old acceptance replaces the view's proposal",
         "PBFT-8",
-        pbft::a_restart_keeps_what_a_view_proposes
+        pbft::the_proposals_of_a_new_view_survive_a_restart
     ),
     running("pbft-9-no-null", "gaps are not filled with empty payloads"),
     caught_by!(
         "pbft-10-bodies-first",
         "a view does not begin while a payload is missing",
         "PBFT-10",
-        pbft::a_missing_body_holds_no_view_up
+        pbft::a_missing_payload_does_not_block_a_new_view
     ),
     caught_by!(
         "pbft-10-body-not-delivered",
         "a slot whose payload comes after the commits is not executed",
         "PBFT-10",
-        pbft::a_body_that_comes_after_the_commits_is_delivered
+        pbft::a_committed_slot_is_executed_when_its_late_proposal_arrives
     ),
     caught_by!(
         "pbft-11-not-again",
         "members do not vote again for executed slots in the next view",
         "PBFT-11",
-        pbft::what_is_executed_is_voted_for_again
+        pbft::an_uncertified_slot_gets_a_new_vote_but_is_not_executed_again
     ),
     caught_by!(
         "pbft-12-join-off",
         "a member does not join f + 1 others",
         "PBFT-12",
-        pbft::f_plus_one_take_one_along
+        pbft::a_member_joins_a_view_change_requested_by_f_plus_one
     ),
     caught_by!(
         "pbft-13-eager-timer",
         "a view's timer starts before a quorum wants it",
         "PBFT-13",
-        pbft::a_lone_wish_goes_no_further
+        pbft::a_member_alone_in_a_view_change_waits_for_a_quorum
     ),
     caught_by!(
         "pbft-14-show-nothing",
         "members in a lower view get no help",
         "PBFT-14",
-        pbft::whoever_is_behind_is_shown_the_view
+        pbft::a_member_in_an_old_view_is_sent_the_new_view
     ),
     running("certified-not-fetched", "missing certified blocks are not fetched"),
     caught_by!(
         "pbft-16-trust-links",
         "votes are believed without their signatures",
         "PBFT-16",
-        pbft::votes_are_signed
+        pbft::a_vote_with_the_wrong_signer_is_rejected
     ),
     caught_by!(
         "pbft-17-window-last",
         "signatures of useless votes are checked",
         "PBFT-17",
-        pbft::what_comes_to_nothing_costs_nothing
+        pbft::votes_far_ahead_are_dropped_before_signature_verification
     ),
     caught_by!(
         "pbft-17-duplicates-last",
         "a repeated vote's signature is checked again",
         "PBFT-17",
-        pbft::a_repeated_vote_costs_nothing
+        pbft::a_repeated_vote_is_verified_only_once
     ),
     caught_by!(
         "pbft-17-serve-all",
         "a payload is sent as often as it is asked for",
         "PBFT-17",
-        pbft::bodies_are_sent_within_a_share
+        pbft::a_peer_is_sent_the_same_payload_only_once_per_timeout
     ),
     caught_by!(
         "pbft-18-patient",
         "a primary may leave a transaction out for ever",
         "PBFT-18",
-        pbft::censors_are_left
+        pbft::members_complain_about_a_censoring_primary
     ),
-    caught_by!("pbft-18-no-lull", "an idle primary is replaced", "PBFT-18", pbft::lulls_are_excused),
-    caught_by!("pbft-20-unlimited", "the back-off has no cap", "PBFT-20", pbft::back_off_is_capped),
+    caught_by!(
+        "pbft-18-no-lull",
+        "an idle primary is replaced",
+        "PBFT-18",
+        pbft::an_idle_primary_is_not_replaced
+    ),
+    caught_by!(
+        "pbft-20-unlimited",
+        "the back-off has no cap",
+        "PBFT-20",
+        pbft::the_view_timeout_stays_below_its_cap
+    ),
     caught_by!(
         "pbft-20-no-reset",
         "the back-off stays after a committed block",
         "PBFT-20",
-        pbft::progress_ends_the_back_off
+        pbft::a_committed_block_resets_the_timeout
     ),
     caught_by!(
         "pbft-24-content",
         "members wait for ever for the certificate of a block that they executed",
         "PBFT-24",
-        pbft::a_view_without_certificates_is_left
+        pbft::a_missing_finality_certificate_triggers_a_view_change
     ),
     caught_by!(
         "gen-14-fixed-timeout",
@@ -233,25 +253,25 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-14-slowest-member",
         "one slow member stretches the timeout",
         "GEN-14",
-        pace::one_slow_member_stretches_nothing
+        timing::one_slow_member_cannot_inflate_the_timeout
     ),
     caught_by!(
         "gen-14-leader-stretches",
         "a slow primary stretches the timeout without a bound",
         "GEN-14",
-        pace::a_slow_leader_doubles_the_timeout_at_most
+        timing::a_slow_leader_doubles_the_timeout_at_most
     ),
     caught_by!(
         "gen-15-asks-at-once",
         "a payload in transit is asked for again",
         "GEN-15",
-        pace::a_payload_in_transit_is_not_asked_for
+        timing::a_payload_in_transit_is_not_requested
     ),
     caught_by!(
         "gen-15-sends-final-payloads",
         "a lagging member receives a large payload in addition to its block",
         "GEN-15",
-        pace::a_large_final_payload_is_left_to_the_block_fetch
+        timing::a_request_for_a_large_final_payload_gets_a_certificate
     ),
     caught_by!(
         "gen-15-one-small-payload",
@@ -263,13 +283,13 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-15-no-linger",
         "a primary under load proposes small blocks without a pause",
         "GEN-15",
-        pace::a_loaded_primary_lingers
+        timing::a_loaded_primary_waits_for_the_next_payload_to_fill
     ),
     caught_by!(
         "gen-15-proposes-beside-carried",
         "a new primary proposes the transactions of carried slots again",
         "GEN-15",
-        pace::carried_slots_come_first
+        timing::a_new_primary_executes_inherited_slots_before_it_proposes
     ),
     caught_by!(
         "gen-16-no-urge",
@@ -281,7 +301,7 @@ pub const MUTANTS: &[Mutant] = &[
         "pbft-22-restart-skips",
         "after a restart, a primary skips slots of earlier views",
         "PBFT-22",
-        pace::a_restart_leaves_no_gap
+        timing::a_restarted_primary_proposes_in_the_first_free_slot
     ),
     caught_by!(
         "pbft-25-leaves-alone",
@@ -299,13 +319,13 @@ pub const MUTANTS: &[Mutant] = &[
         "pbft-25-join-off",
         "a member does not join f + 1 complaints",
         "PBFT-25",
-        pace::f_plus_one_complaints_are_joined
+        timing::f_plus_one_complaints_start_a_view_change
     ),
     caught_by!(
         "pbft-25-old-are-content",
         "members wait for complaints that an older release never sends",
         "PBFT-25",
-        pace::old_members_count_as_complaining
+        timing::members_on_an_old_release_count_as_supporting_a_complaint
     ),
     caught_by!(
         "pbft-26-endless-turn",
@@ -329,18 +349,18 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-8-no-fetch-back-off",
         "blocks that no peer sends are asked for ten times a second",
         "GEN-8",
-        pace::failed_fetches_back_off
+        timing::failed_fetches_back_off
     ),
     caught_by!(
         "gen-8-learner-waits",
         "a non-voting node waits for blocks that consensus never sends it",
         "GEN-8",
-        pace::a_learner_fetches_at_once
+        timing::a_learner_fetches_a_certified_block_immediately
     ),
     caught_by!(
         "gen-15-lingers-for-the-network",
         "a distant primary with little work stops pipelining after a large payload",
         "GEN-15",
-        pace::distance_alone_causes_no_linger
+        timing::network_latency_alone_does_not_delay_proposals
     ),
 ];

@@ -17,27 +17,27 @@ pub const MUTANTS: &[Mutant] = &[
         "zab-1-epoch-without-end",
         "a leader continues although its counter is used up",
         "ZAB-1",
-        zab::a_used_up_counter_ends_the_epoch
+        zab::a_leader_steps_down_when_its_zxid_counter_runs_out
     ),
     running("zab-2-worst-history", "the member with the worst history is elected"),
     caught_by!(
         "zab-2-lead-though-behind",
         "a leader continues although one of its quorum has a better history",
         "ZAB-2",
-        zab::a_leader_that_is_behind_gives_way
+        zab::a_leader_with_an_older_history_does_not_send_new_leader
     ),
     caught_by!(
         "zab-2845-election-from-memory",
         "proposals that were not logged count as history in the election",
         "ZAB-2",
-        zab::a_vote_speaks_of_the_log
+        zab::an_election_vote_reports_only_logged_proposals
     ),
     running("zab-3-forget-accepted", "acceptedEpoch is not written down"),
     caught_by!(
         "zab-3-ack-epoch-twice",
         "two leaders get an ACK-E for one epoch that counts",
         "ZAB-3",
-        zab::an_epoch_is_promised_once
+        zab::an_epoch_is_promised_to_only_one_leader
     ),
     caught_by!(
         "zab-3911-ack-before-sync",
@@ -55,7 +55,7 @@ pub const MUTANTS: &[Mutant] = &[
         "zab-4643-epoch-before-log",
         "currentEpoch is written before the history",
         "ZAB-4",
-        zab::the_log_comes_before_the_epoch
+        zab::the_history_is_journalled_before_the_current_epoch
     ),
     caught_by!(
         "zab-4685-ack-before-ack-leader",
@@ -69,56 +69,56 @@ pub const MUTANTS: &[Mutant] = &[
         "zab-5-leader-forgets-epoch",
         "the leader counts itself before its epoch is written",
         "ZAB-5",
-        zab::a_leader_remembers_its_epoch
+        zab::a_leaders_current_epoch_survives_a_restart
     ),
     caught_by!(
         "zab-6-forward-at-ack-leader",
         "a follower is sent proposals from its ACK-LD on, not from NEWLEADER on",
         "ZAB-6",
-        zab::who_was_sent_the_history_is_sent_what_follows
+        zab::a_synchronising_follower_also_receives_new_proposals
     ),
     caught_by!(
         "zab-6-commit-of-the-history",
         "a late COMMIT-LD names only the initial history",
         "ZAB-6",
-        zab::who_joins_late_is_told_how_far_the_leader_is
+        zab::a_late_follower_is_sent_the_leaders_newest_commit_index
     ),
     caught_by!(
         "zab-7-gap-accepted",
         "a proposal that leaves a gap is logged",
         "ZAB-7",
-        zab::a_hole_is_not_skipped
+        zab::a_proposal_after_a_gap_is_neither_logged_nor_acknowledged
     ),
     running("zab-8-forget-truncation", "TRUNC is not written down"),
     caught_by!(
         "zab-8-truncate-below-commit",
         "TRUNC removes committed transactions",
         "ZAB-8",
-        zab::what_is_committed_stays
+        zab::truncation_never_removes_a_committed_transaction
     ),
     caught_by!(
         "zab-8-late-truncation",
         "a late TRUNC removes transactions that were acknowledged in the same epoch",
         "ZAB-8",
-        zab::a_late_truncation_cuts_nothing
+        zab::a_stale_truncation_keeps_acknowledged_transactions
     ),
     caught_by!(
         "zab-5094-memory-kept",
         "a history that was only partly taken over stays in memory",
         "ZAB-8",
-        zab::half_a_history_is_dropped
+        zab::an_interrupted_synchronisation_leaves_the_log_unchanged
     ),
     caught_by!(
         "zab-4712-intake-goes-on",
         "waiting proposals are logged after the member has left the role",
         "ZAB-9",
-        zab::a_role_that_was_left_logs_nothing
+        zab::a_follower_discards_unlogged_proposals_when_it_loses_its_leader
     ),
     caught_by!(
         "zab-4712-vote-while-writing",
         "a vote leaves before the log that it describes is durable",
         "ZAB-9",
-        zab::a_vote_waits_for_the_writer
+        zab::an_election_vote_waits_for_the_journal_sync
     ),
     running("zab-10-forget-logged", "the log is not written down"),
     running("zab-10-ack-without-body", "a digest is acknowledged without its payload"),
@@ -133,49 +133,49 @@ pub const MUTANTS: &[Mutant] = &[
         "zab-late-supporter",
         "a late member waits for votes of members that already follow the leader",
         "ZAB-2",
-        zab::whoever_looks_late_follows_who_gathers
+        zab::a_late_voter_follows_a_candidate_that_is_already_in_discovery
     ),
     caught_by!(
         "zab-left-behind",
         "a member waits for a leader for ever, although all others are in the committee's next epoch",
         "GEN-8",
-        zab::whoever_is_left_behind_fetches
+        zab::a_member_without_a_leader_fetches_certified_blocks
     ),
     caught_by!(
         "zab-silence-like-attempts",
         "a lost leader is waited for as long as for an attempt after many failed ones",
         "GEN-8",
-        zab::a_silent_leader_is_given_up_soon
+        zab::a_follower_abandons_a_silent_leader_quickly
     ),
     caught_by!(
         "zab-early-end-doubles",
         "an attempt that another member ends at once doubles the next timeout",
         "GEN-8",
-        zab::what_ends_early_doubles_nothing
+        zab::join_attempts_that_fail_immediately_do_not_double_the_timeout
     ),
     caught_by!(
         "zab-outdated-discovery",
         "a member gathers promises for an epoch although others have accepted a later one",
         "ZAB-3",
-        zab::an_outdated_epoch_is_given_up
+        zab::a_leader_with_an_outdated_epoch_returns_to_election
     ),
     caught_by!(
         "zab-8-cut-off-and-not-free",
         "a payload that was cut off the log counts as proposed for ever",
         "GEN-8",
-        zab::what_is_cut_off_is_free_again
+        zab::truncated_transactions_return_to_the_mempool
     ),
     caught_by!(
         "delivered-past-the-end",
         "slots after the epoch's last are executed",
         "MPX-10",
-        zab::slots_after_the_last_are_void
+        zab::slots_after_an_epochs_last_block_are_not_delivered
     ),
     caught_by!(
         "gen-15-follower-gets-no-payload",
         "a follower is refused a final payload that it needs for its log",
         "GEN-15",
-        zab::a_follower_gets_final_payloads
+        zab::a_follower_is_sent_even_large_final_payloads
     ),
     caught_by!(
         "gen-8-follower-asks-once",

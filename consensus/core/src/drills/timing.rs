@@ -37,7 +37,7 @@ fn report_pending_transaction(stage: &mut Stage) {
 
 /// Checks that the timeout depends on the fastest quorum, so that one member cannot inflate it by responding
 /// late or claiming a slow disk.
-pub fn one_slow_member_stretches_nothing() -> bool {
+pub fn one_slow_member_cannot_inflate_the_timeout() -> bool {
     let slow = |member| Reach { sync_ms: u64::MAX, ..Reach::new(member, u64::MAX) };
     stage_with_latencies([slow, low_latency, low_latency]).status_fact("timeout_ms") == "400"
         && stage_with_latencies([slow, high_latency, low_latency]).status_fact("timeout_ms") == "1400"
@@ -62,7 +62,7 @@ pub fn a_slow_leader_doubles_the_timeout_at_most() -> bool {
 
 /// Checks that on a slow network, a member waits before it requests a decided payload, which may still be in
 /// transit.
-pub fn a_payload_in_transit_is_not_asked_for() -> bool {
+pub fn a_payload_in_transit_is_not_requested() -> bool {
     let mut stage = stage_with_latencies([high_latency; 3]);
     for member in [0, 2, 3] {
         stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, choice(0, 1, &body("one")))));
@@ -76,7 +76,7 @@ pub fn a_payload_in_transit_is_not_asked_for() -> bool {
 
 /// Checks that a request for a payload gets a certificate in response if, and only if, the payload is large and final,
 /// and the member has all blocks up to that certificate.
-pub fn a_large_final_payload_is_left_to_the_block_fetch() -> bool {
+pub fn a_request_for_a_large_final_payload_gets_a_certificate() -> bool {
     let respond = |text: &str, certified_slot: Option<u64>| {
         let payload = body(text);
         let first = choice(0, 1, &payload);
@@ -102,7 +102,7 @@ pub fn a_large_final_payload_is_left_to_the_block_fetch() -> bool {
 
 /// Checks that a new primary proposes no new transactions until the proposal that it inherited from the
 /// previous view has been executed.
-pub fn carried_slots_come_first() -> bool {
+pub fn a_new_primary_executes_inherited_slots_before_it_proposes() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     stage.propose(choice(0, 1, &payload), payload.clone());
@@ -121,7 +121,7 @@ pub fn carried_slots_come_first() -> bool {
 
 /// Checks that after a large payload, a primary waits a bounded time for the next payload to fill up. A
 /// single payment on a quiet chain and a full batch do not get this delay.
-pub fn a_loaded_primary_lingers() -> bool {
+pub fn a_loaded_primary_waits_for_the_next_payload_to_fill() -> bool {
     const SLOW_BLOCK_MS: u64 = 40;
     linger_ms(SLOW_BLOCK_MS, 20_000, Some(30), 200) == Some(30)
         && linger_ms(SLOW_BLOCK_MS, 20_000, Some(130), 200) == Some(20)
@@ -132,7 +132,7 @@ pub fn a_loaded_primary_lingers() -> bool {
 }
 
 /// Checks that a primary with little work pipelines large payloads like small ones, however distant the members are.
-pub fn distance_alone_causes_no_linger() -> bool {
+pub fn network_latency_alone_does_not_delay_proposals() -> bool {
     linger_ms(2, 20_000, None, 200) == Some(50) && linger_ms(2, 20_000, Some(130), 200) == Some(0)
 }
 
@@ -175,7 +175,7 @@ fn linger_ms(
 
 /// Checks that a primary that restarts from a compacted journal proposes in the first free slot of its view,
 /// even if it accepted a higher slot in an earlier view.
-pub fn a_restart_leaves_no_gap() -> bool {
+pub fn a_restarted_primary_proposes_in_the_first_free_slot() -> bool {
     let mut stage = Stage::with(1, crate::pbft::Limits { journal_bytes: 1, ..Default::default() });
     stage.propose(choice(0, 3, &body("three")), body("three"));
     for member in [2, 3] {
@@ -188,7 +188,7 @@ pub fn a_restart_leaves_no_gap() -> bool {
 
 /// Checks that a member ignores a single complaint about the primary but joins f + 1 complaints, which
 /// completes a quorum and starts a view change.
-pub fn f_plus_one_complaints_are_joined() -> bool {
+pub fn f_plus_one_complaints_start_a_view_change() -> bool {
     let mut stage = stage_with_latencies([low_latency; 3]);
     stage.receive(2, Message::Complaint(View(0)));
     let is_calm =
@@ -199,7 +199,7 @@ pub fn f_plus_one_complaints_are_joined() -> bool {
 
 /// Checks the handling of members whose old release cannot send complaints (requests for a new primary). They
 /// count as supporting another member's complaint, but never cause a view change by themselves.
-pub fn old_members_count_as_complaining() -> bool {
+pub fn members_on_an_old_release_count_as_supporting_a_complaint() -> bool {
     let mut stage = stage_with_latencies([low_latency, old_release, old_release]);
     stage.advance_ms(5_000);
     let idle = stage.status_fact("view");
@@ -227,7 +227,7 @@ pub fn failed_fetches_back_off() -> bool {
 }
 
 /// Checks that a non-voting node fetches a certified block at once, unless its last fetch has failed.
-pub fn a_learner_fetches_at_once() -> bool {
+pub fn a_learner_fetches_a_certified_block_immediately() -> bool {
     fn holds_for<P: CommitteeProtocol>() -> bool {
         let mut stage = crate::committee::stage::Stage::<P>::with_members(4, 1, Limits::default());
         stage.restart_as_learner();
