@@ -111,7 +111,7 @@ pub struct Movements {
 }
 
 impl Movements {
-    pub(crate) fn has(self, kind: MovementKind) -> bool {
+    pub(crate) fn includes_kind(self, kind: MovementKind) -> bool {
         match kind {
             MovementKind::Transaction => self.transactions,
             MovementKind::Token | MovementKind::Nft => self.tokens,
@@ -123,8 +123,8 @@ impl Movements {
 impl Executed {
     /// Calls `each` with every account history entry of the block, once for each account involved.
     pub(crate) fn movements(&self, each: &mut dyn FnMut(&Address, &Movement)) {
-        let mut both = |accounts: [Option<Address>; 2], movement: Movement| {
-            let second = accounts[1].filter(|_| accounts[0] != accounts[1]);
+        let mut add_for_accounts = |accounts: [Option<Address>; 2], movement: Movement| {
+            let second = if accounts[0] == accounts[1] { None } else { accounts[1] };
             [accounts[0], second].iter().flatten().for_each(|account| each(account, &movement));
         };
         let at = |index, part, kind| {
@@ -132,8 +132,11 @@ impl Executed {
             Movement { place: MovementPlace { part, ..plain.place }, kind, ..plain }
         };
         let mut tips = U256::ZERO;
-        for (index, (one, receipt)) in (0..).zip(self.transactions.iter().zip(&self.receipts)) {
-            both([Some(one.sender), one.recipient], at(index, 0, MovementKind::Transaction));
+        for (index, (transaction, receipt)) in (0..).zip(self.transactions.iter().zip(&self.receipts)) {
+            add_for_accounts(
+                [Some(transaction.sender), transaction.recipient],
+                at(index, 0, MovementKind::Transaction),
+            );
             tips +=
                 U256::from(receipt.gas_used.0) * U256::from(receipt.effective_fee - self.commitment.base_fee);
             for (part, log) in (FIRST_EVENT..).zip(&receipt.logs) {
@@ -141,7 +144,7 @@ impl Executed {
                 let from = Some(from);
                 let to = Some(to);
                 let token = Some(log.address);
-                both([from, to], Movement { from, to, token, value, ..at(index, part, kind) });
+                add_for_accounts([from, to], Movement { from, to, token, value, ..at(index, part, kind) });
             }
         }
         for (part, paid) in (1..).zip(&self.payments) {
@@ -153,8 +156,8 @@ impl Executed {
             let value = paid.value;
             // The creator's history already shows the new contract's initial balance as the transaction's
             // value.
-            let payer = from.filter(|_| !paid.is_first_balance);
-            both([payer, to], Movement { from, to, value, ..at(paid.index, part, kind) });
+            let payer = if paid.is_first_balance { None } else { from };
+            add_for_accounts([payer, to], Movement { from, to, value, ..at(paid.index, part, kind) });
         }
         let issued =
             self.diff.as_ref().and_then(|diff| diff.record(&RecordKey::Reward(self.height()))?.after);
@@ -162,7 +165,7 @@ impl Executed {
         let to = Some(self.commitment.fee_recipient);
         for (part, kind, value) in [(1, MovementKind::Tips, tips), (2, MovementKind::Reward, reward)] {
             if !value.is_zero() {
-                both([to, None], Movement { to, value, ..at(END_OF_BLOCK, part, kind) });
+                add_for_accounts([to, None], Movement { to, value, ..at(END_OF_BLOCK, part, kind) });
             }
         }
     }

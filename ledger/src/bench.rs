@@ -57,7 +57,7 @@ pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
     let rules = Rules::from(&genesis());
     let offered = signed_transfers(&rules, batch, senders);
     let mut randomness = ChaCha20Rng::from_seed([9; 32]);
-    let natives = offered.iter().filter_map(|one| match one {
+    let natives = offered.iter().filter_map(|transaction| match transaction {
         Transaction::Native(signed) => Some((signed, signed.transaction.signed_bytes(rules.chain().genesis))),
         _ => None,
     });
@@ -230,20 +230,20 @@ pub enum BenchError {
 /// executes the measured blocks, and finally closes and reopens the ledger.
 pub fn apply(folder: &Path, load: ApplyLoad) -> Result<ApplyFigures, BenchError> {
     std::fs::create_dir_all(folder.join("blocks"))?;
-    let mut crowd = Crowd::new(load.accounts);
+    let mut crowd = BenchAccounts::new(load.accounts);
     let mut ledger = crowd.open(folder, load)?;
-    crowd.settle(&mut ledger)?;
+    crowd.fund_accounts(&mut ledger)?;
     let mut random = ChaCha20Rng::from_seed([4; 32]);
     let mut appends = Vec::new();
     let mut commits = Vec::new();
     let mut wholes = Vec::new();
     for _ in 0..load.blocks.max(1) {
         let block = crowd.random_block(&mut ledger, load.transfers, &mut random);
-        while ledger.prepare().map_err(failed)? {}
+        while ledger.prepare().map_err(ledger_error)? {}
         let begun = Instant::now();
-        ledger.append(&block, &Vouching(crowd.rules.genesis)).map_err(failed)?;
+        ledger.append(&block, &AllVerified(crowd.rules.genesis)).map_err(ledger_error)?;
         let appended = begun.elapsed();
-        ledger.commit().map_err(failed)?;
+        ledger.commit().map_err(ledger_error)?;
         wholes.push(begun.elapsed());
         appends.push(appended);
         commits.push(begun.elapsed() - appended);
@@ -271,7 +271,7 @@ pub fn apply(folder: &Path, load: ApplyLoad) -> Result<ApplyFigures, BenchError>
 
 /// The benchmark's accounts, which pay each other. Their transactions are not signed, because the benchmark
 /// treats them as verified.
-struct Crowd {
+struct BenchAccounts {
     genesis: Genesis,
     rules: Rules,
     addresses: Vec<Address>,
@@ -281,7 +281,7 @@ struct Crowd {
 /// The number of accounts that each setup block funds.
 const FILL: u64 = 1_000;
 
-impl Crowd {
+impl BenchAccounts {
     fn new(accounts: u64) -> Self {
         let addresses = (0..accounts).map(|number| address_of(&public(number))).collect();
         let mut genesis = genesis();
@@ -308,18 +308,18 @@ impl Crowd {
         let history = LoggedHistory::new(log, &self.genesis);
         let index = load.index.then(|| folder.join("index"));
         let options = Options { index, ..Options::new([2; 32]) };
-        Ledger::open(self.genesis.clone(), history, options).map_err(failed)
+        Ledger::open(self.genesis.clone(), history, options).map_err(ledger_error)
     }
 
     /// Funds all benchmark accounts from one rich genesis account.
-    fn settle<D: Disk>(&mut self, ledger: &mut Ledger<LoggedHistory<D>>) -> Result<(), BenchError> {
+    fn fund_accounts<D: Disk>(&mut self, ledger: &mut Ledger<LoggedHistory<D>>) -> Result<(), BenchError> {
         for first in (0..self.addresses.len() as u64).step_by(FILL as usize) {
             let last = (first + FILL).min(self.addresses.len() as u64);
             let pay = |to: u64| self.payment(u64::MAX, to, self.addresses[to as usize], SYN);
             let transactions = (first..last).map(pay).collect();
             let block = self.build(ledger, transactions);
-            ledger.append(&block, &Vouching(self.rules.genesis)).map_err(failed)?;
-            ledger.commit().map_err(failed)?;
+            ledger.append(&block, &AllVerified(self.rules.genesis)).map_err(ledger_error)?;
+            ledger.commit().map_err(ledger_error)?;
         }
         Ok(())
     }
@@ -356,20 +356,20 @@ impl Crowd {
     }
 
     fn payment(&self, from: u64, nonce: u64, to: Address, wei: u128) -> VerifiedTransaction {
-        self.vouched(unsigned(&self.rules, public(from), nonce, to, wei))
+        self.with_dummy_signature(unsigned(&self.rules, public(from), nonce, to, wei))
     }
 
     /// Gives a transaction a dummy signature and marks it as verified, as if it came from the mempool.
-    fn vouched(&self, transaction: NativeTransaction) -> VerifiedTransaction {
+    fn with_dummy_signature(&self, transaction: NativeTransaction) -> VerifiedTransaction {
         let signed = SignedNative { transaction, signature: Signature([0; 64]) };
         Transaction::Native(signed).accepted_before(self.rules.genesis)
     }
 }
 
 /// A stand-in for the mempool that reports every transaction as already verified.
-struct Vouching(B256);
+struct AllVerified(B256);
 
-impl AlreadyVerified for Vouching {
+impl AlreadyVerified for AllVerified {
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction> {
         Some(transaction.clone().accepted_before(self.0))
     }
@@ -438,7 +438,7 @@ fn public(number: u64) -> PublicKey {
     PublicKey(sha256(&[b"crowd", &number.to_be_bytes()]).0)
 }
 
-fn failed(error: impl std::fmt::Display) -> BenchError {
+fn ledger_error(error: impl std::fmt::Display) -> BenchError {
     BenchError::Ledger(error.to_string())
 }
 
@@ -466,7 +466,7 @@ mod tests {
 
     /// Checks that the benchmarks complete with small workloads. Their speed is not tested.
     #[test]
-    fn the_benches_run() {
+    fn the_ledger_benchmarks_run_without_errors() {
         assert_eq!(verify(20, 2, 3).transactions, 40);
         assert!(root(1_000, 50, 3).memory_bytes > 0);
         for sync in [true, false] {

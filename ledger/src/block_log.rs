@@ -304,7 +304,7 @@ impl MemoryHistory {
     }
 
     /// Returns the number of blocks that this log stores up to and including `height`.
-    fn held(&self, height: Height) -> usize {
+    fn block_count_through(&self, height: Height) -> usize {
         let below = self.base.map_or(0, |base| base.height.0);
         height.0.saturating_sub(below) as usize
     }
@@ -321,7 +321,7 @@ impl BlockHistory for MemoryHistory {
     }
 
     fn rewind(&mut self, to: Height) -> Result<(), Infallible> {
-        for block in self.blocks.split_off(self.held(to)) {
+        for block in self.blocks.split_off(self.block_count_through(to)) {
             self.heights.remove(&block.hash());
         }
         Ok(())
@@ -352,6 +352,6 @@ impl BlockHistory for MemoryHistory {
     }
 
     fn block_at(&self, height: Height) -> Result<Option<Block>, Infallible> {
-        Ok(self.held(height).checked_sub(1).and_then(|index| self.blocks.get(index)).cloned())
+        Ok(self.block_count_through(height).checked_sub(1).and_then(|index| self.blocks.get(index)).cloned())
     }
 }

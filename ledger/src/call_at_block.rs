@@ -85,14 +85,14 @@ pub struct At<T> {
 }
 
 /// The hashes of a block's most recent ancestors, oldest first, for the `BLOCKHASH` opcode.
-pub(crate) struct Below<'a> {
+pub(crate) struct AncestorHashes<'a> {
     height: Height,
     hashes: Vec<BlockHash>,
     /// Loads an ancestor's hash on demand. Used for old blocks, whose ancestors are not in memory.
     read: Option<Box<dyn Fn(Height) -> Option<BlockHash> + 'a>>,
 }
 
-impl Below<'_> {
+impl AncestorHashes<'_> {
     pub(crate) fn of(recent: &Recent, height: Height) -> Self {
         let lowest = height.0.saturating_sub(BLOCK_HASHES);
         let hashes = (lowest..height.0).filter_map(|below| recent.hash_at(Height(below))).collect();
@@ -100,7 +100,7 @@ impl Below<'_> {
     }
 }
 
-impl Ancestors for Below<'_> {
+impl Ancestors for AncestorHashes<'_> {
     fn block_hash(&self, height: Height) -> Option<BlockHash> {
         if let Some(read) = &self.read {
             return read(height);
@@ -137,7 +137,7 @@ impl<H: BlockHistory> Reader<H> {
         bounds: &Bounds<'_>,
     ) -> Result<(At<Execution>, T), CallError> {
         let query = query.into();
-        self.ask(at, query, tracer, bounds, |host, block, tracer| {
+        self.run_at_block(at, query, tracer, bounds, |host, block, tracer| {
             self.vms.take().call_traced(host, block, query.call, bounds.gas, tracer)
         })
     }
@@ -150,13 +150,13 @@ impl<H: BlockHistory> Reader<H> {
         bounds: &Bounds<'_>,
     ) -> Result<At<Estimate>, CallError> {
         let query = query.into();
-        let found = self.ask(at, query, NoTracer, bounds, |host, block, tracer| {
+        let found = self.run_at_block(at, query, NoTracer, bounds, |host, block, tracer| {
             self.vms.take().estimate_traced(host, block, query.call, bounds.gas, tracer)
         });
         found.map(|(estimate, NoTracer)| estimate)
     }
 
-    fn ask<A, T: Tracer>(
+    fn run_at_block<A, T: Tracer>(
         &self,
         at: Height,
         query: CallQuery<'_>,
@@ -169,8 +169,9 @@ impl<H: BlockHistory> Reader<H> {
         let changes = DiffBuilder::new(&block.view);
         let host = BlockHost::new(&changes, &below).with(rules.permissions);
         let mut tracer = Limited::new(tracer, bounds.memory_bytes, bounds.is_time_up);
-        let answer =
-            query.on(&host, &environment_of(&rules, &block), |host, block| run(host, block, &mut tracer))?;
+        let answer = query.with_applied(&host, &environment_of(&rules, &block), |host, block| {
+            run(host, block, &mut tracer)
+        })?;
         if tracer.was_stopped() {
             return Err(CallError::Stopped);
         }
@@ -204,7 +205,7 @@ impl<H: BlockHistory> Reader<H> {
         let block = Traced {
             time,
             fee_recipient: body.commitment.fee_recipient,
-            transactions: first.map(|one| one.accepted_before(genesis)).collect(),
+            transactions: first.map(|transaction| transaction.accepted_before(genesis)).collect(),
         };
         let ancestors = OnParent { parent: &parent, below: &below };
         let on = Parent { hash: parent.hash, height: parent.height(), ancestors: &ancestors };
@@ -229,16 +230,20 @@ impl<H: BlockHistory> Reader<H> {
         tracer: impl Fn() -> T,
         mut each: impl FnMut(TransactionId, Execution, T) -> bool,
     ) -> Result<(), CallError> {
-        let Some(below_height) = body.height().0.checked_sub(1).filter(|_| !body.transactions.is_empty())
-        else {
+        if body.transactions.is_empty() {
+            return Ok(());
+        }
+        let Some(below_height) = body.height().0.checked_sub(1) else {
             return Ok(());
         };
         let (parent, below) = self.block_and_below(Height(below_height))?;
         if body.header.parent != parent.hash {
             return Err(CallError::Moved);
         }
-        let transactions =
-            body.transactions.iter().map(|one| one.clone().accepted_before(self.rules().genesis));
+        let transactions = body
+            .transactions
+            .iter()
+            .map(|transaction| transaction.clone().accepted_before(self.rules().genesis));
         let block = Traced {
             time: body.time(),
             fee_recipient: body.commitment.fee_recipient,
@@ -308,7 +313,7 @@ fn environment_of(rules: &execution::Rules, block: &Executed) -> synod_vm::Block
 /// Provides the ancestor hashes for a block that is executed on top of `parent`.
 pub(crate) struct OnParent<'a> {
     pub(crate) parent: &'a Executed,
-    pub(crate) below: &'a Below<'a>,
+    pub(crate) below: &'a AncestorHashes<'a>,
 }
 
 impl Ancestors for OnParent<'_> {
@@ -319,8 +324,12 @@ impl Ancestors for OnParent<'_> {
 
 impl<H: BlockHistory> Reader<H> {
     /// Returns the block at `height` with its state, and a source of its ancestors' hashes.
-    fn block_and_below(&self, height: Height) -> Result<(std::sync::Arc<Executed>, Below<'_>), NoState> {
-        let recent = self.with_recent(|recent| Some((recent.at(height)?.clone(), Below::of(recent, height))));
+    fn block_and_below(
+        &self,
+        height: Height,
+    ) -> Result<(std::sync::Arc<Executed>, AncestorHashes<'_>), NoState> {
+        let recent =
+            self.with_recent(|recent| Some((recent.at(height)?.clone(), AncestorHashes::of(recent, height))));
         // Treating a failed read as a zero hash would give a wrong result, so unwind instead, as a failed
         // account read does.
         let read = |height| match self.header_at(height) {
@@ -328,7 +337,12 @@ impl<H: BlockHistory> Reader<H> {
             Err(error) => std::panic::resume_unwind(Box::new(error.to_string())),
         };
         recent.map_or_else(
-            || Ok((self.state_at(height)?, Below { height, hashes: Vec::new(), read: Some(Box::new(read)) })),
+            || {
+                Ok((
+                    self.state_at(height)?,
+                    AncestorHashes { height, hashes: Vec::new(), read: Some(Box::new(read)) },
+                ))
+            },
             Ok,
         )
     }

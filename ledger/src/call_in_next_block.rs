@@ -12,7 +12,7 @@ use synod_vm::tracer::{Limited, NoTracer, Tracer};
 use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction};
 
 use crate::block_log::BlockHistory;
-use crate::call_at_block::{At, Below, Bounds, CallError, OnParent};
+use crate::call_at_block::{AncestorHashes, At, Bounds, CallError, OnParent};
 use crate::execution::contract::to_vm_transaction;
 use crate::execution::{Draft, Parent, Proposal, Roots, execute, receipts_root, seal};
 use crate::overrides::CallQuery;
@@ -71,7 +71,7 @@ impl<H: BlockHistory> Reader<H> {
         bounds: &Bounds<'_>,
     ) -> Result<(At<Execution>, T), CallError> {
         let query = query.into();
-        let answer = self.ask_next(next, bounds, |run, draft| run.call(draft, query, tracer))?;
+        let answer = self.run_in_next_block(next, bounds, |run, draft| run.call(draft, query, tracer))?;
         let (execution, tracer) = answer.answer;
         Ok((At { height: answer.height, block_hash: answer.block_hash, answer: execution }, tracer))
     }
@@ -84,7 +84,7 @@ impl<H: BlockHistory> Reader<H> {
         bounds: &Bounds<'_>,
     ) -> Result<At<Estimate>, CallError> {
         let query = query.into();
-        self.ask_next(next, bounds, |run, draft| run.estimate(draft, query))
+        self.run_in_next_block(next, bounds, |run, draft| run.estimate(draft, query))
     }
 
     /// Calls `look` with the state after the transactions in `next`, and with the next block's VM
@@ -95,7 +95,7 @@ impl<H: BlockHistory> Reader<H> {
         bounds: &Bounds<'_>,
         look: impl FnOnce(&dyn Host, &synod_vm::Block) -> A,
     ) -> Result<At<A>, CallError> {
-        self.ask_next(next, bounds, |_, draft| Ok(look(&draft.host(), draft.environment())))
+        self.run_in_next_block(next, bounds, |_, draft| Ok(look(&draft.host(), draft.environment())))
     }
 
     /// Returns the pending block that `transactions` would produce, and its receipts. The state root is not
@@ -106,7 +106,7 @@ impl<H: BlockHistory> Reader<H> {
         now: UnixMillis,
         transactions: Vec<VerifiedTransaction>,
     ) -> (Block, Vec<Receipt>) {
-        self.on_tip(|head, parent| {
+        self.with_head_as_parent(|head, parent| {
             let Commitment { proposer, fee_recipient, state_root: state, .. } = head.commitment;
             let proposal = Proposal { time: now.max(head.time()), proposer, fee_recipient, transactions };
             let empty = Proposal { transactions: Vec::new(), ..proposal };
@@ -115,7 +115,8 @@ impl<H: BlockHistory> Reader<H> {
             if vm.was_stopped() {
                 outcome = execute(&mut vm, self.rules(), &head.view, parent, empty);
             }
-            let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
+            let transactions: Vec<_> =
+                outcome.included.iter().map(|included| included.transaction().clone()).collect();
             let roots = Roots {
                 transactions: transactions_root(&transactions),
                 state,
@@ -126,13 +127,13 @@ impl<H: BlockHistory> Reader<H> {
         })
     }
 
-    fn ask_next<A>(
+    fn run_in_next_block<A>(
         &self,
         next: &Next,
         bounds: &Bounds<'_>,
         ask: impl FnOnce(&mut Run<'_>, &Draft<'_, View>) -> Result<A, CallError>,
     ) -> Result<At<A>, CallError> {
-        self.on_tip(|head, parent| {
+        self.with_head_as_parent(|head, parent| {
             let time = next.now.max(head.time());
             let empty_draft =
                 || Draft::new(self.rules(), &head.view, parent, time, head.commitment.fee_recipient);
@@ -148,16 +149,16 @@ impl<H: BlockHistory> Reader<H> {
             if next.as_latest {
                 draft.number_as(head.height());
             }
-            run.go_through(&next.waiting, &mut draft)?;
+            run.execute_pending(&next.waiting, &mut draft)?;
             let answer = ask(&mut run, &draft)?;
             Ok(At { height: head.height(), block_hash: head.hash, answer })
         })
     }
 
-    fn on_tip<A>(&self, build: impl FnOnce(&Executed, &Parent<'_>) -> A) -> A {
+    fn with_head_as_parent<A>(&self, build: impl FnOnce(&Executed, &Parent<'_>) -> A) -> A {
         let (head, below) = self.with_recent(|recent| {
             let head = recent.head().clone();
-            let below = Below::of(recent, head.height());
+            let below = AncestorHashes::of(recent, head.height());
             (head, below)
         });
         let ancestors = OnParent { parent: &head, below: &below };
@@ -168,14 +169,14 @@ impl<H: BlockHistory> Reader<H> {
 impl Run<'_> {
     /// Executes the sender's pending transactions in the simulated next block (`draft`). Stops at a nonce gap
     /// or an invalid transaction.
-    fn go_through(
+    fn execute_pending(
         &mut self,
         waiting: &[VerifiedTransaction],
         draft: &mut Draft<'_, View>,
     ) -> Result<(), CallError> {
-        for one in waiting {
-            let body = one.body();
-            let sender = one.sender();
+        for pending in waiting {
+            let body = pending.body();
+            let sender = pending.sender();
             let expected = draft.nonce(&sender);
             if body.nonce < expected {
                 continue;
@@ -204,24 +205,24 @@ impl Run<'_> {
         tracer: T,
     ) -> Result<(Execution, T), CallError> {
         let mut tracer = Limited::new(tracer, self.bounds.memory_bytes, self.bounds.is_time_up);
-        let ran = query.on(&draft.host(), draft.environment(), |host, block| {
+        let ran = query.with_applied(&draft.host(), draft.environment(), |host, block| {
             self.vm.call_traced(host, block, query.call, self.gas_left, &mut tracer)
         });
-        let execution = ran.map_err(|refusal| self.refused(query.call, refusal))?;
+        let execution = ran.map_err(|refusal| self.refusal_to_error(query.call, refusal))?;
         let failure = Some(&execution).filter(|execution| execution.status != Status::Success);
-        self.check(query.call, tracer.was_stopped(), failure)?;
+        self.check_node_limits(query.call, tracer.was_stopped(), failure)?;
         self.gas_left = self.gas_left.saturating_sub(execution.gas_used + execution.gas_refunded);
         Ok((execution, tracer.tracer))
     }
 
     fn estimate(&mut self, draft: &Draft<'_, View>, query: CallQuery<'_>) -> Result<Estimate, CallError> {
         let mut tracer = Limited::new(NoTracer, self.bounds.memory_bytes, self.bounds.is_time_up);
-        let found = query.on(&draft.host(), draft.environment(), |host, block| {
+        let found = query.with_applied(&draft.host(), draft.environment(), |host, block| {
             self.vm.estimate_traced(host, block, query.call, self.gas_left, &mut tracer)
         });
-        let estimate = found.map_err(|refusal| self.refused(query.call, refusal))?;
+        let estimate = found.map_err(|refusal| self.refusal_to_error(query.call, refusal))?;
         let failure = if let Estimate::Fails(failure) = &estimate { Some(&**failure) } else { None };
-        self.check(query.call, tracer.was_stopped(), failure)?;
+        self.check_node_limits(query.call, tracer.was_stopped(), failure)?;
         Ok(estimate)
     }
 
@@ -230,7 +231,7 @@ impl Run<'_> {
     /// The limits are to blame if the time or memory limit stopped the call. They are also to blame if the
     /// call received less gas than it requested, and failed after using more than half of it. The threshold
     /// is below 100 % because a nested call that runs out of gas leaves its callers a little.
-    fn check(
+    fn check_node_limits(
         &self,
         call: &Transaction,
         was_stopped: bool,
@@ -243,7 +244,7 @@ impl Run<'_> {
         if ran_out && self.is_short_of_gas(call) { Err(CallError::Crowded) } else { Ok(()) }
     }
 
-    fn refused(&self, call: &Transaction, refusal: Refusal) -> CallError {
+    fn refusal_to_error(&self, call: &Transaction, refusal: Refusal) -> CallError {
         match refusal {
             Refusal::IntrinsicGasTooLow { .. } if self.is_short_of_gas(call) => CallError::Crowded,
             refusal => refusal.into(),

@@ -231,7 +231,7 @@ impl<H: BlockHistory> Ledger<H> {
     /// under a committee.
     pub fn build(&mut self, proposal: Proposal, bits: u32) -> Built {
         let outcome = self.execute(proposal);
-        let (block, inverse) = self.block_of(&outcome, bits);
+        let (block, inverse) = self.update_tree_and_seal(&outcome, bits);
         // The changes were applied only to obtain the root. They are undone again, because this block may
         // never be appended.
         self.change_tree(&inverse);
@@ -257,7 +257,7 @@ impl<H: BlockHistory> Ledger<H> {
         let (body, attempt) = run_both(
             self.is_worth_a_thread(block.transactions.len()),
             || block.check_body(),
-            || self.attempt(block, remembered),
+            || self.execute_and_compare(block, remembered),
         );
         // A body mismatch takes precedence, because executing the wrong body says nothing about the header's
         // validity (POW-6).
@@ -277,7 +277,7 @@ impl<H: BlockHistory> Ledger<H> {
             self.change_tree(&inverse);
             return Err(error);
         }
-        Ok(self.install(block, outcome))
+        Ok(self.publish_head(block, outcome))
     }
 
     /// Builds a block from a batch of transactions that the committee has agreed on, and makes it the new
@@ -287,10 +287,10 @@ impl<H: BlockHistory> Ledger<H> {
     /// Fails if the block log fails. The ledger must not be used afterwards (GEN-4).
     pub fn extend(&mut self, proposal: Proposal) -> Result<Extended, H::Error> {
         let mut outcome = self.execute(proposal);
-        let (block, _) = self.block_of(&outcome, 0);
+        let (block, _) = self.update_tree_and_seal(&outcome, 0);
         let left_out = std::mem::take(&mut outcome.left_out);
         self.log().append(&block)?;
-        Ok(Extended { executed: self.install(&block, outcome), left_out })
+        Ok(Extended { executed: self.publish_head(&block, outcome), left_out })
     }
 
     /// Removes every block above `to`, and returns them.
@@ -299,7 +299,7 @@ impl<H: BlockHistory> Ledger<H> {
         let is_pruned = self.index.as_ref().is_some_and(|index| index.base() > Height(0));
         let unknown = if is_pruned { RewindError::BelowKept } else { RewindError::NotOnChain(*to) };
         let height = self.height_of(to).map_err(OpenError::History)?.ok_or(unknown)?;
-        if !self.can_return_to(height)? {
+        if !self.can_rewind_to(height)? {
             return Err(RewindError::BelowKept);
         }
         let blocks = self.blocks_above(height)?;
@@ -400,7 +400,8 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Executes the transactions of a proposed block on the head block's state, without changing the ledger.
     fn execute(&mut self, proposal: Proposal) -> Outcome {
-        let named = proposal.transactions.iter().map(|one| (one.sender(), one.body()));
+        let named =
+            proposal.transactions.iter().map(|transaction| (transaction.sender(), transaction.body()));
         self.workers.load_entries(named, &self.state.cache());
         let recent = self.recent.read().expect(UNPOISONED);
         let head = recent.head();
@@ -410,12 +411,14 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Applies an executed block's changes to the state tree, and seals the block on top of the head. Also
     /// returns the changes that restore the tree.
-    fn block_of(&self, outcome: &Outcome, bits: u32) -> (Block, Vec<Change>) {
-        let (inverse, (transactions, transactions_root, receipts)) = self.change_tree_beside(outcome, || {
-            let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
-            let root = transactions_root(&transactions);
-            (transactions, root, receipts_root(&outcome.receipts))
-        });
+    fn update_tree_and_seal(&self, outcome: &Outcome, bits: u32) -> (Block, Vec<Change>) {
+        let (inverse, (transactions, transactions_root, receipts)) =
+            self.update_tree_concurrently_with(outcome, || {
+                let transactions: Vec<_> =
+                    outcome.included.iter().map(|included| included.transaction().clone()).collect();
+                let root = transactions_root(&transactions);
+                (transactions, root, receipts_root(&outcome.receipts))
+            });
         let roots = Roots { transactions: transactions_root, state: self.tree.lock().trie.root(), receipts };
         let (header, commitment) = seal(&self.rules, self.head().hash, outcome, roots, bits);
         (Block { header, commitment, transactions }, inverse)
@@ -423,7 +426,11 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Applies an executed block's changes to the state tree, and runs `other`. For a large block, another
     /// thread changes the tree meanwhile. Returns the changes that restore the tree, and the result of `other`.
-    fn change_tree_beside<T>(&self, outcome: &Outcome, other: impl FnOnce() -> T) -> (Vec<Change>, T) {
+    fn update_tree_concurrently_with<T>(
+        &self,
+        outcome: &Outcome,
+        other: impl FnOnce() -> T,
+    ) -> (Vec<Change>, T) {
         let Self { tree, workers, .. } = self;
         let is_parallel = self.is_worth_a_thread(outcome.included.len().min(outcome.diff.accounts.len()));
         let threads = self.options.threads - usize::from(is_parallel);
@@ -459,13 +466,18 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Executes a block on top of the head, applies its changes to the state tree, and compares the results
     /// with the values that the block claims.
-    fn attempt(&mut self, block: &Block, remembered: &dyn AlreadyVerified) -> Result<Attempt, Refused> {
+    fn execute_and_compare(
+        &mut self,
+        block: &Block,
+        remembered: &dyn AlreadyVerified,
+    ) -> Result<Attempt, Refused> {
         let proposal = self.proposal_of(block, remembered)?;
         let outcome = self.execute(proposal);
         if let Some((transaction, reason)) = outcome.left_out.first() {
             return Err(Refused::LeftOut { id: transaction.id(), reason: Box::new(reason.clone()) });
         }
-        let (inverse, receipts) = self.change_tree_beside(&outcome, || receipts_root(&outcome.receipts));
+        let (inverse, receipts) =
+            self.update_tree_concurrently_with(&outcome, || receipts_root(&outcome.receipts));
         let transactions = block.commitment.transactions_root;
         let roots = Roots { transactions, state: self.tree.lock().trie.root(), receipts };
         let built: (Header, Commitment) =
@@ -476,7 +488,7 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Publishes a block to readers as the new head. The block must already be applied to the state tree and
     /// staged in the log.
-    fn install(&mut self, block: &Block, outcome: Outcome) -> Arc<Executed> {
+    fn publish_head(&mut self, block: &Block, outcome: Outcome) -> Arc<Executed> {
         let transactions = included(&outcome);
         let diff = Arc::new(outcome.diff);
         self.state.apply(diff.clone());
@@ -500,13 +512,13 @@ impl<H: BlockHistory> Ledger<H> {
         index.into_iter().for_each(|(_, writer)| {
             floors.iter().for_each(|(floor, weight)| writer.push(floor.clone(), *weight));
         });
-        self.make_room();
+        self.evict_if_caches_full();
         executed
     }
 
     /// If the caches are full, evicts state entries and tree nodes that can be reloaded from the last
     /// checkpoint.
-    fn make_room(&mut self) {
+    fn evict_if_caches_full(&mut self) {
         let (Some(index), recent) = (&self.index, self.recent.read().expect(UNPOISONED)) else { return };
         let checkpoint = follow(index, &self.state, &recent);
         self.tree.lock().advance(recent.head().height(), checkpoint);
@@ -514,7 +526,7 @@ impl<H: BlockHistory> Ledger<H> {
     }
 
     /// Returns true if the state at `height` can still be reconstructed from the retained data.
-    fn can_return_to(&self, height: Height) -> Result<bool, OpenError<H::Error>> {
+    fn can_rewind_to(&self, height: Height) -> Result<bool, OpenError<H::Error>> {
         let history = self.log();
         if history.base().is_none() || self.index.as_ref().is_none_or(|index| index.state_base() <= height) {
             return Ok(true);

@@ -126,7 +126,7 @@ mod tests {
     /// Checks that each drill passes normally and fails with its mutant enabled, as the mutation tests
     /// require.
     #[test]
-    fn drills_hold_and_their_mutants_die() {
+    fn each_drill_passes_normally_and_fails_with_its_mutant() {
         let drills: [(&str, Drill); 4] = [
             ("sto-1-unchecked-repair", super::a_log_takes_back_only_what_it_lost),
             ("sto-2-head-apart", super::a_checkpoint_is_whole_or_not_there),

@@ -78,7 +78,8 @@ impl BloomQuery {
             [0, 2, 4].map(|at| u16::from_be_bytes([hash[at], hash[at + 1]]) % 2048)
         };
         let addresses = filter.addresses.iter().map(|address| bits(address.as_slice())).collect();
-        let topics = filter.topics.iter().map(|topic| topic.iter().map(|one| bits(one.as_slice())).collect());
+        let topics =
+            filter.topics.iter().map(|topic| topic.iter().map(|value| bits(value.as_slice())).collect());
         Self(topics.chain([addresses]).collect())
     }
 
@@ -323,7 +324,7 @@ mod tests {
     /// Checks that a filter matches by contract and by each topic, and rejects events that have too few
     /// topics.
     #[test]
-    fn a_filter_goes_by_contract_and_by_each_topic() {
+    fn a_log_filter_matches_by_contract_and_by_each_topic() {
         let seen = log(1, &[2, 3]);
         let passing = [
             filter(&[], &[]),
@@ -348,11 +349,11 @@ mod tests {
             logs: vec![seen.clone()],
         };
         let bloom = logs_bloom(std::slice::from_ref(&receipt));
-        for one in passing {
-            assert!(one.matches(&seen) && one.may_match(&bloom), "{one:?}");
+        for log_filter in passing {
+            assert!(log_filter.matches(&seen) && log_filter.may_match(&bloom), "{log_filter:?}");
         }
-        for one in failing {
-            assert!(!one.matches(&seen), "{one:?}");
+        for log_filter in failing {
+            assert!(!log_filter.matches(&seen), "{log_filter:?}");
         }
         assert!(!filter(&[9], &[]).may_match(&bloom));
         assert!(!filter(&[], &[]).may_match(&Bloom::ZERO));

@@ -118,7 +118,7 @@ impl<H: BlockHistory> Source<'_, H> {
         // A failed account read unwinds. Catch it, so that the index can be rebuilt.
         let replayed = catch_unwind(AssertUnwindSafe(|| {
             let replayed = self.replay(Some(&index))?;
-            self.expect_tables(&index).map(|()| replayed)
+            self.schedule_missing_table_rebuild(&index).map(|()| replayed)
         }));
         // A damaged table does not require a whole new index. Delete its file and retry, so that it is
         // treated as lost.
@@ -132,7 +132,7 @@ impl<H: BlockHistory> Source<'_, H> {
             (Ok(Ok(replayed)), None) => Ok((index, replayed)),
             (Ok(Err(error)), None) => Err((error, false)),
             (Err(_), None) => Err((StoreError::Damaged("it panicked").into(), false)),
-            (_, Some(failure)) => Err((failure.into(), index.lost_its_tables())),
+            (_, Some(failure)) => Err((failure.into(), index.has_table_failure())),
         }
     }
 }

@@ -117,14 +117,14 @@ impl Options {
 pub struct Progress(Option<Arc<dyn Fn(Height, Height) + Send + Sync>>);
 
 impl Progress {
-    /// Creates a progress reporter that calls `tell` after every replayed block.
-    pub fn new(tell: impl Fn(Height, Height) + Send + Sync + 'static) -> Self {
-        Self(Some(Arc::new(tell)))
+    /// Creates a progress reporter that calls `callback` after every replayed block.
+    pub fn new(callback: impl Fn(Height, Height) + Send + Sync + 'static) -> Self {
+        Self(Some(Arc::new(callback)))
     }
 
-    pub(crate) fn tell(&self, reached: Height, last: Height) {
-        if let Some(tell) = &self.0 {
-            tell(reached, last);
+    pub(crate) fn report(&self, reached: Height, last: Height) {
+        if let Some(callback) = &self.0 {
+            callback(reached, last);
         }
     }
 }

@@ -70,7 +70,7 @@ impl<'a> From<&'a Transaction> for CallQuery<'a> {
 
 impl CallQuery<'_> {
     /// Calls `run` with `host` and `block`, after applying this request's overrides to them.
-    pub(crate) fn on<T>(
+    pub(crate) fn with_applied<T>(
         &self,
         host: &dyn Host,
         block: &synod_vm::Block,
@@ -79,12 +79,12 @@ impl CallQuery<'_> {
         let Some(overrides) = self.overrides else { return run(host, block) };
         let mut state = Overridden::new(host);
         state.set(&overrides.accounts);
-        run(&state, &overrides.block.over(block))
+        run(&state, &overrides.block.apply_to(block))
     }
 }
 
 impl BlockOverride {
-    pub(crate) fn over(&self, block: &synod_vm::Block) -> synod_vm::Block {
+    pub(crate) fn apply_to(&self, block: &synod_vm::Block) -> synod_vm::Block {
         synod_vm::Block {
             number: self.number.unwrap_or(block.number),
             time_seconds: self.time_seconds.unwrap_or(block.time_seconds),

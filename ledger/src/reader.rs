@@ -157,7 +157,7 @@ impl<H: BlockHistory> Reader<H> {
             });
         };
         match index.earlier(height, lowest.height()) {
-            Ok(Some(earlier)) => Ok(lowest.view.back_to(earlier)),
+            Ok(Some(earlier)) => Ok(lowest.view.with_historical_values(earlier)),
             Ok(None) => {
                 Err(NoState::Unreadable { asked, reason: "the chain has changed; try again".to_owned() })
             }
@@ -176,11 +176,13 @@ impl<H: BlockHistory> Reader<H> {
         }
         let view = self.view_at(height)?;
         let unreadable = |reason| NoState::Unreadable { asked: height, reason };
-        let block = match height > Height(0) && height == self.log_base() {
-            true => {
-                self.options.all_snapshots().map(|one| one.block()).find(|block| block.height() == height)
-            }
-            false => self.block_at(height).map_err(|error| unreadable(error.to_string()))?,
+        let block = if height > Height(0) && height == self.log_base() {
+            self.options
+                .all_snapshots()
+                .map(|snapshot| snapshot.block())
+                .find(|block| block.height() == height)
+        } else {
+            self.block_at(height).map_err(|error| unreadable(error.to_string()))?
         };
         Ok(Arc::new(Executed::loaded(block.ok_or_else(|| unreadable("its block is gone".to_owned()))?, view)))
     }
@@ -314,7 +316,8 @@ impl<H: BlockHistory> Reader<H> {
         }
         // The log may index only its newest blocks by hash, so look up the height elsewhere.
         let recent = self.recent_block(hash).map(|block| block.height());
-        let indexed = self.index.iter().filter(|_| recent.is_none()).flat_map(|index| index.heights_of(hash));
+        let index_to_search = if recent.is_none() { self.index.as_ref() } else { None };
+        let indexed = index_to_search.into_iter().flat_map(|index| index.heights_of(hash));
         // A missing or pruned index has no entry for the genesis block, so try height 0 as well.
         let is_unlisted = self.index.as_ref().is_none_or(|index| index.base() > Height(0));
         let kept = recent.into_iter().chain(indexed).filter(|height| !self.is_pruned(*height));
@@ -373,7 +376,7 @@ impl<H: BlockHistory> Reader<H> {
     /// # Errors
     /// Fails if the index cannot be read.
     pub fn receipts(&self, height: Height) -> Result<Option<Vec<Receipt>>, StoreError> {
-        if let Some(block) = self.kept_with_receipts(height) {
+        if let Some(block) = self.recent_block_with_receipts(height) {
             return Ok(Some(block.receipts.clone()));
         }
         self.index_at(height).map(|index| index.receipts(height)).transpose()
@@ -385,7 +388,7 @@ impl<H: BlockHistory> Reader<H> {
     /// # Errors
     /// Fails if the index cannot be read.
     pub fn receipts_of(&self, height: Height, indexes: &[u32]) -> Result<Vec<Option<Receipt>>, StoreError> {
-        if let Some(block) = self.kept_with_receipts(height) {
+        if let Some(block) = self.recent_block_with_receipts(height) {
             return Ok(indexes.iter().map(|index| block.receipts.get(*index as usize).cloned()).collect());
         }
         match self.index_at(height) {
@@ -416,7 +419,7 @@ impl<H: BlockHistory> Reader<H> {
         Ok(indexed.filter(|height| !self.is_pruned(*height)))
     }
 
-    fn kept_with_receipts(&self, height: Height) -> Option<Arc<Executed>> {
+    fn recent_block_with_receipts(&self, height: Height) -> Option<Arc<Executed>> {
         self.recent_block_at(height).filter(|block| block.has_receipts())
     }
 
@@ -468,7 +471,7 @@ impl<H: BlockHistory> Reader<H> {
             }
             rest = MovementPlace::end_of(Height(block.height().0 - 1));
             block.movements(&mut |concerned, movement| {
-                if concerned == account && wanted.has(movement.kind) && movement.place <= last {
+                if concerned == account && wanted.includes_kind(movement.kind) && movement.place <= last {
                     found.push(*movement);
                 }
             });

@@ -105,7 +105,7 @@ impl<H: BlockHistory> Reader<H> {
         self.execute_into(&scratch, start, Height(part.last), keep_running)?;
         scratch.failure().cloned().map_or(Ok(()), Err)?;
         if scratch.version().height().0 == part.last
-            && let Some(draft) = set.draft_from(scratch.set()[kind], part, keep_running)?
+            && let Some(draft) = set.write_replacement(scratch.set()[kind], part, keep_running)?
         {
             let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
             set.install(part, draft)?;
@@ -119,7 +119,8 @@ impl<H: BlockHistory> Reader<H> {
     fn load_start(&self, scratch: &Index, wanted: Height) -> Result<Option<Block>, Failed> {
         let base = self.log_base();
         let genesis = self.genesis();
-        let mut snapshots: Vec<_> = self.options.all_snapshots().map(|one| (one.block(), one)).collect();
+        let mut snapshots: Vec<_> =
+            self.options.all_snapshots().map(|snapshot| (snapshot.block(), snapshot)).collect();
         snapshots
             .retain(|(block, _)| block.height() >= base && (block.height() <= wanted || base > Height(0)));
         snapshots.sort_by_key(|(block, _)| (block.height() > wanted, block.height().0.abs_diff(wanted.0)));
@@ -135,7 +136,10 @@ impl<H: BlockHistory> Reader<H> {
             }
             return Ok(Some(block));
         }
-        let Some(block) = self.block_at(Height(0))?.filter(|_| base == Height(0)) else { return Ok(None) };
+        let Some(block) = self.block_at(Height(0))? else { return Ok(None) };
+        if base != Height(0) {
+            return Ok(None);
+        }
         let mut update = scratch.begin_anew();
         let entries = genesis_entries(genesis);
         let system = entries.system;

@@ -98,7 +98,7 @@ impl<H: BlockHistory> Source<'_, H> {
                 return Err(failure.clone().into());
             }
             workers.start_if_needed(&tree, self.options);
-            self.options.on_progress.tell(height, to);
+            self.options.on_progress.report(height, to);
         }
         rebuild_tree(&tree, &state, &recent, &workers, self.options.threads);
         if tree.lock().trie.root() != recent.head().commitment.state_root {
@@ -179,7 +179,8 @@ impl<H: BlockHistory> Source<'_, H> {
         let (reached, above): (Vec<_>, Vec<_>) =
             self.snapshots()?.into_iter().partition(|snapshot| Some(snapshot.manifest.height()) <= shared);
         let is_whole = self.base() == Height(0);
-        for snapshot in reached.iter().rev().chain(above.iter().filter(|_| !is_whole)) {
+        let fallbacks: &[Base] = if is_whole { &[] } else { above.as_slice() };
+        for snapshot in reached.iter().rev().chain(fallbacks) {
             let mut update = index.begin_anew();
             match snapshot.fill(&mut update)? {
                 Err(error) => last_error = OpenError::Base(error),
@@ -205,7 +206,7 @@ impl<H: BlockHistory> Source<'_, H> {
     /// Schedules a rebuild of old index tables that are missing although they were never pruned. A rebuild
     /// replays blocks from a snapshot or the genesis, so heights below the oldest such starting point are not
     /// scheduled.
-    pub(crate) fn expect_tables(&self, index: &Index) -> Result<(), OpenError<H::Error>> {
+    pub(crate) fn schedule_missing_table_rebuild(&self, index: &Index) -> Result<(), OpenError<H::Error>> {
         let Some(floor) = self.options.floor else { return Ok(()) };
         let lowest = match self.base() {
             Height(0) => Some(Height(0)),
@@ -244,7 +245,11 @@ impl<H: BlockHistory> Source<'_, H> {
         match height {
             Height(0) => Ok(Some(self.beginning.block().clone())),
             _ if height > self.base() => self.read(height).map(Some),
-            _ => Ok(self.snapshots()?.iter().find(|one| one.manifest.height() == height).map(Base::block)),
+            _ => Ok(self
+                .snapshots()?
+                .iter()
+                .find(|snapshot| snapshot.manifest.height() == height)
+                .map(Base::block)),
         }
     }
 
@@ -254,7 +259,7 @@ impl<H: BlockHistory> Source<'_, H> {
                 .history
                 .header_at(height)
                 .map_err(OpenError::History)?
-                .ok_or_else(|| missing(height));
+                .ok_or_else(|| missing_block_error(height));
         }
         // The log lacks these blocks. Their headers came with a snapshot.
         self.options.header_in_snapshots(height).ok_or(OpenError::NoBase(self.base()))
@@ -270,16 +275,16 @@ impl<H: BlockHistory> Source<'_, H> {
     }
 
     fn read(&self, height: Height) -> Result<Block, OpenError<H::Error>> {
-        self.history.block_at(height).map_err(OpenError::History)?.ok_or_else(|| missing(height))
+        self.history.block_at(height).map_err(OpenError::History)?.ok_or_else(|| missing_block_error(height))
     }
 }
 
-fn missing<E>(height: Height) -> OpenError<E> {
+fn missing_block_error<E>(height: Height) -> OpenError<E> {
     OpenError::Broken { height, reason: "it is missing".to_owned() }
 }
 
 fn senders_and_bodies(block: &Block) -> impl Iterator<Item = (Address, Body<'_>)> {
-    block.transactions.iter().map(|one| (one.sender(), one.body()))
+    block.transactions.iter().map(|transaction| (transaction.sender(), transaction.body()))
 }
 
 /// Executes a stored block on top of `state`, and checks that the receipts are those that the block commits to.
@@ -299,7 +304,8 @@ pub(crate) fn replay_block<E>(
     let header = block.header;
     let commitment = block.commitment.clone();
     let time = block.time();
-    let accepted = block.transactions.into_iter().map(|one| one.accepted_before(rules.genesis));
+    let accepted =
+        block.transactions.into_iter().map(|transaction| transaction.accepted_before(rules.genesis));
     let proposal = Proposal {
         time,
         proposer: commitment.proposer,

@@ -141,15 +141,20 @@ fn simulate_on(
         for planned in (top + 1..number).map(|_| &empty).chain([planned]) {
             let (parent, hash) =
                 blocks.last().map_or((base.block, base.hash), |last| (&last.block, last.hash));
-            let block = child(parent, base, plan, &planned.overrides.block)?;
+            let block = child_block(parent, base, plan, &planned.overrides.block)?;
             blocks.push(run.block(block, hash, planned)?);
         }
     }
     Ok(blocks)
 }
 
-fn child(parent: &Block, base: &Base<'_>, plan: &Plan, other: &BlockOverride) -> Result<Block, CallError> {
-    let block = other.over(&Block {
+fn child_block(
+    parent: &Block,
+    base: &Base<'_>,
+    plan: &Plan,
+    other: &BlockOverride,
+) -> Result<Block, CallError> {
+    let block = other.apply_to(&Block {
         number: parent.number + 1,
         time_seconds: parent.time_seconds.saturating_add(SPACING_SECONDS).max(base.now_seconds),
         base_fee: if plan.validates { parent.base_fee } else { U256::ZERO },
@@ -181,12 +186,12 @@ impl Run<'_> {
         parent: B256,
         planned: &PlannedBlock,
     ) -> Result<SimulatedBlock, CallError> {
-        let hash = made_up_hash(b"block", &parent, block.number);
+        let hash = synthetic_hash(b"block", &parent, block.number);
         self.state.set(&planned.overrides.accounts);
         let mut calls = Vec::new();
         let mut room = block.gas_limit;
         for (index, planned) in (0..).zip(&planned.calls) {
-            let call = self.complete(planned, &block, room)?;
+            let call = self.complete_call(planned, &block, room)?;
             // If the limit was defaulted or capped, raising it would not help, so report that the shared gas
             // has run out.
             let has_the_rest = planned.gas_limit != Some(call.gas_limit);
@@ -197,7 +202,7 @@ impl Run<'_> {
                 error => error,
             })?;
             room -= execution.gas_used;
-            calls.push(SimulatedCall { hash: made_up_hash(b"call", &hash, index), call, execution });
+            calls.push(SimulatedCall { hash: synthetic_hash(b"call", &hash, index), call, execution });
         }
         self.state.block_hashes.insert(block.number, hash);
         Ok(SimulatedBlock { block, hash, parent, calls })
@@ -205,9 +210,15 @@ impl Run<'_> {
 
     /// Fills in a call's default nonce and gas limit, and validates the call. `room` is the gas remaining in
     /// the block.
-    fn complete(&self, planned: &PlannedCall, block: &Block, room: u64) -> Result<Transaction, CallError> {
+    fn complete_call(
+        &self,
+        planned: &PlannedCall,
+        block: &Block,
+        room: u64,
+    ) -> Result<Transaction, CallError> {
         let expected = self.state.account(&planned.call.sender).unwrap_or_default().nonce;
-        let most = room.min(block.transaction_gas_cap.filter(|_| self.plan.validates).unwrap_or(u64::MAX));
+        let gas_cap = if self.plan.validates { block.transaction_gas_cap } else { None };
+        let most = room.min(gas_cap.unwrap_or(u64::MAX));
         let found = planned.nonce.unwrap_or(expected);
         let gas_limit = planned.gas_limit.unwrap_or(most);
         if gas_limit > most {
@@ -253,6 +264,6 @@ impl Run<'_> {
     }
 }
 
-fn made_up_hash(kind: &[u8], within: &B256, number: u64) -> B256 {
+fn synthetic_hash(kind: &[u8], within: &B256, number: u64) -> B256 {
     keccak256([kind, within.as_slice(), &number.to_be_bytes()].concat())
 }

@@ -30,7 +30,8 @@ pub(crate) fn rebuild_tree(
 ) {
     let install = |trie| *tree.lock() = Tree::new(trie, state, recent.head().height());
     let cache = state.cache();
-    let Some(stored) = cache.stored().filter(|_| !cache.is_complete()) else {
+    let stored = if cache.is_complete() { None } else { cache.stored() };
+    let Some(stored) = stored else {
         return install(leaves::tree(&state.view()));
     };
     let diffs = recent.diffs_above(stored.height());

@@ -119,7 +119,7 @@ mod tests {
 
     /// Checks that a cached transaction does not validate a copy with the same id but an invalid signature.
     #[test]
-    fn cry_3_a_known_id_with_another_signature_is_checked_anew() {
+    fn cry_3_a_cached_transaction_with_another_signature_is_verified_again() {
         let (_, rules) = rules();
         let good = transfer(&rules, &key(1), 0, key(2).public(), 5);
         let mut cache = VerifiedCache::new(10);
@@ -133,11 +133,11 @@ mod tests {
     }
 
     #[test]
-    fn the_cache_forgets_the_oldest_first() {
+    fn the_cache_evicts_the_oldest_transaction_first() {
         let (_, rules) = rules();
         let all: Vec<_> = (0..5).map(|nonce| transfer(&rules, &key(1), nonce, key(2).public(), 5)).collect();
         let mut cache = VerifiedCache::new(3);
-        all.iter().chain(&all).take(7).cloned().for_each(|one| cache.insert(one));
+        all.iter().chain(&all).take(7).cloned().for_each(|transaction| cache.insert(transaction));
         assert_eq!(cache.len(), 3);
         assert!(cache.verified(all[2].transaction()).is_none());
         assert!(cache.verified(all[1].transaction()).is_some());

@@ -15,7 +15,9 @@ use synod_types::{
 };
 use synod_vm::{Account, Host, Vm, World};
 
-use super::{ApplyLoad, BenchError, Crowd, Vouching, failed, median_ms, milliseconds, public};
+use super::{
+    AllVerified, ApplyLoad, BenchAccounts, BenchError, ledger_error, median_ms, milliseconds, public,
+};
 use crate::disk::Disk;
 use crate::execution::contract::{BlockHost, environment, to_vm_transaction};
 use crate::state::DiffBuilder;
@@ -83,27 +85,27 @@ pub struct ContractFigures {
 /// Benchmarks blocks of token transfers, using the empty directory `folder`.
 pub fn contracts(folder: &Path, load: &ContractLoad) -> Result<ContractFigures, BenchError> {
     std::fs::create_dir_all(folder.join("blocks"))?;
-    let mut crowd = Crowd::new(load.holders);
+    let mut crowd = BenchAccounts::new(load.holders);
     let apply = ApplyLoad { accounts: load.holders, blocks: 0, transfers: 0, sync: load.sync, index: false };
     let mut ledger = crowd.open(folder, apply)?;
-    crowd.settle(&mut ledger)?;
-    let token = deal(&crowd, &mut ledger, load)?;
+    crowd.fund_accounts(&mut ledger)?;
+    let token = deploy_and_distribute_token(&crowd, &mut ledger, load)?;
     let mut random = ChaCha20Rng::from_seed([6; 32]);
     let [mut wholes, mut machines, mut states, mut roots, mut commits] = [const { Vec::new() }; 5];
     let mut gas = 0;
     for _ in 0..load.blocks.max(1) {
         let transactions = crowd.token_transfers(token, load, &mut random);
-        let machine = machine_alone(&ledger, &transactions);
+        let machine = time_vm_execution(&ledger, &transactions);
         let block = crowd.build(&mut ledger, transactions);
         gas = block.commitment.gas_used.0;
-        while ledger.prepare().map_err(failed)? {}
+        while ledger.prepare().map_err(ledger_error)? {}
         let begun = Instant::now();
-        let executed = ledger.append(&block, &Vouching(crowd.rules.genesis)).map_err(failed)?;
+        let executed = ledger.append(&block, &AllVerified(crowd.rules.genesis)).map_err(ledger_error)?;
         let appended = begun.elapsed();
-        ledger.commit().map_err(failed)?;
+        ledger.commit().map_err(ledger_error)?;
         let whole = begun.elapsed();
-        check(&executed.receipts, block.transactions.len())?;
-        let root = tree_alone(&mut ledger, executed.diff.as_deref());
+        check_transfer_receipts(&executed.receipts, block.transactions.len())?;
+        let root = time_tree_update(&mut ledger, executed.diff.as_deref());
         wholes.push(whole);
         machines.push(machine);
         roots.push(root);
@@ -126,8 +128,8 @@ pub fn contracts(folder: &Path, load: &ContractLoad) -> Result<ContractFigures, 
 }
 
 /// Deploys the token contract, gives every holder an initial balance, and returns the contract's address.
-fn deal<D: Disk>(
-    crowd: &Crowd,
+fn deploy_and_distribute_token<D: Disk>(
+    crowd: &BenchAccounts,
     ledger: &mut Ledger<LoggedHistory<D>>,
     load: &ContractLoad,
 ) -> Result<Address, BenchError> {
@@ -140,8 +142,8 @@ fn deal<D: Disk>(
     let token = synod_vm::create_address(&synod_types::address::address_of(&public(u64::MAX)), load.holders);
     let mut put = |transactions| -> Result<Vec<Receipt>, BenchError> {
         let block = crowd.build(ledger, transactions);
-        let executed = ledger.append(&block, &Vouching(crowd.rules.genesis)).map_err(failed)?;
-        ledger.commit().map_err(failed)?;
+        let executed = ledger.append(&block, &AllVerified(crowd.rules.genesis)).map_err(ledger_error)?;
+        ledger.commit().map_err(ledger_error)?;
         Ok(executed.receipts.clone())
     };
     let created = put(vec![next(None, load.token.creation.clone(), CREATION_GAS)])?;
@@ -150,13 +152,13 @@ fn deal<D: Disk>(
     }
     for some in crowd.addresses.chunks(super::FILL as usize) {
         let give = |to: &Address| next(Some(token), (load.token.transfer)(*to, FIRST_TOKENS), TRANSFER_GAS);
-        check(&put(some.iter().map(give).collect())?, some.len())?;
+        check_transfer_receipts(&put(some.iter().map(give).collect())?, some.len())?;
     }
     Ok(token)
 }
 
 /// Checks that each transfer succeeded and emitted one event.
-fn check(receipts: &[Receipt], transfers: usize) -> Result<(), BenchError> {
+fn check_transfer_receipts(receipts: &[Receipt], transfers: usize) -> Result<(), BenchError> {
     let good = receipts.iter().filter(|receipt| receipt.succeeded && receipt.logs.len() == 1).count();
     if good == transfers {
         return Ok(());
@@ -165,7 +167,7 @@ fn check(receipts: &[Receipt], transfers: usize) -> Result<(), BenchError> {
 }
 
 /// Measures the time that a block's calls take in the VM alone, with all state preloaded into memory.
-fn machine_alone<D: Disk>(
+fn time_vm_execution<D: Disk>(
     ledger: &Ledger<LoggedHistory<D>>,
     transactions: &[VerifiedTransaction],
 ) -> Duration {
@@ -174,8 +176,10 @@ fn machine_alone<D: Disk>(
     let height = head.height().next().expect("a bench's chain is short");
     let base_fee = ledger.base_fee_at(time);
     let block = environment(ledger.rules(), height, &head.hash, time, base_fee, Address::ZERO);
-    let calls: Vec<synod_vm::Transaction> =
-        transactions.iter().map(|one| to_vm_transaction(&one.body(), one.sender())).collect();
+    let calls: Vec<synod_vm::Transaction> = transactions
+        .iter()
+        .map(|transaction| to_vm_transaction(&transaction.body(), transaction.sender()))
+        .collect();
     let changes = DiffBuilder::new(&head.view);
     let recording = Recording { inner: BlockHost::new(&changes, &()), read: RefCell::default() };
     let mut vm = Vm::new();
@@ -192,7 +196,10 @@ fn machine_alone<D: Disk>(
 
 /// Measures the time to apply a block's changes to the state tree. The changes are reverted first, so the
 /// tree ends up unchanged.
-fn tree_alone<D: Disk>(ledger: &mut Ledger<LoggedHistory<D>>, diff: Option<&crate::state::Diff>) -> Duration {
+fn time_tree_update<D: Disk>(
+    ledger: &mut Ledger<LoggedHistory<D>>,
+    diff: Option<&crate::state::Diff>,
+) -> Duration {
     let Some(diff) = diff else { return Duration::ZERO };
     ledger.change_tree(&leaves::changes_back(diff));
     let begun = Instant::now();
@@ -235,7 +242,7 @@ impl<H: Host> Host for Recording<H> {
     }
 }
 
-impl Crowd {
+impl BenchAccounts {
     /// Generates one block of token transfers between random holders, with at most one transfer per sender.
     fn token_transfers(
         &mut self,
@@ -261,7 +268,7 @@ impl Crowd {
     fn call(&self, from: u64, nonce: u64, to: Option<Address>, data: Bytes, gas: u64) -> VerifiedTransaction {
         let plain = unsigned(&self.rules, public(from), nonce, Address::ZERO, 0);
         let transaction = NativeTransaction { to, data, gas_limit: Gas(gas), ..plain };
-        self.vouched(transaction)
+        self.with_dummy_signature(transaction)
     }
 }
 
@@ -273,7 +280,7 @@ mod tests {
     use synod_vm::bench::{token_data, transfer_data};
 
     #[test]
-    fn the_bench_of_contracts_runs() {
+    fn the_contract_benchmark_runs_without_errors() {
         let folder = tempfile::tempdir().unwrap();
         let token = Token { creation: token_data(1_000_000), transfer: transfer_data };
         let load = ContractLoad { token, holders: 50, blocks: 3, transfers: 20, sync: false };

@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_largest_register_is_decoded() {
+    fn the_largest_allowed_register_fits_the_decoding_limit() {
         let rules = Settings::of(&crate::testing::genesis()).all();
         let node = |number| (format!("{number:0NAME_LIMIT$}"), (NodeId([1; 32]), Height(1)));
         let register = Register {

@@ -27,7 +27,7 @@ fn proposal(rules: &Rules, transactions: Vec<VerifiedTransaction>) -> Proposal {
 }
 
 /// Runs one transaction of account 1, modified by `change`, as the first block.
-fn one(change: impl FnOnce(&mut NativeTransaction)) -> Outcome {
+fn execute_transfer(change: impl FnOnce(&mut NativeTransaction)) -> Outcome {
     let (rules, view) = setup();
     let mut transaction = unsigned(&rules, key(1).public(), 0, account(2), SYN);
     change(&mut transaction);
@@ -35,8 +35,8 @@ fn one(change: impl FnOnce(&mut NativeTransaction)) -> Outcome {
     execute(&mut Vm::new(), &rules, &view, &PARENT, proposal(&rules, vec![transaction]))
 }
 
-fn reason(change: impl FnOnce(&mut NativeTransaction)) -> LeftOut {
-    let outcome = one(change);
+fn left_out_reason(change: impl FnOnce(&mut NativeTransaction)) -> LeftOut {
+    let outcome = execute_transfer(change);
     assert!(outcome.included.is_empty() && outcome.diff.accounts.is_empty());
     outcome.left_out[0].1.clone()
 }
@@ -47,7 +47,7 @@ fn balance_after(outcome: &Outcome, number: u64) -> U256 {
 
 #[test]
 fn a_transfer_moves_its_value_burns_the_base_fee_and_tips() {
-    let outcome = one(|_| {});
+    let outcome = execute_transfer(|_| {});
     let burnt = U256::from(21_000 * GWEI);
     let tip = U256::from(21_000 * GWEI);
     let start = U256::from(1_000 * SYN);
@@ -62,17 +62,18 @@ fn a_transfer_moves_its_value_burns_the_base_fee_and_tips() {
 
 #[test]
 fn cry_6_self_transfers_and_zero_transfers_are_defined() {
-    let outcome = one(|transaction| transaction.to = Some(account(1)));
+    let outcome = execute_transfer(|transaction| transaction.to = Some(account(1)));
     let fees = U256::from(2 * 21_000 * GWEI);
     assert_eq!(balance_after(&outcome, 1), U256::from(1_000 * SYN) - fees);
-    let outcome = one(|transaction| (transaction.to, transaction.value) = (Some(account(99)), U256::ZERO));
+    let outcome =
+        execute_transfer(|transaction| (transaction.to, transaction.value) = (Some(account(99)), U256::ZERO));
     assert_eq!(outcome.included.len(), 1);
     assert_eq!(outcome.diff.account(&account(99)), None, "a transfer of zero creates no account (EIP-161)");
 }
 
 #[test]
-fn the_tip_is_what_the_fee_leaves_above_the_base_fee() {
-    let outcome = one(|transaction| {
+fn the_tip_is_capped_at_the_max_fee_minus_the_base_fee() {
+    let outcome = execute_transfer(|transaction| {
         transaction.max_fee = 3 * GWEI / 2;
         transaction.max_tip = GWEI;
     });
@@ -81,8 +82,8 @@ fn the_tip_is_what_the_fee_leaves_above_the_base_fee() {
 }
 
 #[test]
-fn data_and_access_lists_are_paid_for() {
-    let outcome = one(|transaction| {
+fn calldata_and_access_lists_cost_gas() {
+    let outcome = execute_transfer(|transaction| {
         transaction.data = Bytes::from_static(&[0, 7, 0, 8, 9]);
         let slots = vec![B256::ZERO; 3];
         transaction.access_list = vec![AccessListItem { address: account(3), slots }];
@@ -93,7 +94,7 @@ fn data_and_access_lists_are_paid_for() {
 
 /// The length that counts towards a block's bytes must be that of the encoding.
 #[test]
-fn a_transactions_length_follows_from_its_layout() {
+fn a_transactions_computed_length_equals_its_encoded_length() {
     let (rules, _) = setup();
     for case in 0..16_usize {
         let mut native = unsigned(&rules, key(1).public(), 0, account(2), SYN);
@@ -110,44 +111,62 @@ fn a_transactions_length_follows_from_its_layout() {
 }
 
 #[test]
-fn what_cannot_be_charged_is_left_out_with_its_reason() {
-    assert_eq!(reason(|one| one.nonce = 1), LeftOut::NonceTooHigh { expected: 0, found: 1 });
-    assert_eq!(reason(|one| one.nonce = u64::MAX), LeftOut::NonceTooHigh { expected: 0, found: u64::MAX });
+fn an_invalid_transaction_is_left_out_of_the_block_with_a_reason() {
+    assert_eq!(
+        left_out_reason(|transaction| transaction.nonce = 1),
+        LeftOut::NonceTooHigh { expected: 0, found: 1 }
+    );
+    assert_eq!(
+        left_out_reason(|transaction| transaction.nonce = u64::MAX),
+        LeftOut::NonceTooHigh { expected: 0, found: u64::MAX }
+    );
     let needed = Gas(21_000 + 32_000 + 2 + 16);
-    let creation = reason(|one| (one.to, one.data) = (None, Bytes::from_static(&[1])));
+    let creation =
+        left_out_reason(|transaction| (transaction.to, transaction.data) = (None, Bytes::from_static(&[1])));
     assert_eq!(creation, LeftOut::GasTooLow { needed, limit: Gas(21_000) });
-    let too_long = reason(|one| (one.to, one.data) = (None, vec![0; 49_153].into()));
+    let too_long =
+        left_out_reason(|transaction| (transaction.to, transaction.data) = (None, vec![0; 49_153].into()));
     assert_eq!(too_long, LeftOut::InitCodeTooLong { length: 49_153, limit: 49_152 });
     let expired = LeftOut::Expired { valid_until: Height(0), height: Height(1) };
-    assert_eq!(reason(|one| one.valid_until = Some(Height(0))), expired);
+    assert_eq!(left_out_reason(|transaction| transaction.valid_until = Some(Height(0))), expired);
     let too_low = LeftOut::GasTooLow { needed: Gas(21_000), limit: Gas(20_999) };
-    assert_eq!(reason(|one| one.gas_limit = Gas(20_999)), too_low);
+    assert_eq!(left_out_reason(|transaction| transaction.gas_limit = Gas(20_999)), too_low);
     let fee = LeftOut::FeeTooLow { max_fee: GWEI - 1, base_fee: GWEI };
-    assert_eq!(reason(|one| (one.max_fee, one.max_tip) = (GWEI - 1, 0)), fee);
+    assert_eq!(
+        left_out_reason(|transaction| (transaction.max_fee, transaction.max_tip) = (GWEI - 1, 0)),
+        fee
+    );
     let full = LeftOut::BlockGas { wanted: Gas(u64::MAX), left: Gas(100_000_000) };
-    assert_eq!(reason(|one| one.gas_limit = Gas(u64::MAX)), full);
+    assert_eq!(left_out_reason(|transaction| transaction.gas_limit = Gas(u64::MAX)), full);
 }
 
 /// The highest cost is computed in 512 bits, so that no product or sum wraps to an affordable amount.
 #[test]
-fn cry_6_what_wraps_in_256_bits_is_unaffordable() {
-    let unaffordable = reason(|one| one.value = U256::MAX);
+fn cry_6_a_cost_that_overflows_256_bits_is_unaffordable() {
+    let unaffordable = left_out_reason(|transaction| transaction.value = U256::MAX);
     let needed = U512::from(U256::MAX) + U512::from(21_000 * 10 * GWEI);
     assert_eq!(unaffordable, LeftOut::Unaffordable { needed, balance: U256::from(1_000 * SYN) });
     let just_too_much = U256::from(1_000 * SYN - 21_000 * 10 * GWEI + 1);
-    assert!(matches!(reason(|one| one.value = just_too_much), LeftOut::Unaffordable { .. }));
-    assert_eq!(one(|one| one.value = just_too_much - U256::ONE).included.len(), 1);
-    let unaffordable = reason(|one| (one.max_fee, one.max_tip) = (u128::MAX, 0));
+    assert!(matches!(
+        left_out_reason(|transaction| transaction.value = just_too_much),
+        LeftOut::Unaffordable { .. }
+    ));
+    assert_eq!(
+        execute_transfer(|transaction| transaction.value = just_too_much - U256::ONE).included.len(),
+        1
+    );
+    let unaffordable =
+        left_out_reason(|transaction| (transaction.max_fee, transaction.max_tip) = (u128::MAX, 0));
     assert!(matches!(unaffordable, LeftOut::Unaffordable { .. }));
 }
 
 #[test]
-fn valid_until_names_the_last_height() {
-    assert_eq!(one(|one| one.valid_until = Some(Height(1))).included.len(), 1);
+fn a_transaction_is_still_included_at_its_valid_until_height() {
+    assert_eq!(execute_transfer(|transaction| transaction.valid_until = Some(Height(1))).included.len(), 1);
 }
 
 #[test]
-fn a_blocks_sums_fit_its_limits() {
+fn transactions_beyond_the_block_limits_are_left_out() {
     let (mut rules, view) = setup();
     let many: Vec<_> = (0..5)
         .map(|nonce| signed(&rules, &key(1), unsigned(&rules, key(1).public(), nonce, account(2), 1)))
@@ -158,7 +177,7 @@ fn a_blocks_sums_fit_its_limits() {
         change(&mut rules);
         let outcome = execute(&mut Vm::new(), &rules, &view, &PARENT, proposal(&rules, many.clone()));
         rules.limits = before;
-        (outcome.included.len(), outcome.left_out.first().map(|one| one.1.code()))
+        (outcome.included.len(), outcome.left_out.first().map(|left_out| left_out.1.code()))
     };
     assert_eq!(run(&|_| {}), (5, None));
     assert_eq!(run(&|rules| rules.limits.block_gas = Gas(3 * 21_000)), (3, Some("block_gas_full")));
@@ -185,16 +204,16 @@ fn pow_10_a_reward_matures_at_the_settled_depth() {
 
 #[test]
 #[should_panic(expected = "books do not balance")]
-fn a4_made_money_stops_the_process() {
-    let mut diff = one(|_| {}).diff;
+fn a4_a_diff_that_creates_money_panics() {
+    let mut diff = execute_transfer(|_| {}).diff;
     diff.accounts[0].after.balance += U256::ONE;
     assert_supply_conserved(&diff);
 }
 
 #[test]
 fn the_same_payload_builds_the_same_block() {
-    let first = one(|_| {});
-    let second = one(|_| {});
+    let first = execute_transfer(|_| {});
+    let second = execute_transfer(|_| {});
     assert_eq!(first, second);
     let (rules, _) = setup();
     let roots = Roots { transactions: B256::ZERO, state: B256::ZERO, receipts: B256::ZERO };
@@ -224,7 +243,7 @@ fn the_same_payload_builds_the_same_block() {
     }
 }
 
-fn metered(fees: Fees) -> (Rules, System) {
+fn setup_with_fees(fees: Fees) -> (Rules, System) {
     let (mut rules, view) = setup();
     rules.fees = fees;
     (rules, view.system())
@@ -233,8 +252,8 @@ fn metered(fees: Fees) -> (Rules, System) {
 /// A burst of full blocks within one period moves the fee once, by at most an eighth. A transaction whose fee
 /// is 9/8 of it stays affordable for another period.
 #[test]
-fn a_burst_of_blocks_moves_the_fee_by_an_eighth_a_period() {
-    let (rules, mut system) = metered(Fees::default());
+fn a_burst_of_blocks_moves_the_base_fee_by_an_eighth_per_period() {
+    let (rules, mut system) = setup_with_fees(Fees::default());
     let mut last = advance_fee_period(&rules, rules.genesis_time, &mut system);
     for period in 0..40 {
         for block in 0..50 {
@@ -251,8 +270,8 @@ fn a_burst_of_blocks_moves_the_fee_by_an_eighth_a_period() {
 /// After any burst, an idle chain's fee falls to the floor by time alone, in bounded time and with bounded
 /// work.
 #[test]
-fn idleness_brings_the_fee_to_the_floor_without_blocks() {
-    let (rules, mut system) = metered(Fees::default());
+fn an_idle_chains_base_fee_falls_to_the_floor_without_blocks() {
+    let (rules, mut system) = setup_with_fees(Fees::default());
     system.base_fee = 1_000_000 * GWEI;
     system.period_gas = u64::MAX;
     let mut last = base_fee_at(&rules, UnixMillis(rules.genesis_time.0 + 2_000), &system);
@@ -271,8 +290,8 @@ fn idleness_brings_the_fee_to_the_floor_without_blocks() {
 
 /// The fee follows time, not blocks: many small blocks and one large block give the same fee.
 #[test]
-fn the_fee_does_not_depend_on_how_gas_is_cut_into_blocks() {
-    let (rules, start) = metered(Fees::default());
+fn the_base_fee_does_not_depend_on_how_gas_is_split_into_blocks() {
+    let (rules, start) = setup_with_fees(Fees::default());
     let after = |blocks: u64| {
         let mut system = start;
         for period in 0..10 {
@@ -289,8 +308,8 @@ fn the_fee_does_not_depend_on_how_gas_is_cut_into_blocks() {
 }
 
 #[test]
-fn a_block_whose_time_goes_back_stays_in_its_parents_period() {
-    let (rules, mut system) = metered(Fees::default());
+fn a_block_with_an_earlier_timestamp_stays_in_its_parents_fee_period() {
+    let (rules, mut system) = setup_with_fees(Fees::default());
     system.period = 5;
     system.base_fee = 7 * GWEI;
     assert_eq!(base_fee_at(&rules, rules.genesis_time, &system), 7 * GWEI);
@@ -300,7 +319,7 @@ fn a_block_whose_time_goes_back_stays_in_its_parents_period() {
 }
 
 #[test]
-fn the_genesis_block_stands_for_the_genesis() {
+fn the_genesis_block_commits_to_the_genesis_hash_and_allocations() {
     let genesis = genesis();
     let block = genesis_block(&genesis);
     assert_eq!(block.check_body(), Ok(()));

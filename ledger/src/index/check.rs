@@ -8,7 +8,7 @@ use std::sync::Arc;
 use synod_types::{Address, B256, Height};
 
 use super::Floor;
-use super::sorted_tables::{Part, read_name};
+use super::sorted_tables::{Part, parse_file_name};
 use super::table::Table;
 use crate::disk::{Disk, RealDisk};
 use crate::snapshot::named_code;
@@ -18,10 +18,10 @@ use crate::store::{SledPages, StoreError};
 
 /// Lists the index table files of one kind (`set` is `receipts` or `state`), in the order in which startup
 /// opens them. Each file comes with its first and last block height and its compaction level.
-fn listed(disk: &RealDisk, set: &str) -> Vec<((u64, u64, u8), String)> {
+fn list_table_files(disk: &RealDisk, set: &str) -> Vec<((u64, u64, u8), String)> {
     let files = disk.list().unwrap_or_default().into_iter();
     let mut found: Vec<_> =
-        files.filter_map(|file| Some((read_name(file.strip_prefix(set)?)?, file))).collect();
+        files.filter_map(|file| Some((parse_file_name(file.strip_prefix(set)?)?, file))).collect();
     found.sort_by_key(|((first, last, _), _)| (*first, Reverse(*last)));
     found
 }
@@ -29,7 +29,7 @@ fn listed(disk: &RealDisk, set: &str) -> Vec<((u64, u64, u8), String)> {
 /// Returns the height of the last block covered by the tables in the directory `index`.
 pub fn indexed_height(index: &Path) -> Option<Height> {
     let disk = RealDisk::open_to_read(&index.join("past")).ok()?;
-    listed(&disk, "receipts").iter().map(|((_, last, _), _)| Height(*last)).max()
+    list_table_files(&disk, "receipts").iter().map(|((_, last, _), _)| Height(*last)).max()
 }
 
 /// Verifies all index tables, and returns the name and problem of each damaged or missing table. `floor`
@@ -39,7 +39,7 @@ pub fn check_tables(index: &Path, genesis: B256, floor: Option<Floor>) -> Vec<(S
     let mut faults = Vec::new();
     for (set, lowest) in [("receipts", floor.map(|it| it.blocks.0)), ("state", floor.map(|it| it.state.0))] {
         let mut next = lowest;
-        for (range @ (first, last, _), file) in listed(&disk, set) {
+        for (range @ (first, last, _), file) in list_table_files(&disk, set) {
             if let Some(next) = next.filter(|next| *next < first) {
                 faults.push((format!("{set}.{next}-{}", first - 1), "this table is missing".to_owned()));
             }

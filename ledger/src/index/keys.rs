@@ -45,7 +45,7 @@ pub(super) const SYSTEM: u8 = b'y';
 
 const HIGHEST: u64 = (1 << 48) - 1;
 
-pub(super) fn six(height: u64) -> [u8; 6] {
+pub(super) fn height_bytes(height: u64) -> [u8; 6] {
     let [_, _, rest @ ..] = height.min(HIGHEST).to_be_bytes();
     rest
 }
@@ -64,13 +64,13 @@ pub(super) fn height_of(key: &[u8]) -> Option<u64> {
 
 /// Shortens a hash to eight bytes for use in keys. The bytes come from the middle, because a proof-of-work
 /// hash has zeros at one end.
-pub(crate) fn short(hash: &B256) -> &[u8] {
+pub(crate) fn short_hash(hash: &B256) -> &[u8] {
     &hash[8..16]
 }
 
 pub(super) fn place_bytes(place: MovementPlace) -> [u8; 14] {
     let mut bytes = [0; 14];
-    bytes[..6].copy_from_slice(&six(place.height.0));
+    bytes[..6].copy_from_slice(&height_bytes(place.height.0));
     bytes[6..10].copy_from_slice(&place.index.to_be_bytes());
     bytes[10..].copy_from_slice(&place.part.to_be_bytes());
     bytes.map(|byte| !byte)
@@ -120,26 +120,26 @@ impl Batch {
         // to one account and were added in ascending or descending order, so the second sort reads each key
         // once, just before it is written.
         self.entries.sort_unstable_by_key(|(first, start)| u128::from(*first) << 64 | *start as u128);
-        self.entries.chunk_by_mut(|one, other| one.0 == other.0).flat_map(move |alike| {
+        self.entries.chunk_by_mut(|left, right| left.0 == right.0).flat_map(move |alike| {
             alike.sort_unstable_by_key(|(_, start)| entry(*start).0);
             alike.iter().map(move |(_, start)| entry(*start))
         })
     }
 
     pub(super) fn hash(&mut self, height: Height, hash: &BlockHash) {
-        self.add(BLOCK, &[&six(height.0)], |value| value.extend_from_slice(short(&hash.0)));
-        self.add(HASH, &[short(&hash.0), &six(height.0)], |_| {});
+        self.add(BLOCK, &[&height_bytes(height.0)], |value| value.extend_from_slice(short_hash(&hash.0)));
+        self.add(HASH, &[short_hash(&hash.0), &height_bytes(height.0)], |_| {});
     }
 
     /// Adds a block's entries for the `receipts` tables: its hash, receipts, event lookups and account
     /// history.
     pub(super) fn receipts(&mut self, block: &Executed) {
-        let height = six(block.height().0);
+        let height = height_bytes(block.height().0);
         self.hash(block.height(), &block.hash);
         for (index, receipt) in (0_u32..).zip(&block.receipts) {
             let index = index.to_be_bytes();
             self.add(RECEIPT, &[&height, &index], |value| write_receipt(receipt, value));
-            self.add(ID, &[short(&receipt.transaction.0), &height, &index], |_| {});
+            self.add(ID, &[short_hash(&receipt.transaction.0), &height, &index], |_| {});
         }
         if !block.commitment.logs_bloom.is_zero() {
             self.add(BLOOM, &[&height], |value| {
@@ -155,7 +155,7 @@ impl Batch {
 
     pub(super) fn movement(&mut self, account: &Address, movement: &Movement) {
         let place = place_bytes(movement.place);
-        match kind_of(movement.kind) {
+        match key_tag_of(movement.kind) {
             NAMED => self.add(NAMED, &[account.as_slice(), &place[..10]], |_| {}),
             kind => self
                 .add(kind, &[account.as_slice(), &place], |value| write_movement(account, movement, value)),
@@ -163,7 +163,7 @@ impl Batch {
     }
 
     pub(super) fn system(&mut self, height: Height, system: System) {
-        self.add(SYSTEM, &[&six(height.0)], |value| Item::System(system).write_value(value));
+        self.add(SYSTEM, &[&height_bytes(height.0)], |value| Item::System(system).write_value(value));
     }
 
     /// Adds a block's entries for the `state` tables: the previous values of everything that the block
@@ -179,7 +179,7 @@ impl Batch {
             released.extend(item.as_ref().and_then(named_code));
             encoded.clear();
             name.write(&mut encoded);
-            self.add(BEFORE, &[&encoded, &six(block.height().0)], |value| {
+            self.add(BEFORE, &[&encoded, &height_bytes(block.height().0)], |value| {
                 item.iter().for_each(|item| item.write_value(value));
             });
         }
@@ -189,7 +189,7 @@ impl Batch {
             released.remove(hash);
         }
         for (hash, code) in released.iter().filter_map(|hash| Some((hash, block.view.code(hash)?))) {
-            self.add(CODE, &[hash.as_slice(), &six(block.height().0)], |value| {
+            self.add(CODE, &[hash.as_slice(), &height_bytes(block.height().0)], |value| {
                 value.extend_from_slice(&code);
             });
         }
@@ -197,7 +197,7 @@ impl Batch {
 }
 
 /// Decodes a [`BEFORE`] entry into a state key and the value that the key had before the block.
-pub(super) fn read_before(key: &[u8], value: &[u8]) -> Option<(Name, Option<Item>)> {
+pub(super) fn read_previous_value(key: &[u8], value: &[u8]) -> Option<(Name, Option<Item>)> {
     let name = Name::read(&mut Input(key.get(1..)?))?;
     Some((name, if value.is_empty() { None } else { Some(name.read_value(&mut Input(value))?) }))
 }
@@ -255,7 +255,7 @@ fn read_canonical_receipt(mut input: Input<'_>) -> Option<Receipt> {
     input.is_empty().then_some(receipt)
 }
 
-fn kind_of(kind: MovementKind) -> u8 {
+fn key_tag_of(kind: MovementKind) -> u8 {
     match kind {
         MovementKind::Transaction => NAMED,
         MovementKind::Token | MovementKind::Nft => TOKENS,

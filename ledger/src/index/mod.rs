@@ -114,7 +114,7 @@ impl Index {
 
     /// Returns true if a write to the tables of receipts and historical state has failed. Recovery must then
     /// rebuild the whole index, not only the account database.
-    pub(crate) fn lost_its_tables(&self) -> bool {
+    pub(crate) fn has_table_failure(&self) -> bool {
         self.first_failure.failure().is_some()
     }
 

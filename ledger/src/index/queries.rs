@@ -5,8 +5,8 @@ use synod_types::{Address, B256, BlockHash, Bytes, Height, Receipt, TransactionI
 
 use super::Index;
 use super::keys::{
-    BEFORE, BLOCK, BLOOM, CODE, EVENTS, HASH, ID, MONEY, NAMED, RECEIPT, SYSTEM, TOKENS, height_of,
-    place_bytes, read_before, read_movement, read_receipt, short, six,
+    BEFORE, BLOCK, BLOOM, CODE, EVENTS, HASH, ID, MONEY, NAMED, RECEIPT, SYSTEM, TOKENS, height_bytes,
+    height_of, place_bytes, read_movement, read_previous_value, read_receipt, short_hash,
 };
 use super::sorted_tables::{Part, Parts};
 use crate::account_history::{Movement, MovementPlace, Movements};
@@ -21,7 +21,7 @@ const UNREADABLE: StoreError = StoreError::Damaged("an entry of a table");
 
 /// Decodes up to `limit` entries whose keys start with `prefix`. In each table, reading starts at the key
 /// formed by `prefix` followed by `from`.
-fn collect<'a, T>(
+fn read_with_prefix<'a, T>(
     parts: impl Iterator<Item = &'a Part>,
     prefix: &[u8],
     from: &[u8],
@@ -47,7 +47,7 @@ fn collect<'a, T>(
 }
 
 /// Returns the tables whose height ranges overlap `from..=to`.
-fn between(parts: &Parts, from: Height, to: Height) -> impl DoubleEndedIterator<Item = &Part> {
+fn tables_overlapping(parts: &Parts, from: Height, to: Height) -> impl DoubleEndedIterator<Item = &Part> {
     parts.iter().filter(move |part| part.last >= from.0 && part.first <= to.0)
 }
 
@@ -58,7 +58,10 @@ fn last_with_receipts(part: &Part, mut high: u64) -> Result<Option<u64>, StoreEr
     let mut low = part.first;
     let mut probe = low;
     while low <= high {
-        let next = collect([part].into_iter(), &[RECEIPT], &six(probe), 1, |key, _| height_of(key))?.pop();
+        let next = read_with_prefix([part].into_iter(), &[RECEIPT], &height_bytes(probe), 1, |key, _| {
+            height_of(key)
+        })?
+        .pop();
         match next {
             Some(height) if height <= high => {
                 last = Some(height);
@@ -87,7 +90,8 @@ impl Index {
         // Report a damaged table only if the transaction is not found in another table.
         let mut absent = Ok(None);
         for part in self.receipts.parts().iter().rev() {
-            let places = collect([part].into_iter(), &key(ID, &[short(&id.0)]), &[], usize::MAX, place);
+            let places =
+                read_with_prefix([part].into_iter(), &key(ID, &[short_hash(&id.0)]), &[], usize::MAX, place);
             for (height, index) in places.map_err(|error| absent = Err(error)).unwrap_or_default() {
                 if let Some(receipt) =
                     self.receipt(height, index)?.filter(|receipt| receipt.transaction == *id)
@@ -100,18 +104,18 @@ impl Index {
     }
 
     pub(crate) fn receipt(&self, height: Height, index: u32) -> Result<Option<Receipt>, StoreError> {
-        let prefix = key(RECEIPT, &[&six(height.0), &index.to_be_bytes()]);
-        Ok(self.of_block(height, &prefix, read_receipt)?.pop())
+        let prefix = key(RECEIPT, &[&height_bytes(height.0), &index.to_be_bytes()]);
+        Ok(self.read_block_entries(height, &prefix, read_receipt)?.pop())
     }
 
     pub(crate) fn receipts(&self, height: Height) -> Result<Vec<Receipt>, StoreError> {
-        self.of_block(height, &key(RECEIPT, &[&six(height.0)]), read_receipt)
+        self.read_block_entries(height, &key(RECEIPT, &[&height_bytes(height.0)]), read_receipt)
     }
 
     /// Returns the height of the last block at or below `to` that has a transaction.
     pub(crate) fn last_active_block(&self, to: Height) -> Result<Option<Height>, StoreError> {
         let parts = self.receipts.parts();
-        for part in between(&parts, Height(0), to).rev() {
+        for part in tables_overlapping(&parts, Height(0), to).rev() {
             if let Some(height) = last_with_receipts(part, to.0.min(part.last))? {
                 return Ok(Some(Height(height)));
             }
@@ -122,28 +126,33 @@ impl Index {
     /// Returns true if the indexed block at `height` matches `hash`. Only eight bytes of the hash are stored
     /// and compared.
     pub(crate) fn has_block(&self, height: Height, hash: &BlockHash) -> Result<bool, StoreError> {
-        let same = |value: &[u8]| Some(value == short(&hash.0));
-        Ok(self.of_block(height, &key(BLOCK, &[&six(height.0)]), same)? == [true])
+        let same = |value: &[u8]| Some(value == short_hash(&hash.0));
+        Ok(self.read_block_entries(height, &key(BLOCK, &[&height_bytes(height.0)]), same)? == [true])
     }
 
     /// Returns the heights at which the block with this hash may be. The index stores only eight bytes of
     /// each hash, so the caller must check the candidates. Unreadable index tables are skipped.
     pub(crate) fn heights_of(&self, hash: &BlockHash) -> Vec<Height> {
         let parts = self.receipts.parts();
-        let prefix = key(HASH, &[short(&hash.0)]);
-        let within =
-            |part| collect([part].into_iter(), &prefix, &[], usize::MAX, |key, _| height_of(key).map(Height));
+        let prefix = key(HASH, &[short_hash(&hash.0)]);
+        let within = |part| {
+            read_with_prefix([part].into_iter(), &prefix, &[], usize::MAX, |key, _| {
+                height_of(key).map(Height)
+            })
+        };
         parts.iter().flat_map(within).flatten().collect()
     }
 
-    fn of_block<T>(
+    fn read_block_entries<T>(
         &self,
         height: Height,
         prefix: &[u8],
         read: impl Fn(&[u8]) -> Option<T>,
     ) -> Result<Vec<T>, StoreError> {
         let parts = self.receipts.parts();
-        collect(between(&parts, height, height), prefix, &[], usize::MAX, |_, value| read(value))
+        read_with_prefix(tables_overlapping(&parts, height, height), prefix, &[], usize::MAX, |_, value| {
+            read(value)
+        })
     }
 
     /// Returns the bloom filters of the blocks in `from..=to` that have events. The range should be short.
@@ -151,7 +160,13 @@ impl Index {
         let parts = self.receipts.parts();
         let limit = (to.0 - from.0 + 1) as usize;
         let read = |key: &[u8], value: &[u8]| Some((Height(height_of(key)?), Bloom::try_from(value).ok()?));
-        let mut found = collect(between(&parts, from, to), &[BLOOM], &six(from.0), limit, read)?;
+        let mut found = read_with_prefix(
+            tables_overlapping(&parts, from, to),
+            &[BLOOM],
+            &height_bytes(from.0),
+            limit,
+            read,
+        )?;
         found.retain(|(height, _)| *height <= to);
         Ok(found)
     }
@@ -166,9 +181,13 @@ impl Index {
     ) -> Result<Vec<Height>, StoreError> {
         let parts = self.receipts.parts();
         let prefix = key(EVENTS, &[contract.as_slice()]);
-        let found = collect(between(&parts, from, to), &prefix, &six(from.0), limit, |key, _| {
-            height_of(key).map(Height)
-        });
+        let found = read_with_prefix(
+            tables_overlapping(&parts, from, to),
+            &prefix,
+            &height_bytes(from.0),
+            limit,
+            |key, _| height_of(key).map(Height),
+        );
         Ok(found?.into_iter().filter(|height| *height <= to).collect())
     }
 
@@ -186,9 +205,9 @@ impl Index {
         let kinds =
             [(wanted.transactions, NAMED, 10), (wanted.money, MONEY, 14), (wanted.tokens, TOKENS, 14)];
         for (_, kind, length) in kinds.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
-            let older = between(&parts, Height(0), last.height).rev();
+            let older = tables_overlapping(&parts, Height(0), last.height).rev();
             let prefix = key(kind, &[account.as_slice()]);
-            found.extend(collect(older, &prefix, &from[..length], limit, read_movement)?);
+            found.extend(read_with_prefix(older, &prefix, &from[..length], limit, read_movement)?);
         }
         found.sort_unstable_by_key(|movement| std::cmp::Reverse(movement.place));
         found.truncate(limit);
@@ -206,7 +225,13 @@ impl Index {
             Item::System(system) => Some(system),
             _ => None,
         };
-        let system = collect(between(&parts, height, height), &key(SYSTEM, &[&six(height.0)]), &[], 1, read);
+        let system = read_with_prefix(
+            tables_overlapping(&parts, height, height),
+            &key(SYSTEM, &[&height_bytes(height.0)]),
+            &[],
+            1,
+            read,
+        );
         Ok(system?.pop().map(|system| Earlier { parts, height, system }))
     }
 }
@@ -226,10 +251,10 @@ impl std::fmt::Debug for Earlier {
 }
 
 impl Earlier {
-    fn released(&self, prefix: &[u8], limit: usize) -> Result<Vec<(B256, Bytes)>, StoreError> {
+    fn released_code(&self, prefix: &[u8], limit: usize) -> Result<Vec<(B256, Bytes)>, StoreError> {
         let read = |key: &[u8], code: &[u8]| Some((B256::from_slice(key.get(1..33)?), code.to_vec().into()));
-        collect(
-            between(&self.parts, Height(self.height.0 + 1), LAST),
+        read_with_prefix(
+            tables_overlapping(&self.parts, Height(self.height.0 + 1), LAST),
             &key(CODE, &[prefix]),
             &[],
             limit,
@@ -247,16 +272,22 @@ impl HistoricalValues for Earlier {
         let mut prefix = vec![BEFORE];
         let next = Height(self.height.0 + 1);
         name.write(&mut prefix);
-        let found = collect(between(&self.parts, next, LAST), &prefix, &six(next.0), 1, read_before);
+        let found = read_with_prefix(
+            tables_overlapping(&self.parts, next, LAST),
+            &prefix,
+            &height_bytes(next.0),
+            1,
+            read_previous_value,
+        );
         Ok(found?.pop().map(|(_, item)| item))
     }
 
     fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {
-        Ok(self.released(hash.as_slice(), 1)?.pop().map(|(_, code)| code))
+        Ok(self.released_code(hash.as_slice(), 1)?.pop().map(|(_, code)| code))
     }
 
     fn all_code(&self) -> Result<Vec<(B256, Bytes)>, StoreError> {
-        self.released(&[], usize::MAX)
+        self.released_code(&[], usize::MAX)
     }
 
     fn each(&self, each: &mut dyn FnMut((Name, Option<Item>))) -> Result<(), StoreError> {
@@ -264,12 +295,12 @@ impl HistoricalValues for Earlier {
             let mut entries = part.seek_within(&[BEFORE], &[BEFORE])?;
             while let Some((key, value)) = entries.entry() {
                 if height_of(key) > Some(self.height.0) {
-                    each(read_before(key, value).ok_or(UNREADABLE)?);
+                    each(read_previous_value(key, value).ok_or(UNREADABLE)?);
                 }
                 entries.advance()?;
             }
             Ok(())
         };
-        between(&self.parts, Height(self.height.0 + 1), LAST).try_for_each(&mut read)
+        tables_overlapping(&self.parts, Height(self.height.0 + 1), LAST).try_for_each(&mut read)
     }
 }

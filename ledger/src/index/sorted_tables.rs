@@ -63,7 +63,7 @@ impl Part {
     }
 
     /// Returns true if at least a quarter of the table's original height range has been pruned.
-    fn is_hollow(&self) -> bool {
+    fn has_pruned_quarter(&self) -> bool {
         let written = self.table.as_ref().map_or(self.first, |table| table.first);
         self.first > written && (self.first - written) * 4 >= self.last - written
     }
@@ -88,7 +88,7 @@ impl Part {
     pub(super) fn seek_within(&self, key: &[u8], prefix: &[u8]) -> Result<Entries, StoreError> {
         let cursor = self.table.as_ref().and_then(|table| table.seek(key).ok()).ok_or_else(|| self.fail())?;
         let mut entries = Entries { cursor, part: self.clone(), prefix: prefix.to_vec() };
-        entries.skip()?;
+        entries.skip_out_of_range()?;
         Ok(entries)
     }
 }
@@ -108,10 +108,10 @@ impl Entries {
 
     pub(super) fn advance(&mut self) -> Result<(), StoreError> {
         self.cursor.advance().map_err(|_| self.part.fail())?;
-        self.skip()
+        self.skip_out_of_range()
     }
 
-    fn skip(&mut self) -> Result<(), StoreError> {
+    fn skip_out_of_range(&mut self) -> Result<(), StoreError> {
         while let Some((key, _)) = self.entry() {
             if (self.part.first..=self.part.last).contains(&height_of(key).ok_or_else(|| self.part.fail())?) {
                 break;
@@ -159,7 +159,7 @@ impl SortedTables {
         set.files.sync_folder()?;
         let mut found = Vec::new();
         for file in set.files.list()? {
-            match file.strip_prefix(name).map(read_name) {
+            match file.strip_prefix(name).map(parse_file_name) {
                 Some(Some(range)) => found.push((range, file)),
                 Some(None) => set.files.remove(&file)?,
                 None => {}
@@ -194,14 +194,14 @@ impl SortedTables {
     /// Reopens an index table's file by name, and marks the table as damaged if that fails. This detects a
     /// deleted file, which would still be readable through the open handle.
     pub(crate) fn check_file(&self, part: &Part) {
-        if self.present(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err()) {
+        if self.find_current(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err()) {
             part.fail();
         }
     }
 
     /// Looks up `part`, a possibly outdated table handle, in the current list of tables. Returns the table
     /// with its current height range, or `None` if it has since been merged or removed.
-    fn present(&self, part: &Part) -> Option<Part> {
+    fn find_current(&self, part: &Part) -> Option<Part> {
         self.parts().iter().find(|now| Arc::ptr_eq(&now.is_damaged, &part.is_damaged)).cloned()
     }
 
@@ -229,7 +229,7 @@ impl SortedTables {
 
     /// Writes a replacement for the `damaged` index table to a temporary file, copying its entries from the
     /// regenerated tables in `source`. Returns `None` if `keep_running` cancels the copy.
-    pub(crate) fn draft_from(
+    pub(crate) fn write_replacement(
         &self,
         source: &Self,
         damaged: &Part,
@@ -237,7 +237,7 @@ impl SortedTables {
     ) -> Result<Option<TableWriter>, StoreError> {
         let parts = source.parts();
         let narrowed = parts.iter().map(|part| Part { first: part.first.max(damaged.first), ..part.clone() });
-        let mut merge = self.begin(narrowed.collect(), &self.rebuilt_draft())?;
+        let mut merge = self.begin_merge(narrowed.collect(), &self.rebuilt_draft())?;
         while merge.step()? {
             if !keep_running() {
                 return Ok(None);
@@ -249,7 +249,7 @@ impl SortedTables {
     /// Replaces the `damaged` table with the rebuilt file `draft`, keeping the table's current height range.
     /// Does nothing if the table has since been removed.
     pub(crate) fn install(&self, damaged: &Part, draft: TableWriter) -> Result<(), StoreError> {
-        let Some(old) = self.present(damaged) else { return Ok(()) };
+        let Some(old) = self.find_current(damaged) else { return Ok(()) };
         self.cancel_merges()?;
         let new = self.complete(draft, &self.rebuilt_draft(), (old.first, old.last, old.level))?;
         self.replace(&[old], Some(new));
@@ -349,17 +349,16 @@ impl SortedTables {
     /// returns the free disk space in bytes, and a new merge starts only if its output fits.
     pub(super) fn merge_step(&self, room: &dyn Fn() -> u64) -> Result<Compaction, StoreError> {
         let mut merges = self.merges();
-        let Some(parts) = self.most_urgent(&merges) else { return Ok(Compaction::Idle) };
+        let Some(parts) = self.next_tables_to_merge(&merges) else { return Ok(Compaction::Idle) };
         let draft = self.draft_of(&parts);
         let begun = merges.iter().position(|merge| merge.parts[0].first == parts[0].first);
         let bytes = parts.iter().map(Part::bytes).sum();
         if begun.is_none() && bytes > room() {
             return Ok(Compaction::NoRoom(bytes));
         }
-        let merge = begun.map_or_else(|| self.begin(parts, &draft), |at| Ok(merges.remove(at)));
-        let stepped = merge.and_then(|mut merge| match merge.step()? {
-            true => Ok(Some(merge)),
-            false => self.finish(merge, &draft).map(|()| None),
+        let merge = begun.map_or_else(|| self.begin_merge(parts, &draft), |at| Ok(merges.remove(at)));
+        let stepped = merge.and_then(|mut merge| {
+            if merge.step()? { Ok(Some(merge)) } else { self.finish(merge, &draft).map(|()| None) }
         });
         match stepped {
             Ok(merge) => merges.extend(merge),
@@ -373,21 +372,21 @@ impl SortedTables {
     /// Chooses the index tables to merge next, from the lowest compaction level at which a merge is needed or
     /// in progress. The result may be a single table: once a quarter of a table's height range has been
     /// pruned, the table is rewritten to reclaim space.
-    fn most_urgent(&self, merges: &[Merge]) -> Option<Vec<Part>> {
+    fn next_tables_to_merge(&self, merges: &[Merge]) -> Option<Vec<Part>> {
         let parts = self.parts();
         let due = |level: &[Part]| {
             let begun = merges.iter().find(|merge| merge.parts[0].level == level[0].level);
-            let fresh = level.get(..FAN).or_else(|| level[0].is_hollow().then(|| &level[..1]));
+            let fresh = level.get(..FAN).or_else(|| level[0].has_pruned_quarter().then(|| &level[..1]));
             let fresh = fresh.filter(|parts| !parts[0].is_damaged());
             begun.map(|merge| &merge.parts[..]).or(fresh).map(<[Part]>::to_vec)
         };
         parts
-            .chunk_by(|one, other| one.level == other.level && one.is_damaged() == other.is_damaged())
+            .chunk_by(|left, right| left.level == right.level && left.is_damaged() == right.is_damaged())
             .rev()
             .find_map(due)
     }
 
-    fn begin(&self, parts: Vec<Part>, draft: &str) -> Result<Merge, StoreError> {
+    fn begin_merge(&self, parts: Vec<Part>, draft: &str) -> Result<Merge, StoreError> {
         let inputs = parts.iter().map(|part| part.seek(&[])).collect::<Result<_, _>>()?;
         Ok(Merge { parts, inputs, output: TableWriter::new(self.files.create(draft)?) })
     }
@@ -436,7 +435,7 @@ impl SortedTables {
 }
 
 /// Parses the `.FIRST-LAST.LEVEL` suffix of a table's file name.
-pub(super) fn read_name(name: &str) -> Option<(u64, u64, u8)> {
+pub(super) fn parse_file_name(name: &str) -> Option<(u64, u64, u8)> {
     let (range, level) = name.strip_prefix('.')?.split_once('.')?;
     let (first, last) = range.split_once('-')?;
     let first = first.parse().ok()?;
@@ -463,11 +462,11 @@ impl Merge {
     }
 }
 
-/// Returns true if key `one` sorts before key `other`. Most keys differ in their first eight bytes, which are
+/// Returns true if key `left` sorts before key `right`. Most keys differ in their first eight bytes, which are
 /// compared as integers to avoid a `memcmp` call.
-fn is_less(one: &[u8], other: &[u8]) -> bool {
-    match one.first_chunk().zip(other.first_chunk()) {
-        Some((one, other)) if one != other => u64::from_be_bytes(*one) < u64::from_be_bytes(*other),
-        _ => one < other,
+fn is_less(left: &[u8], right: &[u8]) -> bool {
+    match left.first_chunk().zip(right.first_chunk()) {
+        Some((left, right)) if left != right => u64::from_be_bytes(*left) < u64::from_be_bytes(*right),
+        _ => left < right,
     }
 }

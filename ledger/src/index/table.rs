@@ -83,7 +83,7 @@ impl TableWriter {
             self.levels.push(Default::default());
         }
         let (page, last) = &mut self.levels[level];
-        let shared = last.iter().zip(key).take_while(|(one, other)| one == other).count();
+        let shared = last.iter().zip(key).take_while(|(left, right)| left == right).count();
         page.extend([shared as u8, (key.len() - shared) as u8]);
         let mut length = value.len();
         while length >= 0x80 {
@@ -165,7 +165,7 @@ impl Table {
 
     /// Returns a cursor at the first entry whose key is greater than or equal to `key`.
     pub(super) fn seek(self: &Arc<Self>, key: &[u8]) -> Result<Cursor, StoreError> {
-        let mut cursor = Cursor { table: Arc::clone(self), path: vec![Open::new(self.top.clone())] };
+        let mut cursor = Cursor { table: Arc::clone(self), path: vec![LoadedPage::new(self.top.clone())] };
         while let Some(page) = cursor.path.last_mut() {
             if !page.step()? {
                 cursor.path.clear();
@@ -202,7 +202,7 @@ pub(super) struct Cursor {
     table: Arc<Table>,
     /// The current page at each level, starting with the root. The path is empty once the cursor has passed
     /// the last entry.
-    path: Vec<Open>,
+    path: Vec<LoadedPage>,
 }
 
 impl Cursor {
@@ -225,23 +225,24 @@ impl Cursor {
     /// Loads the child page that the current entry points to. Returns false if the cursor is already on a
     /// leaf page.
     fn descend(&mut self) -> Result<bool, StoreError> {
-        let Some((_, place)) = self.entry().filter(|_| self.path.len() <= self.table.levels) else {
+        let Some((_, place)) = self.entry() else { return Ok(false) };
+        if self.path.len() > self.table.levels {
             return Ok(false);
-        };
+        }
         let page = read_page(&self.table.file, self.table.bytes, place)?;
-        self.path.push(Open::new(page));
+        self.path.push(LoadedPage::new(page));
         Ok(true)
     }
 }
 
 /// A loaded table page, and the cursor's current entry in that page.
-struct Open {
+struct LoadedPage {
     bytes: Vec<u8>,
     key: Vec<u8>,
     value: Range<usize>,
 }
 
-impl Open {
+impl LoadedPage {
     fn new(bytes: Vec<u8>) -> Self {
         Self { bytes, key: Vec::with_capacity(64), value: 0..0 }
     }

@@ -21,7 +21,7 @@ use crate::testing::{account, genesis, key, log_of, signed, unsigned};
 use crate::{IndexFound, Ledger, MemoryHistory, NoState, Options, RewindError};
 
 #[test]
-fn every_old_state_receipt_and_history_is_that_of_a_ledger_in_memory() {
+fn indexed_states_receipts_and_histories_match_an_in_memory_ledger() {
     let story = Story::new(90, None);
     let disk = SimDisk::new(0);
     let mut machine = Machine::start(&disk).unwrap();
@@ -78,7 +78,7 @@ fn the_last_active_block_is_found_behind_empty_blocks_after_restarts_and_rewinds
 
 /// Over random chains with rewards, tips, failed calls, contracts that pay, and money that is burnt.
 #[test]
-fn a_history_sums_to_the_balance() {
+fn an_accounts_history_sums_to_its_balance() {
     let story = Story::new(70, None);
     let mut machine = Machine::start(&SimDisk::new(0)).unwrap();
     machine.follow(&story.blocks).unwrap();
@@ -93,25 +93,26 @@ fn a_history_sums_to_the_balance() {
         let wanted = Movements { transactions: true, money: true, tokens: false };
         let mut gained = U256::ZERO;
         let mut lost = U256::ZERO;
-        for mut one in reader.movements(&who, wanted, MovementPlace::end_of(Height(70)), usize::MAX).unwrap()
+        for mut movement in
+            reader.movements(&who, wanted, MovementPlace::end_of(Height(70)), usize::MAX).unwrap()
         {
-            if one.kind == MovementKind::Transaction {
-                let height = one.place.height.0 as usize;
-                let index = one.place.index as usize;
+            if movement.kind == MovementKind::Transaction {
+                let height = movement.place.height.0 as usize;
+                let index = movement.place.index as usize;
                 let transaction = &story.blocks[height - 1].transactions[index];
-                let receipt = &reader.receipts(one.place.height).unwrap().unwrap()[index];
-                one.from = Some(transaction.sender());
-                one.to = transaction.body().to;
-                one.value = if receipt.succeeded { transaction.body().value } else { U256::ZERO };
+                let receipt = &reader.receipts(movement.place.height).unwrap().unwrap()[index];
+                movement.from = Some(transaction.sender());
+                movement.to = transaction.body().to;
+                movement.value = if receipt.succeeded { transaction.body().value } else { U256::ZERO };
                 lost += U256::from(
-                    u128::from(one.from == Some(who))
+                    u128::from(movement.from == Some(who))
                         * u128::from(receipt.gas_used.0)
                         * receipt.effective_fee,
                 );
             }
-            gained += if one.to == Some(who) { one.value } else { U256::ZERO };
-            lost += if one.from == Some(who) { one.value } else { U256::ZERO };
-            kinds.push((one.kind, one.to.is_some()));
+            gained += if movement.to == Some(who) { movement.value } else { U256::ZERO };
+            lost += if movement.from == Some(who) { movement.value } else { U256::ZERO };
+            kinds.push((movement.kind, movement.to.is_some()));
         }
         let immature = entries.records.iter().filter_map(|(_, record)| match record {
             Record::Reward(reward) if reward.recipient == who => Some(reward.amount),
@@ -142,9 +143,14 @@ fn tokens_are_found_by_holder_and_events_by_contract() {
     let found = reader.movements(&account(2), wanted, MovementPlace::end_of(Height(40)), usize::MAX).unwrap();
     assert!(
         found.len() > 5
-            && found.iter().all(|one| (one.kind, one.token) == (MovementKind::Token, Some(story.contract)))
+            && found.iter().all(
+                |movement| (movement.kind, movement.token) == (MovementKind::Token, Some(story.contract))
+            )
     );
-    assert_eq!(found.iter().map(|one| (one.place.height, one.value)).collect::<Vec<_>>(), expected);
+    assert_eq!(
+        found.iter().map(|movement| (movement.place.height, movement.value)).collect::<Vec<_>>(),
+        expected
+    );
 }
 
 /// POW-14: the earlier values take the accounts back. The other branch deploys the same code again.
@@ -178,7 +184,7 @@ fn code_of_an_undone_block_is_stored_when_another_block_deploys_it() {
 }
 
 #[test]
-fn lost_accounts_come_from_the_newest_snapshot_and_the_tables_stay() {
+fn a_lost_account_database_is_restored_from_a_snapshot_and_history_tables_are_kept() {
     let story = Story::new(50, None);
     let disk = SimDisk::new(0);
     let mut machine = Machine::start(&disk).unwrap();
@@ -207,7 +213,7 @@ fn sto_4_no_table_reaches_above_the_checkpoint() {
 }
 
 #[test]
-fn a_merge_without_room_writes_nothing() {
+fn a_table_merge_without_enough_disk_space_writes_nothing() {
     use super::sorted_tables::{Compaction, SortedTables};
     let disk = SimDisk::new(0);
     let set =
@@ -222,7 +228,7 @@ fn a_merge_without_room_writes_nothing() {
 }
 
 #[test]
-fn pruned_is_not_unknown_and_a_rewind_below_it_is_refused() {
+fn pruned_heights_are_reported_as_pruned_and_cannot_be_rewound_to() {
     let story = Story::new(60, None);
     let disk = SimDisk::new(0);
     let mut machine = Machine::start(&disk).unwrap();
@@ -250,7 +256,7 @@ fn pruned_is_not_unknown_and_a_rewind_below_it_is_refused() {
 
 /// The slopes: by bytes and counts, so that a busy machine does not matter.
 #[test]
-fn memory_and_the_work_of_a_start_do_not_grow_and_the_disk_is_flat_once_it_is_pruned() {
+fn memory_startup_work_and_pruned_disk_usage_do_not_grow_with_the_chain() {
     let story = Story::new(400, None);
     let disk = SimDisk::new(0);
     let size = |folder: SimDisk| {
@@ -311,7 +317,7 @@ fn sto_6_readers_see_whole_states_while_one_thread_writes() {
 }
 
 #[test]
-fn a_payer_that_an_earlier_release_guessed_is_left_out() {
+fn a_payer_guessed_by_an_earlier_release_is_omitted_from_the_history() {
     use super::keys::{MONEY, place_bytes, read_movement};
     use crate::compact::put_number;
     let place = MovementPlace { height: Height(5), index: 0, part: 1 };
@@ -319,7 +325,9 @@ fn a_payer_that_an_earlier_release_guessed_is_left_out() {
     let sides = |kind: u8, mark: u8| {
         let mut value = [&[kind, mark], account(2).as_slice(), &[1, 0]].concat();
         put_number(&mut value, U256::from(7));
-        read_movement(&key, &value).map(|one| (one.from, one.to, one.value.to::<u8>())).unwrap()
+        read_movement(&key, &value)
+            .map(|movement| (movement.from, movement.to, movement.value.to::<u8>()))
+            .unwrap()
     };
     let by_code = 0;
     let token = 4;

@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_types::{Genesis, Height};
 
 use super::chunk::Item;
-use super::intake::{Brought, ChunkError, Intake};
+use super::intake::{ChunkError, Intake, VerifiedChunk};
 use super::manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::state::{Loading, State, System};
@@ -113,17 +113,17 @@ impl<D: Disk> Snapshots<D> {
 
     /// Returns the manifests of all complete snapshots, in ascending order of height.
     pub fn manifests(&self) -> Vec<Manifest> {
-        self.whole().values().cloned().collect()
+        self.lock_manifests().values().cloned().collect()
     }
 
     /// Returns the manifest of the newest snapshot.
     pub fn newest(&self) -> Option<Manifest> {
-        self.whole().last_key_value().map(|(_, manifest)| manifest.clone())
+        self.lock_manifests().last_key_value().map(|(_, manifest)| manifest.clone())
     }
 
     /// Returns the manifest of the snapshot at `height`, if there is such a snapshot.
     pub fn manifest(&self, height: Height) -> Option<Manifest> {
-        self.whole().get(&height).cloned()
+        self.lock_manifests().get(&height).cloned()
     }
 
     /// Reads the finality proof of the snapshot at `height`.
@@ -133,7 +133,8 @@ impl<D: Disk> Snapshots<D> {
 
     /// Reads a snapshot chunk, and verifies it against the hash in the manifest.
     pub fn chunk(&self, height: Height, index: u32) -> Result<Vec<u8>, SnapshotError> {
-        let named = self.whole().get(&height).map(|manifest| manifest.chunks().get(index as usize).copied());
+        let named =
+            self.lock_manifests().get(&height).map(|manifest| manifest.chunks().get(index as usize).copied());
         let fail = |reason| SnapshotError::Chunk { height, index, reason };
         let name = named.ok_or(SnapshotError::None(height))?.ok_or(fail(ChunkError::Beyond))?;
         let bytes = read(&self.disk, height, &chunk_name(height, index), name.length as usize)?;
@@ -144,8 +145,8 @@ impl<D: Disk> Snapshots<D> {
     pub fn load(&self, height: Height) -> Result<State, SnapshotError> {
         let mut loading = Loading::default();
         let system = self.read_all(height, &mut |brought| match brought {
-            Brought::Leaves(items) => items.into_iter().for_each(|item| loading.item(item)),
-            Brought::Code(codes) => codes.into_iter().for_each(|(hash, code)| loading.code(hash, code)),
+            VerifiedChunk::Leaves(items) => items.into_iter().for_each(|item| loading.item(item)),
+            VerifiedChunk::Code(codes) => codes.into_iter().for_each(|(hash, code)| loading.code(hash, code)),
         })?;
         Ok(loading.finish(system))
     }
@@ -160,16 +161,16 @@ impl<D: Disk> Snapshots<D> {
     pub(super) fn read_all(
         &self,
         height: Height,
-        each: &mut dyn FnMut(Brought),
+        each: &mut dyn FnMut(VerifiedChunk),
     ) -> Result<System, SnapshotError> {
         let mut intake = Intake::new(self.manifest(height).ok_or(SnapshotError::None(height))?);
         let mut at = 0;
         let mut system = None;
         while let Some((index, _)) = intake.next() {
             at = index;
-            let brought = intake.bring(&self.chunk(height, index)?);
+            let brought = intake.verify_next_chunk(&self.chunk(height, index)?);
             let brought = brought.map_err(|reason| SnapshotError::Chunk { height, index, reason })?;
-            if let Brought::Leaves(items) = &brought {
+            if let VerifiedChunk::Leaves(items) = &brought {
                 system = system.or(items
                     .iter()
                     .find_map(|item| if let Item::System(found) = item { Some(*found) } else { None }));
@@ -194,7 +195,7 @@ impl<D: Disk> Snapshots<D> {
     /// # Errors
     /// Fails on a disk error.
     pub fn keep_newest(&self, base: Option<Height>) -> Result<(), SnapshotError> {
-        let heights: Vec<Height> = self.whole().keys().copied().collect();
+        let heights: Vec<Height> = self.lock_manifests().keys().copied().collect();
         let newest = &heights[heights.len().saturating_sub(KEPT)..];
         let old: BTreeSet<Height> = self.disk.list()?.iter().filter_map(|name| height_of(name)).collect();
         let is_old =
@@ -208,7 +209,7 @@ impl<D: Disk> Snapshots<D> {
     /// # Errors
     /// Fails on a disk error.
     pub fn remove(&self, height: Height) -> Result<(), SnapshotError> {
-        self.whole().remove(&height);
+        self.lock_manifests().remove(&height);
         let names: Vec<_> =
             self.disk.list()?.into_iter().filter(|name| height_of(name) == Some(height)).collect();
         if names.contains(&manifest_name(height)) {
@@ -221,7 +222,7 @@ impl<D: Disk> Snapshots<D> {
         if names.is_empty() { Ok(()) } else { Ok(self.disk.sync_folder()?) }
     }
 
-    fn whole(&self) -> MutexGuard<'_, BTreeMap<Height, Manifest>> {
+    fn lock_manifests(&self) -> MutexGuard<'_, BTreeMap<Height, Manifest>> {
         self.whole.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -269,7 +270,7 @@ impl<D: Disk> Draft<'_, D> {
         disk.sync_folder()?;
         disk.rename(&beside, &name)?;
         disk.sync_folder()?;
-        self.snapshots.whole().insert(self.height, manifest.clone());
+        self.snapshots.lock_manifests().insert(self.height, manifest.clone());
         Ok(())
     }
 }

@@ -43,7 +43,7 @@ pub enum ChunkError {
 /// The kind of data in a snapshot's code chunk: contract bytecode, an epoch's committee record, or the node
 /// allowlist. Each kind is hashed differently when it is verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Named {
+enum BlobKind {
     /// The bytecode of a contract.
     Contract,
     /// The encoded record of the current epoch's committee.
@@ -52,8 +52,8 @@ enum Named {
     Register,
 }
 
-impl Named {
-    fn holds(self, hash: B256, code: &[u8]) -> bool {
+impl BlobKind {
+    fn matches_hash(self, hash: B256, code: &[u8]) -> bool {
         match self {
             Self::Contract => code_hash(code) == hash,
             Self::Record => EpochRecord::from_bytes(code).is_ok_and(|record| record.hash() == hash),
@@ -70,12 +70,12 @@ pub struct Intake {
     spine: Spine,
     /// The hashes of the contract code that later snapshot chunks must still supply, because the state
     /// entries received so far refer to it.
-    wanted: BTreeMap<B256, Named>,
+    wanted: BTreeMap<B256, BlobKind>,
 }
 
 /// The decoded content of a verified snapshot chunk.
 #[derive(Debug)]
-pub(super) enum Brought {
+pub(super) enum VerifiedChunk {
     Leaves(Vec<Item>),
     Code(Vec<(B256, Bytes)>),
 }
@@ -104,7 +104,7 @@ impl Intake {
     /// # Errors
     /// Fails with a [`ChunkError`] if the chunk is invalid. The caller may retry with another peer's copy.
     pub fn take(&mut self, bytes: &[u8]) -> Result<(), ChunkError> {
-        self.bring(bytes).map(drop)
+        self.verify_next_chunk(bytes).map(drop)
     }
 
     /// Finishes the verification, and returns the manifest.
@@ -121,7 +121,7 @@ impl Intake {
         self.spine.root(&[]) == Some(self.manifest.commitment().state_root)
     }
 
-    pub(super) fn bring(&mut self, bytes: &[u8]) -> Result<Brought, ChunkError> {
+    pub(super) fn verify_next_chunk(&mut self, bytes: &[u8]) -> Result<VerifiedChunk, ChunkError> {
         let (_, name) = self.next().ok_or(ChunkError::Beyond)?;
         if ChunkName::of(bytes) != name {
             return Err(ChunkError::Hash);
@@ -142,8 +142,8 @@ impl Intake {
                     return Err(ChunkError::Root);
                 }
                 self.spine = spine;
-                self.wanted.extend(items.iter().filter_map(named));
-                Brought::Leaves(items)
+                self.wanted.extend(items.iter().filter_map(referenced_blob));
+                VerifiedChunk::Leaves(items)
             }
             Chunk::Code(codes) => {
                 if codes.is_empty() || !self.is_past_leaves() {
@@ -153,7 +153,7 @@ impl Intake {
                 let mut brought = Vec::with_capacity(codes.len());
                 for code in codes {
                     let (hash, named) = wanted.next().ok_or(ChunkError::Code)?;
-                    if !named.holds(*hash, &code) {
+                    if !named.matches_hash(*hash, &code) {
                         return Err(ChunkError::Code);
                     }
                     brought.push((*hash, code));
@@ -161,7 +161,7 @@ impl Intake {
                 for (hash, _) in &brought {
                     self.wanted.remove(hash);
                 }
-                Brought::Code(brought)
+                VerifiedChunk::Code(brought)
             }
         };
         self.next += 1;
@@ -171,15 +171,15 @@ impl Intake {
 
 /// Returns the hash and kind of the blob that a state entry refers to, if any: contract bytecode, the
 /// committee record or the node allowlist.
-fn named(item: &Item) -> Option<(B256, Named)> {
+fn referenced_blob(item: &Item) -> Option<(B256, BlobKind)> {
     match item {
         Item::Account(_, account) => {
             let hash = **account.code_hash.as_ref()?;
-            (hash != code_hash(&[])).then_some((hash, Named::Contract))
+            (hash != code_hash(&[])).then_some((hash, BlobKind::Contract))
         }
         Item::Record(RecordKey::Slot(COMMITTEE_ADDRESS, slot), Record::Slot(value)) => match *slot {
-            RECORD_SLOT => Some((B256::from(*value), Named::Record)),
-            REGISTER_SLOT => Some((B256::from(*value), Named::Register)),
+            RECORD_SLOT => Some((B256::from(*value), BlobKind::Record)),
+            REGISTER_SLOT => Some((B256::from(*value), BlobKind::Register)),
             _ => None,
         },
         _ => None,
@@ -187,6 +187,6 @@ fn named(item: &Item) -> Option<(B256, Named)> {
 }
 
 /// Returns the hash of the code that a state entry references, if any.
-pub(crate) fn names(item: &Item) -> Option<B256> {
-    named(item).map(|(hash, _)| hash)
+pub(crate) fn referenced_code_hash(item: &Item) -> Option<B256> {
+    referenced_blob(item).map(|(hash, _)| hash)
 }

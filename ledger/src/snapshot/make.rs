@@ -10,7 +10,7 @@ use synod_types::{B256, Commitment, Genesis, Header, codec};
 
 use super::chunk::{CHUNK_BYTES, CHUNK_LIMIT, Chunk};
 use super::folder::{SnapshotError, Snapshots};
-use super::intake::names;
+use super::intake::referenced_code_hash;
 use super::manifest::Manifest;
 use crate::disk::Disk;
 use crate::recent::Executed;
@@ -129,7 +129,7 @@ fn plan(commitment: &Commitment, state: &Frozen, keep_running: &dyn Fn() -> bool
     let mut encoded = Vec::new();
     let mut items = state.items().peekable();
     while let Some((leaf, item)) = items.next().transpose()? {
-        code.extend(names(&item));
+        code.extend(referenced_code_hash(&item));
         codec::encode_into(&mut encoded, &item);
         count += 1;
         let is_last = encoded.len() >= CHUNK_BYTES || items.peek().is_none();

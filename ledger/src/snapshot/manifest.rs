@@ -119,7 +119,7 @@ impl Manifest {
 
     /// Returns a copy of the manifest that lists different chunks, as a Byzantine peer could forge it.
     #[cfg(test)]
-    pub(super) fn naming(&self, chunks: &[&[u8]]) -> Self {
+    pub(super) fn with_chunks(&self, chunks: &[&[u8]]) -> Self {
         let chunks = chunks.iter().map(|bytes| ChunkName::of(bytes)).collect();
         Self { chunks, ..self.clone() }
     }

@@ -40,7 +40,7 @@ mod tests;
 
 pub use chunk::CHUNK_LIMIT;
 pub use folder::{Draft, SnapshotError, Snapshots};
-pub(crate) use intake::names as named_code;
+pub(crate) use intake::referenced_code_hash as named_code;
 pub use intake::{ChunkError, Intake};
 pub use make::{MakeError, make, make_frozen};
 pub use manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};

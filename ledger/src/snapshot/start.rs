@@ -6,7 +6,7 @@ use std::sync::Arc;
 use synod_types::{Block, Height};
 
 use super::folder::{SnapshotError, Snapshots};
-use super::intake::Brought;
+use super::intake::VerifiedChunk;
 use super::manifest::Manifest;
 use crate::disk::Disk;
 use crate::log::blocks::{BlockLog, BlockLogError, Tip};
@@ -18,7 +18,7 @@ use crate::store::StoreError;
 trait Folder: Send + Sync {
     fn manifests(&self) -> Vec<Manifest>;
     fn load(&self, height: Height) -> Result<State, SnapshotError>;
-    fn read_all(&self, height: Height, each: &mut dyn FnMut(Brought)) -> Result<System, SnapshotError>;
+    fn read_all(&self, height: Height, each: &mut dyn FnMut(VerifiedChunk)) -> Result<System, SnapshotError>;
 }
 
 impl<D: Disk + Send + Sync> Folder for Snapshots<D> {
@@ -30,7 +30,7 @@ impl<D: Disk + Send + Sync> Folder for Snapshots<D> {
         self.load(height)
     }
 
-    fn read_all(&self, height: Height, each: &mut dyn FnMut(Brought)) -> Result<System, SnapshotError> {
+    fn read_all(&self, height: Height, each: &mut dyn FnMut(VerifiedChunk)) -> Result<System, SnapshotError> {
         self.read_all(height, each)
     }
 }
@@ -95,10 +95,12 @@ impl Base {
         let mut written = Ok(());
         let read = self.folder.read_all(self.manifest.height(), &mut |brought| {
             written = written.clone().and_then(|()| match brought {
-                Brought::Leaves(items) => update.apply(
+                VerifiedChunk::Leaves(items) => update.apply(
                     &items.into_iter().map(|item| (item.name().key(), Some(item))).collect::<Vec<_>>(),
                 ),
-                Brought::Code(codes) => codes.iter().try_for_each(|(hash, code)| update.add_code(hash, code)),
+                VerifiedChunk::Code(codes) => {
+                    codes.iter().try_for_each(|(hash, code)| update.add_code(hash, code))
+                }
             });
         });
         written.map(|()| read)

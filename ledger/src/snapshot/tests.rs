@@ -35,7 +35,7 @@ impl Story {
     }
 
     /// Builds blocks up to a height.
-    fn go_on(&mut self, to: u64) {
+    fn build_up_to(&mut self, to: u64) {
         while self.chain.head().height().0 < to {
             let height = self.chain.head().height().0 + 1;
             let rules = self.chain.rules().clone();
@@ -83,19 +83,19 @@ impl Story {
 
 pub(super) fn story(to: u64) -> Story {
     let mut story = Story::new();
-    story.go_on(to);
+    story.build_up_to(to);
     story
 }
 
-fn opened(disk: &SimDisk) -> Arc<Snapshots<SimDisk>> {
+fn open_snapshots(disk: &SimDisk) -> Arc<Snapshots<SimDisk>> {
     let (snapshots, damaged) = Snapshots::open(disk.clone(), &genesis()).unwrap();
     assert!(damaged.is_empty(), "{damaged:?}");
     Arc::new(snapshots)
 }
 
 /// The data that a server sends: the manifest and the chunks.
-pub(super) fn served(disk: &SimDisk, height: u64) -> (Manifest, Vec<Vec<u8>>) {
-    let snapshots = opened(disk);
+pub(super) fn manifest_and_chunks(disk: &SimDisk, height: u64) -> (Manifest, Vec<Vec<u8>>) {
+    let snapshots = open_snapshots(disk);
     let manifest = snapshots.manifest(Height(height)).unwrap();
     let chunks = 0..manifest.chunks().len() as u32;
     let chunks = chunks.map(|index| snapshots.chunk(Height(height), index).unwrap()).collect();
@@ -103,7 +103,7 @@ pub(super) fn served(disk: &SimDisk, height: u64) -> (Manifest, Vec<Vec<u8>>) {
 }
 
 /// Feeds a server's chunks into an intake until one is refused.
-fn taken(manifest: &Manifest, chunks: &[Vec<u8>]) -> Result<(), (usize, ChunkError)> {
+fn verify_chunks(manifest: &Manifest, chunks: &[Vec<u8>]) -> Result<(), (usize, ChunkError)> {
     let names = chunks.iter().map(|bytes| ChunkName::of(bytes)).collect();
     let lying = Manifest::new(&genesis(), headers(manifest), manifest.commitment().clone(), names);
     let lying = Manifest::read(&lying.to_bytes(), &genesis()).map_err(|_| (0, ChunkError::Impossible))?;
@@ -122,13 +122,13 @@ fn headers(manifest: &Manifest) -> Vec<Header> {
 /// A14: a snapshot and the blocks above it give the same as all blocks, to the last byte, old block hashes
 /// included.
 #[test]
-fn a14_a_snapshot_and_its_tail_are_the_whole_chain() {
+fn a14_a_snapshot_plus_later_blocks_gives_the_same_state_as_the_whole_chain() {
     let mut story = story(300);
     let disk = SimDisk::new(0);
     // The chain has moved on from this view, and has deployed more code since.
     let made = story.make(disk.clone(), 280).unwrap();
-    story.go_on(340);
-    let snapshots = opened(&disk);
+    story.build_up_to(340);
+    let snapshots = open_snapshots(&disk);
     assert_eq!(
         (snapshots.newest(), snapshots.proof(Height(280)).unwrap()),
         (Some(made.clone()), PROOF.to_vec())
@@ -168,8 +168,8 @@ fn sto_4_an_index_above_a_snapshot_is_used_and_rebuilt_from_there() {
     let disk = SimDisk::new(0);
     let folder = tempfile::tempdir().unwrap();
     story.make(disk.clone(), 280).unwrap();
-    story.go_on(340);
-    let snapshots = opened(&disk);
+    story.build_up_to(340);
+    let snapshots = open_snapshots(&disk);
     let index = folder.path().join("index");
     let options = || Options {
         layers: 4,
@@ -218,7 +218,7 @@ fn an_index_below_the_snapshot_is_not_reported_as_unusable() {
     let (empty, _) = Ledger::open(genesis(), MemoryHistory::default(), options()).unwrap();
     empty.close();
 
-    let options = Options { base: Base::at(&opened(&disk), story.tip(20)), ..options() };
+    let options = Options { base: Base::at(&open_snapshots(&disk), story.tip(20)), ..options() };
     let (chain, report) = Ledger::open(genesis(), MemoryHistory::above(story.tip(20)), options).unwrap();
     assert_eq!((report.index, report.height), (IndexFound::Empty, Height(20)));
     assert_eq!(chain.view().entries(), story.chain.view().entries());
@@ -226,21 +226,21 @@ fn an_index_below_the_snapshot_is_not_reported_as_unusable() {
 
 /// All members make the same snapshot of a block, whatever their height by then.
 #[test]
-fn whoever_makes_it_makes_the_same() {
+fn a_blocks_snapshot_is_identical_whenever_it_is_created() {
     let mut story = story(40);
     let early = SimDisk::new(0);
     let late = SimDisk::new(1);
     story.make(early.clone(), 40).unwrap();
-    story.go_on(90);
+    story.build_up_to(90);
     story.make(late.clone(), 40).unwrap();
-    assert_eq!(served(&early, 40), served(&late, 40));
+    assert_eq!(manifest_and_chunks(&early, 40), manifest_and_chunks(&late, 40));
 }
 
 #[test]
-fn a_snapshot_that_is_not_its_blocks_is_not_made() {
+fn creating_a_snapshot_fails_if_the_headers_or_state_do_not_match_the_block() {
     let story = story(12);
     let block = story.chain.reader().recent_block_at(Height(12)).unwrap();
-    let snapshots = opened(&SimDisk::new(0));
+    let snapshots = open_snapshots(&SimDisk::new(0));
     let made = make(&snapshots, &genesis(), &block, story.headers_up_to(11), PROOF);
     assert!(matches!(made, Err(MakeError::Headers)));
     let later = story.chain.reader().recent_block_at(Height(11)).unwrap();
@@ -262,18 +262,18 @@ fn a_snapshot_that_is_not_its_blocks_is_not_made() {
 
 /// S-B9: a false chunk is refused as soon as it arrives, even if the manifest names exactly that chunk.
 #[test]
-fn a_chunk_that_is_not_the_states_own_is_refused_when_it_comes() {
+fn a_forged_chunk_is_rejected_on_arrival_even_if_the_manifest_lists_it() {
     let story = story(40);
     let disk = SimDisk::new(0);
     story.make(disk.clone(), 40).unwrap();
-    let (manifest, chunks) = served(&disk, 40);
-    assert_eq!(taken(&manifest, &chunks), Ok(()));
+    let (manifest, chunks) = manifest_and_chunks(&disk, 40);
+    assert_eq!(verify_chunks(&manifest, &chunks), Ok(()));
     let changed = |at: usize, change: &dyn Fn(&mut Chunk)| {
         let mut lying = chunks.clone();
         let mut chunk = Chunk::from_bytes(&lying[at]).unwrap();
         change(&mut chunk);
         lying[at] = chunk.to_bytes();
-        taken(&manifest, &lying)
+        verify_chunks(&manifest, &lying)
     };
     let leaves = |change: fn(&mut Vec<Item>)| {
         move |chunk: &mut Chunk| match chunk {
@@ -314,17 +314,20 @@ fn a_chunk_that_is_not_the_states_own_is_refused_when_it_comes() {
 
     let mut swapped = chunks.clone();
     swapped.swap(0, 1);
-    assert_eq!(taken(&manifest, &swapped), Err((0, ChunkError::Root)));
+    assert_eq!(verify_chunks(&manifest, &swapped), Err((0, ChunkError::Root)));
     let without = [&chunks[..1], &chunks[2..]].concat();
-    assert_eq!(taken(&manifest, &without), Err((1, ChunkError::Root)));
-    assert_eq!(taken(&manifest, &chunks[..2]), Err((2, ChunkError::Incomplete)));
+    assert_eq!(verify_chunks(&manifest, &without), Err((1, ChunkError::Root)));
+    assert_eq!(verify_chunks(&manifest, &chunks[..2]), Err((2, ChunkError::Incomplete)));
     assert_eq!(
-        taken(&manifest, &[&chunks[..], &chunks[..1]].concat()),
+        verify_chunks(&manifest, &[&chunks[..], &chunks[..1]].concat()),
         Err((chunks.len(), ChunkError::Root))
     );
-    assert_eq!(taken(&manifest, &[&chunks[..], &chunks[code..]].concat()), Err((code + 1, ChunkError::Code)));
     assert_eq!(
-        taken(&manifest, &[&chunks[..1], &[b"nonsense".to_vec()]].concat()),
+        verify_chunks(&manifest, &[&chunks[..], &chunks[code..]].concat()),
+        Err((code + 1, ChunkError::Code))
+    );
+    assert_eq!(
+        verify_chunks(&manifest, &[&chunks[..1], &[b"nonsense".to_vec()]].concat()),
         Err((1, ChunkError::Malformed))
     );
     // A chunk that the manifest does not name is not even decoded.
@@ -334,7 +337,7 @@ fn a_chunk_that_is_not_the_states_own_is_refused_when_it_comes() {
 }
 
 #[test]
-fn a_manifest_is_of_this_network_and_of_one_block() {
+fn a_manifest_of_another_network_or_with_inconsistent_headers_is_rejected() {
     let story = story(300);
     let disk = SimDisk::new(0);
     let manifest = story.make(disk, 290).unwrap();
@@ -372,7 +375,7 @@ fn a_manifest_is_of_this_network_and_of_one_block() {
 
 /// GEN-12: wherever the power fails, the snapshot is whole or does not exist.
 #[test]
-fn a_crash_anywhere_while_it_is_made_leaves_a_whole_one_or_nothing() {
+fn a_crash_during_creation_leaves_a_complete_snapshot_or_none() {
     let story = story(12);
     let mut finished = false;
     for (crash, cut) in (1..).flat_map(|crash| CUTS.map(|cut| (crash, cut))) {
@@ -383,7 +386,7 @@ fn a_crash_anywhere_while_it_is_made_leaves_a_whole_one_or_nothing() {
         finished = story.make(disk.clone(), 12).is_ok();
         disk.set_faults(Faults::default());
         disk.power_cut(cut, &mut Choices::new(crash));
-        let snapshots = opened(&disk);
+        let snapshots = open_snapshots(&disk);
         assert_eq!(snapshots.manifest(Height(8)), Some(before));
         match snapshots.manifest(Height(12)) {
             Some(_) => {
@@ -437,7 +440,7 @@ impl Node {
     }
 
     /// Does the last steps of a fetch, once all chunks are here and good.
-    fn fetched(&self, manifest: &Manifest, chunks: &[Vec<u8>]) -> Result<(), SnapshotError> {
+    fn store_snapshot(&self, manifest: &Manifest, chunks: &[Vec<u8>]) -> Result<(), SnapshotError> {
         let (snapshots, _) = Snapshots::open(self.snapshots(), &genesis())?;
         let mut draft = snapshots.begin(manifest.height())?;
         chunks.iter().try_for_each(|chunk| draft.add(chunk))?;
@@ -465,17 +468,17 @@ impl Node {
 /// GEN-12: a crash anywhere between writing the first chunk and opening the ledger leaves the node at its old
 /// height or at the snapshot, and the next start completes it.
 #[test]
-fn a_crash_anywhere_while_it_is_installed_leaves_the_old_chain_or_the_new_one() {
+fn a_crash_during_installation_leaves_the_old_chain_or_the_new_one() {
     let story = story(30);
     let source = SimDisk::new(0);
     story.make(source.clone(), 24).unwrap();
-    let (manifest, chunks) = served(&source, 24);
+    let (manifest, chunks) = manifest_and_chunks(&source, 24);
     let mut finished = false;
     for (crash, cut) in (1..).flat_map(|crash| CUTS.map(|cut| (crash, cut))) {
         let node = Node(SimDisk::new(crash)).with_blocks(&story.blocks[..9]);
         let start = node.0.operations();
         node.0.set_faults(Faults { power_off_after: Some(start + crash), ..Faults::default() });
-        let fetched = node.fetched(&manifest, &chunks);
+        let fetched = node.store_snapshot(&manifest, &chunks);
         let begun = fetched.is_ok().then(|| node.start().map(|ledger| ledger.head().height()));
         finished = begun == Some(Ok(Height(24)));
         node.0.set_faults(Faults::default());
@@ -510,14 +513,14 @@ fn a_crash_anywhere_while_it_is_installed_leaves_the_old_chain_or_the_new_one() 
 
 /// The log of a member that was offline is trimmed below the snapshot.
 #[test]
-fn what_stood_before_the_snapshot_is_trimmed() {
+fn the_block_log_is_trimmed_below_an_installed_snapshot() {
     let story = story(60);
     let source = SimDisk::new(0);
     story.make(source.clone(), 56).unwrap();
-    let (manifest, chunks) = served(&source, 56);
+    let (manifest, chunks) = manifest_and_chunks(&source, 56);
     let node = Node(SimDisk::new(0)).with_blocks(&story.blocks[..40]);
     let before = node.0.folder("blocks").list().unwrap().len();
-    node.fetched(&manifest, &chunks).unwrap();
+    node.store_snapshot(&manifest, &chunks).unwrap();
     assert_eq!(node.start().unwrap().head().height(), Height(56));
     assert!(node.0.folder("blocks").list().unwrap().len() < before);
     assert_eq!(node.log().block_with(story.blocks[0].hash()).unwrap(), None);
@@ -538,14 +541,14 @@ fn damage(disk: &SimDisk, name: &str) {
 
 /// A damaged snapshot is not used for a start. If blocks already build on it, the start says what to do.
 #[test]
-fn damage_is_found_at_the_start() {
+fn a_damaged_snapshot_is_detected_at_startup() {
     let story = story(30);
     let source = SimDisk::new(0);
     story.make(source.clone(), 24).unwrap();
-    let (manifest, chunks) = served(&source, 24);
+    let (manifest, chunks) = manifest_and_chunks(&source, 24);
     let away = || {
         let node = Node(SimDisk::new(0)).with_blocks(&story.blocks[..9]);
-        node.fetched(&manifest, &chunks).unwrap();
+        node.store_snapshot(&manifest, &chunks).unwrap();
         node
     };
     type Harm = (&'static str, fn(&SimDisk));
@@ -569,30 +572,30 @@ fn damage_is_found_at_the_start() {
     let node = Node(SimDisk::new(0)).with_blocks(&story.blocks[..9]);
     let names = chunks[..2].iter().map(|bytes| ChunkName::of(bytes)).collect();
     let short = Manifest::new(&genesis(), headers(&manifest), manifest.commitment().clone(), names);
-    node.fetched(&short, &chunks[..2]).unwrap();
+    node.store_snapshot(&short, &chunks[..2]).unwrap();
     assert_eq!(node.start().unwrap().head().height(), Height(9));
-    assert_eq!(opened(&node.snapshots()).newest(), None);
+    assert_eq!(open_snapshots(&node.snapshots()).newest(), None);
     let lost = Options { base: None, ..Options::new([3; 32]) };
     let begun = Ledger::open(genesis(), MemoryHistory::above(story.tip(24)), lost);
     assert!(matches!(begun.map(drop), Err(OpenError::NoBase(Height(24)))));
 }
 
 #[test]
-fn the_two_newest_stay_and_the_one_that_the_log_begins_at() {
+fn cleanup_keeps_the_two_newest_snapshots_and_the_one_at_the_logs_base() {
     let mut story = story(4);
     let disk = SimDisk::new(0);
     for height in [4, 8, 12, 16] {
-        story.go_on(height);
+        story.build_up_to(height);
         story.make(disk.clone(), height).unwrap();
     }
     let heights = |snapshots: &Snapshots<SimDisk>| -> Vec<u64> {
         snapshots.manifests().iter().map(|manifest| manifest.height().0).collect()
     };
-    let snapshots = opened(&disk);
+    let snapshots = open_snapshots(&disk);
     snapshots.keep_newest(Some(Height(4))).unwrap();
     assert_eq!(heights(&snapshots), [4, 12, 16]);
     snapshots.keep_newest(None).unwrap();
-    assert_eq!((heights(&snapshots), heights(&opened(&disk))), (vec![12, 16], vec![12, 16]));
+    assert_eq!((heights(&snapshots), heights(&open_snapshots(&disk))), (vec![12, 16], vec![12, 16]));
     assert!(disk.list().unwrap().iter().all(|name| name.starts_with("12.") || name.starts_with("16.")));
     let gone = snapshots.chunk(Height(4), 0);
     assert!(matches!(gone, Err(SnapshotError::None(Height(4)))), "no longer that one");
@@ -610,7 +613,7 @@ fn the_largest_contract_does_not_overflow_a_nearly_full_chunk() {
     }
     let chain = Ledger::open(genesis.clone(), MemoryHistory::default(), Options::new([1; 32])).unwrap().0;
     let mut story = Story { chain, blocks: Vec::new(), nonce: 0 };
-    story.go_on(1);
+    story.build_up_to(1);
     let block = story.chain.reader().recent_block_at(Height(1)).unwrap();
     let (snapshots, _) = Snapshots::open(SimDisk::new(0), &genesis).unwrap();
     let manifest = make(&snapshots, &genesis, &block, story.headers_up_to(1), PROOF).unwrap();

@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_that_do_not_fit_leave_the_others_their_reserve() {
+    fn the_tree_and_maps_keep_their_minimum_share_when_the_pages_do_not_fit() {
         let shares = for_accounts(DEFAULT, 10_000_000);
         assert_eq!((shares.tree, shares.maps), (DEFAULT / 8, DEFAULT / 8));
         assert_eq!(shares.fitting_pages, CacheShares::ALL_PAGES / 3);

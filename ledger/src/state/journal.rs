@@ -26,7 +26,7 @@ impl Step {
 
     /// Iterates over the diffs recorded after this entry, oldest first, each with a flag that is true if the
     /// diff was undone.
-    pub(super) fn later(&self) -> impl Iterator<Item = (&Diff, bool)> {
+    pub(super) fn later_diffs(&self) -> impl Iterator<Item = (&Diff, bool)> {
         let mut step = self;
         std::iter::from_fn(move || {
             step = step.next.get()?;

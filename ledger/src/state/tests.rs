@@ -49,7 +49,7 @@ fn check(view: &View, expected: &Entries) {
 /// Blocks are applied and undone at random. Every view ever taken keeps its first values, also on branches
 /// that were left.
 #[test]
-fn a14_views_never_change() {
+fn a14_a_view_is_unaffected_by_later_state_changes() {
     for seed in 0..10 {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         let mut state = empty();
@@ -114,7 +114,7 @@ fn rpc_5_readers_see_whole_blocks_while_the_owner_writes() {
 
 /// A view that was held for a hundred thousand blocks is dropped without a stack overflow.
 #[test]
-fn an_old_view_lets_go_of_a_long_journal() {
+fn dropping_a_view_with_a_long_journal_does_not_overflow_the_stack() {
     let mut state = empty();
     let old = state.view();
     for round in 0..100_000 {

@@ -64,7 +64,7 @@ pub(crate) trait HistoricalValues: std::fmt::Debug + Send + Sync {
 
 impl StateRead for View {
     fn account(&self, address: &Address) -> Account {
-        match self.earlier(Name::Account(*address)) {
+        match self.historical_value(Name::Account(*address)) {
             Some(Some(Item::Account(_, account))) => return account,
             Some(_) => return Account::default(),
             None => {}
@@ -113,13 +113,13 @@ impl StateRead for View {
 impl View {
     /// Returns the storage slot or immature reward stored under `key`.
     pub fn record(&self, key: &RecordKey) -> Option<Record> {
-        match self.earlier(Name::Record(*key)) {
+        match self.historical_value(Name::Record(*key)) {
             Some(Some(Item::Record(_, record))) => return Some(record),
             Some(_) => return None,
             None => {}
         }
         let now = self.maps.record(key);
-        let later = self.step.later().find_map(|(diff, reversed)| {
+        let later = self.step.later_diffs().find_map(|(diff, reversed)| {
             diff.record(key).map(|change| if reversed { change.after } else { change.before })
         });
         later.unwrap_or(now)
@@ -196,7 +196,7 @@ impl View {
         // view.
         let mut note = |(name, item)| _ = first.entry(name).or_insert(item);
         self.earlier.iter().for_each(|earlier| or_stop(earlier.each(&mut note)));
-        for (diff, reversed) in self.step.later() {
+        for (diff, reversed) in self.step.later_diffs() {
             for change in &diff.accounts {
                 note(Item::account(change.address, if reversed { &change.after } else { &change.before }));
             }
@@ -227,19 +227,19 @@ impl View {
 
     /// Returns a view of the state at an earlier block. `earlier` must cover all changes between that block
     /// and this view.
-    pub(crate) fn back_to(&self, earlier: impl HistoricalValues + 'static) -> Self {
+    pub(crate) fn with_historical_values(&self, earlier: impl HistoricalValues + 'static) -> Self {
         Self { earlier: Some(Arc::new(earlier)), ..self.clone() }
     }
 
     /// Returns an entry's historical value from the index, if this is a historical view and the entry has
     /// changed since.
-    fn earlier(&self, name: Name) -> Option<Option<Item>> {
+    fn historical_value(&self, name: Name) -> Option<Option<Item>> {
         or_stop(self.earlier.as_ref()?.value(name))
     }
 
     /// Reverts `account` from its current value to its value at this view's block.
     fn undo(&self, address: &Address, account: &mut Account) {
-        let later = self.step.later().find_map(|(diff, reversed)| {
+        let later = self.step.later_diffs().find_map(|(diff, reversed)| {
             diff.account(address).map(|change| if reversed { &change.after } else { &change.before })
         });
         if let Some(then) = later {
@@ -256,14 +256,14 @@ impl View {
             above = if *reversed { above.saturating_sub(1) } else { above + 1 };
             is_own
         };
-        self.step.later().filter(is_own).flat_map(|(diff, _)| &diff.code)
+        self.step.later_diffs().filter(is_own).flat_map(|(diff, _)| &diff.code)
     }
 }
 
 /// Returns the newest value of each entry that has changed since the journal entry `written`.
 fn changed_since(written: &Step) -> Vec<(Name, Option<Item>)> {
     let mut newest = HashMap::new();
-    for (diff, reversed) in written.later() {
+    for (diff, reversed) in written.later_diffs() {
         for change in &diff.accounts {
             newest.extend([Item::account(
                 change.address,

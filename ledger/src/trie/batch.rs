@@ -54,7 +54,7 @@ impl Trie {
             }
             survey = self.survey(&sorted, threads);
         }
-        self.take_over(&sorted, survey);
+        self.apply_survey(&sorted, survey);
         Ok(inverse)
     }
 
@@ -73,11 +73,11 @@ impl Trie {
         let Some(root) = self.root else {
             return Survey::default();
         };
-        self.divide(batch, (0..batch.len() as u32).collect(), Slot::Root, root, threads)
+        self.survey_in_parallel(batch, (0..batch.len() as u32).collect(), Slot::Root, root, threads)
     }
 
     /// Divides the survey of the subtree at `link` among up to `threads` threads.
-    fn divide(
+    fn survey_in_parallel(
         &self,
         batch: &[Change],
         mut changes: Vec<u32>,
@@ -86,14 +86,17 @@ impl Trie {
         threads: usize,
     ) -> Survey {
         if threads < 2 || changes.len() < WORTH_A_THREAD || link.is_leaf() {
-            return Survey { parts: vec![self.part(batch, changes, slot, link)], forks: Vec::new() };
+            return Survey {
+                parts: vec![self.survey_subtree(batch, changes, slot, link)],
+                forks: Vec::new(),
+            };
         }
         let node = self.nodes[link.index()];
         let middle = partition(&mut changes, |change| bit(&batch[change as usize].key, node.depth) == 0);
         let right = changes.split_off(middle as usize);
         let below = |side: usize, changes: Vec<u32>| {
             let slot = Slot::Child { node: link.index(), side };
-            self.divide(batch, changes, slot, node.children[side], threads / 2)
+            self.survey_in_parallel(batch, changes, slot, node.children[side], threads / 2)
         };
         let (mut survey, right) = run_both(true, || below(0, changes), || below(1, right));
         survey.parts.extend(right.parts);
@@ -104,12 +107,12 @@ impl Trie {
 
     /// Performs the read-only phase of a batch update in the subtree at `root`: looks up the keys and
     /// computes the new hashes. `changes` holds the indexes in `batch` of the changes in this subtree.
-    fn part(&self, batch: &[Change], mut changes: Vec<u32>, slot: Slot, root: Link) -> Part {
+    fn survey_subtree(&self, batch: &[Change], mut changes: Vec<u32>, slot: Slot, root: Link) -> Part {
         let mut part = Part::new(slot, changes.len());
         if changes.is_empty() {
             return part;
         }
-        let whole = Walk { link: root, place: Place::TOP, first: 0, last: changes.len() as u32 };
+        let whole = Walk { link: root, place: ChildPosition::TOP, first: 0, last: changes.len() as u32 };
         let mut level = vec![whole];
         let mut below = Vec::new();
         let mut indexes = Vec::new();
@@ -145,7 +148,7 @@ impl Trie {
                 let visited = part.visit(index, node.depth, place);
                 let down = |side: usize, first: u32, last: u32| Walk {
                     link: node.children[side],
-                    place: Place { visited, side },
+                    place: ChildPosition { visited, side },
                     first,
                     last,
                 };
@@ -169,11 +172,13 @@ impl Trie {
     }
 
     /// Writes the new leaf values, and the hashes computed by `survey`, into the trie.
-    fn take_over(&mut self, batch: &[Change], survey: Survey) {
+    fn apply_survey(&mut self, batch: &[Change], survey: Survey) {
         for part in survey.parts {
             for end in &part.ends {
                 let change = &batch[end.change as usize];
-                if let Some(value) = change.value.filter(|_| end.there.key == change.key) {
+                if let Some(value) = change.value
+                    && end.there.key == change.key
+                {
                     self.leaves[end.leaf].value = value;
                 }
             }
@@ -211,7 +216,7 @@ struct Survey {
 /// One step of looking up many keys at once: a trie node, and the keys whose lookups have reached it.
 struct Walk {
     link: Link,
-    place: Place,
+    place: ChildPosition,
     /// The start of the range `first..last` that selects, from the list of change indexes, the keys whose
     /// lookups have reached this trie node.
     first: u32,
@@ -220,13 +225,13 @@ struct Walk {
 
 /// Identifies the left or right child of a node that was visited while looking up a batch.
 #[derive(Clone, Copy)]
-struct Place {
+struct ChildPosition {
     /// The parent node's index in `Part::nodes`, the trie nodes visited by the batch lookup.
     visited: usize,
     side: usize,
 }
 
-impl Place {
+impl ChildPosition {
     /// A sentinel for the node at which a batch lookup starts, which has no parent among the visited nodes.
     const TOP: Self = Self { visited: usize::MAX, side: 0 };
 }
@@ -248,14 +253,14 @@ struct Part {
 struct Visited {
     node: usize,
     depth: u8,
-    place: Place,
+    place: ChildPosition,
 }
 
 /// The leaf that the trie lookup of one changed key reached. If the trie does not contain that key, this leaf
 /// belongs to another key.
 struct End {
     change: u32,
-    place: Place,
+    place: ChildPosition,
     leaf: usize,
     there: Leaf,
 }
@@ -291,7 +296,7 @@ impl Part {
     }
 
     /// Records a visited node, and returns its index in the list.
-    fn visit(&mut self, node: usize, depth: u8, place: Place) -> usize {
+    fn visit(&mut self, node: usize, depth: u8, place: ChildPosition) -> usize {
         self.nodes.push(Visited { node, depth, place });
         self.nodes.len() - 1
     }
@@ -304,27 +309,29 @@ impl Part {
         let inner = hash::inner_midstates();
         for End { change, place, there, .. } in &self.ends {
             let change = &batch[*change as usize];
-            if let Some(value) = change.value.filter(|_| there.key == change.key) {
+            if let Some(value) = change.value
+                && there.key == change.key
+            {
                 group.push(*place, leaf, hash::joined(&change.key, &value));
             }
         }
-        self.put(&mut group);
+        self.flush_hashes(&mut group);
         for at in (0..self.nodes.len()).rev() {
             // Flush the group before hashing a node that depends on it. Nodes are ordered by parent, so
             // checking the group's first member is enough.
             let is_needed = group.places.first().is_some_and(|first| first.visited == at);
             if is_needed || group.places.len() == GROUP {
-                self.put(&mut group);
+                self.flush_hashes(&mut group);
             }
             let Visited { depth, place, .. } = self.nodes[at];
             let [left, right] = &self.hashes[at];
             group.push(place, inner[usize::from(depth)], hash::joined(left, right));
         }
-        self.put(&mut group);
+        self.flush_hashes(&mut group);
     }
 
     /// Computes all hashes queued in `group`, and stores each hash in its parent node.
-    fn put(&mut self, group: &mut Group) {
+    fn flush_hashes(&mut self, group: &mut Group) {
         compress_each(&mut group.states, &group.contents);
         group.contents.clear();
         for (place, hash) in group.places.drain(..).zip(group.states.drain(..).map(digest_of)) {
@@ -342,13 +349,13 @@ const GROUP: usize = 64;
 /// A queue of independent SHA-256 compressions that are computed together.
 #[derive(Default)]
 struct Group {
-    places: Vec<Place>,
+    places: Vec<ChildPosition>,
     states: Vec<[u32; 8]>,
     contents: Vec<[u8; 64]>,
 }
 
 impl Group {
-    fn push(&mut self, place: Place, midstate: [u32; 8], content: [u8; 64]) {
+    fn push(&mut self, place: ChildPosition, midstate: [u32; 8], content: [u8; 64]) {
         self.places.push(place);
         self.states.push(midstate);
         self.contents.push(content);

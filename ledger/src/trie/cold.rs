@@ -210,9 +210,10 @@ impl Trie {
 
     fn piece(&self, link: Link) -> Piece {
         let leaf = self.leaves[link.index()];
-        match link.is_cold() {
-            true => Piece::Cold(Prefix::of(&leaf.key, leaf.key[31]), leaf.value),
-            false => Piece::Leaf(leaf),
+        if link.is_cold() {
+            Piece::Cold(Prefix::of(&leaf.key, leaf.key[31]), leaf.value)
+        } else {
+            Piece::Leaf(leaf)
         }
     }
 }

@@ -126,7 +126,7 @@ mod tests {
 
     /// Checks that every prefix of the leaves, together with its right siblings, produces the tree's root.
     #[test]
-    fn every_beginning_of_the_leaves_is_proven_by_what_lies_right_of_it() {
+    fn every_prefix_of_the_leaves_and_its_right_siblings_give_the_root() {
         for count in 1..=40 {
             let leaves = leaves(count);
             let root = Trie::from_leaves(leaves.clone()).root();
@@ -149,7 +149,7 @@ mod tests {
 
     /// Checks that verification detects an omitted, changed, repeated or added leaf.
     #[test]
-    fn a_beginning_that_is_not_the_trees_is_not_proven() {
+    fn a_tampered_prefix_of_the_leaves_does_not_give_the_root() {
         let leaves = leaves(24);
         let root = Trie::from_leaves(leaves.clone()).root();
         let proven = |shown: &[Leaf], right: &[Sibling]| {

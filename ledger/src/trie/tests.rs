@@ -84,7 +84,7 @@ fn the_root_does_not_depend_on_the_order_or_grouping_of_updates() {
 }
 
 #[test]
-fn removed_places_are_used_again() {
+fn the_storage_of_removed_nodes_and_leaves_is_reused() {
     let mut trie = Trie::default();
     for round in 0..50_u64 {
         let fill: Vec<Change> =
@@ -98,7 +98,7 @@ fn removed_places_are_used_again() {
 
 #[test]
 #[should_panic(expected = "named twice")]
-fn a_key_named_twice_is_our_own_bug() {
+fn a_duplicate_key_in_a_batch_panics() {
     let twice = Change { key: key(1), value: None };
     Trie::default().apply(&[twice, twice]);
 }
@@ -143,7 +143,7 @@ fn tampered_proofs_are_refused() {
 
 /// To prove a present key absent, a path would have to use other bits or end too early.
 #[test]
-fn a_present_key_cannot_be_proven_absent_with_another_keys_walk() {
+fn a_present_key_cannot_be_proven_absent_with_another_keys_proof() {
     let trie = sample(30);
     for present in 0..30 {
         for other in 0..200 {

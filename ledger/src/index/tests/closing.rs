@@ -7,7 +7,7 @@ use crate::disk::{Choices, Faults, PowerCut, SimDisk};
 
 const LENGTH: u64 = 12;
 
-fn following(disk: &SimDisk, story: &Story) -> Machine {
+fn start_and_follow(disk: &SimDisk, story: &Story) -> Machine {
     let mut machine = Machine::start(disk).unwrap();
     machine.follow(&story.blocks).unwrap();
     machine
@@ -33,16 +33,16 @@ fn a_start_after_closing_at_the_head_replays_nothing_and_reads_the_same() {
 #[test]
 fn a_chain_that_was_closed_at_its_head_can_still_be_rewound() {
     let disk = SimDisk::new(0);
-    following(&disk, &Story::new(LENGTH, None)).ledger.close_at_head().unwrap();
+    start_and_follow(&disk, &Story::new(LENGTH, None)).ledger.close_at_head().unwrap();
     let other_branch = Story::new(LENGTH + 1, Some(LENGTH - 1));
-    following(&disk, &other_branch).compare(&other_branch);
+    start_and_follow(&disk, &other_branch).compare(&other_branch);
 }
 
 #[test]
 fn pruning_after_closing_at_the_head_keeps_the_requested_history() {
     let story = Story::new(LENGTH, None);
     let disk = SimDisk::new(0);
-    following(&disk, &story).ledger.close_at_head().unwrap();
+    start_and_follow(&disk, &story).ledger.close_at_head().unwrap();
     let machine = Machine::start(&disk).unwrap();
     machine.prune(LENGTH - 2, LENGTH - 1).unwrap();
     let reader = machine.ledger.reader();
@@ -58,13 +58,13 @@ fn at_each_step_of_closing(
 ) {
     let story = Story::new(LENGTH, None);
     let intact = SimDisk::new(0);
-    let machine = following(&intact, &story);
+    let machine = start_and_follow(&intact, &story);
     let first_step = count(&intact);
     machine.ledger.close_at_head().unwrap();
     let mut replays = 0;
     for step in first_step..count(&intact) {
         let disk = SimDisk::new(0);
-        let machine = following(&disk, &story);
+        let machine = start_and_follow(&disk, &story);
         disk.set_faults(faults(step));
         let _may_fail = machine.ledger.close_at_head();
         restart(&disk, step);

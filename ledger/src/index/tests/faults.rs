@@ -16,7 +16,7 @@ use crate::{BlockHistory, LoggedHistory};
 const FORK: u64 = 22;
 
 /// A folder as an earlier release left it: a log, without tables or an index.
-fn old_folder(story: &Story, seed: u64) -> SimDisk {
+fn disk_of_earlier_release(story: &Story, seed: u64) -> SimDisk {
     let disk = SimDisk::new(seed);
     let mut log =
         LoggedHistory::new(BlockLog::create(disk.folder("blocks"), log_options()).unwrap(), &genesis());
@@ -27,7 +27,7 @@ fn old_folder(story: &Story, seed: u64) -> SimDisk {
 }
 
 /// A node's life. After a restart it goes on where it was.
-fn live(disk: &SimDisk, [first, second]: &[Story; 2]) -> Result<Machine, Failed> {
+fn run_fork_and_prune_scenario(disk: &SimDisk, [first, second]: &[Story; 2]) -> Result<Machine, Failed> {
     let mut machine = Machine::start(disk)?;
     let after_fork = machine.ledger.reader().header_at(Height(FORK + 1))?;
     if after_fork != Some(second.blocks[FORK as usize].header) {
@@ -49,16 +49,21 @@ fn at_each_step(
 ) {
     let stride = std::env::var("SYNOD_STORAGE_STRIDE").ok().and_then(|text| text.parse().ok()).unwrap_or(23);
     let stories = [Story::new(32, None), Story::new(48, Some(FORK))];
-    let whole = old_folder(&stories[0], 0);
+    let whole = disk_of_earlier_release(&stories[0], 0);
     let before = count(&whole);
-    assert!(live(&whole, &stories).unwrap().ledger.log().base().is_some(), "segments were removed");
+    assert!(
+        run_fork_and_prune_scenario(&whole, &stories).unwrap().ledger.log().base().is_some(),
+        "segments were removed"
+    );
     let mut broken = 0;
     for step in (before..count(&whole)).step_by(stride) {
         println!("step {step}");
-        let disk = old_folder(&stories[0], step);
+        let disk = disk_of_earlier_release(&stories[0], step);
         disk.set_faults(faults(step));
-        broken +=
-            u32::from(!matches!(catch_unwind(AssertUnwindSafe(|| live(&disk, &stories).is_ok())), Ok(true)));
+        broken += u32::from(!matches!(
+            catch_unwind(AssertUnwindSafe(|| run_fork_and_prune_scenario(&disk, &stories).is_ok())),
+            Ok(true)
+        ));
         restart(&disk, step);
         disk.set_faults(Faults::default());
         let machine = Machine::start(&disk).unwrap();
@@ -68,7 +73,7 @@ fn at_each_step(
             stories.iter().find(|story| story.blocks.iter().any(|block| block.hash() == head.hash)).unwrap(),
         );
         drop((machine, head));
-        let machine = live(&disk, &stories).unwrap();
+        let machine = run_fork_and_prune_scenario(&disk, &stories).unwrap();
         assert_eq!(machine.ledger.head().height(), Height(48));
         machine.compare(&stories[1]);
     }
@@ -95,7 +100,7 @@ fn a_full_disk_at_any_step_loses_nothing() {
 }
 
 #[test]
-fn a_flipped_bit_in_a_table_is_never_an_answer_and_the_table_is_made_again() {
+fn a_flipped_bit_in_a_table_never_gives_wrong_data_and_the_table_is_rebuilt() {
     let story = Story::new(20, None);
     let mut noticed = 0;
     for seed in 0..12 {

@@ -2,7 +2,7 @@
 
 use synod_types::Height;
 
-use super::super::keys::{Batch, height_of, read_before, read_movement, read_receipt, six};
+use super::super::keys::{Batch, height_bytes, height_of, read_movement, read_previous_value, read_receipt};
 use super::story::Story;
 use crate::hostile::{Decoder, alone, inputs, try_decoders};
 
@@ -10,7 +10,7 @@ use crate::hostile::{Decoder, alone, inputs, try_decoders};
 fn read_entry(bytes: &[u8]) -> Option<Vec<u8>> {
     let (length, rest) = bytes.split_first()?;
     let (key, value) = rest.split_at_checked(usize::from(*length))?;
-    let _any = (read_before(key, value), read_movement(key, value), read_receipt(value));
+    let _any = (read_previous_value(key, value), read_movement(key, value), read_receipt(value));
     height_of(key).map(|_| bytes.to_vec())
 }
 
@@ -30,5 +30,5 @@ fn sto_9_hostile_bytes_in_the_index_cause_no_panic() {
 #[test]
 fn sto_7_keys_are_big_endian() {
     let heights = [0, 1, 255, 256, 257, 65_535, 65_536, u64::from(u32::MAX), 1 << 32, u64::MAX];
-    assert!(heights.map(six).is_sorted_by(|a, b| a < b));
+    assert!(heights.map(height_bytes).is_sorted_by(|a, b| a < b));
 }

@@ -51,7 +51,7 @@ fn a_receipt_at_the_highest_gas_limit_of_a_rule_change_is_read_back() {
 /// The receipt's length needs a fifth byte in the table.
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_receipt_that_only_a_genesis_can_allow_is_read_back() {
+fn a_receipt_whose_length_needs_five_bytes_is_read_back() {
     assert!(survives_a_table(&receipt(LOG_BYTE << 28)));
 }
 

@@ -50,7 +50,7 @@ impl Story {
         for height in 1..=length {
             let branch = u64::from(fork.is_some_and(|fork| height > fork));
             let mut choices = Choices::new(2 * height + branch);
-            let mut one = |from: usize| {
+            let mut next_transaction = |from: usize| {
                 let public = keys[from].public();
                 let nonce = height - 1;
                 let run = |to, data: Vec<u8>| NativeTransaction {
@@ -72,7 +72,7 @@ impl Story {
             };
             let time = UnixMillis(ledger.head().time().0 + 2_000);
             let fee_recipient = people[(4 + (height + branch) % 3) as usize];
-            let transactions = (0..4).map(&mut one).collect();
+            let transactions = (0..4).map(&mut next_transaction).collect();
             let block = ledger
                 .build(Proposal { time, proposer: fee_recipient, fee_recipient, transactions }, 0)
                 .block;
@@ -220,11 +220,11 @@ impl Machine {
             let mut last = Some(MovementPlace::end_of(head));
             while let Some(place) = last {
                 let page = reader.movements(&who, all, place, 23).unwrap();
-                last = page.last().and_then(|one| one.place.previous());
-                found.extend(page.into_iter().filter(|one| one.kind != MovementKind::Genesis));
+                last = page.last().and_then(|movement| movement.place.previous());
+                found.extend(page.into_iter().filter(|movement| movement.kind != MovementKind::Genesis));
             }
             let mut expected = oracle.movements(&who, all, MovementPlace::end_of(head), usize::MAX).unwrap();
-            expected.retain(|one| one.place.height > base);
+            expected.retain(|movement| movement.place.height > base);
             assert_eq!(found, expected);
         }
     }
