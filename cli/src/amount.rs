@@ -37,7 +37,7 @@ pub(crate) fn decimal_point_warnings(command: &Command, matches: &ArgMatches) ->
     let typed = amount_arguments(command)
         .filter_map(|argument| matches.get_raw(argument.get_id().as_str()))
         .flatten();
-    let mut found: Vec<String> = typed.filter_map(|amount| doubt(amount.to_str()?)).collect();
+    let mut found: Vec<String> = typed.filter_map(|amount| ambiguity_warning(amount.to_str()?)).collect();
     if let Some((name, matches)) = matches.subcommand() {
         found.extend(
             command.find_subcommand(name).into_iter().flat_map(|part| decimal_point_warnings(part, matches)),

@@ -33,7 +33,7 @@ impl Decoder<'_> {
     /// Decodes a log with the first ABI that declares its event.
     pub(crate) fn event(&self, log: &LogView, emitter: &Emitter) -> EventLine {
         let LogView { address, topics, data } = log;
-        let attempt = |abi: &_| event::tell(topics, data, [abi], &self.directory);
+        let attempt = |abi: &_| event::describe(topics, data, [abi], &self.directory);
         let contracts: Vec<&Callee> = emitter.delegated_code.iter().chain([&emitter.contract]).collect();
         let (decoded, source) =
             topics.first().and_then(|topic| self.decode(&contracts, &topic.0, attempt)).unzip();

@@ -226,9 +226,11 @@ pub(crate) fn token_warning(
     Ok(match foresee(transfer, trial) {
         _ if !trial.succeeded => None,
         Effect::Arrived(amount) if amount == transfer.amount => None,
-        Effect::Arrived(amount) => {
-            Some(format!("in a simulation, {} arrive of {}", token.told(amount), token.told(transfer.amount)))
-        }
+        Effect::Arrived(amount) => Some(format!(
+            "in a simulation, {} arrive of {}",
+            token.format_amount(amount),
+            token.format_amount(transfer.amount)
+        )),
         Effect::Nothing if !force => {
             return Err(would_fail_failure(
                 &Reason::halted("the token rejects or ignores the transfer"),

@@ -229,10 +229,13 @@ impl<'a> Payment<'a> {
             Some(Effect::Unclear) | None => (None, None),
         };
         let recipient = format_address(&transfer.to);
-        let mut title =
-            format!("{} to {}", token.told(transfer.amount), self.session.names.account(&recipient)?.short());
+        let mut title = format!(
+            "{} to {}",
+            token.format_amount(transfer.amount),
+            self.session.names.account(&recipient)?.short()
+        );
         if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
-            title += &format!(", of which {} arrived", token.told(arrived));
+            title += &format!(", of which {} arrived", token.format_amount(arrived));
         }
         let paid = Paid { title, succeeded, ..paid };
         let arrived = arrived.map(|amount| amount.to_string());

@@ -518,16 +518,3 @@ pub fn is_passing(code: ErrorCode) -> bool {
     use ErrorCode::{Busy, Internal, LimitExceeded, NotReady};
     matches!(code, Busy | Internal | LimitExceeded | NotReady)
 }
-
-/// Converts the result of an RPC call into the result of a command.
-pub trait Settle<T> {
-    /// Converts the call's error, if any, into a `Failure`.
-    #[deprecated(note = "use `?` or `map_err(Failure::from)`")]
-    fn settle(self) -> Outcome<T>;
-}
-
-impl<T> Settle<T> for Result<T, CallError> {
-    fn settle(self) -> Outcome<T> {
-        self.map_err(Failure::from)
-    }
-}

@@ -214,7 +214,7 @@ impl ResolvedContract {
                     proxy::add_proxy_hint(failure, self, Some(function), context, contracts)
                 })?,
         };
-        let action = call.told(&contracts.directory());
+        let action = call.describe(&contracts.directory());
         Ok(EncodedCall { data: call.data.clone(), action, call: Some(call) })
     }
 }

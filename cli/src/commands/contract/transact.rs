@@ -24,7 +24,7 @@ use crate::output::shown;
 use crate::paying::dry_run::DryRun;
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
-use crate::wallet::draft::both;
+use crate::wallet::draft::format_syn_and_wei;
 use crate::wallet::names::{Account, Signer};
 
 /// The flags shared by `contract send` and `contract deploy`.
@@ -129,7 +129,7 @@ impl<'a> Transact<'a> {
     }
 
     fn confirmation_prompt(&self) -> String {
-        format!("Send {}?", self.title(&both(self.options.value)))
+        format!("Send {}?", self.title(&format_syn_and_wei(self.options.value)))
     }
 
     /// Describes the transaction and any attached value, such as `transfer(bob, 12) with 1 SYN to token`.

@@ -10,7 +10,7 @@ use synod_types::genesis::Contract;
 use synod_types::{Address, U256};
 
 use super::ethereum_genesis;
-use crate::amount::doubt;
+use crate::amount::ambiguity_warning;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::settings::resolve_recipient;
@@ -51,7 +51,7 @@ impl<'a> Allocation<'a> {
         };
         let account = unquoted(account);
         let amount = unquoted(amount);
-        self.doubt = self.doubt.take().or_else(|| doubt(amount));
+        self.doubt = self.doubt.take().or_else(|| ambiguity_warning(amount));
         let address = resolve_recipient(self.context, account, false)?;
         let amount =
             parse_amount(amount).map_err(|error| Failure::usage(codes::BAD_AMOUNT, error.to_string()))?;

@@ -110,7 +110,7 @@ impl Row {
         sender: Address,
         payment: UnresolvedPayment,
     ) -> Outcome<Self> {
-        let amount = assets.of(payment.token).told(payment.amount);
+        let amount = assets.of(payment.token).format_amount(payment.amount);
         let recipient = payment.to.map_or_else(|| Ok("a new contract".to_owned()), |to| source.title(to))?;
         Ok(Self {
             id: payment.id.to_string(),

@@ -93,7 +93,7 @@ fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     let tokens = Holdings::ask(&session, &Token::in_book(&session)?, address, BlockReference::Latest)?;
     tokens.failure.map_or(Ok(()), Err)?;
     let mut held = Vec::from_iter((!coins.is_zero()).then(|| format!("{} SYN", format_syn(coins))));
-    held.extend(tokens.known.iter().map(|(token, amount)| token.told(*amount)));
+    held.extend(tokens.known.iter().map(|(token, amount)| token.format_amount(*amount)));
     let others = (tokens.others.unwrap_or_default().len() + session.questions.left_out()) as u64;
     if others > 0 {
         held.push(count(others, "unknown token"));

@@ -124,7 +124,7 @@ impl Runs {
             let line = format!(
                 "{when:<20}  {:<20}  {} from {from}; rows: {}",
                 quoted(&name),
-                assets.told(&paid),
+                assets.format_sums(&paid),
                 counts.join(", ")
             );
             let rows = payments
@@ -190,7 +190,8 @@ impl Row {
         let note = &record.note;
         let result = status.word();
         let arrived = status.inclusion().and_then(Inclusion::arrived);
-        let mut payment = format!("{} to {}", asset.told(transfer.amount), source.title(transfer.to)?);
+        let mut payment =
+            format!("{} to {}", asset.format_amount(transfer.amount), source.title(transfer.to)?);
         if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
             payment += &format!(", of which {} arrived", asset.number(arrived));
         }

@@ -21,7 +21,7 @@ use crate::paying::dry_run::{payment_gas, request_for, token_gas, token_warning}
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent, require_success};
 use crate::wallet::asset::Transfer;
-use crate::wallet::draft::{Wei, both};
+use crate::wallet::draft::{Wei, format_syn_and_wei};
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::payments::record::Purpose;
 use crate::wallet::payments::store::Store;
@@ -113,7 +113,7 @@ impl Send {
 
 impl Sending<'_> {
     fn send_coins(&self, amount: U256) -> Outcome<()> {
-        let question = format!("Pay {} to {}?", both(amount), self.to.short());
+        let question = format!("Pay {} to {}?", format_syn_and_wei(amount), self.to.short());
         let data = Bytes::new();
         let mut sent =
             self.payment.make(&self.intent(amount, &data, &question), || self.gas_limit(amount))?;
@@ -159,8 +159,8 @@ impl Sending<'_> {
         let held = token.balance(self.payment.session, self.from.address, BlockReference::Latest)?;
         let amount = asked.unwrap_or(held);
         let data = Token::transfer(self.to.address, amount);
-        let action = format!("pay {} to {}", token.told(amount), self.to.with_address());
-        let question = format!("Pay {} to {}?", token.told(amount), self.to.short());
+        let action = format!("pay {} to {}", token.format_amount(amount), self.to.with_address());
+        let question = format!("Pay {} to {}?", token.format_amount(amount), self.to.short());
         let intent = Intent {
             to: Some(&token.contract),
             action: Some(&action),
@@ -169,7 +169,7 @@ impl Sending<'_> {
         };
         self.payment.make(&intent, || {
             if !self.command.force && (amount > held || held.is_zero()) {
-                let message = format!("{} has only {}", self.from.short(), token.told(held));
+                let message = format!("{} has only {}", self.from.short(), token.format_amount(held));
                 return Err(Failure::new(Exit::Refused, codes::INSUFFICIENT_FUNDS, message).details(
                     serde_json::json!({"balance": held.to_string(), "needed": amount.to_string()}),
                 ));
@@ -183,7 +183,10 @@ impl Sending<'_> {
                 Err(failure) if force && failure.code() == codes::LIMIT_EXCEEDED => None,
                 trial => token_warning(token, &transfer, &trial?, force)?,
             };
-            warning.into_iter().chain(token.doubt()).for_each(|warning| self.payment.warn(warning));
+            warning
+                .into_iter()
+                .chain(token.decimals_warning())
+                .for_each(|warning| self.payment.warn(warning));
             self.payment.context.output.note(token.decimals_line());
             Ok(gas)
         })

@@ -94,7 +94,11 @@ impl<'a> Source<'a> {
     /// Describes a transfer, such as `12.5 SYN to alice`.
     pub(super) fn describe(self, transfer: Transfer) -> Outcome<String> {
         let assets = self.assets(BTreeSet::from_iter(transfer.token))?;
-        Ok(format!("{} to {}", assets.of(transfer.token).told(transfer.amount), self.title(transfer.to)?))
+        Ok(format!(
+            "{} to {}",
+            assets.of(transfer.token).format_amount(transfer.amount),
+            self.title(transfer.to)?
+        ))
     }
 
     /// Returns the warnings for the JSON result. They have been printed already.

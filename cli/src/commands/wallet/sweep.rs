@@ -7,7 +7,7 @@ use synod_types::{Bytes, U256};
 use crate::failure::{Failure, Outcome};
 use crate::paying::intent::{Intent, SendOptions, insufficient_funds_failure};
 use crate::paying::payment::{Payment, Sent};
-use crate::wallet::draft::both;
+use crate::wallet::draft::format_syn_and_wei;
 use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::payments::record::Purpose;
@@ -76,7 +76,7 @@ impl Sweep<'_> {
             action: Some(action),
             request: Some(&request),
             fees: Some(fees_for(gas)?),
-            question: &format!("Pay all, {}, to {}?", both(value), self.to.short()),
+            question: &format!("Pay all, {}, to {}?", format_syn_and_wei(value), self.to.short()),
             options: self.options,
         };
         payment.make(&intent, || Ok(gas))

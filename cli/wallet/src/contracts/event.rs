@@ -30,7 +30,7 @@ pub struct DecodedEvent {
 }
 
 /// Decodes a log, if any ABI in `interfaces` declares its event.
-pub fn tell<'a>(
+pub fn describe<'a>(
     topics: &[B256],
     data: &[u8],
     interfaces: impl IntoIterator<Item = &'a JsonAbi>,
@@ -140,7 +140,7 @@ mod tests {
     }
 
     fn decode_test_log(topics: &[B256], data: &[u8]) -> Option<DecodedEvent> {
-        tell(topics, data, [&abi()], &Alice)
+        describe(topics, data, [&abi()], &Alice)
     }
 
     #[test]

@@ -76,12 +76,6 @@ impl Call {
         format!("{}({arguments})", self.function.name)
     }
 
-    /// The former name of [`Self::describe`].
-    #[deprecated(note = "use `describe`")]
-    pub fn told(&self, titles: &dyn Titles) -> String {
-        self.describe(titles)
-    }
-
     /// Returns true if the function may change the contract's state, so that calling it requires a
     /// transaction.
     pub fn changes_state(&self) -> bool {

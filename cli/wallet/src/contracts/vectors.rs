@@ -39,7 +39,7 @@ fn decode(vector: &Vector) -> Option<Value> {
             Some(json!({ "name": reason["name"], "arguments": reason["arguments"] }))
         }
         _ => {
-            let event = event::tell(topics, data, [abi], &Alice)?;
+            let event = event::describe(topics, data, [abi], &Alice)?;
             Some(json!({ "name": event.name, "arguments": event.arguments }))
         }
     }

@@ -201,12 +201,6 @@ pub fn format_syn_and_wei(wei: U256) -> String {
     format!("{} SYN ({wei} wei)", format_syn(wei))
 }
 
-/// The former name of [`format_syn_and_wei`].
-#[deprecated(note = "use `format_syn_and_wei`")]
-pub fn both(wei: U256) -> String {
-    format_syn_and_wei(wei)
-}
-
 /// An amount of the native coin. It is displayed in SYN, and serialised as a decimal string of wei.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Wei(pub U256);

@@ -126,12 +126,6 @@ pub fn ambiguity_warning(amount: &str) -> Option<String> {
     })
 }
 
-/// The former name of [`ambiguity_warning`].
-#[deprecated(note = "use `ambiguity_warning`")]
-pub fn doubt(amount: &str) -> Option<String> {
-    ambiguity_warning(amount)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

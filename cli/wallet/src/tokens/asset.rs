@@ -68,12 +68,6 @@ impl Asset {
         self.token()
             .map_or_else(|| format!("{} SYN", format_syn(amount)), |token| token.format_amount(amount))
     }
-
-    /// The former name of [`Self::format_amount`].
-    #[deprecated(note = "use `format_amount`")]
-    pub fn told(&self, amount: U256) -> String {
-        self.format_amount(amount)
-    }
 }
 
 /// A set of assets, keyed by token contract address. The native coin is always present under `None`.
@@ -100,12 +94,6 @@ impl Assets {
     pub fn format_sums(&self, sums: &Sums) -> String {
         let each = Vec::from_iter(sums.iter().map(|(token, sum)| self.of(*token).format_amount(*sum)));
         if each.is_empty() { "nothing".to_owned() } else { each.join(" and ") }
-    }
-
-    /// The former name of [`Self::format_sums`].
-    #[deprecated(note = "use `format_sums`")]
-    pub fn told(&self, sums: &Sums) -> String {
-        self.format_sums(sums)
     }
 
     /// Converts the totals to their JSON representation.

@@ -276,12 +276,6 @@ impl Token {
             .then(|| format!("{name} does not report its decimals, so amounts are in its smallest unit"))
     }
 
-    /// The former name of [`Self::decimals_warning`].
-    #[deprecated(note = "use `decimals_warning`")]
-    pub fn doubt(&self) -> Option<String> {
-        self.decimals_warning()
-    }
-
     /// Queries the token balance of `holder`, in the smallest unit.
     ///
     /// # Errors
@@ -321,12 +315,6 @@ impl Token {
     /// Formats an amount, given in the smallest unit, as text such as `12.5 GLD (gold)`.
     pub fn format_amount(&self, amount: U256) -> String {
         self.with_unit(&decimal(amount, self.decimals))
-    }
-
-    /// The former name of [`Self::format_amount`].
-    #[deprecated(note = "use `format_amount`")]
-    pub fn told(&self, amount: U256) -> String {
-        self.format_amount(amount)
     }
 
     /// Returns an amount together with the token's metadata, for the JSON output.

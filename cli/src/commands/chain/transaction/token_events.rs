@@ -81,7 +81,7 @@ impl TokenEvents {
         let address = format_address(&event.token);
         let token = self.tokens.iter().find(|token| token.contract.address == event.token);
         match (&event.quantity, token) {
-            (Quantity::Amount(amount), Some(token)) => token.told(*amount),
+            (Quantity::Amount(amount), Some(token)) => token.format_amount(*amount),
             (Quantity::Amount(amount), None) => format!("{amount} of the smallest unit of token {address}"),
             (Quantity::Unlimited, Some(token)) if token.contract.name.is_some() => {
                 token.with_unit("unlimited")

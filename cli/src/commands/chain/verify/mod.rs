@@ -20,7 +20,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::count;
-use crate::wallet::draft::{Wei, both};
+use crate::wallet::draft::{Wei, format_syn_and_wei};
 use crate::wallet::names::{Names, address_in};
 
 /// Verify the proof of a balance or a payment offline
@@ -177,7 +177,7 @@ impl fmt::Display for Subject {
         match self {
             Self::Account { address, exists: false, .. } => writeln!(formatter, "✓ {address} does not exist"),
             Self::Account { address, balance, nonce, .. } => {
-                writeln!(formatter, "✓ {address} holds {}, nonce {nonce}", both(balance.0))
+                writeln!(formatter, "✓ {address} holds {}, nonce {nonce}", format_syn_and_wei(balance.0))
             }
             Self::Payment(payment) => write_payment(payment, formatter),
         }

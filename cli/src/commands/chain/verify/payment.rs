@@ -12,7 +12,7 @@ use synod_types::{Address, U256};
 use crate::amount::Units;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::draft::{Wei, both};
+use crate::wallet::draft::{Wei, format_syn_and_wei};
 use crate::wallet::tokens::known_decimals;
 
 /// The largest supported number of token decimals. 10^77 is the largest power of ten that fits in a `U256`.
@@ -52,7 +52,11 @@ pub(super) fn write_payment(payment: &ProvenPayment, formatter: &mut fmt::Format
         Some(to) => {
             writeln!(formatter, "{mark} {from} {verb} {} in the token {called}", format_address(&to))?;
         }
-        None => writeln!(formatter, "{mark} {from} {verb} {} to {called}", both(payment.transaction.value))?,
+        None => writeln!(
+            formatter,
+            "{mark} {from} {verb} {} to {called}",
+            format_syn_and_wei(payment.transaction.value)
+        )?,
     }
     for TokenTransfer { token, to, amount, .. } in &payment.token_transfers {
         writeln!(

@@ -42,7 +42,9 @@ impl Paying<'_> {
         for (asset, mut due) in due {
             match self.assets.of(asset).token() {
                 Some(token) => warnings.extend(
-                    self.simulate_token_transfers(token, &mut due, faults)?.into_iter().chain(token.doubt()),
+                    self.simulate_token_transfers(token, &mut due, faults)?
+                        .into_iter()
+                        .chain(token.decimals_warning()),
                 ),
                 None => self.simulate_coin_payments(&mut due, faults)?,
             }

@@ -138,9 +138,9 @@ impl Paying<'_> {
     pub(super) fn list_warnings(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<Vec<String>> {
         let session = self.payment.session;
         let is_unpaid = |status| status == Status::Unpaid;
-        let wanted = Vec::from_iter(list.that_are(is_unpaid).iter().map(|entry| entry.transfer.to));
+        let wanted = Vec::from_iter(list.rows_with_status(is_unpaid).iter().map(|entry| entry.transfer.to));
         let known = Recipients::ask(&session.node, account.address, &mut list.payer.store, &wanted)?;
-        let due = list.that_are(is_unpaid);
+        let due = list.rows_with_status(is_unpaid);
         let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for Entry { row, transfer, .. } in &due {
             if let Some(warning) = known.warning(transfer.token, transfer.to) {
@@ -152,14 +152,14 @@ impl Paying<'_> {
         warnings.extend(changed_amounts_warning(list, &due, self.command.run.is_some()));
         warnings.extend(changed_notes_warning(list));
         warnings.extend(self.duplicate_owed_rows_warning(list, &due));
-        let begun = list.that_are(|status| status != Status::Unpaid);
+        let begun = list.rows_with_status(|status| status != Status::Unpaid);
         if self.command.options.again && !begun.is_empty() {
             warnings.push(format!(
                 "{}: this command only finishes {}, and makes no new payment for them; for a separate payment of every row, use a new name after --run",
                 format_row_numbers(&begun), format_runs_that_paid(list, &begun)
             ));
         }
-        let mut waiting = list.that_are(|status| status == Status::Pending);
+        let mut waiting = list.rows_with_status(|status| status == Status::Pending);
         waiting.retain(|entry| list.allows_early_retry(entry));
         if let Some(first) = waiting.first().and_then(|entry| list.payment(entry)) {
             warnings.push(format!(
@@ -197,7 +197,7 @@ impl Paying<'_> {
         let mut unpaid = journal.unpaid_in_run(&list.origin.run);
         // Such a record is cancelled already, or another record stands for the same row.
         unpaid.retain(|payment| journal.record(*payment).obligation != Obligation::GivenUp);
-        let left_out = unpaid.len().saturating_sub(list.that_are(|status| !status.is_paid()).len());
+        let left_out = unpaid.len().saturating_sub(list.rows_with_status(|status| !status.is_paid()).len());
         if left_out > 0 {
             self.payment.warn(format!(
                 "run {} has {} that this file lacks; if you have corrected or dropped such a row, cancel it, as \
@@ -248,7 +248,7 @@ impl Paying<'_> {
 pub(super) fn duplicates_in_other_runs(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
     let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     let unpaid: HashSet<_> =
-        list.that_are(|status| status == Status::Unpaid).iter().map(|entry| entry.row).collect();
+        list.rows_with_status(|status| status == Status::Unpaid).iter().map(|entry| entry.row).collect();
     let twins = twins(list.payer.journal(), &list.entries, |payment| payment.origin.run != list.origin.run);
     for (row, twin) in twins.into_iter().filter(|(row, _)| unpaid.contains(row)) {
         rows.entry(twin.origin.run.clone()).or_default().push(row);

@@ -236,7 +236,7 @@ impl Paying<'_> {
     }
 
     fn warn_before_consent(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<()> {
-        if !list.that_are(|status| status == Status::Unpaid).is_empty() {
+        if !list.rows_with_status(|status| status == Status::Unpaid).is_empty() {
             self.payment.warn_of_unexplained_nonces(&mut list.payer, account)?;
         }
         list.warn_before_consent(self.command.scope())
@@ -326,8 +326,8 @@ impl Paying<'_> {
 
 /// Extends an error that interrupted a list with the number of paid rows and a hint on how to resume.
 fn with_resume_hint(error: PaymentError, list: &List<'_>) -> Failure {
-    let paid = list.that_are(Status::is_paid).len();
-    let pending = match list.that_are(|status| status == Status::Pending).len() {
+    let paid = list.rows_with_status(Status::is_paid).len();
+    let pending = match list.rows_with_status(|status| status == Status::Pending).len() {
         0 => String::new(),
         rows => format!(", and {} already submitted may still be paid", count(rows as u64, "row")),
     };

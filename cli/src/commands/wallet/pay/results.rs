@@ -158,7 +158,7 @@ impl<'a> Overview<'a> {
 
 impl<'a> Results<'a> {
     pub(super) fn new(paying: &Paying<'_>, list: &'a List<'_>, summary: &'a Summary<'_>) -> Self {
-        let mut sent = list.that_are(|status| matches!(status, Status::Paid(_) | Status::Pending));
+        let mut sent = list.rows_with_status(|status| matches!(status, Status::Paid(_) | Status::Pending));
         sent.retain(|entry| !entry.is_skipped && !is_rejected(list, entry));
         let own = || list.entries.iter().filter(|entry| !entry.is_skipped).map(|entry| list.status(entry));
         let Skipped { lines, remedy } = paying.skipped_rows(list);
@@ -181,12 +181,12 @@ impl<'a> Results<'a> {
 pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
     const BY_HAND: &str = "a successful transaction is never sent again: if such a row is still owed, pay it from a file \
          with only that row, with a new name after --run";
-    let ambiguous = list.that_are(|status| matches!(status, Status::Ambiguous(_)));
-    let unknown = list.that_are(|status| status == Status::Unknown);
-    let unclear = list.that_are(|status| matches!(status, Status::Unclear(_)));
-    let unmoved = list.that_are(|status| matches!(status, Status::Unmoved(_)));
-    let failed = list.that_are(|status| matches!(status, Status::Failed(_)));
-    let unpaid = list.that_are(|status| status == Status::Unpaid);
+    let ambiguous = list.rows_with_status(|status| matches!(status, Status::Ambiguous(_)));
+    let unknown = list.rows_with_status(|status| status == Status::Unknown);
+    let unclear = list.rows_with_status(|status| matches!(status, Status::Unclear(_)));
+    let unmoved = list.rows_with_status(|status| matches!(status, Status::Unmoved(_)));
+    let failed = list.rows_with_status(|status| matches!(status, Status::Failed(_)));
+    let unpaid = list.rows_with_status(|status| status == Status::Unpaid);
     let traced = |entry: &Entry, next: &str| {
         let id = list.status(entry).inclusion().map(|inclusion| inclusion.id.to_string()).unwrap_or_default();
         format!("`synod contract trace {id}` shows why; {next}")
@@ -249,8 +249,9 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
         .iter()
         .filter(|(rows, _)| !rows.is_empty())
         .map(|(rows, what)| format!("{} {what}", format_row_numbers(rows)));
-    let rows =
-        |word| Vec::from_iter(list.that_are(|status| status.word() == word).iter().map(|entry| entry.row));
+    let rows = |word| {
+        Vec::from_iter(list.rows_with_status(|status| status.word() == word).iter().map(|entry| entry.row))
+    };
     let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous")});
     let mut message = Vec::from_iter(parts).join("; ");
     if let Some(error) = first_ambiguous {
@@ -274,13 +275,13 @@ fn describe_differing_arrivals(paying: &Paying<'_>, list: &List<'_>) -> Option<S
     });
     let (entries, arrived): (Vec<&Entry>, Vec<Transfer>) = differing.unzip();
     let [arrived, sent] = [sums(arrived.into_iter()), sums(entries.iter().map(|entry| entry.transfer))]
-        .map(|sums| paying.assets.told(&sums));
+        .map(|sums| paying.assets.format_sums(&sums));
     (!entries.is_empty()).then(|| format!("{arrived} of {sent}, in {}", format_row_numbers(&entries)))
 }
 
 /// Returns the first line of the results, such as `12.5 SYN in 3 rows, in blocks 4 to 5, final`.
 fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
-    let amount = paying.assets.told(&sums(sent.iter().map(|entry| entry.transfer)));
+    let amount = paying.assets.format_sums(&sums(sent.iter().map(|entry| entry.transfer)));
     let inclusion = |entry: &&Entry| {
         if let Status::Paid(inclusion) = list.status(entry) { Some(inclusion) } else { None }
     };

@@ -149,7 +149,11 @@ impl<'a> Summary<'a> {
         let asset = self.paying.assets.of(*token);
         let held = self.held[token];
         let name = self.paying.signer.account().short();
-        let message = format!("{name} has {}, but the rows need {}", asset.told(held), asset.told(*needed));
+        let message = format!(
+            "{name} has {}, but the rows need {}",
+            asset.format_amount(held),
+            asset.format_amount(*needed)
+        );
         let details = serde_json::json!({"balance": held.to_string(), "needed": needed.to_string()});
         Some(insufficient_funds_failure(message, &self.check).details(details))
     }
@@ -158,7 +162,11 @@ impl<'a> Summary<'a> {
     pub(super) fn confirmation_prompt(&self) -> String {
         let again =
             if self.repeated > 0 { format!(", {} of them once more", self.repeated) } else { String::new() };
-        format!("Pay {} in {}{again}?", self.paying.assets.told(&self.due.1), count(self.due.0 as u64, "row"))
+        format!(
+            "Pay {} in {}{again}?",
+            self.paying.assets.format_sums(&self.due.1),
+            count(self.due.0 as u64, "row")
+        )
     }
 
     /// Prints the summary and its warnings as notes, separately from the command's result.
@@ -175,7 +183,8 @@ impl<'a> Summary<'a> {
         let for_fees = || format!("with the fees, the account lacks {} SYN", format_syn(lacking));
         let shortfall = self.insufficient_funds_failure().map(|failure| failure.to_string());
         let shortfall = shortfall.or_else(|| (!lacking.is_zero()).then(for_fees));
-        let undecided = list.that_are(|status| matches!(status, Status::Ambiguous(_) | Status::Unknown));
+        let undecided =
+            list.rows_with_status(|status| matches!(status, Status::Ambiguous(_) | Status::Unknown));
         if !undecided.is_empty() {
             self.warnings.push(format!("{} may have been paid already", format_row_numbers(&undecided)));
         }
@@ -205,7 +214,7 @@ impl<'a> Summary<'a> {
         let Paying { assets, signer, fees, payment, .. } = self.paying;
         let mut text = String::new();
         for (title, fits) in SECTIONS {
-            let entries = list.that_are(fits);
+            let entries = list.rows_with_status(fits);
             let has_runs = entries.iter().any(|entry| entry.payment.is_some());
             let runs = if has_runs {
                 format!(" ({})", format_runs_that_paid(list, &entries))
@@ -220,7 +229,10 @@ impl<'a> Summary<'a> {
         line("rows", format!("{} to pay, of {}", self.due.0, list.entries.len()));
         let all = sum(list.entries.iter());
         for asset in all.keys() {
-            line("total", assets.of(*asset).told(self.due.1.get(asset).copied().unwrap_or_default()));
+            line(
+                "total",
+                assets.of(*asset).format_amount(self.due.1.get(asset).copied().unwrap_or_default()),
+            );
         }
         line(
             "fee",
@@ -290,7 +302,7 @@ impl<'a> Summary<'a> {
         let (first, others) = entries.split_at(entries.len().min(SHOWN));
         let amounts: Vec<String> = first
             .iter()
-            .map(|entry| self.paying.assets.of(entry.transfer.token).told(entry.transfer.amount))
+            .map(|entry| self.paying.assets.of(entry.transfer.token).format_amount(entry.transfer.amount))
             .collect();
         let Some(width) = amounts.iter().map(String::len).max() else { return Ok(text) };
         let _ = writeln!(text, "{} {title}:", count(entries.len() as u64, "row"));

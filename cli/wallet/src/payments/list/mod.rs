@@ -220,10 +220,4 @@ impl<'a> List<'a> {
     pub fn rows_with_status(&self, fits: impl Fn(Status) -> bool) -> Vec<&Entry> {
         self.entries.iter().filter(|entry| fits(self.status(entry))).collect()
     }
-
-    /// The former name of [`Self::rows_with_status`].
-    #[deprecated(note = "use `rows_with_status`")]
-    pub fn that_are(&self, fits: impl Fn(Status) -> bool) -> Vec<&Entry> {
-        self.rows_with_status(fits)
-    }
 }
