@@ -205,7 +205,7 @@ fn live(
 fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = runtime.block_on(async { Signals::new() })?;
-    let (asked, told) = watch::channel(false);
+    let (asked, receiver) = watch::channel(false);
     std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
         runtime.block_on(signals.next());
         asked.send_replace(true);
@@ -213,7 +213,7 @@ fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
         logging::flush(LAST_LINES_AT_ONCE);
         std::process::exit(code);
     })?;
-    Ok(told)
+    Ok(receiver)
 }
 
 /// Waits until a shutdown in progress must be cut short, and returns the exit code.

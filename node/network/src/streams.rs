@@ -228,7 +228,7 @@ impl Handler {
         self.opening -= 1;
         match purpose {
             Purpose::Direct => {
-                self.notify_behaviour(Opened::Direct { stream, is_old: *name == self.names.old_direct })
+                self.notify_behaviour(Opened::Direct { stream, is_old: *name == self.names.old_direct });
             }
             // The request may have been given up. Dropping the stream then resets it.
             Purpose::Request(opening) => drop(opening.waiter.send(Some(stream))),
@@ -289,7 +289,7 @@ impl ConnectionHandler for Handler {
                 self.on_outbound_stream(protocol.0, &protocol.1, info);
             }
             ConnectionEvent::DialUpgradeError(DialUpgradeError { info, error }) => {
-                self.on_open_error(info, &error)
+                self.on_open_error(info, &error);
             }
             _ => {}
         }

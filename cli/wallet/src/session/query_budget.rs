@@ -78,7 +78,7 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
             match (view, call.gas_limit) {
                 (Some(view), _) if view.succeeded => *place = Some(view.output),
                 (Some(view), Some(gas)) if is_near_gas_limit(view.gas_used, gas) => {
-                    used.left_out.extend(call.to)
+                    used.left_out.extend(call.to);
                 }
                 _ => {}
             }

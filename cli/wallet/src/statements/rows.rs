@@ -138,7 +138,7 @@ pub(super) fn of_token(
         let place = unopened.take().unwrap_or(*height);
         match sum.replace(balance).map(|sum| balance - sum) {
             Some(I512::ZERO) => {
-                block.into_iter().for_each(|(row, sum)| row.balance = sum.and_then(to_unsigned))
+                block.into_iter().for_each(|(row, sum)| row.balance = sum.and_then(to_unsigned));
             }
             // The difference could have arisen anywhere in the block, so the block's transfers get no running
             // balances.

@@ -78,7 +78,7 @@ impl EPaxos {
         }
         match command {
             Some(Command::Nop) if state.phase == Phase::Committed => {
-                self.record_touched_accounts(id, TouchedAccounts::Nothing)
+                self.record_touched_accounts(id, TouchedAccounts::Nothing);
             }
             // Until the no-op is committed, the instance may still get the proposed command.
             None | Some(Command::Nop) => {}

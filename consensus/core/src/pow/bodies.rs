@@ -103,7 +103,7 @@ impl ProofOfWork {
         for reader in readers {
             match &body {
                 Some(body) => {
-                    self.send_large_response(reader, Message::Body(body.clone()), body.bytes().len(), cx)
+                    self.send_large_response(reader, Message::Body(body.clone()), body.bytes().len(), cx);
                 }
                 None => cx.send(reader, Message::NoBody { block_hash: hash }),
             }

@@ -166,7 +166,7 @@ impl Member {
             }
             Message::Status(certificate) => self.learn(certificate),
             Message::Propose(proposal) if round.phase == Phase::Propose => {
-                self.record_proposal(proposal, round)
+                self.record_proposal(proposal, round);
             }
             Message::Vote(vote, proposal) if round.phase == Phase::Vote => {
                 if !mutant!("add-1-votes-tell-nothing") {

@@ -51,7 +51,7 @@ pub fn entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
 
 /// Encodes a small archive entirely in memory.
 pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[ArchiveEntry]) -> Vec<u8> {
-    let encoded = entries.iter().flat_map(|entry| match entry {
+    let encoded = entries.iter().flat_map(|archived| match archived {
         ArchiveEntry::Block(block) => entry(BLOCK, &block.to_bytes()),
         ArchiveEntry::Certificate(certificate) => entry(CERTIFICATE, &certificate.to_bytes()),
     });

@@ -80,7 +80,7 @@ impl Liar {
             }
             Some(Fault::Silence) if self.strategy.is_on_side(to) => return Vec::new(),
             Some(Fault::Equivocate) if self.strategy.is_on_side(to) => {
-                message = self.conflicting_message(message)
+                message = self.conflicting_message(message);
             }
             Some(Fault::WithholdBody) => match &mut message {
                 Message::PrePrepare { body, .. } => *body = None,
