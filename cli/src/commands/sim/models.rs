@@ -9,7 +9,7 @@ use synod_api::codes;
 use synod_consensus::sim::Timing;
 use synod_consensus::sim::committee::models::{Cell, ENTRIES, Found, Verdict, cells};
 
-use super::{One, violation_failure};
+use super::{SeedReport, violation_failure};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
@@ -63,7 +63,7 @@ impl Models {
             };
             let (report, _) = cell.run_seed(seed, true);
             self.pictures.draw_run(&report, context)?;
-            context.output.result(&One { report, warnings: Vec::new() });
+            context.output.result(&SeedReport { report, warnings: Vec::new() });
             return Ok(());
         }
         let progress = context.output.progress("running the table");
