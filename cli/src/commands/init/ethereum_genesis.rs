@@ -76,7 +76,7 @@ fn parse_account(json: &RawValue) -> Outcome<(U256, Contract)> {
                     nonce.ok_or_else(|| bad_alloc_failure("its nonce is not a number below 2^64"))?;
             }
             "code" => {
-                contract.code = parse(value.get()).map_err(|_| bad_alloc_failure("its code is not hex"))?
+                contract.code = parse(value.get()).map_err(|_| bad_alloc_failure("its code is not hex"))?;
             }
             "storage" => contract.storage = parse_storage(value)?,
             "comment" | "privateKey" | "secretKey" => {}

@@ -67,7 +67,7 @@ impl Generals {
         let mut passed_orders = Vec::new();
         let run = if is_signed { signed::run } else { oral::run };
         let decisions = run(&army, m, &mut Choices::seeded(seed), &mut |message| {
-            passed_orders.push(PassedOrder::new(message))
+            passed_orders.push(PassedOrder::new(message));
         });
         passed_orders.sort_by(|left, right| {
             left.path.len().cmp(&right.path.len()).then_with(|| left.path.cmp(&right.path))

@@ -157,7 +157,7 @@ fn assert_falsified_fields_are_harmless(step: usize) {
         let mut refuted = 0;
         world.with_each_field_changed(step, || match world.run_via_proxy(read) {
             output if output.code != 0 => {
-                refuted += usize::from(output.error_code(output.code) == "answer_refuted")
+                refuted += usize::from(output.error_code(output.code) == "answer_refuted");
             }
             output if output.json()["checked"] == false => {}
             output => assert_eq!(proven_fields(output.json()), truth),
