@@ -4,6 +4,8 @@
 //! new threads, which fill their caches in other arenas. Each restart would therefore add the size of the caches to
 //! the process. Other C libraries have no such arenas, or release them by themselves.
 //!
+//! The node releases its free memory before a restart, and again once it has filled its caches.
+//!
 //! # Safety
 //!
 //! `malloc_trim` takes no pointer, locks each arena while it works, and releases only pages that hold no allocation.

@@ -45,11 +45,11 @@ fn ten_pauses_for_a_full_disk_leave_the_memory_of_one_node() {
         net.json(&["testnet", "start", "0"]);
     }
     let first = idle_memory(&net);
-    let mut later = Vec::new();
-    for _ in 0..RESTARTS {
+    for restart in 1..=RESTARTS {
         net.pause_for_a_full_disk();
         net.json(&["testnet", "fault", "heal"]);
-        later.push(idle_memory(&net));
+        // The node releases its temporary memory shortly after the preload.
+        let awaited = format!("the memory after restart {restart} to fall to 1.2 times {first} bytes");
+        net.until(&awaited, || idle_memory(&net) <= first + first / 5);
     }
-    assert!(later.iter().all(|bytes| *bytes <= first + first / 5), "{first} bytes at first, then {later:?}");
 }

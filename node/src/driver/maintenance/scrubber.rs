@@ -19,6 +19,7 @@ use super::peers::RepairClient;
 use super::proofs::FinalityProofs;
 use super::segment::{RepairOutcome, repair};
 use super::snapshots::SnapshotMaker;
+use crate::allocator;
 use crate::config::Config;
 use crate::driver::chain::SharedChain;
 use crate::driver::error::{NodeError, random_bytes};
@@ -119,7 +120,13 @@ struct Scrubber {
 impl Scrubber {
     fn run(mut self) {
         let chain = Arc::clone(&self.chain);
+        let mut is_starting = true;
         while self.stop.sleep(PAUSE) {
+            // Filling the caches leaves many freed buffers behind, most of all after a restart inside the process.
+            if is_starting && !chain.reader().cache_status().is_preloading {
+                is_starting = false;
+                allocator::release_free_memory();
+            }
             let compaction =
                 chain.reader().wanted_room().map_or(Ok(()), |bytes| Err(space::shortage_error(bytes)));
             chain.jobs.note(BackgroundJob::COMPACTION, compaction, Instant::now());
