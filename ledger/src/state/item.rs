@@ -50,42 +50,66 @@ pub(crate) fn sorted(values: impl IntoIterator<Item = (Name, Option<Item>)>) -> 
     changes
 }
 
-/// Returns [`Name::key`] for each name. The keys of accounts are hashed in one batch.
+/// Returns [`Name::key`] for each name. The keys of each kind are hashed in one batch.
 pub(crate) fn keys_of(names: &[Name]) -> Vec<B256> {
     let mut addresses = names.iter().filter_map(|name| match name {
         Name::Account(address) => Some(address),
         _ => None,
     });
+    let mut records = names.iter().filter_map(|name| match name {
+        Name::Record(key) => Some(key),
+        _ => None,
+    });
     let mut account_keys = leaves::account_keys(&mut addresses).into_iter();
+    let mut record_keys = leaves::record_keys(&mut records).into_iter();
     let key = |name: &Name| match name {
         Name::Account(_) => account_keys.next().expect("each account has a key"),
-        _ => name.key(),
+        Name::Record(_) => record_keys.next().expect("each record has a key"),
+        Name::System => name.key(),
     };
     names.iter().map(key).collect()
 }
 
-/// Returns [`Item::leaf`] for each item, or `None` if an item cannot occur in a valid state. Accounts are
-/// hashed in one batch.
+/// Returns [`Item::leaf`] for each item, or `None` if an item cannot occur in a valid state. The items of each
+/// kind are hashed in one batch.
 pub(crate) fn leaves_of(items: &[Item]) -> Option<Vec<Leaf>> {
     if items.len() < WORTH_A_BATCH {
         return items.iter().map(Item::leaf).collect();
     }
+    let mut account_leaves = account_leaves(items);
+    let mut record_leaves = record_leaves(items);
+    let mut all = Vec::with_capacity(items.len());
+    for item in items {
+        all.push(match item {
+            _ if !item.is_valid() => return None,
+            Item::Account(..) => account_leaves.next()?,
+            Item::Record(..) => record_leaves.next()?,
+            Item::System(_) => item.leaf()?,
+        });
+    }
+    Some(all)
+}
+
+/// Returns the leaves of the accounts among `items`.
+fn account_leaves(items: &[Item]) -> impl Iterator<Item = Leaf> {
     let accounts = items.iter().filter_map(|item| match item {
         Item::Account(address, account) => Some((address, account)),
         _ => None,
     });
     let keys = leaves::account_keys(&mut accounts.clone().map(|(address, _)| address));
     let values = leaves::account_hashes(&mut accounts.map(|(_, account)| account));
-    let mut account_leaves = keys.into_iter().zip(values).map(|(key, value)| Leaf { key, value });
-    let mut all = Vec::with_capacity(items.len());
-    for item in items {
-        all.push(match item {
-            Item::Account(_, account) if account.is_empty() => return None,
-            Item::Account(..) => account_leaves.next()?,
-            _ => item.leaf()?,
-        });
-    }
-    Some(all)
+    keys.into_iter().zip(values).map(|(key, value)| Leaf { key, value })
+}
+
+/// Returns the leaves of the slots and rewards among `items`.
+fn record_leaves(items: &[Item]) -> impl Iterator<Item = Leaf> {
+    let records = items.iter().filter_map(|item| match item {
+        Item::Record(key, record) => Some((key, record)),
+        _ => None,
+    });
+    let keys = leaves::record_keys(&mut records.clone().map(|(key, _)| key));
+    let values = leaves::record_values(&mut records.map(|(_, record)| record));
+    keys.into_iter().zip(values).map(|(key, value)| Leaf { key, value })
 }
 
 /// Merges diffs, given newest first, into the final value of every entry that they changed.
@@ -193,17 +217,22 @@ impl Item {
         }
     }
 
+    /// Returns true if the entry can occur in a valid state, which stores no empty account and no zero slot.
+    fn is_valid(&self) -> bool {
+        match self {
+            Self::Account(_, account) => !account.is_empty(),
+            Self::Record(RecordKey::Slot(..), Record::Slot(value)) => !value.is_zero(),
+            Self::Record(RecordKey::Reward(_), Record::Reward(_)) | Self::System(_) => true,
+            Self::Record(..) => false,
+        }
+    }
+
     /// Returns the hash of the entry's value, or `None` if the entry cannot occur in a valid state.
     pub(crate) fn value_hash(&self) -> Option<B256> {
         match self {
+            _ if !self.is_valid() => None,
             Self::Account(_, account) => leaves::account_value(account),
-            Self::Record(RecordKey::Reward(_), record @ Record::Reward(_)) => {
-                Some(leaves::record_value(record))
-            }
-            Self::Record(RecordKey::Slot(..), record @ Record::Slot(value)) if !value.is_zero() => {
-                Some(leaves::record_value(record))
-            }
-            Self::Record(..) => None,
+            Self::Record(_, record) => Some(leaves::record_value(record)),
             Self::System(system) => Some(leaves::system_value(system)),
         }
     }
@@ -243,5 +272,51 @@ impl Item {
 
     pub(crate) fn read(input: &mut Input<'_>) -> Option<Self> {
         Name::read(input)?.read_value(input)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn slot(number: u8, value: u64) -> Item {
+        let key = RecordKey::Slot(Address::repeat_byte(number), B256::with_last_byte(number));
+        Item::Record(key, Record::Slot(U256::from(value)))
+    }
+
+    fn mixed_items() -> Vec<Item> {
+        let item = |number: u8| {
+            let address = Address::repeat_byte(number);
+            let amount = U256::ONE << number;
+            match number % 5 {
+                0 => Item::Account(address, Account::funded(amount)),
+                1 => {
+                    let reward = Record::Reward(Reward { recipient: address, amount });
+                    Item::Record(RecordKey::Reward(Height(number.into())), reward)
+                }
+                _ => slot(number, number.into()),
+            }
+        };
+        (0..100).map(item).chain([Item::System(System::default())]).collect()
+    }
+
+    #[test]
+    fn batches_give_the_same_keys_and_leaves_as_single_entries() {
+        let items = mixed_items();
+        let names: Vec<_> = items.iter().map(Item::name).collect();
+        assert_eq!(keys_of(&names), names.iter().map(Name::key).collect::<Vec<_>>());
+        let expected: Vec<_> = items.iter().filter_map(Item::leaf).collect();
+        assert_eq!(leaves_of(&items), Some(expected));
+    }
+
+    #[test]
+    fn a_batch_with_an_impossible_entry_has_no_leaves() {
+        let slot_under_a_reward_key = Item::Record(RecordKey::Reward(Height(1)), Record::Slot(U256::ONE));
+        for impossible in
+            [slot(1, 0), Item::Account(Address::ZERO, Account::default()), slot_under_a_reward_key]
+        {
+            assert_eq!(impossible.leaf(), None);
+            assert_eq!(leaves_of(&[mixed_items(), vec![impossible]].concat()), None);
+        }
     }
 }

@@ -15,15 +15,18 @@ use super::stored::or_stop;
 use super::{Account, AccountChange, Diff, Entries, Record, RecordChange, RecordKey, System, View};
 use crate::trie::{Change, Leaf, Trie};
 
+const SLOT_TAG: &[u8] = b"synod/state/slot/v1";
+const REWARD_TAG: &[u8] = b"synod/state/reward/v1";
+
 /// Returns the tree key of a contract's storage slot.
 pub fn slot_key(address: &Address, slot: &B256) -> B256 {
-    sha256(&[b"synod/state/slot/v1", address.as_slice(), slot.as_slice()])
+    sha256(&[SLOT_TAG, address.as_slice(), slot.as_slice()])
 }
 
 /// Returns the state tree key under which the mining reward of the block at `height` is stored until it
 /// becomes spendable.
 pub fn reward_key(height: Height) -> B256 {
-    sha256(&[b"synod/state/reward/v1", &height.0.to_be_bytes()])
+    sha256(&[REWARD_TAG, &height.0.to_be_bytes()])
 }
 
 /// Returns the state tree key of the system record, which holds the base fee and the coin supply totals.
@@ -60,18 +63,18 @@ pub fn system_leaf(system: &System) -> Leaf {
 
 /// Returns the state tree updates that apply a block's diff.
 pub fn changes(diff: &Diff) -> Vec<Change> {
-    batch(diff, |change| &change.after, |change| change.after, &diff.system.1)
+    batch(diff, |change| &change.after, |change| change.after.as_ref(), &diff.system.1)
 }
 
 /// Returns the state tree updates that undo a block's diff.
 pub fn changes_back(diff: &Diff) -> Vec<Change> {
-    batch(diff, |change| &change.before, |change| change.before, &diff.system.0)
+    batch(diff, |change| &change.before, |change| change.before.as_ref(), &diff.system.0)
 }
 
 fn batch(
     diff: &Diff,
     account: impl Fn(&AccountChange) -> &Account,
-    record: impl Fn(&RecordChange) -> Option<Record>,
+    record: impl Fn(&RecordChange) -> Option<&Record>,
     system: &System,
 ) -> Vec<Change> {
     let keys = account_keys(&mut diff.accounts.iter().map(|change| &change.address));
@@ -79,10 +82,11 @@ fn batch(
     let values = account_hashes(&mut accounts.clone());
     let values = accounts.zip(values).map(|(account, value)| (!account.is_empty()).then_some(value));
     let accounts = keys.into_iter().zip(values).map(|(key, value)| Change { key, value });
-    let records = diff.records.iter().map(|change| Change {
-        key: record_key(&change.key),
-        value: record(change).as_ref().map(record_value),
-    });
+    let keys = record_keys(&mut diff.records.iter().map(|change| &change.key));
+    let records = diff.records.iter().map(&record);
+    let mut values = record_values(&mut records.clone().flatten()).into_iter();
+    let values = records.map(|record| record.and_then(|_| values.next()));
+    let records = keys.into_iter().zip(values).map(|(key, value)| Change { key, value });
     let system = Change { key: system_key(), value: Some(system_value(system)) };
     accounts.chain(records).chain([system]).collect()
 }
@@ -98,6 +102,26 @@ pub(super) fn account_keys(addresses: &mut dyn Iterator<Item = &Address>) -> Vec
 /// Returns the hash of each account, which is its [`account_value`] unless the account is empty.
 pub(super) fn account_hashes(accounts: &mut dyn Iterator<Item = &Account>) -> Vec<B256> {
     sha256_each(accounts, |account, bytes| bytes.extend_from_slice(&account.to_leaf_bytes()))
+}
+
+/// Returns the [`record_key`] of each slot or reward.
+pub(super) fn record_keys(keys: &mut dyn Iterator<Item = &RecordKey>) -> Vec<B256> {
+    sha256_each(keys, |key, bytes| match key {
+        RecordKey::Reward(height) => {
+            bytes.extend_from_slice(REWARD_TAG);
+            bytes.extend_from_slice(&height.0.to_be_bytes());
+        }
+        RecordKey::Slot(address, slot) => {
+            bytes.extend_from_slice(SLOT_TAG);
+            bytes.extend_from_slice(address.as_slice());
+            bytes.extend_from_slice(slot.as_slice());
+        }
+    })
+}
+
+/// Returns the [`record_value`] of each slot or reward.
+pub(super) fn record_values(records: &mut dyn Iterator<Item = &Record>) -> Vec<B256> {
+    sha256_each(records, |record, bytes| codec::encode_into(bytes, record))
 }
 
 pub(super) fn record_key(key: &RecordKey) -> B256 {
