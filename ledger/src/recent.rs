@@ -13,7 +13,10 @@ use synod_types::{
 };
 
 use crate::execution::{Ancestors, BLOCK_HASHES, Outcome, Payment};
-use crate::state::{Diff, View};
+use crate::state::{Diff, Record, RecordChange, View};
+
+/// The gas by which filling an empty storage slot costs more than changing a filled one.
+const NEW_SLOT_SURCHARGE_GAS: u64 = 20_000 - 2_900;
 
 /// A block's header and execution results, without the transaction bodies.
 ///
@@ -91,7 +94,17 @@ impl Executed {
             + self.receipts.iter().map(|receipt| 300 + receipt.output.len()).sum::<usize>()
             + logs.map(|log| 200 + log.data.len()).sum::<usize>()
             + self.diff.as_deref().map_or(0, changes)
-            + (self.commitment.gas_used.0.saturating_sub(21_000 * self.receipts.len() as u64) / 16) as usize
+            + (self.computation_gas() / 16) as usize
+    }
+
+    /// Returns the part of the block's gas that stands for replay work. The surcharge for a new storage slot pays for
+    /// its space, and a replay is not slower for it.
+    fn computation_gas(&self) -> u64 {
+        let records = self.diff.iter().flat_map(|diff| &diff.records);
+        let is_new_slot =
+            |change: &&RecordChange| matches!((change.before, change.after), (None, Some(Record::Slot(_))));
+        let surcharges = NEW_SLOT_SURCHARGE_GAS * records.filter(is_new_slot).count() as u64;
+        self.commitment.gas_used.0.saturating_sub(21_000 * self.receipts.len() as u64 + surcharges)
     }
 
     /// Returns the number of transactions in the block, even if its state was loaded from a checkpoint. The result
@@ -290,4 +303,38 @@ pub struct Located {
     pub index: u32,
     /// The transaction's receipt.
     pub receipt: Receipt,
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::execution::Proposal;
+    use crate::testing::{account, deploying, genesis, key, running, signed};
+    use crate::{Ledger, MemoryHistory, Options};
+
+    #[test]
+    fn a_new_storage_slot_weighs_as_much_as_a_changed_one() {
+        let (mut ledger, _) =
+            Ledger::open(genesis(), MemoryHistory::default(), Options::new([1; 32])).unwrap();
+        let rules = ledger.rules().clone();
+        let mut weight_of_block = |nonce, to, data| {
+            let transaction = signed(&rules, &key(0), running(&rules, key(0).public(), nonce, to, data));
+            let proposal = Proposal {
+                time: UnixMillis(ledger.head().time().0 + 2_000),
+                proposer: account(3),
+                fee_recipient: account(3),
+                transactions: vec![transaction],
+            };
+            let executed = ledger.extend(proposal).unwrap().executed;
+            (executed.weight(0), executed.commitment.gas_used.0)
+        };
+        // NUMBER, PUSH0, SSTORE
+        weight_of_block(0, None, deploying(&[0x43, 0x5f, 0x55]));
+        let contract = Some(synod_vm::create_address(&account(0), 0));
+        let (filling_weight, filling_gas) = weight_of_block(1, contract, Default::default());
+        let (changing_weight, changing_gas) = weight_of_block(2, contract, Default::default());
+        assert_eq!(filling_gas - changing_gas, NEW_SLOT_SURCHARGE_GAS);
+        assert_eq!(filling_weight, changing_weight);
+    }
 }
