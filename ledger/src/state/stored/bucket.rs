@@ -15,6 +15,9 @@ use crate::trie::{Leaf, key_order};
 /// The maximum number of entries in a leaf page (bucket) of the state tree; a larger page is split. Tests use
 /// a lower limit, so that even a small state produces a deep tree.
 pub(super) const BUCKET_LEAVES: usize = if cfg!(test) { 4 } else { 32 };
+/// The maximum size of a bucket on disk, which 32 plain accounts stay below. A change rewrites its whole bucket, and
+/// a storage slot takes twice the space of an account. Buckets that an earlier release wrote may be larger.
+pub(super) const BUCKET_BYTES: usize = if cfg!(test) { 256 } else { 1_152 };
 pub(super) const GROUP_LEAVES: usize = if cfg!(test) { 2 } else { 4 };
 /// A number of groups that few buckets exceed, used to preallocate buffers.
 pub(super) const USUAL_GROUPS: usize = 12;
@@ -60,8 +63,7 @@ impl Bucket {
     }
 
     /// Returns a copy of each leaf page with its sorted changes applied, or `None` if a new value cannot occur
-    /// in a valid state. The pages are hashed together. The caller must split a result that has more than
-    /// `BUCKET_LEAVES` entries.
+    /// in a valid state. The pages are hashed together. The caller must split a result that is too large.
     pub(super) fn changed_each(buckets: &[(Self, &[ItemChange])]) -> Option<Vec<Self>> {
         // Collect the old and then the new entries of each changed group.
         let mut items = Vec::with_capacity(buckets.len() * (GROUP_LEAVES + 1));
@@ -105,6 +107,16 @@ impl Bucket {
 impl<B: AsRef<[u8]>> Bucket<B> {
     pub(super) fn leaves(&self) -> usize {
         self.groups().map(|group| usize::from(group.leaves)).sum()
+    }
+
+    /// Returns the bucket's size on disk.
+    pub(super) fn encoded_bytes(&self) -> usize {
+        self.groups().map(|group| group.items.len()).sum()
+    }
+
+    /// Returns true if the bucket has entries, and need not be split.
+    pub(super) fn has_valid_size(&self) -> bool {
+        (1..=BUCKET_LEAVES).contains(&self.leaves()) && self.encoded_bytes() <= BUCKET_BYTES
     }
 
     pub(super) fn items(&self) -> impl Iterator<Item = Item> {
@@ -249,6 +261,16 @@ pub(super) fn decode(prefix: Prefix, bytes: &[u8]) -> Option<Vec<Entry>> {
         return None;
     }
     Some(leaves.into_iter().zip(items).collect())
+}
+
+/// Returns true if `entries` fit into one bucket. A single entry always fits.
+pub(super) fn fit_in_one(entries: &[Entry]) -> bool {
+    if entries.len() > BUCKET_LEAVES {
+        return false;
+    }
+    let mut bytes = Vec::with_capacity(2 * BUCKET_BYTES);
+    entries.iter().for_each(|(_, item)| item.write(&mut bytes));
+    bytes.len() <= BUCKET_BYTES || entries.len() == 1
 }
 
 /// Returns the Merkle root of `entries`, or zero if there are none.

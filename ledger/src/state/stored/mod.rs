@@ -2,7 +2,7 @@
 //! code.
 //!
 //! **Buckets and branches.** The state tree is divided into leaf pages (*buckets*) of at most 32 leaves.
-//! Buckets are split by count, so keys that an attacker has ground to share a prefix only make the tree
+//! Buckets are split by size, so keys that an attacker has ground to share a prefix only make the tree
 //! deeper. The inner pages (*branches*) each hold the subtree hashes for the next eight key bits. A manifest
 //! points to the root page, so no other page is needed to open a checkpoint. A start still reads more: sled recovers
 //! its own file, a small state is loaded whole, and a bloated database is copied ([`crate::index::home`]).
@@ -18,6 +18,7 @@ mod branch;
 mod bucket;
 mod cache;
 mod code;
+mod edits;
 mod pack;
 #[cfg(test)]
 mod tests;
@@ -98,6 +99,15 @@ impl Store {
             0 => Ok(read(Bucket(&Bucket::of(link.prefix, &[]).0))),
             _ => self.page(link, |page| read(Bucket(page))),
         }
+    }
+
+    /// Returns the bucket whose key range contains `key`, in the tree under `top`.
+    fn bucket_of(&self, top: Link, key: B256) -> Result<Link, StoreError> {
+        let mut link = top;
+        while link.is_branch {
+            link = self.child(&link, key)?;
+        }
+        Ok(link)
     }
 
     /// Returns the child of the inner tree page `link` whose key range contains `key`.
@@ -252,7 +262,8 @@ impl Version {
 
     /// Returns the entry `name`, whose tree key is `key`.
     pub(crate) fn item_at(&self, name: &Name, key: B256) -> Result<Option<Item>, StoreError> {
-        self.store.read_bucket(&self.bucket_of(key)?, |bucket| bucket.item(name, &key))
+        self.store
+            .read_bucket(&self.store.bucket_of(self.manifest.top, key)?, |bucket| bucket.item(name, &key))
     }
 
     /// Reads up to `buckets` consecutive buckets through the page cache, beginning with that of `key`. Returns
@@ -264,20 +275,12 @@ impl Version {
     ) -> Result<(Vec<Item>, Option<B256>), StoreError> {
         let mut items = Vec::with_capacity(buckets * BUCKET_LEAVES);
         for _ in 0..buckets {
-            let link = self.bucket_of(key)?;
+            let link = self.store.bucket_of(self.manifest.top, key)?;
             self.store.read_bucket(&link, |bucket| items.extend(bucket.items()))?;
             let Some(next) = link.prefix.first_key_after() else { return Ok((items, None)) };
             key = next;
         }
         Ok((items, Some(key)))
-    }
-
-    fn bucket_of(&self, key: B256) -> Result<Link, StoreError> {
-        let mut link = self.manifest.top;
-        while link.is_branch {
-            link = self.store.child(&link, key)?;
-        }
-        Ok(link)
     }
 
     pub(crate) fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {

@@ -20,8 +20,8 @@ use crate::disk::{Choices, SimDisk};
 use crate::execution::genesis_block;
 use crate::hostile::{Decoder, alone, inputs, try_decoders};
 use crate::index::home::Home;
-use crate::state::Account;
 use crate::state::item::{Item, Name, sorted};
+use crate::state::{Account, Record, RecordKey};
 use crate::store::memory::MemoryPages;
 use crate::store::{Pages, SledPages};
 use crate::testing::genesis;
@@ -43,18 +43,7 @@ fn publish(versions: &Versions, whole: &mut Trie, values: BTreeMap<Address, u64>
             .into_iter()
             .map(|(address, balance)| Item::account(address, &Account::funded(U256::from(balance)))),
     );
-    let changes: Vec<_> = items
-        .iter()
-        .map(|(key, item)| Change { key: *key, value: item.as_ref().and_then(Item::value_hash) })
-        .collect();
-    whole.apply(&changes);
-    let mut block = genesis_block(&genesis());
-    let mut update = versions.update();
-    block.commitment.state_root = whole.root();
-    block.header.commitment = block.commitment.digest();
-    update.apply(&items).unwrap();
-    update.publish(block.header, block.commitment).unwrap();
-    changes
+    publish_items(versions, whole, &items)
 }
 
 fn listed(version: &Version) -> Vec<Item> {
@@ -297,4 +286,43 @@ fn sto_9_malformed_pages_are_rejected_or_round_trip_exactly() {
         ];
         try_decoders(&decoders, inputs(6_000));
     });
+}
+
+#[test]
+fn buckets_of_large_entries_are_split_by_size_and_keep_every_entry() {
+    let pages = Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap());
+    let versions = Versions::open(pages, B256::ZERO, 2_000).unwrap();
+    let mut choices = Choices::new(1);
+    let mut whole = Trie::default();
+    for _ in 0..40 {
+        // A value's length varies, so a bucket can outgrow its limit without a new entry.
+        let mut change = || (choices.below(200) as u8, (U256::ONE << (choices.below(3) * 127)) - U256::ONE);
+        let values: BTreeMap<_, _> = (0..30).map(|_| change()).collect();
+        let slots = values.into_iter().map(|(number, value)| {
+            let key = RecordKey::Slot(Address::ZERO, B256::with_last_byte(number));
+            Item::record(key, (!value.is_zero()).then_some(Record::Slot(value)))
+        });
+        // Publishing fails unless the stored tree has the root of `whole`.
+        publish_items(&versions, &mut whole, &sorted(slots));
+        let newest = versions.newest().unwrap();
+        assert_eq!(listed(&newest).len(), whole.len());
+        let buckets = live_pages(&newest).into_iter().filter(|(link, _)| !link.is_branch);
+        assert!(buckets.map(|(_, page)| page.len()).max().unwrap() <= bucket::BUCKET_BYTES);
+    }
+}
+
+/// Applies sorted changes to the store and to a whole trie. Returns them as the trie's changes.
+fn publish_items(versions: &Versions, whole: &mut Trie, items: &[bucket::ItemChange]) -> Vec<Change> {
+    let changes: Vec<_> = items
+        .iter()
+        .map(|(key, item)| Change { key: *key, value: item.as_ref().and_then(Item::value_hash) })
+        .collect();
+    whole.apply(&changes);
+    let mut block = genesis_block(&genesis());
+    let mut update = versions.update();
+    block.commitment.state_root = whole.root();
+    block.header.commitment = block.commitment.digest();
+    update.apply(items).unwrap();
+    update.publish(block.header, block.commitment).unwrap();
+    changes
 }

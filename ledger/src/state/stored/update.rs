@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 use synod_types::{B256, Commitment, Header, mutant};
 
 use super::branch::{self, LINK_BYTES, Link};
-use super::bucket::{BUCKET_LEAVES, Bucket, Entry, ItemChange, halves, merged};
+use super::bucket::{Bucket, Entry, fit_in_one, halves, merged};
 use super::cache::Key;
+use super::edits::{Edit, Edits};
 use super::pack::{self, FIRST_PACK, PACK_BYTES, Packs};
 use super::{FORMAT, Manifest, Version, Versions, code, take_while};
 use crate::state::item::Item;
@@ -69,13 +70,6 @@ struct Cleaned<'a> {
     bytes: &'a [u8],
 }
 
-/// A bucket before and after its changes, with its new hash.
-struct Edited {
-    old: Bucket,
-    new: Bucket,
-    hash: B256,
-}
-
 impl Update<'_> {
     /// Applies state changes, which must be sorted by tree key, and performs any garbage collection that is
     /// due.
@@ -90,7 +84,8 @@ impl Update<'_> {
         }
         // Sort the collected pages like the changes, so that one pass over the tree handles both.
         cleaned.sort_by_key(|page| page.prefix.bits);
-        self.change(self.top, changes, &cleaned, &mut top)?;
+        let mut edits = Edits::new(&self.versions.store, self.top, changes);
+        self.change(self.top, changes, &cleaned, &mut edits, &mut top)?;
         self.top = top[0];
         self.close_pack()?;
         self.write_batch()
@@ -159,6 +154,7 @@ impl Update<'_> {
         link: Link,
         mut changes: &[(B256, Option<Item>)],
         mut cleaned: &[Cleaned<'_>],
+        edits: &mut Edits<'_>,
         links: &mut Vec<Link>,
     ) -> Result<(), StoreError> {
         let is_changed = !changes.is_empty();
@@ -168,23 +164,20 @@ impl Update<'_> {
             return Ok(());
         }
         if !link.is_branch {
-            let old = self.versions.store.bucket(&link)?;
+            let Edit { old, new } = edits.next_bucket()?;
             self.replace_bucket(&link, &old);
-            return self.place(link.prefix, &merged(old.entries(), changes), links);
+            match new {
+                Some((new, hash)) => links.push(self.write_bucket(link.prefix, &new, hash)?),
+                None => self.place(link.prefix, &merged(old.entries(), changes), links)?,
+            }
+            return Ok(());
         }
         let children = self.versions.store.children(&link, link.prefix)?;
         let mut below = Vec::with_capacity(children.len());
-        let edited = self.edit_buckets(&children, changes)?;
-        for (child, edited) in children.iter().zip(edited) {
+        for child in &children {
             let changes = take_while(&mut changes, |(key, _)| child.prefix.covers(key));
             let cleaned = take_while(&mut cleaned, |page| child.prefix.covers(&page.prefix.bits));
-            match edited {
-                Some(Edited { old, new, hash }) => {
-                    self.replace_bucket(child, &old);
-                    below.push(self.write_bucket(child.prefix, &new, hash)?);
-                }
-                None => self.change(*child, changes, cleaned, &mut below)?,
-            }
+            self.change(*child, changes, cleaned, edits, &mut below)?;
         }
         if !must_move && below == children {
             links.push(link);
@@ -213,43 +206,15 @@ impl Update<'_> {
     }
 
     fn replace_bucket(&mut self, link: &Link, old: &Bucket) {
-        self.replace(link, old.encoded().iter().map(|part| part.len()).sum());
+        self.replace(link, old.encoded_bytes());
         self.leaves = self.leaves.saturating_sub(old.leaves() as u64);
-    }
-
-    /// Applies `changes` to the buckets among a branch's `children` incrementally, in one batch. Returns one
-    /// element per child. It is `None` for a branch, for an unchanged bucket, and for a bucket that must be
-    /// rebuilt because it becomes empty or may have to be split.
-    fn edit_buckets(
-        &self,
-        children: &[Link],
-        mut changes: &[ItemChange],
-    ) -> Result<Vec<Option<Edited>>, StoreError> {
-        let mut indexes = Vec::new();
-        let mut buckets = Vec::new();
-        for (index, child) in children.iter().enumerate() {
-            let changes = take_while(&mut changes, |(key, _)| child.prefix.covers(key));
-            if !child.is_branch && (1..=BUCKET_LEAVES).contains(&changes.len()) {
-                indexes.push(index);
-                buckets.push((self.versions.store.bucket(child)?, changes));
-            }
-        }
-        let changed = Bucket::changed_each(&buckets).unwrap_or_default();
-        let results = Bucket::hash_each(&changed).into_iter().zip(changed);
-        let mut edited: Vec<_> = children.iter().map(|_| None).collect();
-        for ((index, (old, _)), (hash, new)) in indexes.into_iter().zip(buckets).zip(results) {
-            if (1..=BUCKET_LEAVES).contains(&new.leaves()) {
-                edited[index] = Some(Edited { old, new, hash });
-            }
-        }
-        Ok(edited)
     }
 
     /// Writes the entries under `prefix` as one leaf page, or splits them recursively if there are too many.
     fn place(&mut self, prefix: Prefix, entries: &[Entry], links: &mut Vec<Link>) -> Result<(), StoreError> {
-        match entries.len() {
-            0 => links.push(Link { prefix, ..Link::default() }),
-            1..=BUCKET_LEAVES => {
+        match entries {
+            [] => links.push(Link { prefix, ..Link::default() }),
+            _ if fit_in_one(entries) => {
                 let bucket = Bucket::of(prefix, entries);
                 links.push(self.write_bucket(prefix, &bucket, bucket.hash())?);
             }
