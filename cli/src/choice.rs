@@ -18,11 +18,11 @@ pub(crate) fn one_of<T: Copy, N: Into<PossibleValue>>(
     values: impl IntoIterator<Item = T>,
     name: impl Fn(T) -> N,
 ) -> Choice<T> {
-    Choice(values.into_iter().map(|value| (with_alias(name(value).into()), value)).collect())
+    Choice(values.into_iter().map(|value| (with_paxos_alias(name(value).into()), value)).collect())
 }
 
 /// The manual calls the protocol `paxos` by its full name, so every list of protocols accepts that name too.
-fn with_alias(name: PossibleValue) -> PossibleValue {
+fn with_paxos_alias(name: PossibleValue) -> PossibleValue {
     if name.get_name() == Ordering::Paxos.name() { name.alias("multi-paxos") } else { name }
 }
 

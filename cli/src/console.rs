@@ -3,7 +3,7 @@
 use synod_api::types::{ConsoleMessage, ConsoleOutput, TraceView};
 
 use crate::failure::Outcome;
-use crate::output::{Output, count, shown};
+use crate::output::{Output, count, escape_line};
 
 /// The maximum number of messages that are printed as text.
 const MAX_SHOWN: usize = 200;
@@ -12,7 +12,7 @@ const MAX_SHOWN: usize = 200;
 pub(crate) fn rows(messages: &[ConsoleMessage], has_failed: bool) -> Vec<String> {
     let row = |logged: &ConsoleMessage| {
         let undone = if logged.undone && !has_failed { " (undone)" } else { "" };
-        format!("  console  (unverified) {}{undone}", shown(&logged.message))
+        format!("  console  (unverified) {}{undone}", escape_line(&logged.message))
     };
     let mut rows: Vec<String> = messages.iter().take(MAX_SHOWN).map(row).collect();
     if messages.len() > MAX_SHOWN {

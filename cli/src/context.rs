@@ -10,20 +10,20 @@ use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::Check;
 use synod_types::{B256, Genesis};
-use synod_wallet::session::genesis_of;
+use synod_wallet::session::fetch_verified_genesis;
 pub(crate) use synod_wallet::session::{Session, has_committee};
 
 use crate::client::access::Access;
 use crate::client::checks::Checking;
 use crate::client::local_node::{LocalNode, switch_network_command};
-use crate::client::locate::{Located, endpoints, locate, locate_all};
+use crate::client::locate::{Located, locate, locate_all, read_testnet_endpoints};
 use crate::client::{CallError, Node};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::home::Home;
 use crate::output::Output;
 use crate::wallet::keystore::Keystore;
 use crate::wallet::names::Names;
-use crate::wallet::network::{Network, Pin, Pinned, proven_folder, trust};
+use crate::wallet::network::{Network, Pin, Pinned, proven_folder, root_of_trust};
 use crate::wallet::payments::alerts;
 use crate::wallet::query_budget::QueryBudget;
 
@@ -69,7 +69,7 @@ impl RespondingNode {
     /// # Errors
     /// Fails if the document cannot be read, or does not match the genesis hash in the node's status.
     pub(crate) fn genesis(&self) -> Outcome<Genesis> {
-        genesis_of(&self.node, self.status.genesis_hash)
+        fetch_verified_genesis(&self.node, self.status.genesis_hash)
     }
 
     /// Returns an error if this node uses an address of the local test network but belongs to a different
@@ -134,7 +134,7 @@ impl Context {
     ///
     /// # Errors
     /// Fails if [`Context::home`] fails.
-    pub(crate) fn wallet(&self) -> Outcome<PathBuf> {
+    pub(crate) fn wallet_directory(&self) -> Outcome<PathBuf> {
         Ok(self.home()?.wallet())
     }
 
@@ -143,7 +143,7 @@ impl Context {
     /// # Errors
     /// Fails if [`Context::home`] fails.
     pub(crate) fn keystore(&self) -> Outcome<Keystore> {
-        Ok(Keystore::new(&self.wallet()?))
+        Ok(Keystore::new(&self.wallet_directory()?))
     }
 
     /// Returns a client for the preferred node, without checking that the node responds.
@@ -166,7 +166,7 @@ impl Context {
     ///
     /// # Errors
     /// Fails if [`Context::nodes`] fails.
-    pub(crate) fn named_nodes(&self) -> Outcome<Vec<Node>> {
+    pub(crate) fn nodes_from_rpc_option(&self) -> Outcome<Vec<Node>> {
         if self.rpc.iter().all(String::is_empty) { Ok(Vec::new()) } else { self.nodes() }
     }
 
@@ -178,7 +178,8 @@ impl Context {
     /// Fails if no node responds.
     pub(crate) fn responding_node(&self) -> Outcome<RespondingNode> {
         let (node, status) = self.first_responding_node()?;
-        let Some(own) = endpoints(&self.home()?)?.filter(|own| own.has_node_at(node.url())) else {
+        let Some(own) = read_testnet_endpoints(&self.home()?)?.filter(|own| own.has_node_at(node.url()))
+        else {
             return Ok(RespondingNode { node, status, own_genesis: None });
         };
         let is_own = |status: &StatusView| status.genesis_hash.to_string() == own.genesis_hash;
@@ -201,7 +202,7 @@ impl Context {
     pub(crate) fn testnet_statuses(&self, status: &StatusView) -> Outcome<Vec<StatusView>> {
         let home = self.home()?;
         let genesis = status.genesis_hash.to_string();
-        if endpoints(&home)?.is_none_or(|own| own.genesis_hash != genesis) {
+        if read_testnet_endpoints(&home)?.is_none_or(|own| own.genesis_hash != genesis) {
             return Ok(Vec::new());
         }
         let nodes = locate_all(&[], &home, &self.access)?;
@@ -245,10 +246,10 @@ impl Context {
         let answering = self.responding_node()?;
         let foreign_network = answering.foreign_network_error();
         let pin = Pin::new(&home.wallet());
-        let RespondingNode { node, mut status, .. } = self.prefer_pinned(answering)?;
+        let RespondingNode { node, mut status, .. } = self.prefer_node_on_pinned_network(answering)?;
         let mut node = self.start_verification(node, &mut status)?;
-        if self.named_nodes()?.len() > 1 {
-            node.use_all(&mut status);
+        if self.nodes_from_rpc_option()?.len() > 1 {
+            node.use_all_nodes_and_read_from_highest(&mut status);
         }
         let network = Network::from(&status);
         // Allow the other network if the user has explicitly accepted its genesis hash.
@@ -257,31 +258,36 @@ impl Context {
         {
             return Err(error);
         }
-        let local = endpoints(&home)?.map(|endpoints| endpoints.genesis_hash);
+        let local = read_testnet_endpoints(&home)?.map(|endpoints| endpoints.genesis_hash);
         // Without the genesis document, the chain id is an unverified claim, so it must not become the first
         // pin.
-        let may_pin = node.demand_genesis().is_ok() || pin.read()?.is_some();
-        if may_pin && pin.check(&network, local.as_deref())? == Pinned::Renewed {
+        let may_pin = node.require_genesis_if_verifying().is_ok() || pin.read()?.is_some();
+        if may_pin && pin.check_or_pin(&network, local.as_deref())? == Pinned::Renewed {
             self.output
                 .note(format_args!("the local network was reset; the wallet now uses {}", network.title()));
         }
-        if !node.checks_answers() {
+        if !node.verifies_responses() {
             self.checking.require_proof_if_checked(&Check::Skipped)?;
         }
         if !has_committee(&status) {
-            crate::notices::warn_of_new_losses(&node, &status, &home);
+            crate::notices::warn_of_new_reorganisations(&node, &status, &home);
             if let Some(warning) = crate::notices::low_work_warning(&status) {
                 node.warn(warning);
             }
         }
-        let find_alerts =
-            if has_committee(&status) { alerts::executed_rejections } else { alerts::dropped_payments };
+        let find_alerts = if has_committee(&status) {
+            alerts::executed_rejection_warnings
+        } else {
+            alerts::dropped_payment_warnings
+        };
         // A node that fails here must not stop a command that other nodes can serve.
         for warning in find_alerts(&node, &home.wallet(), &network).unwrap_or_default() {
             node.warn(warning);
         }
         if !has_committee(&status) {
-            for warning in alerts::revived_payments(&node, &home.wallet(), &network).unwrap_or_default() {
+            for warning in
+                alerts::revived_payment_warnings(&node, &home.wallet(), &network).unwrap_or_default()
+            {
                 node.warn(warning);
             }
         }
@@ -296,10 +302,10 @@ impl Context {
     ///
     /// # Errors
     /// Fails if no node responds.
-    pub(crate) fn reading(&self) -> Outcome<Reading> {
+    pub(crate) fn open_reading(&self) -> Outcome<Reading> {
         let (node, status) = self.first_responding_node()?;
         let RespondingNode { node, mut status, .. } =
-            self.prefer_pinned(RespondingNode { node, status, own_genesis: None })?;
+            self.prefer_node_on_pinned_network(RespondingNode { node, status, own_genesis: None })?;
         for warning in crate::notices::settlement_warnings(&status) {
             // The client has no observer yet, so it only stores the warning for the JSON result.
             node.warn(warning.clone());
@@ -326,18 +332,18 @@ impl Context {
         Ok(Reading { node, status, unpinned })
     }
 
-    /// Selects a node as [`Self::reading`] does, but prefers the node of `--rpc` that has the highest block.
-    pub(crate) fn reading_newest(&self) -> Outcome<Reading> {
-        let mut reading = self.reading()?;
+    /// Selects a node as [`Self::open_reading`] does, but prefers the node of `--rpc` that has the highest block.
+    pub(crate) fn open_reading_at_highest_node(&self) -> Outcome<Reading> {
+        let mut reading = self.open_reading()?;
         if self.rpc.len() > 1 {
-            reading.node.use_all(&mut reading.status);
+            reading.node.use_all_nodes_and_read_from_highest(&mut reading.status);
         }
         Ok(reading)
     }
 
     /// Runs a command that only reads. If the node lacks the data, tries the other nodes of `--rpc` that belong
     /// to the same network. If all lack it, returns the first error.
-    pub(crate) fn at_any_node(&self, read: impl Fn(&Self) -> Outcome<()>) -> Outcome<()> {
+    pub(crate) fn read_with_node_fallback(&self, read: impl Fn(&Self) -> Outcome<()>) -> Outcome<()> {
         let lacks_data = |failure: &Failure| {
             matches!(failure.code(), codes::NOT_FOUND | codes::PRUNED | codes::NOT_CHECKED)
         };
@@ -345,7 +351,7 @@ impl Context {
             Err(failure) if lacks_data(&failure) && self.rpc.len() > 1 => failure,
             result => return result,
         };
-        let network = self.prefer_pinned(self.responding_node()?)?.status.genesis_hash;
+        let network = self.prefer_node_on_pinned_network(self.responding_node()?)?.status.genesis_hash;
         for url in &self.rpc {
             let other = Self::new(self.output, vec![url.clone()], self.access.clone(), self.checking);
             if !other.node()?.status_within(TIMEOUT).is_ok_and(|status| status.genesis_hash == network) {
@@ -363,23 +369,24 @@ impl Context {
     /// The test network's genesis hash comes from a local file, so it needs no confirmation.
     fn would_adopt_testnet(&self, status: &StatusView) -> bool {
         let Ok(home) = self.home() else { return false };
-        let Ok(Some(own)) = endpoints(&home) else { return false };
+        let Ok(Some(own)) = read_testnet_endpoints(&home) else { return false };
         let Ok(pinned) = Pin::new(&home.wallet()).read() else { return false };
         own.genesis_hash == status.genesis_hash.to_string() && pinned.is_none_or(|network| network.testnet)
     }
 
     fn pinned_genesis_hash(&self) -> Option<B256> {
-        Some(Pin::new(&self.wallet().ok()?).read().ok()??.genesis_hash)
+        Some(Pin::new(&self.wallet_directory().ok()?).read().ok()??.genesis_hash)
     }
 
     /// Prefers a node on the network whose genesis hash the wallet trusts. Returns `first` unless it is on
     /// another network and one of the `--rpc` nodes is on the trusted network.
-    fn prefer_pinned(&self, first: RespondingNode) -> Outcome<RespondingNode> {
+    fn prefer_node_on_pinned_network(&self, first: RespondingNode) -> Outcome<RespondingNode> {
         let Some(pinned) = self.pinned_genesis_hash().filter(|hash| *hash != first.status.genesis_hash)
         else {
             return Ok(first);
         };
-        for node in self.named_nodes()?.into_iter().filter(|other| other.url() != first.node.url()) {
+        for node in self.nodes_from_rpc_option()?.into_iter().filter(|other| other.url() != first.node.url())
+        {
             if let Some(status) =
                 node.status_within(TIMEOUT).ok().filter(|status| status.genesis_hash == pinned)
             {
@@ -398,7 +405,7 @@ impl Context {
         let home = self.home()?;
         let mut node = node.with_fallbacks(locate_all(&self.rpc, &home, &self.access)?, self.output);
         if self.checking != Checking::Off {
-            node.start_checks(trust(&home, status.genesis_hash), status)?;
+            node.enable_verification(root_of_trust(&home, status.genesis_hash), status)?;
         }
         Ok(node)
     }

@@ -127,7 +127,7 @@ impl fmt::Display for DroppedPayment {
 /// Records the drop in the payment journal, so that repeating the payment's command does not pay twice.
 fn record_drop_in_journal(node: &Node, transaction: &TransactionView) -> Outcome<()> {
     let network = Network::from(&node.status()?);
-    Store::retract(
+    Store::record_reported_drops(
         &Home::locate()?.wallet(),
         &network,
         transaction.sender,
@@ -136,6 +136,6 @@ fn record_drop_in_journal(node: &Node, transaction: &TransactionView) -> Outcome
 }
 
 fn wallet_accounts() -> BTreeSet<Address> {
-    let keys = Home::locate().and_then(|home| Keystore::new(&home.wallet()).sorted());
+    let keys = Home::locate().and_then(|home| Keystore::new(&home.wallet()).readable_and_damaged());
     keys.into_iter().flat_map(|sorted| sorted.keys).map(|key| key.address()).collect()
 }

@@ -26,7 +26,7 @@ fn every_command_and_flag_in_a_message_exists() {
         for text in message_literals(&std::fs::read_to_string(&path).unwrap()) {
             commands += text.matches("synod ").count();
             faults.extend(
-                faults_in(&synod, owning_command(&synod, &path), &text)
+                problems_in_hint(&synod, owning_command(&synod, &path), &text)
                     .iter()
                     .map(|it| format!("{}: {it}", path.display())),
             );
@@ -47,11 +47,11 @@ fn hints_with_unknown_commands_or_flags_are_detected() {
         "use --nodes",
         "synod doctor  # checks the node",
     ] {
-        assert!(!faults_in(&synod, add, hint).is_empty(), "{hint}");
+        assert!(!problems_in_hint(&synod, add, hint).is_empty(), "{hint}");
     }
 }
 
-fn faults_in(synod: &Command, owner: &Command, text: &str) -> Vec<String> {
+fn problems_in_hint(synod: &Command, owner: &Command, text: &str) -> Vec<String> {
     let mut faults = Vec::new();
     for (at, _) in text.match_indices("synod ") {
         // At a zsh prompt, `#` starts no comment.

@@ -63,7 +63,7 @@ use crate::wallet::terminal::DiscardInputGuard;
 /// A Byzantine-tolerant blockchain node: one ledger, every way to agree on it
 #[derive(Debug, Parser)]
 #[command(name = "synod", version = version(), arg_required_else_help = true)]
-#[command(mut_subcommands = help::names::unify)]
+#[command(mut_subcommands = help::names::unify_flag_names)]
 #[command(
     after_help = "Start a local network with ./testnet/up.sh, then:\n  synod wallet new alice\n  synod wallet send --from dev0 --to alice 12.5"
 )]
@@ -172,7 +172,7 @@ pub fn run() -> ExitCode {
     }
     let context =
         Context::new(Output::new(synod.options.json), rpc, synod.options.access, synod.options.checking);
-    if let Some(warning) = home::Home::warning() {
+    if let Some(warning) = home::Home::tilde_directory_warning() {
         context.output.warning(warning);
     }
     let may_change_names =
@@ -196,7 +196,7 @@ pub fn run() -> ExitCode {
         Command::Manual(command) => command.run(Synod::command(), &context),
     });
     if may_change_names {
-        commands::testnet::names::publish(&context);
+        commands::testnet::names::update_names_file(&context);
     }
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -228,7 +228,11 @@ fn run_catching_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
 fn version() -> &'static str {
     static VERSION: LazyLock<String> = LazyLock::new(|| {
         let mutants = if synod_consensus::sim::HAS_MUTANTS { ", with mutants (for tests only)" } else { "" };
-        format!("{} built with {}{mutants}", synod_types::version::full(), env!("SYNOD_COMPILER"))
+        format!(
+            "{} built with {}{mutants}",
+            synod_types::version::release_with_commit(),
+            env!("SYNOD_COMPILER")
+        )
     });
     &VERSION
 }

@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 use synod_api::client::Url;
-use synod_wallet::text::shell_word;
+use synod_wallet::text::shell_quote;
 
 /// The commands and command groups that query a node.
 const QUERYING: [&str; 5] = ["wallet", "chain", "contract", "doctor", "mine"];
@@ -62,7 +62,7 @@ pub(crate) fn queries_node(path: &str) -> bool {
 }
 
 /// Saves the flags that select a node.
-pub(crate) fn remember(matches: &ArgMatches) {
+pub(crate) fn save_from_matches(matches: &ArgMatches) {
     let mut flags = Vec::new();
     for (id, name) in [("rpc", "--rpc"), ("rpc_token_file", "--rpc-token-file"), ("rpc_ca", "--rpc-ca")] {
         if matches.value_source(id) != Some(ValueSource::CommandLine) {
@@ -75,7 +75,7 @@ pub(crate) fn remember(matches: &ArgMatches) {
         } else {
             values.map(String::from).collect()
         };
-        flags.push((name, shell_word(values.join(","))));
+        flags.push((name, shell_quote(values.join(","))));
     }
     let is_validator = matches.subcommand_name() == Some("validator");
     COMMAND_LINE.get_or_init(|| CommandLine { flags, is_validator });

@@ -17,7 +17,7 @@ use synod_types::Genesis;
 use crate::client::local_node::LocalNode;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::home::Home;
-use crate::output::shell_word;
+use crate::output::shell_quote;
 use crate::setup::lost_key::{new_key_advice, wrong_password_hint};
 use crate::wallet::password::Password;
 
@@ -26,7 +26,7 @@ pub(crate) const CHECK: &str =
     "after a change, check the file without starting the node: synod node --check --config FILE";
 
 /// Reads a node's configuration and its genesis.
-pub(crate) fn read(path: &Path) -> Outcome<(Config, Genesis)> {
+pub(crate) fn read_config_and_genesis(path: &Path) -> Outcome<(Config, Genesis)> {
     let config = Config::read(path).map_err(|error| failure(&error.into()))?;
     let genesis = synod_node::lean_genesis::read(&config.folder)
         .map_err(|error| failure(&NodeError::from(error).into()))?;
@@ -34,8 +34,8 @@ pub(crate) fn read(path: &Path) -> Outcome<(Config, Genesis)> {
 }
 
 /// Decrypts the node key of a production node, and returns its peer id.
-pub(crate) fn peer_name(config: &Config, password: &Password) -> Outcome<PeerName> {
-    let key = KeyPaths::of(config).open_node(false, &[0; 32], Some(password));
+pub(crate) fn decrypt_peer_id(config: &Config, password: &Password) -> Outcome<PeerName> {
+    let key = KeyPaths::of(config).open_identity_key(false, &[0; 32], Some(password));
     Ok(PeerName::from_bytes(key.map_err(|error| failure(&NodeError::from(error).into()))?.public().0))
 }
 
@@ -45,8 +45,8 @@ pub(crate) fn failure(error: &RunError) -> Failure {
     let message = error.to_string();
     let start = match error {
         RunError::Config(ConfigError::File(FileError::Read { .. })) => {
-            let step = match LocalNode::of_wallet().and_then(|node| node.config()) {
-                Some(file) => format!("your node's file is {}", shell_word(file.display())),
+            let step = match LocalNode::of_wallet().and_then(|node| node.config_path()) {
+                Some(file) => format!("your node's file is {}", shell_quote(file.display())),
                 None => "`synod init FOLDER` creates one".to_owned(),
             };
             return Failure::usage(codes::CONFIG, message)

@@ -17,7 +17,7 @@ use crate::client::local_node::LocalNode;
 use crate::dropped_payments::{self, DroppedPayment};
 use crate::home::Home;
 use crate::node_flags::with_node_flags;
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::reachability::{lost_port_warning, nat_advice};
 
 /// The name of the file in which the wallet lists the chain reorganisations that it has already checked for
@@ -81,7 +81,7 @@ impl Notices {
     }
 
     /// Returns a notice for each warning of the node that has begun or ended.
-    pub(crate) fn of_warnings(&mut self, status: &StatusView) -> Vec<Notice> {
+    pub(crate) fn warning_changes(&mut self, status: &StatusView) -> Vec<Notice> {
         let notice = |change| match change {
             WarningChange::Began(Concern { code, sentence: message, hint, .. }) => match code.as_str() {
                 ISOLATED => Notice::Isolated { message, hint },
@@ -96,7 +96,7 @@ impl Notices {
     }
 
     /// Returns a notice if the state of the port mapping has changed.
-    pub(crate) fn of_port_mapping(&mut self, status: &StatusView) -> Option<Notice> {
+    pub(crate) fn port_mapping_change(&mut self, status: &StatusView) -> Option<Notice> {
         let nat = status.reach.as_ref()?.nat.as_ref()?;
         if self.nat.replace(nat.clone()).as_ref() == Some(nat) || *nat == NatView::BehindRouter {
             return None;
@@ -107,7 +107,12 @@ impl Notices {
 
     /// Returns a notice for each unreported reorganisation from `since` onwards that affected the node or the
     /// wallet, oldest first.
-    pub(crate) fn of_losses(&mut self, node: &Node, status: &StatusView, since: UnixMillis) -> Vec<Notice> {
+    pub(crate) fn unreported_reorganisations(
+        &mut self,
+        node: &Node,
+        status: &StatusView,
+        since: UnixMillis,
+    ) -> Vec<Notice> {
         let identity = |reorg: &ReorganisationView| (reorg.time, reorg.first_block);
         let mut notices = Vec::new();
         for dropped in status.reorganisations.iter().take(STATUS_LIMIT).rev() {
@@ -138,7 +143,8 @@ pub(crate) fn insert_data_directory(status: &mut StatusView, folder: &Path) {
 /// Calls [`insert_data_directory`] if `node` is the one that `synod init` or `synod join` has set up on this machine.
 pub(crate) fn insert_local_data_directory(status: &mut StatusView, node: &Node) {
     if status.concerns.iter().any(|concern| concern.code == codes::CHAIN_TIME)
-        && let Some(folder) = LocalNode::of(status.genesis_hash).and_then(|local| local.folder_at(node.url()))
+        && let Some(folder) =
+            LocalNode::of(status.genesis_hash).and_then(|local| local.data_directory_if_serving(node.url()))
     {
         insert_data_directory(status, &folder);
     }
@@ -156,7 +162,7 @@ pub(crate) fn settlement_warnings(status: &StatusView) -> Vec<String> {
             "this node has no peer that confirms its newest blocks, so even settled blocks may be dropped";
         warnings.push(warning.to_owned());
     } else if let Some(concern) = status.branch_warning() {
-        warnings.push(format!("the node reports: {}", shown(&concern.sentence)));
+        warnings.push(format!("the node reports: {}", escape_line(&concern.sentence)));
     }
     warnings.extend(low_work_warning(status));
     warnings
@@ -165,18 +171,18 @@ pub(crate) fn settlement_warnings(status: &StatusView) -> Vec<String> {
 /// Returns the node's warning that its deep blocks have little work on top, if there is one.
 pub(crate) fn low_work_warning(status: &StatusView) -> Option<String> {
     let concern = status.concerns.iter().find(|concern| concern.code == LOW_WORK)?;
-    Some(format!("the node reports: {}", shown(&concern.sentence)))
+    Some(format!("the node reports: {}", escape_line(&concern.sentence)))
 }
 
 /// Warns about chain reorganisations that affected this wallet's payments or the queried node, unless an
 /// earlier wallet command has already reported them.
-pub(crate) fn warn_of_new_losses(node: &Node, status: &StatusView, home: &Home) {
+pub(crate) fn warn_of_new_reorganisations(node: &Node, status: &StatusView, home: &Home) {
     let path = home.wallet().join(REPORTED_FILE);
     // If the file cannot be read or written, the only consequence is a repeated warning.
     let mut reported: BTreeSet<_> =
         synod_files::read::read_json(&path, REPORTED_FILE_BYTES).unwrap_or_default();
     let mut notices = Notices { known: reported.clone(), ..Notices::default() };
-    for notice in notices.of_losses(node, status, UnixMillis(0)) {
+    for notice in notices.unreported_reorganisations(node, status, UnixMillis(0)) {
         if let Notice::Reorganisation { message, payments, .. } = notice {
             node.warn(message);
             for payment in payments {
@@ -197,14 +203,14 @@ impl fmt::Display for Notice {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Isolated { message, hint } | Self::Warning { message, hint, .. } => {
-                write!(formatter, "! {}\n  {}", shown(message), shown(&with_node_flags(hint)))
+                write!(formatter, "! {}\n  {}", escape_line(message), escape_line(&with_node_flags(hint)))
             }
             Self::PortMapping { message, .. } => formatter.write_str(message),
             Self::Reconnected { message, .. } | Self::WarningEnded { message, .. } => {
-                formatter.write_str(&shown(message))
+                formatter.write_str(&escape_line(message))
             }
             Self::Reorganisation { message, payments, .. } => {
-                write!(formatter, "! {}", shown(message))?;
+                write!(formatter, "! {}", escape_line(message))?;
                 payments.iter().try_for_each(|payment| write!(formatter, "\n  {payment}"))
             }
         }

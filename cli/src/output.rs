@@ -11,8 +11,8 @@ use std::os::fd::AsFd;
 use serde::Serialize;
 use synod_api::codes;
 use synod_client::observer::{self, Observer};
-use synod_files::escape::{shown_json, shown_lines};
-pub(crate) use synod_wallet::text::{briefly, count, in_quotes, shell_word, shown};
+use synod_files::escape::{escape_json, escape_multiline};
+pub(crate) use synod_wallet::text::{count, escape_and_quote, escape_and_truncate, escape_line, shell_quote};
 
 use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
@@ -55,7 +55,7 @@ impl Output {
     /// Prints a result, as JSON with `--json` and as text otherwise.
     pub(crate) fn result<T: Serialize + Display>(&self, result: &T) {
         if !self.is_muted {
-            write_out(&mut io::stdout().lock(), &self.render(result));
+            write_line_or_exit(&mut io::stdout().lock(), &self.render(result));
         }
     }
 
@@ -64,7 +64,7 @@ impl Output {
     ///
     /// # Errors
     /// Fails on any other write error.
-    pub(crate) fn result_and_stay<T: Serialize + Display>(&self, result: &T) -> Outcome<()> {
+    pub(crate) fn result_ignoring_closed_pipe<T: Serialize + Display>(&self, result: &T) -> Outcome<()> {
         if self.is_muted {
             return Ok(());
         }
@@ -80,24 +80,24 @@ impl Output {
         if self.json {
             json_line(result)
         } else {
-            wrap_for_terminal(&shown_lines(&result.to_string()), io::stdout())
+            wrap_for_terminal(&escape_multiline(&result.to_string()), io::stdout())
         }
     }
 
     /// Prints one object of a JSON stream on its own line.
-    pub(crate) fn line<T: Serialize>(&self, object: &T) {
-        write_out(&mut io::stdout().lock(), &json_line(object));
+    pub(crate) fn print_json_line<T: Serialize>(&self, object: &T) {
+        write_line_or_exit(&mut io::stdout().lock(), &json_line(object));
     }
 
     /// Prints text to stdout verbatim, for results such as a script or a document.
     pub(crate) fn text(&self, text: &str) {
-        write_out(&mut io::stdout().lock(), text);
+        write_line_or_exit(&mut io::stdout().lock(), text);
     }
 
     /// Prints a note to stderr, unless `--json` was given.
     pub(crate) fn note(&self, note: impl Display) {
         if !self.json {
-            write_stderr_line(&wrap_for_terminal(&shown_lines(&note.to_string()), io::stderr()));
+            write_stderr_line(&wrap_for_terminal(&escape_multiline(&note.to_string()), io::stderr()));
         }
     }
 
@@ -114,7 +114,7 @@ impl Output {
         if self.json {
             let mut object = failure.to_json();
             object["error"]["hint"] = hint.into();
-            return write_stderr_line(&shown_json(&object.to_string()));
+            return write_stderr_line(&escape_json(&object.to_string()));
         }
         self.print_labelled("error:", "1;31", &failure.to_string());
         if let Some(hint) = &hint {
@@ -125,7 +125,7 @@ impl Output {
     /// Prints a line to stderr that begins with a coloured label, such as `error:`.
     fn print_labelled(&self, mark: &str, style: &str, text: &str) {
         // The colour codes take no columns, so they are added last.
-        let line = wrap_for_terminal(&format!("{mark} {}", shown_lines(text)), io::stderr());
+        let line = wrap_for_terminal(&format!("{mark} {}", escape_multiline(text)), io::stderr());
         write_stderr_line(&line.replacen(mark, &self.paint(mark, style), 1));
     }
 
@@ -157,16 +157,16 @@ impl Observer for Output {
 /// extra lines.
 macro_rules! row {
     ($formatter:expr, $($text:tt)*) => {
-        writeln!($formatter, "{}", $crate::output::shown(&format!($($text)*)))
+        writeln!($formatter, "{}", $crate::output::escape_line(&format!($($text)*)))
     };
 }
 pub(crate) use row;
 
 /// Formats a name for use in a list. The name is quoted if it contains spaces or punctuation that could make
 /// it look like two names.
-pub(crate) fn quoted(name: &str) -> String {
+pub(crate) fn quote_if_ambiguous(name: &str) -> String {
     let is_one_word = name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
-    if is_one_word { name.to_owned() } else { in_quotes(name) }
+    if is_one_word { name.to_owned() } else { escape_and_quote(name) }
 }
 
 /// Returns true unless the environment turns colours off.
@@ -187,12 +187,12 @@ pub(crate) fn wrap_for_terminal(text: &str, stream: impl AsFd) -> String {
 }
 
 fn json_line(object: &impl Serialize) -> String {
-    shown_json(&serde_json::to_string(object).expect("what we print always serializes")).into_owned()
+    escape_json(&serde_json::to_string(object).expect("what we print always serializes")).into_owned()
 }
 
 /// Writes a result with a final newline. If the pipe is closed, as with `| head`, the process exits
 /// successfully. Any other write error, such as a full disk, is reported with exit code 1.
-fn write_out(to: &mut impl Write, text: &str) {
+fn write_line_or_exit(to: &mut impl Write, text: &str) {
     match write_line(to, text) {
         Ok(()) => {}
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
@@ -221,8 +221,8 @@ mod tests {
     #[test]
     fn names_are_truncated_and_quoted_so_they_cannot_forge_a_line_or_a_second_name() {
         let forged = format!("Box{}amount   0 SYN", " ".repeat(60));
-        assert_eq!(briefly(&forged), format!("Box{}…", " ".repeat(47)));
-        assert_eq!(briefly("Box"), "Box");
+        assert_eq!(escape_and_truncate(&forged), format!("Box{}…", " ".repeat(47)));
+        assert_eq!(escape_and_truncate("Box"), "Box");
         for (name, expected) in [
             ("node-1.paris", "node-1.paris"),
             ("Zürich", "Zürich"),
@@ -230,7 +230,7 @@ mod tests {
             ("a, remove b", "\"a, remove b\""),
             ("a\" \u{202e}", "\"a\\\" \\u{202e}\""),
         ] {
-            assert_eq!(quoted(name), expected);
+            assert_eq!(quote_if_ambiguous(name), expected);
         }
     }
 }

@@ -17,7 +17,7 @@ use synod_api::codes;
 use synod_node::identity::NODE_KEY_FILE;
 
 use crate::failure::{Failure, Outcome};
-use crate::output::shell_word;
+use crate::output::shell_quote;
 
 const ROOT: u32 = 0;
 /// The files and subdirectories of a data directory that must belong to the Unix user who runs the node,
@@ -54,7 +54,7 @@ const DEPTH_LIMIT: usize = 8;
 /// # Errors
 /// Returns any error from `write`. A user who is neither root nor the node's user is rejected before `write`
 /// runs.
-pub(crate) fn keeping_owner<T>(folder: &Path, write: impl FnOnce() -> Outcome<T>) -> Outcome<T> {
+pub(crate) fn write_and_restore_owner<T>(folder: &Path, write: impl FnOnce() -> Outcome<T>) -> Outcome<T> {
     let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
     let user = rustix::process::geteuid().as_raw();
     let key = folder.join(NODE_KEY_FILE).metadata().ok();
@@ -71,12 +71,12 @@ pub(crate) fn keeping_owner<T>(folder: &Path, write: impl FnOnce() -> Outcome<T>
     }
 
     let directory = File::open(folder).map_err(|error| Failure::file(folder, &error))?;
-    let before = owned_by_root(&directory).map_err(|error| Failure::file(folder, &error))?;
+    let before = entries_owned_by_root(&directory).map_err(|error| Failure::file(folder, &error))?;
     let outcome = catch_unwind(AssertUnwindSafe(write));
     let given = chown_new_entries(&directory, &before, &owner);
     let value = outcome.unwrap_or_else(|panic| resume_unwind(panic))?;
     given.map_err(|error| {
-        let command = format!("chown -R {}:{} {}", owner.uid(), owner.gid(), shell_word(folder.display()));
+        let command = format!("chown -R {}:{} {}", owner.uid(), owner.gid(), shell_quote(folder.display()));
         Failure::file(folder, &error)
             .hint(format!("the node cannot open the new files until you run `{command}`"))
     })?;
@@ -110,7 +110,7 @@ fn other_owner_failure(folder: &Path, owner: &Metadata) -> Failure {
 /// Makes the Unix user who runs the node the owner of the data directory's new entries, and of those listed
 /// in `NODES_OWN`. Other entries that root already owned, such as a password file, stay with root.
 fn chown_new_entries(directory: &File, before: &BTreeSet<CString>, owner: &Metadata) -> io::Result<()> {
-    let after = owned_by_root(directory)?;
+    let after = entries_owned_by_root(directory)?;
     for name in names_in(directory)? {
         let is_new = after.contains(&name) && !before.contains(&name);
         let text = name.to_string_lossy();
@@ -162,7 +162,7 @@ fn open_entry(parent: &File, name: &CStr) -> io::Result<Option<File>> {
     }
 }
 
-fn owned_by_root(directory: &File) -> io::Result<BTreeSet<CString>> {
+fn entries_owned_by_root(directory: &File) -> io::Result<BTreeSet<CString>> {
     let mut names = names_in(directory)?;
     names.retain(|name| {
         statat(directory, name, AtFlags::SYMLINK_NOFOLLOW).is_ok_and(|entry| entry.st_uid == ROOT)
@@ -201,7 +201,7 @@ mod tests {
     fn the_files_of_a_failed_command_belong_to_the_nodes_user() {
         let Some(folder) = directory_of_service() else { return };
         let note = folder.path().join("votes/seat.json");
-        let failed: Outcome<()> = keeping_owner(folder.path(), || {
+        let failed: Outcome<()> = write_and_restore_owner(folder.path(), || {
             fs::create_dir(note.parent().unwrap()).unwrap();
             fs::write(&note, "").unwrap();
             Err(Failure::failed("file", "the disk is full"))
@@ -216,7 +216,7 @@ mod tests {
         let Some((folder, disk)) = directory_of_service().zip(directory_of_service()) else { return };
         symlink(disk.path(), folder.path().join("blocks")).unwrap();
         let marker = folder.path().join("blocks/marker");
-        keeping_owner(folder.path(), || {
+        write_and_restore_owner(folder.path(), || {
             fs::write(&marker, "").map_err(|error| Failure::file(&marker, &error))
         })
         .unwrap();
@@ -232,7 +232,7 @@ mod tests {
         }
         symlink(&secrets[0], folder.path().join("votes")).unwrap();
         fs::hard_link(&secrets[1], folder.path().join("lock")).unwrap();
-        keeping_owner(folder.path(), || Ok(())).unwrap();
+        write_and_restore_owner(folder.path(), || Ok(())).unwrap();
         assert_eq!(secrets.map(|secret| secret.metadata().unwrap().uid()), [ROOT, ROOT]);
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use synod_wallet::text::shown;
+use synod_wallet::text::escape_line;
 
 /// A running spinner; it disappears when dropped.
 #[derive(Debug)]
@@ -15,7 +15,7 @@ impl Progress {
         bar.set_draw_target(if live { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() });
         let template = if color { "{spinner:.cyan} {msg}" } else { "{spinner} {msg}" };
         bar.set_style(ProgressStyle::with_template(template).expect("the template is constant"));
-        bar.set_message(shown(&message).into_owned());
+        bar.set_message(escape_line(&message).into_owned());
         if live {
             bar.enable_steady_tick(Duration::from_millis(100));
         }
@@ -23,19 +23,19 @@ impl Progress {
     }
 
     /// Replaces the message beside the spinner.
-    pub(crate) fn say(&self, message: impl Into<String>) {
-        self.0.set_message(shown(&message.into()).into_owned());
+    pub(crate) fn set_message(&self, message: impl Into<String>) {
+        self.0.set_message(escape_line(&message.into()).into_owned());
     }
 
     /// Hides the spinner while `write` prints.
-    pub(crate) fn aside(&self, write: impl FnOnce()) {
+    pub(crate) fn suspend(&self, write: impl FnOnce()) {
         self.0.suspend(write);
     }
 }
 
 impl synod_client::observer::Progress for Progress {
     fn say(&self, message: &str) {
-        Self::say(self, message);
+        Self::set_message(self, message);
     }
 
     fn is_visible(&self) -> bool {

@@ -11,7 +11,7 @@ use synod_node::port_mapping::PUBLISHED_PORT_FILE;
 use synod_types::Height;
 
 use crate::client::Node;
-use crate::output::shown;
+use crate::output::escape_line;
 
 /// The CLI warns if a node is more than this many blocks behind all its peers and is not syncing.
 const BEHIND: u64 = 100;
@@ -63,7 +63,7 @@ pub(crate) fn nat_advice(nat: &NatView) -> Option<String> {
             "this node is behind a router; start it with --map-port to open the port automatically".to_owned()
         }
         NatView::Mapped { address, protocol } => {
-            format!("the router forwards {address} to this node ({})", shown(protocol))
+            format!("the router forwards {address} to this node ({})", escape_line(protocol))
         }
         NatView::NoPublicAddress { outer: Some(outer) } => {
             format!(
@@ -77,7 +77,7 @@ pub(crate) fn nat_advice(nat: &NatView) -> Option<String> {
         }
         NatView::Failed { reason } => format!(
             "the port could not be mapped ({}); enable UPnP or NAT-PMP on the router, or forward the port by hand",
-            shown(reason)
+            escape_line(reason)
         ),
         _ => return None,
     })

@@ -9,7 +9,7 @@ use synod_types::rules::{NodeId, Settings};
 use synod_types::{Address, Genesis, U256};
 
 use crate::failure::{Failure, Outcome};
-use crate::output::{shell_word, shown};
+use crate::output::{escape_line, shell_quote};
 
 /// The gas needed by the largest transaction that changes the committee or the chain rules.
 const CHANGE_GAS: u64 = 1_000_000;
@@ -28,14 +28,14 @@ pub(crate) struct Review {
 }
 
 /// Returns the minimum fee, in wei, of the largest transaction that changes the committee or the chain rules.
-pub(crate) fn cost_of_change(settings: &Settings) -> U256 {
+pub(crate) fn fee_for_largest_change(settings: &Settings) -> U256 {
     U256::from(CHANGE_GAS) * U256::from(settings.least_base_fee())
 }
 
 /// Returns the balance that an account needs to send the largest transaction that changes the committee. This
 /// is twice the minimum fee, because the wallet offers twice the base fee.
-fn balance_for_change(settings: &Settings) -> U256 {
-    cost_of_change(settings) * U256::from(2)
+fn balance_for_largest_change(settings: &Settings) -> U256 {
+    fee_for_largest_change(settings) * U256::from(2)
 }
 
 /// Returns the genesis accounts that have a balance and are not contracts.
@@ -63,7 +63,7 @@ pub(crate) fn check_native_payer(
     kinds: &BTreeMap<Address, AccountKind>,
 ) -> Outcome<Option<String>> {
     const REMEDY: &str = "fund an account of `synod wallet new NAME` with --alloc NAME=AMOUNT";
-    let needed = balance_for_change(&Settings::of(genesis));
+    let needed = balance_for_largest_change(&Settings::of(genesis));
     if genesis.ethereum_transactions || needed.is_zero() {
         return Ok(None);
     }
@@ -102,7 +102,7 @@ impl Review {
     /// change, or that a removed validator keeps access to the network. `for_money` is the advice to append
     /// to the first warning.
     pub(crate) fn warnings(&self, for_money: &str) -> Vec<String> {
-        let needed = balance_for_change(&self.settings);
+        let needed = balance_for_largest_change(&self.settings);
         let poor = (self.most_money < needed).then(|| {
             format!(
                 "no account has the {} SYN that the fee of a change may need, so perhaps nobody can ever mint, or change \
@@ -122,8 +122,8 @@ impl Review {
             Some(format!(
                 "the node of {} is still listed, so it reads this closed network without a member's key; to end that, \
                  afterwards: synod validator deny node {}",
-                shown(member),
-                shell_word(listed)
+                escape_line(member),
+                shell_quote(listed)
             ))
         })
     }

@@ -6,7 +6,7 @@ use synod_types::rules::{NodeId, Setting, Who, is_node_name};
 use synod_types::{ForkName, U256};
 
 use crate::duration;
-use crate::output::in_quotes;
+use crate::output::escape_and_quote;
 use crate::wallet::fees::parse_fee;
 
 /// The help text that lists the chain rules which `synod validator set` can change.
@@ -62,7 +62,11 @@ pub(crate) fn parse_setting_value(key: &str, value: &str) -> Result<Setting, Str
         "ordering" => return Err("`synod validator order` changes the ordering".to_owned()),
         _ => {
             let keys: Vec<&str> = RULES.lines().filter_map(|line| line.trim().split('=').next()).collect();
-            return Err(format!("there is no rule {}; the rules are {}", in_quotes(key), keys.join(", ")));
+            return Err(format!(
+                "there is no rule {}; the rules are {}",
+                escape_and_quote(key),
+                keys.join(", ")
+            ));
         }
     };
     setting.check().map(|()| setting).map_err(|error| error.to_string())

@@ -9,7 +9,7 @@ use synod_testnet::error::TestnetError;
 use crate::failure::{Exit, Failure};
 
 /// Converts a test network error into a CLI failure with a stable code and, where possible, a hint.
-pub(crate) fn failure(error: TestnetError) -> Failure {
+pub(crate) fn to_failure(error: TestnetError) -> Failure {
     let message = error.to_string();
     match error {
         TestnetError::NodeCount { .. } => Failure::usage(codes::NODE_COUNT, message),
@@ -25,7 +25,7 @@ pub(crate) fn failure(error: TestnetError) -> Failure {
         TestnetError::Paused { .. } => Failure::failed(codes::PAUSED, message),
         TestnetError::TooFar(_) => Failure::usage(codes::TOO_FAR, message),
         TestnetError::Rpc { .. } => Failure::new(Exit::Unreachable, codes::UNREACHABLE, message),
-        TestnetError::Died { ref log, .. } if has_taken_port(log) => {
+        TestnetError::Died { ref log, .. } if failed_to_bind_port(log) => {
             Failure::failed(codes::NODE_DIED, message)
                 .hint("if another program uses the port, `synod testnet up` chooses a free one")
         }
@@ -57,8 +57,8 @@ pub(crate) fn reset_hint(flags: &str) -> String {
 }
 
 /// Returns true if the stopped node that wrote `log`, in the folder `logs` of its data directory, cannot bind a port.
-fn has_taken_port(log: &Path) -> bool {
+fn failed_to_bind_port(log: &Path) -> bool {
     let Some(logs) = log.parent() else { return false };
-    Config::read_with(&logs.with_file_name("node.toml"), |_| None)
+    Config::read_with_env(&logs.with_file_name("node.toml"), |_| None)
         .is_ok_and(|config| config.check_addresses().is_err())
 }

@@ -21,10 +21,10 @@ use crate::wallet::terminal::DiscardInputGuard;
 /// Returns the exit code if the process should exit without running a command.
 pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
     let command = T::command();
-    let parsed = read(&command, std::env::args_os().collect()).and_then(|matches| {
+    let parsed = parse_joining_units(&command, std::env::args_os().collect()).and_then(|matches| {
         let output = Output::new(matches.get_flag("json"));
         amount::decimal_point_warnings(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
-        crate::node_flags::remember(&matches);
+        crate::node_flags::save_from_matches(&matches);
         T::from_arg_matches(&matches)
     });
     parsed.map_err(|error| {
@@ -75,14 +75,14 @@ fn print_usage_error(error: &clap::Error) {
 
 /// Prints the help text that the command line requests, by parsing the line again with the layout applied.
 fn print_help(command: Command) {
-    let arranged = help::arrange(command, help::width());
-    if let Err(text) = read(&arranged, std::env::args_os().collect()) {
+    let arranged = help::apply_layout(command, help::width());
+    if let Err(text) = parse_joining_units(&arranged, std::env::args_os().collect()) {
         help::print(&text);
     }
 }
 
 /// Parses a command line, accepting an amount's unit as a separate argument, as in `1 SYN`.
-fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Error> {
+fn parse_joining_units(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Error> {
     let words: Option<Vec<String>> = line.iter().map(|word| word.to_str().map(str::to_owned)).collect();
     let Some(words) = words else { return command.clone().try_get_matches_from(line) };
     let attempt = |words: Vec<String>| command.clone().try_get_matches_from(words);
@@ -95,13 +95,12 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
         matches => return matches,
     };
     match error.kind() {
-        ErrorKind::UnknownArgument => {
-            attempt(amount::join_any_units(&words)).map_err(|error| tips::for_flag(error, command, &words))
-        }
-        ErrorKind::InvalidSubcommand => Err(tips::for_command(error, command, &words)),
+        ErrorKind::UnknownArgument => attempt(amount::join_any_units(&words))
+            .map_err(|error| tips::add_unknown_flag_tip(error, command, &words)),
+        ErrorKind::InvalidSubcommand => Err(tips::add_unknown_subcommand_tip(error, command, &words)),
         ErrorKind::MissingRequiredArgument => {
             let relaxed = with_optional_function_name(command).try_get_matches_from(&words);
-            relaxed.map_err(|_| tips::for_missing_argument(error, &words))
+            relaxed.map_err(|_| tips::add_missing_argument_tip(error, &words))
         }
         _ => Err(error),
     }
@@ -142,7 +141,7 @@ mod tests {
     use crate::Synod;
 
     fn read(line: &str) -> Result<ArgMatches, clap::Error> {
-        super::read(&Synod::command(), line.split(' ').map(OsString::from).collect())
+        super::parse_joining_units(&Synod::command(), line.split(' ').map(OsString::from).collect())
     }
 
     #[test]

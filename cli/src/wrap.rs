@@ -21,7 +21,7 @@ pub(crate) fn terminal_columns(stream: impl AsFd) -> Option<usize> {
 
 /// Splits `text` at each space that is not between two of the same character in `quotes`. Consecutive spaces
 /// give empty words, so joining the words restores the text.
-pub(crate) fn words<'a>(text: &'a str, quotes: &str) -> Vec<&'a str> {
+pub(crate) fn split_unquoted_spaces<'a>(text: &'a str, quotes: &str) -> Vec<&'a str> {
     let mut words = Vec::new();
     let mut start = 0;
     let mut open_quote: Option<char> = None;
@@ -85,7 +85,7 @@ fn break_line(line: &str, columns: usize) -> String {
         // A full line is at column `columns`, and one that the terminal has wrapped is beyond it.
         let used = if column > columns + 1 { (column - 1) % columns + 1 } else { column };
         let is_cut = length > 0 && used + length > columns;
-        let may_move = !result.trim().is_empty() && (!is_table_row || is_copied(piece));
+        let may_move = !result.trim().is_empty() && (!is_table_row || is_command_hash_or_address(piece));
         if is_cut && may_move && margin + length <= columns {
             column = indentation.min(columns - length);
             result.truncate(result.trim_end().len());
@@ -100,7 +100,7 @@ fn break_line(line: &str, columns: usize) -> String {
 
 /// Splits a line at the spaces where it may be broken. Returns `None` if the whole line may be a command.
 fn unbreakable_pieces(line: &str) -> Option<Vec<String>> {
-    let mut words = words(line, "`");
+    let mut words = split_unquoted_spaces(line, "`");
     // A command without backticks runs to the end of the line. A line break within it would run only a part of
     // the pasted command, so the command moves as a whole, and only if a colon marks its beginning.
     let first_word = words.iter().position(|word| !word.is_empty())?;
@@ -143,7 +143,7 @@ fn hanging_indentation(line: &str) -> usize {
 }
 
 /// Returns true for a command, a hash or an address, which users copy.
-fn is_copied(piece: &str) -> bool {
+fn is_command_hash_or_address(piece: &str) -> bool {
     let mut digit_runs = piece.split(|letter: char| !letter.is_ascii_hexdigit());
     piece.contains("synod ") || digit_runs.any(|digits| digits.len() >= ADDRESS_DIGITS)
 }

@@ -122,7 +122,7 @@ impl Movements {
 
 impl Executed {
     /// Calls `each` with every account history entry of the block, once for each account involved.
-    pub(crate) fn movements(&self, each: &mut dyn FnMut(&Address, &Movement)) {
+    pub(crate) fn for_each_movement(&self, each: &mut dyn FnMut(&Address, &Movement)) {
         let mut add_for_accounts = |accounts: [Option<Address>; 2], movement: Movement| {
             let second = if accounts[0] == accounts[1] { None } else { accounts[1] };
             [accounts[0], second].iter().flatten().for_each(|account| each(account, &movement));

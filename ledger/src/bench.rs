@@ -283,9 +283,9 @@ const FILL: u64 = 1_000;
 
 impl BenchAccounts {
     fn new(accounts: u64) -> Self {
-        let addresses = (0..accounts).map(|number| address_of(&public(number))).collect();
+        let addresses = (0..accounts).map(|number| address_of(&dummy_public_key(number))).collect();
         let mut genesis = genesis();
-        genesis.alloc = [(address_of(&public(u64::MAX)), U256::from(1_000_000_000 * SYN))].into();
+        genesis.alloc = [(address_of(&dummy_public_key(u64::MAX)), U256::from(1_000_000_000 * SYN))].into();
         genesis.fees.target_gas_per_second = 1_000_000_000_000;
         genesis.limits.block_gas = Gas(1_000_000_000);
         let rules = Rules::from(&genesis);
@@ -348,7 +348,7 @@ impl BenchAccounts {
         transactions: Vec<VerifiedTransaction>,
     ) -> synod_types::Block {
         let time = UnixMillis(ledger.head().time().0 + 1_000);
-        let miner = address_of(&public(u64::MAX - 1));
+        let miner = address_of(&dummy_public_key(u64::MAX - 1));
         let count = transactions.len();
         let built = ledger.build(Proposal { time, proposer: miner, fee_recipient: miner, transactions }, 0);
         assert_eq!(built.block.transactions.len(), count, "{:?}", built.left_out.first());
@@ -356,7 +356,7 @@ impl BenchAccounts {
     }
 
     fn payment(&self, from: u64, nonce: u64, to: Address, wei: u128) -> VerifiedTransaction {
-        self.with_dummy_signature(unsigned(&self.rules, public(from), nonce, to, wei))
+        self.with_dummy_signature(unsigned(&self.rules, dummy_public_key(from), nonce, to, wei))
     }
 
     /// Gives a transaction a dummy signature and marks it as verified, as if it came from the mempool.
@@ -434,7 +434,7 @@ impl DiskFile for MaybeSyncedFile {
     }
 }
 
-fn public(number: u64) -> PublicKey {
+fn dummy_public_key(number: u64) -> PublicKey {
     PublicKey(sha256(&[b"crowd", &number.to_be_bytes()]).0)
 }
 

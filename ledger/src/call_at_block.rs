@@ -164,14 +164,15 @@ impl<H: BlockHistory> Reader<H> {
         bounds: &Bounds<'_>,
         run: impl FnOnce(&dyn Host, &synod_vm::Block, &mut Limited<'_, T>) -> Result<A, Refusal>,
     ) -> Result<(At<A>, T), CallError> {
-        let (block, below) = self.block_and_below(at)?;
+        let (block, below) = self.block_with_ancestor_hashes(at)?;
         let rules = self.rules_after(&block);
         let changes = DiffBuilder::new(&block.view);
         let host = BlockHost::new(&changes, &below).with(rules.permissions);
         let mut tracer = Limited::new(tracer, bounds.memory_bytes, bounds.is_time_up);
-        let answer = query.with_applied(&host, &environment_of(&rules, &block), |host, block| {
-            run(host, block, &mut tracer)
-        })?;
+        let answer =
+            query.with_overrides_applied(&host, &environment_of(&rules, &block), |host, block| {
+                run(host, block, &mut tracer)
+            })?;
         if tracer.was_stopped() {
             return Err(CallError::Stopped);
         }
@@ -192,7 +193,7 @@ impl<H: BlockHistory> Reader<H> {
         let body = self.block_at(height).map_err(|error| CallError::History(error.to_string()))?;
         let body = body.ok_or(CallError::Moved)?;
         let below_height = Height(height.0.checked_sub(1).ok_or(CallError::Moved)?);
-        let (parent, below) = self.block_and_below(below_height)?;
+        let (parent, below) = self.block_with_ancestor_hashes(below_height)?;
         if body.header.parent != parent.hash {
             return Err(CallError::Moved);
         }
@@ -236,7 +237,7 @@ impl<H: BlockHistory> Reader<H> {
         let Some(below_height) = body.height().0.checked_sub(1) else {
             return Ok(());
         };
-        let (parent, below) = self.block_and_below(Height(below_height))?;
+        let (parent, below) = self.block_with_ancestor_hashes(Height(below_height))?;
         if body.header.parent != parent.hash {
             return Err(CallError::Moved);
         }
@@ -272,7 +273,7 @@ impl<H: BlockHistory> Reader<H> {
         at: Height,
         look: impl FnOnce(&dyn Host, &synod_vm::Block) -> A,
     ) -> Result<At<A>, CallError> {
-        let (block, below) = self.block_and_below(at)?;
+        let (block, below) = self.block_with_ancestor_hashes(at)?;
         let rules = self.rules_after(&block);
         let changes = DiffBuilder::new(&block.view);
         let answer =
@@ -286,7 +287,7 @@ impl<H: BlockHistory> Reader<H> {
         at: Height,
         address: &synod_types::Address,
     ) -> Result<At<Option<(B256, Bytes)>>, NoState> {
-        let (block, _) = self.block_and_below(at)?;
+        let (block, _) = self.block_with_ancestor_hashes(at)?;
         let code_hash = block.view.account(address).code_hash;
         let read = |hash: B256| block.view.code(&hash).map(|code| (hash, code)).ok_or(NoState::Code(at));
         let answer = code_hash.map(|hash| read(*hash)).transpose()?;
@@ -295,7 +296,7 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Returns the value of a contract's storage slot at block `at`.
     pub fn slot(&self, at: Height, address: &synod_types::Address, slot: &B256) -> Result<At<U256>, NoState> {
-        let (block, _) = self.block_and_below(at)?;
+        let (block, _) = self.block_with_ancestor_hashes(at)?;
         let answer = block.view.slot(address, slot);
         Ok(At { height: block.height(), block_hash: block.hash, answer })
     }
@@ -324,7 +325,7 @@ impl Ancestors for OnParent<'_> {
 
 impl<H: BlockHistory> Reader<H> {
     /// Returns the block at `height` with its state, and a source of its ancestors' hashes.
-    fn block_and_below(
+    fn block_with_ancestor_hashes(
         &self,
         height: Height,
     ) -> Result<(std::sync::Arc<Executed>, AncestorHashes<'_>), NoState> {

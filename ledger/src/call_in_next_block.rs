@@ -205,7 +205,7 @@ impl Run<'_> {
         tracer: T,
     ) -> Result<(Execution, T), CallError> {
         let mut tracer = Limited::new(tracer, self.bounds.memory_bytes, self.bounds.is_time_up);
-        let ran = query.with_applied(&draft.host(), draft.environment(), |host, block| {
+        let ran = query.with_overrides_applied(&draft.host(), draft.environment(), |host, block| {
             self.vm.call_traced(host, block, query.call, self.gas_left, &mut tracer)
         });
         let execution = ran.map_err(|refusal| self.refusal_to_error(query.call, refusal))?;
@@ -217,7 +217,7 @@ impl Run<'_> {
 
     fn estimate(&mut self, draft: &Draft<'_, View>, query: CallQuery<'_>) -> Result<Estimate, CallError> {
         let mut tracer = Limited::new(NoTracer, self.bounds.memory_bytes, self.bounds.is_time_up);
-        let found = query.with_applied(&draft.host(), draft.environment(), |host, block| {
+        let found = query.with_overrides_applied(&draft.host(), draft.environment(), |host, block| {
             self.vm.estimate_traced(host, block, query.call, self.gas_left, &mut tracer)
         });
         let estimate = found.map_err(|refusal| self.refusal_to_error(query.call, refusal))?;
@@ -241,19 +241,19 @@ impl Run<'_> {
             return Err(CallError::Stopped);
         }
         let ran_out = failure.is_some_and(|failure| failure.gas_used > self.gas_left / 2);
-        if ran_out && self.is_short_of_gas(call) { Err(CallError::Crowded) } else { Ok(()) }
+        if ran_out && self.has_reduced_gas_cap(call) { Err(CallError::Crowded) } else { Ok(()) }
     }
 
     fn refusal_to_error(&self, call: &Transaction, refusal: Refusal) -> CallError {
         match refusal {
-            Refusal::IntrinsicGasTooLow { .. } if self.is_short_of_gas(call) => CallError::Crowded,
+            Refusal::IntrinsicGasTooLow { .. } if self.has_reduced_gas_cap(call) => CallError::Crowded,
             refusal => refusal.into(),
         }
     }
 
     /// Returns true if `call` gets less gas than usual, because the sender's pending transactions ran first
     /// and used part of the request's gas cap.
-    fn is_short_of_gas(&self, call: &Transaction) -> bool {
+    fn has_reduced_gas_cap(&self, call: &Transaction) -> bool {
         self.gas_left < call.gas_limit.min(self.bounds.gas)
     }
 }

@@ -45,7 +45,7 @@ use crate::tree::SharedTree;
 use crate::trie::Change;
 use crate::verify::{AlreadyVerified, verify};
 use crate::vm_pool::VmPool;
-use crate::window::{follow, raise, weight_of_a_change};
+use crate::window::{push_and_take_blocks_to_index, switch_to_newest_checkpoint, weight_of_a_change};
 
 /// The single writer of the chain, which executes blocks, maintains the state, and stores the blocks in the
 /// log `H`.
@@ -296,7 +296,7 @@ impl<H: BlockHistory> Ledger<H> {
     /// Removes every block above `to`, and returns them.
     pub fn rewind(&mut self, to: &BlockHash) -> Result<Rewound, RewindError<H::Error>> {
         // A pruned node cannot tell an unknown block from a block that it has deleted.
-        let is_pruned = self.index.as_ref().is_some_and(|index| index.base() > Height(0));
+        let is_pruned = self.index.as_ref().is_some_and(|index| index.receipts_base() > Height(0));
         let unknown = if is_pruned { RewindError::BelowKept } else { RewindError::NotOnChain(*to) };
         let height = self.height_of(to).map_err(OpenError::History)?.ok_or(unknown)?;
         if !self.can_rewind_to(height)? {
@@ -312,7 +312,7 @@ impl<H: BlockHistory> Ledger<H> {
         if replayed {
             replayed_from = self.replay()?;
         } else {
-            self.drop_layers(height);
+            self.undo_recent_blocks(height);
         }
         Ok(Rewound { blocks, replayed, replayed_from })
     }
@@ -363,7 +363,7 @@ impl<H: BlockHistory> Ledger<H> {
         self.commit()?;
         // A preload would take processor time from the checkpoint.
         drop(self.workers);
-        let (window, weight) = self.recent.read().expect(UNPOISONED).above_floor();
+        let (window, weight) = self.recent.read().expect(UNPOISONED).undoable_blocks();
         if let Some(writer) = self.writer {
             writer.finish_with(window, weight);
         }
@@ -505,7 +505,11 @@ impl<H: BlockHistory> Ledger<H> {
         });
         let mut recent = self.recent.write().expect(UNPOISONED);
         let index = self.index.as_ref().zip(self.writer.as_mut());
-        let floors = raise(executed.clone(), &mut recent, index.as_ref().map(|(index, _)| &***index));
+        let floors = push_and_take_blocks_to_index(
+            executed.clone(),
+            &mut recent,
+            index.as_ref().map(|(index, _)| &***index),
+        );
         drop(recent);
         // The checkpoint writer may apply backpressure, so the lock is released first to avoid blocking
         // readers.
@@ -520,7 +524,7 @@ impl<H: BlockHistory> Ledger<H> {
     /// checkpoint.
     fn evict_if_caches_full(&mut self) {
         let (Some(index), recent) = (&self.index, self.recent.read().expect(UNPOISONED)) else { return };
-        let checkpoint = follow(index, &self.state, &recent);
+        let checkpoint = switch_to_newest_checkpoint(index, &self.state, &recent);
         self.tree.lock().advance(recent.head().height(), checkpoint);
         self.workers.start_if_needed(&self.tree, &self.options);
     }
@@ -558,7 +562,7 @@ impl<H: BlockHistory> Ledger<H> {
     }
 
     /// Undoes the blocks above height `to`, newest first, using their in-memory diffs.
-    fn drop_layers(&mut self, to: Height) {
+    fn undo_recent_blocks(&mut self, to: Height) {
         let mut recent = self.recent.write().expect(UNPOISONED);
         let mut dropped = Vec::new();
         while recent.head().height() > to {
@@ -645,8 +649,8 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Returns true if the unwritten blocks weigh as much as a restart ever has to replay.
     #[doc(hidden)]
-    pub fn has_longest_replay(&self) -> bool {
-        let Some(stored) = self.index.as_ref().map(|index| index.version()) else { return true };
+    pub fn has_reached_max_replay_cost(&self) -> bool {
+        let Some(stored) = self.index.as_ref().map(|index| index.checkpoint_state()) else { return true };
         let recent = self.recent.read().expect(UNPOISONED);
         let unwritten = recent.newest_first().take_while(|block| block.height() > stored.height());
         unwritten.map(|block| block.weight(weight_of_a_change(&stored))).sum::<usize>() >= REPLAY_WEIGHT

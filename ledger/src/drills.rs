@@ -20,16 +20,16 @@ use crate::{IndexFound, Ledger, MemoryHistory, Options, SimulatedIndex};
 
 /// Checks that state checkpoints are atomic (STO-2). Simulates a crash after each disk operation in turn, and
 /// returns true if no restart finds a partly written checkpoint.
-pub fn a_checkpoint_is_whole_or_not_there() -> bool {
+pub fn a_checkpoint_is_atomic_across_crashes() -> bool {
     let (mut ledger, _) = Ledger::open(genesis(), MemoryHistory::default(), Options::new([1; 32]))
         .expect("an empty ledger opens");
     let blocks = extend(&mut ledger, 8, 0);
-    (0..).map_while(|operations| outlives_a_crash(&blocks, operations)).all(|is_whole| is_whole)
+    (0..).map_while(|operations| accounts_survive_crash(&blocks, operations)).all(|is_whole| is_whole)
 }
 
 /// Simulates a crash after the given number of disk operations, and returns whether the stored accounts are
 /// intact. Returns `None` if all writes finished before the crash point.
-fn outlives_a_crash(blocks: &[Block], operations: u64) -> Option<bool> {
+fn accounts_survive_crash(blocks: &[Block], operations: u64) -> Option<bool> {
     let disk = SimDisk::new(0);
     let simulated = Some(SimulatedIndex(disk.clone()));
     disk.set_faults(Faults { power_off_after: Some(operations), ..Faults::default() });
@@ -52,7 +52,7 @@ fn outlives_a_crash(blocks: &[Block], operations: u64) -> Option<bool> {
 
 /// Returns true if an index built from a different branch than the block log is detected, and rolled back to
 /// the fork point (STO-4).
-pub fn an_index_of_another_branch_is_noticed() -> bool {
+pub fn an_index_of_another_branch_is_rolled_back() -> bool {
     let Ok(folder) = tempfile::tempdir() else { return false };
     let index = folder.path().join("index");
     let start = |log, index: Option<&Path>| {
@@ -78,7 +78,7 @@ pub fn an_index_of_another_branch_is_noticed() -> bool {
 }
 
 /// Returns true if the store rejects all operations after its first failure (STO-5).
-pub fn nothing_is_asked_of_a_failed_store() -> bool {
+pub fn a_failed_store_rejects_all_operations() -> bool {
     let stays_failed = || -> Result<bool, StoreError> {
         let Ok(folder) = tempfile::tempdir() else { return Ok(false) };
         let pages = SledPages::open(&folder.path().join("index"))?;
@@ -90,7 +90,7 @@ pub fn nothing_is_asked_of_a_failed_store() -> bool {
 }
 
 /// Returns true if a damaged log accepts only the original bytes as a repair (STO-1).
-pub fn a_log_takes_back_only_what_it_lost() -> bool {
+pub fn a_log_repair_accepts_only_the_original_bytes() -> bool {
     const LOST: u8 = 2;
     let disk = SimDisk::new(0);
     let options = LogOptions {
@@ -128,10 +128,10 @@ mod tests {
     #[test]
     fn each_drill_passes_normally_and_fails_with_its_mutant() {
         let drills: [(&str, Drill); 4] = [
-            ("sto-1-unchecked-repair", super::a_log_takes_back_only_what_it_lost),
-            ("sto-2-head-apart", super::a_checkpoint_is_whole_or_not_there),
-            ("sto-4-branch", super::an_index_of_another_branch_is_noticed),
-            ("sto-5-go-on", super::nothing_is_asked_of_a_failed_store),
+            ("sto-1-unchecked-repair", super::a_log_repair_accepts_only_the_original_bytes),
+            ("sto-2-head-apart", super::a_checkpoint_is_atomic_across_crashes),
+            ("sto-4-branch", super::an_index_of_another_branch_is_rolled_back),
+            ("sto-5-go-on", super::a_failed_store_rejects_all_operations),
         ];
         for (id, holds) in drills {
             assert!(holds(), "{id}: the rule does not hold");

@@ -210,14 +210,14 @@ impl<H: BlockHistory> Reader<H> {
             }
             let (block, receipts) = self.indexed_receipts(height)?;
             if let Some(next) =
-                page.take(each_matching(filter, height, block.hash(), block.time(), &receipts))
+                page.add_logs(each_matching(filter, height, block.hash(), block.time(), &receipts))
             {
                 return Ok(LogsPage { logs: page.logs, next: Some(next) });
             }
         }
         for block in kept {
             let found = each_matching(filter, block.height(), block.hash, block.time(), &block.receipts);
-            if let Some(next) = page.take(found) {
+            if let Some(next) = page.add_logs(found) {
                 return Ok(LogsPage { logs: page.logs, next: Some(next) });
             }
         }
@@ -287,7 +287,7 @@ struct Page {
 impl Page {
     /// Adds a block's matching events to the page. If the page fills up, returns the position of the first
     /// event that did not fit.
-    fn take(&mut self, found: impl Iterator<Item = FoundLog>) -> Option<LogPlace> {
+    fn add_logs(&mut self, found: impl Iterator<Item = FoundLog>) -> Option<LogPlace> {
         for log in found.filter(|log| log.place >= self.from) {
             if self.logs.len() == self.limit || self.bytes > PAGE_BYTES {
                 return Some(log.place);

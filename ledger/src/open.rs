@@ -37,11 +37,11 @@ impl<H: BlockHistory> Ledger<H> {
         let rules = Rules::from(&genesis);
         let beginning = Beginning::new(genesis);
         let source = Source { rules: &rules, beginning: &beginning, history: &history, options: &options };
-        let (index, replayed) = match options.home() {
+        let (index, replayed) = match options.index_location() {
             Some(home) => source.open_index(home).map(|(index, replayed)| (Some(index), replayed))?,
             None => (None, source.replay(None)?),
         };
-        index.iter().for_each(|index| index.arm(&options.on_index_failure));
+        index.iter().for_each(|index| index.set_failure_alarm(&options.on_index_failure));
         let Replayed { state, tree, recent, mut writer, from, found } = replayed;
         // A checkpoint holds the index's lock, for which the steps above would have waited.
         writer.iter_mut().for_each(Writer::resume);

@@ -88,15 +88,18 @@ impl Options {
         }
     }
 
-    pub(crate) fn home(&self) -> Option<&dyn Home> {
+    pub(crate) fn index_location(&self) -> Option<&dyn Home> {
         self.simulated.as_ref().map(|home| home as _).or(self.index.as_ref().map(|home| home as _))
     }
 
-    pub(crate) fn window(&self) -> Extent {
-        Extent { blocks: self.layers, weight: if self.home().is_some() { WINDOW_WEIGHT } else { usize::MAX } }
+    pub(crate) fn recent_block_limits(&self) -> Extent {
+        Extent {
+            blocks: self.layers,
+            weight: if self.index_location().is_some() { WINDOW_WEIGHT } else { usize::MAX },
+        }
     }
 
-    pub(crate) fn writer(&self, index: &Arc<Index>) -> Writer {
+    pub(crate) fn start_index_writer(&self, index: &Arc<Index>) -> Writer {
         let every = Extent { blocks: self.checkpoint_every, weight: CHECKPOINT_WEIGHT };
         Writer::start(index, every, self.simulated.is_none())
     }

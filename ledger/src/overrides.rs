@@ -70,7 +70,7 @@ impl<'a> From<&'a Transaction> for CallQuery<'a> {
 
 impl CallQuery<'_> {
     /// Calls `run` with `host` and `block`, after applying this request's overrides to them.
-    pub(crate) fn with_applied<T>(
+    pub(crate) fn with_overrides_applied<T>(
         &self,
         host: &dyn Host,
         block: &synod_vm::Block,
@@ -78,7 +78,7 @@ impl CallQuery<'_> {
     ) -> T {
         let Some(overrides) = self.overrides else { return run(host, block) };
         let mut state = Overridden::new(host);
-        state.set(&overrides.accounts);
+        state.apply_account_overrides(&overrides.accounts);
         run(&state, &overrides.block.apply_to(block))
     }
 }
@@ -121,7 +121,7 @@ impl<'a> Overridden<'a> {
     }
 
     /// Applies account overrides to the overlay.
-    pub(crate) fn set(&mut self, accounts: &BTreeMap<Address, AccountOverride>) {
+    pub(crate) fn apply_account_overrides(&mut self, accounts: &BTreeMap<Address, AccountOverride>) {
         for (address, other) in accounts {
             let mut account = self.account(address).unwrap_or_default();
             account.balance = other.balance.unwrap_or(account.balance);

@@ -156,7 +156,7 @@ impl<H: BlockHistory> Reader<H> {
                 NoState::Pruned { asked, oldest, head }
             });
         };
-        match index.earlier(height, lowest.height()) {
+        match index.historical_state_reader(height, lowest.height()) {
             Ok(Some(earlier)) => Ok(lowest.view.with_historical_values(earlier)),
             Ok(None) => {
                 Err(NoState::Unreadable { asked, reason: "the chain has changed; try again".to_owned() })
@@ -184,7 +184,10 @@ impl<H: BlockHistory> Reader<H> {
         } else {
             self.block_at(height).map_err(|error| unreadable(error.to_string()))?
         };
-        Ok(Arc::new(Executed::loaded(block.ok_or_else(|| unreadable("its block is gone".to_owned()))?, view)))
+        Ok(Arc::new(Executed::from_stored_state(
+            block.ok_or_else(|| unreadable("its block is gone".to_owned()))?,
+            view,
+        )))
     }
 
     /// Returns the lowest height whose state is available.
@@ -202,7 +205,7 @@ impl<H: BlockHistory> Reader<H> {
     /// Returns the height of the last block whose state has been written to the on-disk index. A restart
     /// replays the blocks above this height.
     pub fn checkpoint(&self) -> Height {
-        self.index.as_ref().map_or_else(|| self.log_base(), |index| index.version().height())
+        self.index.as_ref().map_or_else(|| self.log_base(), |index| index.checkpoint_state().height())
     }
 
     /// Schedules the pruning of receipts and account histories below height `receipts`, and of historical
@@ -211,7 +214,7 @@ impl<H: BlockHistory> Reader<H> {
     /// Pruning runs in the background, and never passes the last checkpoint. [`Self::base`] and
     /// [`Self::state_base`] show its progress.
     pub fn forget_below(&self, receipts: Height, state: Height) {
-        self.index.iter().for_each(|index| index.forget_below(receipts, state));
+        self.index.iter().for_each(|index| index.set_prune_heights(receipts, state));
     }
 
     /// Runs all pending pruning and merging of the index tables on the calling thread.
@@ -226,27 +229,27 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Returns the free disk space, in bytes, that a postponed table compaction is waiting for.
     #[doc(hidden)]
-    pub fn wanted_room(&self) -> Option<u64> {
-        self.index()?.wanted_room()
+    pub fn space_needed_for_compaction(&self) -> Option<u64> {
+        self.index()?.postponed_merge_bytes()
     }
 
     /// Returns true if the account database still uses storage format 1, because the disk lacked the space to
     /// migrate it at startup.
     #[doc(hidden)]
     pub fn has_old_account_format(&self) -> bool {
-        self.index.as_ref().is_some_and(|index| index.version().has_unpacked_pages())
+        self.index.as_ref().is_some_and(|index| index.checkpoint_state().has_unpacked_pages())
     }
 
     /// Returns the size of the state at the last checkpoint, in bytes.
     #[doc(hidden)]
     pub fn state_bytes(&self) -> u64 {
-        self.index().map_or(0, |index| index.version().bytes())
+        self.index().map_or(0, |index| index.checkpoint_state().live_bytes())
     }
 
     /// Returns the status of the state's cache. Without an index, all figures are zero.
     #[doc(hidden)]
     pub fn cache_status(&self) -> CacheStatus {
-        let Some(stored) = self.index().map(Index::version) else { return CacheStatus::default() };
+        let Some(stored) = self.index().map(Index::checkpoint_state) else { return CacheStatus::default() };
         let counters = stored.counters();
         CacheStatus {
             bytes: self.options.cache_bytes as u64,
@@ -297,7 +300,7 @@ impl<H: BlockHistory> Reader<H> {
     /// Like [`Self::base`], for a caller that knows the block log's base and must not wait for the log's lock.
     #[doc(hidden)]
     pub fn base_with(&self, log_base: Height) -> Height {
-        log_base.max(self.index.as_ref().map_or(Height(0), |index| index.base()))
+        log_base.max(self.index.as_ref().map_or(Height(0), |index| index.receipts_base()))
     }
 
     pub(crate) fn log_base(&self) -> Height {
@@ -317,9 +320,9 @@ impl<H: BlockHistory> Reader<H> {
         // The log may index only its newest blocks by hash, so look up the height elsewhere.
         let recent = self.recent_block(hash).map(|block| block.height());
         let index_to_search = if recent.is_none() { self.index.as_ref() } else { None };
-        let indexed = index_to_search.into_iter().flat_map(|index| index.heights_of(hash));
+        let indexed = index_to_search.into_iter().flat_map(|index| index.candidate_heights_of(hash));
         // A missing or pruned index has no entry for the genesis block, so try height 0 as well.
-        let is_unlisted = self.index.as_ref().is_none_or(|index| index.base() > Height(0));
+        let is_unlisted = self.index.as_ref().is_none_or(|index| index.receipts_base() > Height(0));
         let kept = recent.into_iter().chain(indexed).filter(|height| !self.is_pruned(*height));
         for height in kept.chain(is_unlisted.then_some(Height(0))) {
             if let Some(block) = self.block_at(height)?.filter(|block| block.hash() == *hash) {
@@ -362,7 +365,7 @@ impl<H: BlockHistory> Reader<H> {
     /// Fails if the index cannot be read.
     pub fn transaction(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
         let recent = self.recent.read().expect(UNPOISONED);
-        if let Some((height, index)) = recent.place(id) {
+        if let Some((height, index)) = recent.transaction_position(id) {
             let receipt = recent.at(height).and_then(|block| block.receipts.get(index as usize));
             return Ok(receipt.map(|receipt| Located { height, index, receipt: receipt.clone() }));
         }
@@ -415,7 +418,7 @@ impl<H: BlockHistory> Reader<H> {
             }
             to = Height(block.height().0.saturating_sub(1));
         }
-        let indexed = self.index.as_ref().map_or(Ok(None), |index| index.last_active_block(to))?;
+        let indexed = self.index.as_ref().map_or(Ok(None), |index| index.last_block_with_transactions(to))?;
         Ok(indexed.filter(|height| !self.is_pruned(*height)))
     }
 
@@ -470,7 +473,7 @@ impl<H: BlockHistory> Reader<H> {
                 break;
             }
             rest = MovementPlace::end_of(Height(block.height().0 - 1));
-            block.movements(&mut |concerned, movement| {
+            block.for_each_movement(&mut |concerned, movement| {
                 if concerned == account && wanted.includes_kind(movement.kind) && movement.place <= last {
                     found.push(*movement);
                 }

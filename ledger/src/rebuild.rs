@@ -34,7 +34,7 @@ type Failed = Box<dyn Error + Send + Sync>;
 impl<H: BlockHistory> Reader<H> {
     /// Returns an error that describes the first index table known to be damaged or lost, if any.
     pub fn damaged_table(&self) -> Option<StoreError> {
-        self.index()?.tables().find(|(_, part)| part.is_damaged()).map(|(_, part)| part.fail())
+        self.index()?.tables().find(|(_, part)| part.is_damaged()).map(|(_, part)| part.mark_damaged())
     }
 
     /// Reads every index table in full, and marks those that are damaged. The scan starts at table number
@@ -46,7 +46,7 @@ impl<H: BlockHistory> Reader<H> {
         for (kind, part) in (0..count).filter_map(|step| index.tables().nth((first % count + step) % count)) {
             if part.verify(keep_running).is_ok() {
                 let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
-                index.set()[kind].check_file(&part);
+                index.table_sets()[kind].check_file(&part);
             }
         }
     }
@@ -60,9 +60,9 @@ impl<H: BlockHistory> Reader<H> {
     /// # Errors
     /// Fails if a block cannot be read, or if the disk is full or fails. The call can be retried.
     pub fn rebuild_table(&self, keep_running: &dyn Fn() -> bool) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let (Some(index), Some(home)) = (self.index(), self.options.home()) else { return Ok(()) };
+        let (Some(index), Some(home)) = (self.index(), self.options.index_location()) else { return Ok(()) };
         let Some((kind, part)) = index.tables().find(|(_, part)| part.is_damaged()) else { return Ok(()) };
-        if index.room() < 2 * (index.version().bytes() + part.bytes()) {
+        if index.available_disk_bytes() < 2 * (index.checkpoint_state().live_bytes() + part.bytes()) {
             return Err(StoreError::Full.into());
         }
         // A failed account read unwinds, so catch it here to clean up the scratch index.
@@ -70,7 +70,7 @@ impl<H: BlockHistory> Reader<H> {
             self.rebuild(index, kind, &part, &*home.scratch(), keep_running)
         }));
         home.clear_scratch()?;
-        index.set()[kind].remove_draft()?;
+        index.table_sets()[kind].remove_draft()?;
         rebuilt.unwrap_or_else(|_| Err("the scratch index cannot be read".into()))
     }
 
@@ -84,12 +84,12 @@ impl<H: BlockHistory> Reader<H> {
     ) -> Result<(), Failed> {
         let scratch = Index::open(home, self.rules().genesis, self.options.cache_bytes / 4);
         let scratch = Arc::new(scratch.map_err(|(Broken::Accounts(error) | Broken::Tables(error))| error)?);
-        let set = index.set()[kind];
+        let set = index.table_sets()[kind];
         // Replay starts one block below the table. The lowest table is an exception, because only the hash
         // and state of its first block are stored.
         let is_lowest = set.span().is_some_and(|(first, _)| first == part.first);
         let wanted = Height(part.first.saturating_sub(u64::from(!is_lowest)));
-        let start = match self.load_start(&scratch, wanted)? {
+        let start = match self.load_starting_state(&scratch, wanted)? {
             Some(start) if start.height() <= wanted => start,
             above => {
                 let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
@@ -101,11 +101,11 @@ impl<H: BlockHistory> Reader<H> {
                 );
             }
         };
-        scratch.forget_below(wanted, wanted);
+        scratch.set_prune_heights(wanted, wanted);
         self.execute_into(&scratch, start, Height(part.last), keep_running)?;
         scratch.failure().cloned().map_or(Ok(()), Err)?;
-        if scratch.version().height().0 == part.last
-            && let Some(draft) = set.write_replacement(scratch.set()[kind], part, keep_running)?
+        if scratch.checkpoint_state().height().0 == part.last
+            && let Some(draft) = set.write_replacement(scratch.table_sets()[kind], part, keep_running)?
         {
             let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
             set.install(part, draft)?;
@@ -116,7 +116,7 @@ impl<H: BlockHistory> Reader<H> {
     /// Loads a starting state for re-executing blocks into the temporary index `scratch`, and returns that
     /// state's block. Prefers the newest snapshot at or below height `wanted`, then the genesis, and then the
     /// oldest later snapshot.
-    fn load_start(&self, scratch: &Index, wanted: Height) -> Result<Option<Block>, Failed> {
+    fn load_starting_state(&self, scratch: &Index, wanted: Height) -> Result<Option<Block>, Failed> {
         let base = self.log_base();
         let genesis = self.genesis();
         let mut snapshots: Vec<_> =
@@ -128,9 +128,9 @@ impl<H: BlockHistory> Reader<H> {
             if self.header_at(block.height())? != Some(block.header) {
                 continue;
             }
-            let mut update = scratch.begin_anew();
-            match snapshot.fill(&mut update)? {
-                Ok(system) => scratch.begin_at(update, &block, system, genesis)?,
+            let mut update = scratch.begin_state_replacement();
+            match snapshot.write_state_into(&mut update)? {
+                Ok(system) => scratch.commit_full_state_at(update, &block, system, genesis)?,
                 Err(error @ SnapshotError::Disk(_)) => return Err(error.into()),
                 Err(_) => continue,
             }
@@ -140,11 +140,11 @@ impl<H: BlockHistory> Reader<H> {
         if base != Height(0) {
             return Ok(None);
         }
-        let mut update = scratch.begin_anew();
+        let mut update = scratch.begin_state_replacement();
         let entries = genesis_entries(genesis);
         let system = entries.system;
-        Index::fill(&mut update, entries)?;
-        scratch.begin_at(update, &block, system, genesis)?;
+        Index::write_genesis_entries(&mut update, entries)?;
+        scratch.commit_full_state_at(update, &block, system, genesis)?;
         Ok(Some(block))
     }
 
@@ -163,9 +163,10 @@ impl<H: BlockHistory> Reader<H> {
         for height in from.saturating_sub(BLOCK_HASHES) + 1..=from {
             older.push(self.header_at(Height(height))?.ok_or_else(|| missing(height))?.parent);
         }
-        let mut state = State::over(scratch.version())?;
+        let mut state = State::from_checkpoint(scratch.checkpoint_state())?;
         let no_window = Extent { blocks: 0, weight: 0 };
-        let mut recent = Recent::new(no_window, Arc::new(Executed::loaded(start, state.view())), older);
+        let mut recent =
+            Recent::new(no_window, Arc::new(Executed::from_stored_state(start, state.view())), older);
         let mut writer = Writer::start(scratch, CHECKPOINT, false);
         let mut vm = Vm::new();
         for height in (from + 1..=last.0).take_while(|_| keep_running() && scratch.failure().is_none()) {

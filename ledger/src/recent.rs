@@ -65,7 +65,7 @@ pub(crate) struct Extent {
 impl Executed {
     /// Describes a block that was not executed, because the state after it (`view`) was loaded from storage.
     /// The transactions, receipts and state changes are left empty.
-    pub(crate) fn loaded(block: Block, view: View) -> Self {
+    pub(crate) fn from_stored_state(block: Block, view: View) -> Self {
         let hash = block.hash();
         let transaction_count = block.transactions.len();
         let Block { header, commitment, .. } = block;
@@ -168,7 +168,7 @@ impl Recent {
         let blocks = VecDeque::new();
         let older = older.into();
         let mut window = Self { room, weights: Default::default(), blocks, floor: 0, older, heights, places };
-        window.index(&floor);
+        window.add_to_lookup_maps(&floor);
         window.blocks.push_back(floor);
         window
     }
@@ -184,7 +184,7 @@ impl Recent {
     /// Adds a new head block. `weight` is its estimated memory use and replay cost, which counts towards the
     /// limit on blocks in memory.
     pub(crate) fn push(&mut self, block: Arc<Executed>, weight: usize) {
-        self.index(&block);
+        self.add_to_lookup_maps(&block);
         self.blocks.push_back(block);
         self.weights.0.push_back(weight);
         self.weights.1 += weight;
@@ -205,7 +205,7 @@ impl Recent {
     }
 
     /// Returns the blocks that can be undone in memory, oldest first, and the sum of their weights.
-    pub(crate) fn above_floor(&self) -> (Vec<Arc<Executed>>, usize) {
+    pub(crate) fn undoable_blocks(&self) -> (Vec<Arc<Executed>>, usize) {
         (self.blocks.range(self.floor + 1..).cloned().collect(), self.weights.1)
     }
 
@@ -217,11 +217,11 @@ impl Recent {
 
     /// Drops the blocks below height `below` from memory, except those that an in-memory rewind of the chain
     /// may still need.
-    pub(crate) fn release(&mut self, below: Height) {
+    pub(crate) fn evict_below(&mut self, below: Height) {
         while self.floor > 0 && self.blocks[0].height() < below {
             let oldest = self.blocks.pop_front().expect("it is below the floor");
             self.floor -= 1;
-            self.forget(&oldest);
+            self.remove_from_lookup_maps(&oldest);
             self.older.push_back(oldest.hash);
             if self.older.len() as u64 > BLOCK_HASHES {
                 self.older.pop_front();
@@ -236,7 +236,7 @@ impl Recent {
         }
         let top = self.blocks.pop_back()?;
         self.weights.1 -= self.weights.0.pop_back()?;
-        self.forget(&top);
+        self.remove_from_lookup_maps(&top);
         Some(top)
     }
 
@@ -263,7 +263,7 @@ impl Recent {
         self.at(*self.heights.get(hash)?)
     }
 
-    pub(crate) fn place(&self, id: &TransactionId) -> Option<(Height, u32)> {
+    pub(crate) fn transaction_position(&self, id: &TransactionId) -> Option<(Height, u32)> {
         self.places.get(id).copied()
     }
 
@@ -272,14 +272,14 @@ impl Recent {
         self.blocks.iter().rev()
     }
 
-    fn index(&mut self, block: &Executed) {
+    fn add_to_lookup_maps(&mut self, block: &Executed) {
         self.heights.insert(block.hash, block.height());
         for (index, transaction) in (0..).zip(&block.transactions) {
             self.places.insert(transaction.id, (block.height(), index));
         }
     }
 
-    fn forget(&mut self, block: &Executed) {
+    fn remove_from_lookup_maps(&mut self, block: &Executed) {
         self.heights.remove(&block.hash);
         for transaction in &block.transactions {
             self.places.remove(&transaction.id);

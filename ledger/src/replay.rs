@@ -54,12 +54,12 @@ impl<H: BlockHistory> Source<'_, H> {
         let (found, (block, mut state)) = match index {
             None => (IndexFound::None, self.start_in_memory()?),
             Some(index) => {
-                let found = self.restore(index)?;
-                let version = index.version();
+                let found = self.align_index_with_log(index)?;
+                let version = index.checkpoint_state();
                 let header = *version.header();
                 let commitment = version.commitment().clone();
                 let block = Block { header, commitment, transactions: Vec::new() };
-                (found, (block, State::over(version)?))
+                (found, (block, State::from_checkpoint(version)?))
             }
         };
         let from = block.height();
@@ -69,10 +69,13 @@ impl<H: BlockHistory> Source<'_, H> {
         }
         // A checkpoint does not record how many transactions its block has, and that block may be the head.
         let block = if from > self.base() { self.read(from)? } else { block };
-        let older = self.hashes_below(&block.header, from)?;
-        let mut recent =
-            Recent::new(self.options.window(), Arc::new(Executed::loaded(block, state.view())), older);
-        let mut writer = index.map(|index| self.options.writer(index));
+        let older = self.ancestor_hashes(&block.header, from)?;
+        let mut recent = Recent::new(
+            self.options.recent_block_limits(),
+            Arc::new(Executed::from_stored_state(block, state.view())),
+            older,
+        );
+        let mut writer = index.map(|index| self.options.start_index_writer(index));
         writer.iter_mut().for_each(Writer::postpone);
         // The tree stays empty until all blocks are executed, so that a long replay hashes no paths.
         let tree = SharedTree::new(Tree::new(Trie::default(), &state, from));
@@ -129,20 +132,21 @@ impl<H: BlockHistory> Source<'_, H> {
     ///
     /// The indexed history above that block is removed. The blocks there can be rewound in memory after the
     /// replay, which would leave their history stale.
-    fn restore(&self, index: &Index) -> Result<IndexFound, OpenError<H::Error>> {
+    fn align_index_with_log(&self, index: &Index) -> Result<IndexFound, OpenError<H::Error>> {
         let log = self.history.height();
-        let (shared, found) = match index.shared_prefix(self.base(), log, |height| self.hash_at(height))? {
-            SharedPrefix::UpTo(height) => (Some(height), IndexFound::Empty),
-            SharedPrefix::Empty => (None, IndexFound::Empty),
-            // After a node has synced from a snapshot, its index ends below the log without being at fault.
-            SharedPrefix::Nothing(height) if height < self.base() => (None, IndexFound::Empty),
-            SharedPrefix::Nothing(height) if height > log => {
-                (None, IndexFound::Rebuilt { reason: Unusable::Newer { height, log } })
-            }
-            SharedPrefix::Nothing(height) => {
-                (None, IndexFound::Rebuilt { reason: Unusable::OtherBranch { height } })
-            }
-        };
+        let (shared, found) =
+            match index.last_common_block(self.base(), log, |height| self.hash_at(height))? {
+                SharedPrefix::UpTo(height) => (Some(height), IndexFound::Empty),
+                SharedPrefix::Empty => (None, IndexFound::Empty),
+                // After a node has synced from a snapshot, its index ends below the log without being at fault.
+                SharedPrefix::Nothing(height) if height < self.base() => (None, IndexFound::Empty),
+                SharedPrefix::Nothing(height) if height > log => {
+                    (None, IndexFound::Rebuilt { reason: Unusable::Newer { height, log } })
+                }
+                SharedPrefix::Nothing(height) => {
+                    (None, IndexFound::Rebuilt { reason: Unusable::OtherBranch { height } })
+                }
+            };
         // A checkpoint above the fork point must be rolled back. A lower checkpoint is usable if it is on the
         // chain and is above the pruned range.
         let is_usable = match shared.zip(index.checkpoint()) {
@@ -159,13 +163,13 @@ impl<H: BlockHistory> Source<'_, H> {
             _ => false,
         };
         if is_usable {
-            index.cut_above(Some(index.version().height()))?;
-            return Ok(IndexFound::Used { height: index.version().height() });
+            index.cut_above(Some(index.checkpoint_state().height()))?;
+            return Ok(IndexFound::Used { height: index.checkpoint_state().height() });
         }
         if let IndexFound::Rebuilt { reason } = &found {
             self.options.on_discard.report(reason);
         }
-        self.load_accounts(index, shared).map(|()| found)
+        self.rebuild_account_database(index, shared).map(|()| found)
     }
 
     /// Rebuilds the account database from a snapshot or the genesis. `shared` is the height up to which the
@@ -173,7 +177,11 @@ impl<H: BlockHistory> Source<'_, H> {
     ///
     /// The newest state at or below `shared` is preferred, because the history below it can then be kept.
     /// Otherwise the oldest state is used, because replaying from there regenerates the most history.
-    fn load_accounts(&self, index: &Index, shared: Option<Height>) -> Result<(), OpenError<H::Error>> {
+    fn rebuild_account_database(
+        &self,
+        index: &Index,
+        shared: Option<Height>,
+    ) -> Result<(), OpenError<H::Error>> {
         let genesis = self.beginning.genesis();
         let mut last_error = OpenError::NoBase(self.base());
         let (reached, above): (Vec<_>, Vec<_>) =
@@ -181,26 +189,26 @@ impl<H: BlockHistory> Source<'_, H> {
         let is_whole = self.base() == Height(0);
         let fallbacks: &[Base] = if is_whole { &[] } else { above.as_slice() };
         for snapshot in reached.iter().rev().chain(fallbacks) {
-            let mut update = index.begin_anew();
-            match snapshot.fill(&mut update)? {
+            let mut update = index.begin_state_replacement();
+            match snapshot.write_state_into(&mut update)? {
                 Err(error) => last_error = OpenError::Base(error),
                 Ok(system) => {
                     index.cut_above(
                         Some(snapshot.manifest.height()).filter(|height| Some(*height) <= shared),
                     )?;
-                    return Ok(index.begin_at(update, &snapshot.block(), system, genesis)?);
+                    return Ok(index.commit_full_state_at(update, &snapshot.block(), system, genesis)?);
                 }
             }
         }
         if !is_whole {
             return Err(last_error);
         }
-        let mut update = index.begin_anew();
+        let mut update = index.begin_state_replacement();
         let entries = genesis_entries(genesis);
         let system = entries.system;
-        Index::fill(&mut update, entries)?;
+        Index::write_genesis_entries(&mut update, entries)?;
         index.cut_above(shared.and(Some(Height(0))))?;
-        Ok(index.begin_at(update, self.beginning.block(), system, genesis)?)
+        Ok(index.commit_full_state_at(update, self.beginning.block(), system, genesis)?)
     }
 
     /// Schedules a rebuild of old index tables that are missing although they were never pruned. A rebuild
@@ -212,7 +220,7 @@ impl<H: BlockHistory> Source<'_, H> {
             Height(0) => Some(Height(0)),
             _ => self.snapshots()?.first().map(|snapshot| snapshot.manifest.height()),
         };
-        Ok(lowest.map_or(Ok(()), |lowest| index.extend_down(floor.at_least(lowest)))?)
+        Ok(lowest.map_or(Ok(()), |lowest| index.add_placeholders_down_to(floor.at_least(lowest)))?)
     }
 
     /// Returns the snapshots that a replay can start from, lowest first. Each is on the log's chain, and the
@@ -267,7 +275,11 @@ impl<H: BlockHistory> Source<'_, H> {
 
     /// Returns the ancestor hashes of the block at `height` that later blocks can read with `BLOCKHASH`,
     /// oldest first.
-    fn hashes_below(&self, header: &Header, height: Height) -> Result<Vec<BlockHash>, OpenError<H::Error>> {
+    fn ancestor_hashes(
+        &self,
+        header: &Header,
+        height: Height,
+    ) -> Result<Vec<BlockHash>, OpenError<H::Error>> {
         let lowest = height.0.saturating_sub(BLOCK_HASHES).saturating_add(1);
         // Take each hash from the child's header, because the genesis block is not in the log.
         let parents = (lowest..height.0).map(|above| Ok(self.header_at(Height(above))?.parent));

@@ -142,7 +142,7 @@ fn simulate_on(
             let (parent, hash) =
                 blocks.last().map_or((base.block, base.hash), |last| (&last.block, last.hash));
             let block = child_block(parent, base, plan, &planned.overrides.block)?;
-            blocks.push(run.block(block, hash, planned)?);
+            blocks.push(run.simulate_block(block, hash, planned)?);
         }
     }
     Ok(blocks)
@@ -180,18 +180,18 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    fn block(
+    fn simulate_block(
         &mut self,
         block: Block,
         parent: B256,
         planned: &PlannedBlock,
     ) -> Result<SimulatedBlock, CallError> {
         let hash = synthetic_hash(b"block", &parent, block.number);
-        self.state.set(&planned.overrides.accounts);
+        self.state.apply_account_overrides(&planned.overrides.accounts);
         let mut calls = Vec::new();
         let mut room = block.gas_limit;
         for (index, planned) in (0..).zip(&planned.calls) {
-            let call = self.complete_call(planned, &block, room)?;
+            let call = self.prepare_call(planned, &block, room)?;
             // If the limit was defaulted or capped, raising it would not help, so report that the shared gas
             // has run out.
             let has_the_rest = planned.gas_limit != Some(call.gas_limit);
@@ -210,7 +210,7 @@ impl Run<'_> {
 
     /// Fills in a call's default nonce and gas limit, and validates the call. `room` is the gas remaining in
     /// the block.
-    fn complete_call(
+    fn prepare_call(
         &self,
         planned: &PlannedCall,
         block: &Block,

@@ -32,7 +32,7 @@ use std::time::Duration;
 use synod_types::hash::sha256;
 
 pub use self::failure::{Alarm, StoreError};
-pub(crate) use self::failure::{FirstFailure, forget_failure, noted_failure};
+pub(crate) use self::failure::{FirstFailure, forget_failure, read_recorded_failure};
 
 /// The maximum size of a value in the account database (sled), in bytes. Larger values could make sled write
 /// separate files that it does not sync.
@@ -150,7 +150,7 @@ impl Pages for SledPages {
         self.run(|db| {
             let value = db.get(key)?;
             enforce_cache_limit(db, key)?;
-            value.map(|value| unseal(key, &value)).transpose()
+            value.map(|value| verify_and_strip_checksum(key, &value)).transpose()
         })
     }
 
@@ -171,7 +171,9 @@ impl Pages for SledPages {
             for (key, value) in batch {
                 match value {
                     None => db.remove(&key)?,
-                    Some(value) if value.len() <= VALUE_LIMIT => db.insert(&key, seal(&key, &value))?,
+                    Some(value) if value.len() <= VALUE_LIMIT => {
+                        db.insert(&key, prepend_checksum(&key, &value))?
+                    }
                     // Reject oversized values, which sled might write as unsynced blob files (STO-3).
                     Some(value) => {
                         let length = value.len();
@@ -208,14 +210,14 @@ impl From<sled::Error> for StoreError {
     }
 }
 
-fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
+fn prepend_checksum(key: &[u8], value: &[u8]) -> Vec<u8> {
     let mut sealed = Vec::with_capacity(CHECKSUM_BYTES + value.len());
     sealed.extend_from_slice(&checksum(key, value));
     sealed.extend_from_slice(value);
     sealed
 }
 
-fn unseal(key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, StoreError> {
+fn verify_and_strip_checksum(key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, StoreError> {
     let (sum, value) = sealed.split_at_checked(CHECKSUM_BYTES).ok_or(StoreError::Damaged("a short value"))?;
     // Values written in format 1 use a truncated SHA-256 as their checksum.
     if sum == checksum(key, value)
@@ -245,7 +247,9 @@ mod failure_tests {
         let failures = Arc::new(Mutex::new(Vec::new()));
         let reported = failures.clone();
         let pages = SledPages::open(folder).unwrap();
-        pages.first_failure.arm(Alarm::new(move |error| reported.lock().unwrap().push(error.clone())));
+        pages
+            .first_failure
+            .set_failure_callback(Alarm::new(move |error| reported.lock().unwrap().push(error.clone())));
         pages.write(vec![(b"good".to_vec(), Some(b"page".to_vec()))]).unwrap();
         (pages, failures)
     }
@@ -276,7 +280,9 @@ mod failure_tests {
         let failure = pages.page(b"rotten").unwrap_err();
         let failures = Arc::new(Mutex::new(Vec::new()));
         let reported = failures.clone();
-        pages.first_failure.arm(Alarm::new(move |error| reported.lock().unwrap().push(error.clone())));
+        pages
+            .first_failure
+            .set_failure_callback(Alarm::new(move |error| reported.lock().unwrap().push(error.clone())));
         assert_eq!(*failures.lock().unwrap(), [failure]);
     }
 
@@ -299,10 +305,10 @@ mod failure_tests {
         assert_eq!(pages.write(Vec::new()), Err(failure.clone()));
         assert_eq!(*failures.lock().unwrap(), std::slice::from_ref(&failure));
         // The failure is recorded for the next process, until the directory is replaced.
-        assert_eq!(noted_failure(&folder), Some(StoreError::Failed(failure.to_string())));
+        assert_eq!(read_recorded_failure(&folder), Some(StoreError::Failed(failure.to_string())));
         forget_failure(&folder).unwrap();
         forget_failure(&folder).unwrap();
-        assert_eq!(noted_failure(&folder), None);
+        assert_eq!(read_recorded_failure(&folder), None);
     }
 
     #[test]

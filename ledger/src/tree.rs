@@ -80,7 +80,7 @@ impl Tree {
     /// Returns a Merkle proof of the value of `key`, or of its absence.
     pub(crate) fn prove(&self, key: &B256) -> Proof {
         match self.cache.stored() {
-            Some(stored) => self.trie.prove_through(key, &*stored),
+            Some(stored) => self.trie.prove_with_stored_nodes(key, &*stored),
             None => self.trie.prove(key),
         }
     }

@@ -31,41 +31,41 @@ pub(crate) fn push(
     state: &State,
     index: Option<(&Arc<Index>, &mut Writer)>,
 ) {
-    let floors = raise(block, recent, index.as_ref().map(|(index, _)| &***index));
+    let floors = push_and_take_blocks_to_index(block, recent, index.as_ref().map(|(index, _)| &***index));
     if let Some((index, writer)) = index {
         floors.into_iter().for_each(|(floor, weight)| writer.push(floor, weight));
-        follow(index, state, recent);
+        switch_to_newest_checkpoint(index, state, recent);
     }
 }
 
 /// Adds a block to the recent blocks in memory, and frees older blocks that the on-disk index already holds.
 /// Returns the blocks that should be written to the index next, each with its weight (estimated replay cost).
-pub(crate) fn raise(
+pub(crate) fn push_and_take_blocks_to_index(
     block: Arc<Executed>,
     recent: &mut Recent,
     index: Option<&Index>,
 ) -> Vec<(Arc<Executed>, usize)> {
-    let stored = index.map(Index::version);
+    let stored = index.map(Index::checkpoint_state);
     let weight = block.weight(stored.as_deref().map_or(0, weight_of_a_change));
     recent.push(block, weight);
     let floors = std::iter::from_fn(|| recent.raise_floor()).collect();
-    recent.release(stored.map_or(Height(u64::MAX), |stored| stored.height()));
+    recent.evict_below(stored.map_or(Height(u64::MAX), |stored| stored.height()));
     floors
 }
 
 /// Makes cache misses in `state` read from the newest on-disk checkpoint, and returns the checkpoint's
 /// height.
-pub(crate) fn follow(index: &Index, state: &State, recent: &Recent) -> Height {
-    let version = index.version();
+pub(crate) fn switch_to_newest_checkpoint(index: &Index, state: &State, recent: &Recent) -> Height {
+    let version = index.checkpoint_state();
     let height = version.height();
     let block = recent.at(height).expect("a block is released only once a later one is written");
-    state.follow(version, &block.view, || recent.diffs_above(height));
+    state.switch_to_checkpoint(version, &block.view, || recent.diffs_above(height));
     height
 }
 
 /// Returns the weight that a block gains for each state entry that it changes, on top of the checkpoint `stored`.
 pub(crate) fn weight_of_a_change(stored: &Version) -> usize {
-    weight_of_a_read(stored.leaves(), &stored.shares())
+    weight_of_a_read(stored.leaf_count(), &stored.shares())
 }
 
 /// Only the pages that do not fit into the cache, or that a restart cannot read quickly, are charged. A higher charge

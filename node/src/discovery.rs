@@ -41,7 +41,7 @@ pub fn save_host_names(folder: &Path, invitation: &Invitation) -> std::io::Resul
 
 /// Returns the task that runs peer exchange and saves the address book, or `None` if the configuration
 /// disables peer exchange.
-pub(crate) fn task(
+pub(crate) fn peer_exchange_task(
     config: &Config,
     genesis: &Genesis,
     network: &Network,

@@ -51,13 +51,13 @@ pub fn are_possible(config: &Config, genesis: &Genesis) -> bool {
 }
 
 /// Returns true if the data directory contains a fault injection file.
-pub(crate) fn has_switches(folder: &Path) -> bool {
+pub(crate) fn has_fault_file(folder: &Path) -> bool {
     folder.join(FILE).exists()
 }
 
 /// Reads the fault injection file and applies it. An unreadable file leaves the current faults unchanged.
 pub(crate) fn refresh(folder: &Path) {
-    let switches = if has_switches(folder) {
+    let switches = if has_fault_file(folder) {
         let Some(switches) = read(folder) else { return };
         switches
     } else {
@@ -73,7 +73,7 @@ fn read(folder: &Path) -> Option<Switches> {
 }
 
 /// Polls the fault injection file until the future is dropped.
-pub(crate) async fn follow(folder: &Path) {
+pub(crate) async fn poll_fault_file(folder: &Path) {
     loop {
         let folder = folder.to_owned();
         blocking::run(move || refresh(&folder)).await;
@@ -82,7 +82,7 @@ pub(crate) async fn follow(folder: &Path) {
 }
 
 /// Returns the injected clock offset, in milliseconds.
-pub(crate) fn clock_ms() -> i64 {
+pub(crate) fn clock_offset_ms() -> i64 {
     CLOCK_MS.load(Ordering::Relaxed)
 }
 
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn switches_round_trip_and_a_malformed_file_is_ignored() {
         let folder = tempfile::tempdir().expect("a folder");
-        assert!(!has_switches(folder.path()));
+        assert!(!has_fault_file(folder.path()));
         let switches = Switches { clock_ms: -3_600_000, reorder: 20, ..Switches::default() };
         let path = folder.path().join(FILE);
         std::fs::write(&path, serde_json::to_string(&switches).expect("it serializes")).expect("written");

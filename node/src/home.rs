@@ -96,14 +96,14 @@ impl Home {
     /// Fails with a [`HomeError`] if the directory or the genesis is invalid, or if another process holds the
     /// lock.
     pub fn open(folder: &Path) -> Result<Self, HomeError> {
-        Self::with(folder, read_genesis(folder)?)
+        Self::open_with_genesis(folder, read_genesis(folder)?)
     }
 
     /// Locks the data directory like [`Home::open`], but takes a genesis that has already been read.
-    pub(crate) fn with(folder: &Path, genesis: Genesis) -> Result<Self, HomeError> {
+    pub(crate) fn open_with_genesis(folder: &Path, genesis: Genesis) -> Result<Self, HomeError> {
         let lock = take_lock(folder)?;
         if genesis.testnet {
-            crate::test_time::refresh(folder);
+            crate::test_time::reload_offset(folder);
         }
         let home = Self { folder: folder.to_owned(), genesis, lock };
         // While the lock is held, others trust the pid file. An earlier node's id may belong to any process by now.
@@ -145,7 +145,7 @@ impl Home {
     /// probes, so that a caller can tell this directory's node from any other, even from one with the same keys.
     ///
     /// Returns `None` if the id cannot be stored, for example on a full disk.
-    pub(crate) fn begin_instance(&self) -> Option<String> {
+    pub(crate) fn create_instance_id(&self) -> Option<String> {
         // Without this check, a link in the lock file's place would let a node that runs as root overwrite any file.
         let entry = std::fs::symlink_metadata(self.folder.join(LOCK_FILE)).ok()?;
         if !is_same_file(&entry, &self.lock) || entry.nlink() != 1 {
@@ -178,7 +178,7 @@ pub fn read_genesis_file(path: &Path) -> Result<Genesis, HomeError> {
     })?;
     let text = files::json(&text);
     Genesis::from_json(&text).map_err(|source| {
-        if is_ethereum(&text) {
+        if is_ethereum_genesis(&text) {
             HomeError::Ethereum(path.to_owned())
         } else {
             HomeError::Genesis { path: path.to_owned(), source }
@@ -188,7 +188,7 @@ pub fn read_genesis_file(path: &Path) -> Result<Genesis, HomeError> {
 
 /// Returns true if the JSON looks like the genesis of geth or another Ethereum client, which has a `config`
 /// field.
-fn is_ethereum(text: &str) -> bool {
+fn is_ethereum_genesis(text: &str) -> bool {
     #[derive(serde::Deserialize)]
     struct Theirs {
         #[allow(dead_code, reason = "only its presence counts")]
@@ -299,7 +299,7 @@ mod tests {
                 std::fs::hard_link(&target, lock)
             };
             linked.expect("linked");
-            assert_eq!(Home::open(folder.path()).expect("free").begin_instance(), None);
+            assert_eq!(Home::open(folder.path()).expect("free").create_instance_id(), None);
             assert_eq!(std::fs::read_to_string(&target).expect("read"), "precious");
         }
     }

@@ -101,7 +101,7 @@ pub fn needs_password(folder: &Path) -> Result<bool, IdentityError> {
 /// Checks, without decrypting it, that the identity key in `folder` is acceptable. Only test networks allow a
 /// missing or unencrypted key.
 pub fn check(folder: &Path, testnet: bool) -> Result<(), IdentityError> {
-    KeyPaths::of_folder(folder).check_node(testnet)
+    KeyPaths::of_folder(folder).check_identity_key(testnet)
 }
 
 /// Loads the identity key from `folder`. On a test network, a missing key is created from `fresh_seed`.
@@ -111,7 +111,7 @@ pub fn open(
     fresh_seed: &[u8; 32],
     password: Option<&Password>,
 ) -> Result<SecretKey, IdentityError> {
-    KeyPaths::of_folder(folder).open_node(testnet, fresh_seed, password)
+    KeyPaths::of_folder(folder).open_identity_key(testnet, fresh_seed, password)
 }
 
 /// Loads the validator key, which signs this node's votes. Returns `None` if there is no such file, as on a
@@ -131,7 +131,7 @@ pub fn open_next_validator(
     testnet: bool,
     password: Option<&Password>,
 ) -> Result<Option<SecretKey>, IdentityError> {
-    let next = KeyPaths::of_folder(folder).validator_files()?.into_next()?;
+    let next = KeyPaths::of_folder(folder).validator_files()?.into_newest_replacement()?;
     next.map(|file| file.open(testnet, password)).transpose()
 }
 
@@ -139,13 +139,13 @@ impl KeyPaths {
     /// Implements [`needs_password`].
     pub fn needs_password(&self) -> Result<bool, IdentityError> {
         let is_sealed = |path: PathBuf| Ok(matches!(read(&path)?, Some(Stored::Sealed(_))));
-        Ok(is_sealed(self.node())? || is_sealed(self.validator())?)
+        Ok(is_sealed(self.identity_key())? || is_sealed(self.validator())?)
     }
 
     /// Checks the identity key, and that a configured validator key exists. A forgotten mount would otherwise
     /// turn a member into a follower.
     pub(crate) fn check(&self, testnet: bool) -> Result<(), IdentityError> {
-        self.check_node(testnet)?;
+        self.check_identity_key(testnet)?;
         if self.configured.validator.is_some() {
             let files = self.validator_files()?;
             if files.current.is_none() && files.pending.is_empty() && !self.validator().exists() {
@@ -155,8 +155,8 @@ impl KeyPaths {
         Ok(())
     }
 
-    fn check_node(&self, testnet: bool) -> Result<(), IdentityError> {
-        let path = self.node();
+    fn check_identity_key(&self, testnet: bool) -> Result<(), IdentityError> {
+        let path = self.identity_key();
         match read(&path)? {
             Some(Stored::Plain(_)) if !testnet => Err(IdentityError::Plain(path)),
             None if self.configured.node.is_some() => Err(IdentityError::NotAtConfiguredPath(path)),
@@ -166,17 +166,17 @@ impl KeyPaths {
     }
 
     /// Implements [`open`].
-    pub fn open_node(
+    pub fn open_identity_key(
         &self,
         testnet: bool,
         fresh_seed: &[u8; 32],
         password: Option<&Password>,
     ) -> Result<SecretKey, IdentityError> {
-        self.check_node(testnet)?;
-        if let Some(key) = open_at(self.node(), testnet, password)? {
+        self.check_identity_key(testnet)?;
+        if let Some(key) = open_at(self.identity_key(), testnet, password)? {
             return Ok(key);
         }
-        write_plain(&self.node(), fresh_seed)?;
+        write_plain(&self.identity_key(), fresh_seed)?;
         Ok(SecretKey::from_seed(fresh_seed))
     }
 
@@ -395,7 +395,7 @@ mod tests {
         let paths = KeyPaths::of_folder(folder.path());
         let is_accepted = |text: &str, mode| {
             write(folder.path(), text);
-            std::fs::set_permissions(paths.node(), Permissions::from_mode(mode)).unwrap();
+            std::fs::set_permissions(paths.identity_key(), Permissions::from_mode(mode)).unwrap();
             paths.check(true).is_ok()
         };
         let sealed = include_str!("../tests/fixtures/keys/node.key");

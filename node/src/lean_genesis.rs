@@ -27,7 +27,7 @@ fn lock_cache() -> MutexGuard<'static, Option<CachedGenesis>> {
     KNOWN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Like [`read_genesis`], but returns a large genesis without its account entries. [`Genesis::whole`] loads
+/// Like [`read_genesis`], but returns a large genesis without its account entries. [`Genesis::with_initial_state`] loads
 /// them on demand.
 pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
     let path = folder.join(GENESIS_FILE);
@@ -44,7 +44,7 @@ pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
     let whole = Arc::new(read_genesis(folder)?);
     let folder = folder.to_owned();
     let hash = whole.hash();
-    let lean = whole.lean(Arc::new(move || {
+    let lean = whole.without_initial_state(Arc::new(move || {
         let kept =
             lock_cache().as_ref().filter(|known| known.file == file).and_then(|known| known.whole.clone());
         let read = || read_genesis(&folder).ok().filter(|genesis| genesis.hash() == hash).map(Arc::new);
@@ -55,7 +55,7 @@ pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
 }
 
 /// Frees the cached complete genesis, once the node has started.
-pub(crate) fn release() {
+pub(crate) fn clear_cache() {
     lock_cache().iter_mut().for_each(|known| known.whole = None);
 }
 
@@ -74,7 +74,7 @@ mod tests {
         let genesis = Genesis { alloc: alloc.collect(), ..synod_ledger::testing::genesis() };
         std::fs::write(folder.path().join(GENESIS_FILE), genesis.to_json()).unwrap();
         let lean = read(folder.path()).unwrap();
-        release();
+        clear_cache();
         assert_eq!(
             (lean.alloc.len(), lean.hash(), genesis_block(&lean)),
             (0, genesis.hash(), genesis_block(&genesis))

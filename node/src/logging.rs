@@ -87,7 +87,7 @@ pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError
     };
     started.map_err(|_| LoggingError::Twice)?;
     if file.is_some() {
-        log_panics();
+        install_panic_hook();
     }
     // Only the first start gets here.
     let _ = LINES.set(lines);
@@ -96,13 +96,13 @@ pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError
 }
 
 /// Returns true if a person reads the log in a terminal, so that a sentence serves better than fields.
-pub(crate) fn is_read_by_person() -> bool {
+pub(crate) fn logs_to_terminal() -> bool {
     IS_READ_BY_PERSON.load(Ordering::Relaxed)
 }
 
 /// Installs a hook that also writes panics to the log file, because standard error may go unread. The hook
 /// does nothing else, since some panics are caught on purpose.
-fn log_panics() {
+fn install_panic_hook() {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         let thread = std::thread::current();

@@ -75,8 +75,8 @@ pub fn run(config: Config, password: Option<Password>, log_file: Option<&Path>) 
     config.check()?;
     logging::start(&config.log, log_file)?;
     // The shutdown deadline applies until this receiver is dropped, so it also covers a blocked log.
-    let asked = asked_to_end()?;
-    let ended = lives(&config, password.as_ref(), &asked);
+    let asked = install_shutdown_handlers()?;
+    let ended = run_with_restarts(&config, password.as_ref(), &asked);
     // Without a file the log goes to standard error, where the caller prints the same error.
     if let (Err(error), Some(_)) = (&ended, log_file) {
         tracing::error!(%error, "the node stopped with an error");
@@ -91,7 +91,7 @@ pub fn run(config: Config, password: Option<Password>, log_file: Option<&Path>) 
 /// The thread also keeps the directory's lock file open. CLI commands find the process through that open
 /// file, even while the node restarts.
 #[doc(hidden)]
-pub fn end_with_folder(folder: &Path) -> Result<(), RunError> {
+pub fn exit_when_data_dir_disappears(folder: &Path) -> Result<(), RunError> {
     // If the lock file cannot be opened, the node's startup reports the error.
     let Ok(lock) = home::open_lock(folder) else { return Ok(()) };
     let folder = folder.to_owned();
@@ -108,20 +108,20 @@ pub fn end_with_folder(folder: &Path) -> Result<(), RunError> {
 
 /// Runs the node in a loop, restarting it when it requests a restart or when a full disk has free space
 /// again.
-fn lives(
+fn run_with_restarts(
     config: &Config,
     password: Option<&Password>,
     asked: &watch::Receiver<bool>,
 ) -> Result<(), RunError> {
-    descriptors::raise();
+    descriptors::raise_open_file_limit();
     loop {
         // Before a restart, all of the old node's tasks must end, because they hold the locks of its disks.
         let runtime = config.runtime()?;
-        let ended = live(&runtime, config.clone(), password.cloned(), asked.clone());
-        end_tasks(runtime, asked);
+        let ended = run_until_stopped(&runtime, config.clone(), password.cloned(), asked.clone());
+        shut_down_runtime(runtime, asked);
         let reason = match ended {
             // Startup can also fail on a full disk, so wait for free space in that case too.
-            Err(RunError::Start(error)) if error.is_of_a_disk() && is_full(&config.folder) => {
+            Err(RunError::Start(error)) if error.may_be_disk_full() && is_full(&config.folder) => {
                 Reason::Failed(error.to_string())
             }
             ended => ended?,
@@ -129,7 +129,7 @@ fn lives(
         match reason {
             Reason::Asked => return Ok(()),
             Reason::Failed(reason) if is_full(&config.folder) => {
-                if waits_until_asked(config, password, &reason, asked.clone())? {
+                if wait_for_space_or_shutdown(config, password, &reason, asked.clone())? {
                     return Ok(());
                 }
             }
@@ -141,7 +141,7 @@ fn lives(
 }
 
 /// Waits until the disk has free space. Returns true if a shutdown signal arrived first.
-fn waits_until_asked(
+fn wait_for_space_or_shutdown(
     config: &Config,
     password: Option<&Password>,
     reason: &str,
@@ -154,13 +154,13 @@ fn waits_until_asked(
             _ = asked.wait_for(|asked| *asked) => Ok(true),
         }
     });
-    end_tasks(runtime, &asked);
+    shut_down_runtime(runtime, &asked);
     Ok(is_asked?)
 }
 
 /// Cancels the tasks of a stopped node, and waits a limited time for those that are in a blocking call. If the
 /// process continues, also releases the node's memory, of which the tasks held the last references.
-fn end_tasks(runtime: Runtime, asked: &watch::Receiver<bool>) {
+fn shut_down_runtime(runtime: Runtime, asked: &watch::Receiver<bool>) {
     let is_exiting = *asked.borrow();
     runtime.shutdown_timeout(if is_exiting { LINGERING_AT_EXIT } else { LINGERING });
     if !is_exiting {
@@ -169,7 +169,7 @@ fn end_tasks(runtime: Runtime, asked: &watch::Receiver<bool>) {
 }
 
 /// Starts the node and runs it until it stops. Returns the reason why it stopped.
-fn live(
+fn run_until_stopped(
     runtime: &Runtime,
     config: Config,
     password: Option<Password>,
@@ -202,14 +202,14 @@ fn live(
 
 /// Installs the signal handlers, and returns a channel that becomes true on the first SIGTERM or SIGINT. A
 /// second signal exits the process, and so does the shutdown deadline while the channel has a receiver.
-fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
+fn install_shutdown_handlers() -> Result<watch::Receiver<bool>, RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = runtime.block_on(async { Signals::new() })?;
     let (asked, receiver) = watch::channel(false);
     std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
         runtime.block_on(signals.next());
         asked.send_replace(true);
-        let code = runtime.block_on(forced_exit(signals.next(), SHUTDOWN_DEADLINE, &asked));
+        let code = runtime.block_on(wait_for_forced_exit(signals.next(), SHUTDOWN_DEADLINE, &asked));
         logging::flush(LAST_LINES_AT_ONCE);
         std::process::exit(code);
     })?;
@@ -217,7 +217,7 @@ fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
 }
 
 /// Waits until a shutdown in progress must be cut short, and returns the exit code.
-async fn forced_exit(
+async fn wait_for_forced_exit(
     second_signal: impl Future<Output = i32>,
     deadline: Duration,
     asked: &watch::Sender<bool>,
@@ -323,12 +323,12 @@ mod tests {
     #[tokio::test]
     async fn the_shutdown_deadline_ends_the_process_only_while_the_node_runs() {
         let (asked, node) = watch::channel(true);
-        assert_eq!(forced_exit(std::future::pending(), Duration::ZERO, &asked).await, 0);
+        assert_eq!(wait_for_forced_exit(std::future::pending(), Duration::ZERO, &asked).await, 0);
         drop(node);
         let later_signal = async {
             tokio::time::sleep(Duration::from_millis(50)).await;
             143
         };
-        assert_eq!(forced_exit(later_signal, Duration::ZERO, &asked).await, 143);
+        assert_eq!(wait_for_forced_exit(later_signal, Duration::ZERO, &asked).await, 143);
     }
 }

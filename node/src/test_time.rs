@@ -45,7 +45,7 @@ pub(crate) fn view(now: UnixMillis) -> TestTimeView {
 
 /// Reads the clock offset file in the parent of the data directory. An unreadable file leaves the offset
 /// unchanged.
-pub(crate) fn refresh(folder: &Path) {
+pub(crate) fn reload_offset(folder: &Path) {
     // Avoid `..`, because the data directory may be a symlink whose target has a different parent.
     let path = std::path::absolute(folder).ok().map(|folder| folder.with_file_name(FILE));
     let text = path.and_then(|path| files::read_text(&path, LIMIT).ok());
@@ -55,10 +55,10 @@ pub(crate) fn refresh(folder: &Path) {
 }
 
 /// Polls the clock offset file until the future is dropped.
-pub(crate) async fn follow(folder: &Path) {
+pub(crate) async fn poll_offset_file(folder: &Path) {
     loop {
         let folder = folder.to_owned();
-        blocking::run(move || refresh(&folder)).await;
+        blocking::run(move || reload_offset(&folder)).await;
         tokio::time::sleep(PAUSE).await;
     }
 }

@@ -11,7 +11,7 @@ use synod_types::{Block, BlockHash, Height};
 pub(crate) const DEADLINE: Duration = Duration::from_secs(120);
 
 /// Waits for a future. `what` names the awaited event in the failure's message.
-pub(crate) async fn in_time<T>(what: &str, future: impl Future<Output = T>) -> T {
+pub(crate) async fn with_deadline<T>(what: &str, future: impl Future<Output = T>) -> T {
     tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }
 
@@ -22,7 +22,7 @@ pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    in_time(what, polling).await;
+    with_deadline(what, polling).await;
 }
 
 /// A block without transactions at the lowest difficulty. It was not executed and has no proof of work.
@@ -36,6 +36,6 @@ pub(crate) fn empty_block(parent: BlockHash, height: u64) -> Block {
 }
 
 /// Returns an empty block at height 1 that has no proof of work.
-pub(crate) fn unsolved() -> Block {
+pub(crate) fn unmined_block() -> Block {
     empty_block(BlockHash::default(), 1)
 }

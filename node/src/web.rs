@@ -261,12 +261,12 @@ impl WebServer {
     }
 
     /// Replaces the data sources with those of a node that has started.
-    pub(crate) fn show_running(&self, registry: Arc<Registry>, readiness: Readiness, probes: Probes) {
+    pub(crate) fn attach_running_node(&self, registry: Arc<Registry>, readiness: Readiness, probes: Probes) {
         self.pages.send_replace(Pages { registry, readiness, probes: Some(probes) });
     }
 
     /// Connects the explorer, if it is enabled, to the RPC server.
-    pub(crate) fn connect_page(&self, calls: PageCalls) {
+    pub(crate) fn connect_explorer(&self, calls: PageCalls) {
         if let Some(page) = &self.page {
             page.connect(calls);
         }
@@ -278,7 +278,7 @@ impl WebServer {
     }
 
     /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
-    pub(crate) fn accepting(&self) -> AbortHandle {
+    pub(crate) fn accept_task_handle(&self) -> AbortHandle {
         self.accepting.clone()
     }
 
@@ -364,7 +364,7 @@ async fn accept(
 
 fn visitor(address: IpAddr, slot: Slot, unread: &Budget) -> Arc<Visitor> {
     let outbox = Arc::new(Outbox::new(unread, &address.into(), UNREAD));
-    slot.count_unsent(outbox.unread_counter());
+    slot.set_unsent_counter(outbox.unread_counter());
     Arc::new(Visitor { address, slot: Arc::new(slot), outbox })
 }
 
@@ -377,14 +377,14 @@ async fn serve(
 ) {
     let slot = &visitor.slot;
     let service = hyper::service::service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
-        let caller = slot.proxies().caller(visitor.address, request.headers());
+        let caller = slot.proxies().resolve_client_ip(visitor.address, request.headers());
         let router = router.clone();
         let tokens = tokens.clone();
         let visitor = Arc::clone(&visitor);
         async move {
-            let _under_way = visitor.slot.request();
+            let _under_way = visitor.slot.busy_guard();
             // Handlers treat a request as authenticated only if its extensions contain a `Pass`.
-            if let Some(pass) = Pass::of(tokens.as_ref(), request.headers(), caller).await {
+            if let Some(pass) = Pass::authenticate(tokens.as_ref(), request.headers(), caller).await {
                 // This port has no per-client limit, so the claim only protects the connection from eviction by
                 // unauthenticated clients.
                 visitor.slot.claim(&pass.client);
@@ -393,7 +393,7 @@ async fn serve(
             request.extensions_mut().insert(Arc::clone(&visitor));
             let response = router.oneshot(request.map(axum::body::Body::new)).await;
             let mut response = response.unwrap_or_else(|never| match never {});
-            visitor.slot.close_if_awaited(&mut response);
+            visitor.slot.close_if_contended(&mut response);
             Ok::<_, Infallible>(response)
         }
     });
@@ -508,7 +508,7 @@ mod tests {
         config.web.listen.set_port(0);
         config.rpc.tokens_file = Some(folder.path().join("tokens"));
         let view = ReadyView { reason: Some("oslo is down".to_owned()), warnings: vec!["oslo".to_owned()] };
-        let shares = Shares { web: CONNECTIONS, ..config.connection_shares() };
+        let shares = Shares { web: CONNECTIONS, ..config.connection_limits() };
         let instance_id = Some("c0ffee".to_owned());
         let server =
             WebServer::of_node(&config, false, shares, instance_id, Arc::new(move || view.clone())).unwrap();

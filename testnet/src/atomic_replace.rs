@@ -30,7 +30,7 @@ const LIST: &str = "exchange.json";
 ///
 /// # Errors
 /// Fails if a file cannot be removed.
-pub(crate) fn remove_from(root: &Path) -> Result<(), TestnetError> {
+pub(crate) fn remove_temporary_files(root: &Path) -> Result<(), TestnetError> {
     [LIST, INCOMING, REPLACED].into_iter().try_for_each(|name| remove(&root.join(name)))
 }
 
@@ -77,7 +77,7 @@ impl<'a> Exchange<'a> {
     /// Fails if a file cannot be moved. The caller must then call [`Exchange::roll_back`].
     pub(crate) fn begin(&self, paths: &[PathBuf]) -> Result<(), TestnetError> {
         self.write_list(paths)?;
-        paths.iter().try_for_each(|path| self.exchange(path))?;
+        paths.iter().try_for_each(|path| self.swap_in_staged_file(path))?;
         self.sync_parents(paths.iter())
     }
 
@@ -93,7 +93,7 @@ impl<'a> Exchange<'a> {
         sync(self.root)
     }
 
-    fn exchange(&self, path: &Path) -> Result<(), TestnetError> {
+    fn swap_in_staged_file(&self, path: &Path) -> Result<(), TestnetError> {
         let place = self.home().join(path);
         let new = self.staging_directory().join(path);
         if exists(&place) {
@@ -107,7 +107,7 @@ impl<'a> Exchange<'a> {
     /// # Errors
     /// Fails if a file cannot be removed.
     pub(crate) fn commit_replacement(&self) -> Result<(), TestnetError> {
-        self.end()
+        self.clean_up()
     }
 
     /// Rolls back an unfinished file replacement by restoring the old files, and removes any temporary files.
@@ -130,7 +130,7 @@ impl<'a> Exchange<'a> {
             }
             self.sync_parents(list.iter().map(|entry| &entry.path))?;
         }
-        self.end()
+        self.clean_up()
     }
 
     fn read_list(&self) -> Result<Vec<Exchanged>, TestnetError> {
@@ -147,12 +147,12 @@ impl<'a> Exchange<'a> {
     /// Ends a file replacement by removing its list of paths, `exchange.json`, and then its temporary files.
     /// The list is removed first: while it exists, a crash leads to a rollback, which needs the saved old
     /// files.
-    fn end(&self) -> Result<(), TestnetError> {
+    fn clean_up(&self) -> Result<(), TestnetError> {
         if self.is_unfinished() {
             remove(&self.root.join(LIST))?;
             sync(self.root)?;
         }
-        remove_from(self.root)
+        remove_temporary_files(self.root)
     }
 
     /// Syncs the parent directories of `paths`.
@@ -257,7 +257,7 @@ mod tests {
                 let exchange = Exchange::of(&root);
                 exchange.write_list(&paths()).expect("written");
                 for path in &paths()[..moved] {
-                    exchange.exchange(path).expect("moved");
+                    exchange.swap_in_staged_file(path).expect("moved");
                 }
                 for path in &paths()[..moved_back] {
                     let place = home.path().join(path);

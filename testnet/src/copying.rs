@@ -51,10 +51,10 @@ pub(crate) fn copy(
     if let Some(folder) = to.parent() {
         fs::create_dir_all(folder).map_err(|source| file_error(folder, source))?;
     }
-    copy_level(from, to, zeros, is_interrupted, MOST_LEVELS)
+    copy_recursively(from, to, zeros, is_interrupted, MOST_LEVELS)
 }
 
-fn copy_level(
+fn copy_recursively(
     from: &Path,
     to: &Path,
     zeros: Zeros,
@@ -79,7 +79,7 @@ fn copy_level(
     for entry in fs::read_dir(from).map_err(failed)? {
         let name = entry.map_err(failed)?.file_name();
         if !LEFT_OUT.iter().any(|left_out| name == *left_out) {
-            copy_level(&from.join(&name), &to.join(&name), zeros, is_interrupted, levels - 1)?;
+            copy_recursively(&from.join(&name), &to.join(&name), zeros, is_interrupted, levels - 1)?;
         }
     }
     Ok(())
@@ -160,7 +160,7 @@ pub(crate) fn sizes(path: &Path) -> io::Result<Sizes> {
 ///
 /// # Errors
 /// Fails with [`TestnetError::NoSpace`] if there is too little free space.
-pub(crate) fn demand_space(snapshot: &Path) -> Result<(), TestnetError> {
+pub(crate) fn ensure_space_for_restore(snapshot: &Path) -> Result<(), TestnetError> {
     let needed = sizes(snapshot).map_err(|source| file_error(snapshot, source))?.whole + RESERVE;
     // If the file system does not report its free space, attempt the restore anyway.
     let Ok(disk) = rustix::fs::statvfs(snapshot) else { return Ok(()) };

@@ -103,7 +103,7 @@ impl Endpoint {
     /// # Errors
     /// Fails if the node's `node.toml` cannot be read.
     pub fn settings(&self) -> Result<Config, ConfigError> {
-        Config::read_with(&self.folder.join("node.toml"), |_| None)
+        Config::read_with_env(&self.folder.join("node.toml"), |_| None)
     }
 }
 
@@ -341,9 +341,9 @@ impl Folder {
             home::read_genesis(&self.root).map_err(|error| damaged(&self.root, error.to_string()))?;
         let mut nodes = Vec::new();
         for folder in self.node_folders() {
-            let config = Config::read_with(&folder.join("node.toml"), |_| None)
+            let config = Config::read_with_env(&folder.join("node.toml"), |_| None)
                 .map_err(|error| damaged(&folder, error.to_string()))?;
-            if !identity::KeyPaths::of_folder(&folder).node().exists() {
+            if !identity::KeyPaths::of_folder(&folder).identity_key().exists() {
                 return Err(damaged(&folder, "it has no node.key".to_owned()));
             }
             let key = identity::open(&folder, genesis.testnet, &[0; 32], None)
@@ -391,7 +391,7 @@ impl Folder {
         remove(&self.root.join("network.json"))?;
         // Remove these only after `network.json`, because until then an interrupted restore must remain
         // reversible.
-        atomic_replace::remove_from(&self.root)?;
+        atomic_replace::remove_temporary_files(&self.root)?;
         for folder in self.node_folders() {
             remove(&folder)?;
         }
@@ -523,7 +523,7 @@ mod tests {
         assert!(!folder.has_network() && !root.path().join("node1").exists());
     }
 
-    fn made(root: &Path) -> (Folder, Endpoints) {
+    fn create_network_folder(root: &Path) -> (Folder, Endpoints) {
         let folder = Folder::lock(root).expect("free");
         let options = options();
         let endpoints = folder.write(&Plan::new(&options).expect("free ports"), &options).expect("written");
@@ -534,7 +534,7 @@ mod tests {
     fn a_copied_network_uses_its_own_node_directories_and_not_the_original_proxy() {
         let first = tempfile::tempdir().expect("a folder");
         let copy = tempfile::tempdir().expect("a folder");
-        let (folder, endpoints) = made(first.path());
+        let (folder, endpoints) = create_network_folder(first.path());
         for file in ["endpoints.json", "network.json"] {
             std::fs::copy(first.path().join(file), copy.path().join(file)).expect("copied");
         }
@@ -558,7 +558,7 @@ mod tests {
     #[test]
     fn leftovers_of_interrupted_creation_or_deletion_are_cleared_but_chain_data_is_kept() {
         let root = tempfile::tempdir().expect("a folder");
-        let (folder, _) = made(root.path());
+        let (folder, _) = create_network_folder(root.path());
         std::fs::remove_file(root.path().join("network.json")).expect("there");
         let blocks = root.path().join("node1/blocks");
         std::fs::create_dir(&blocks).expect("made");
@@ -569,7 +569,7 @@ mod tests {
         assert!(!root.path().join("node0").exists() && !root.path().join(DELETED_FILE).exists());
 
         drop(folder);
-        let (folder, _) = made(root.path());
+        let (folder, _) = create_network_folder(root.path());
         std::fs::remove_file(root.path().join("network.json")).expect("there");
         folder.clear_leftovers().expect("no node ever ran");
         assert!(!root.path().join("node0").exists());

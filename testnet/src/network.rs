@@ -154,7 +154,7 @@ impl Testnet {
             return Ok(false);
         }
         stop_proxy(&folder, &mut network)?;
-        if ports::renumber(folder.root(), &mut endpoints, &mut network, wanted)? {
+        if ports::reassign_from_base_ports(folder.root(), &mut endpoints, &mut network, wanted)? {
             folder.write_endpoints(&endpoints)?;
             folder.write_network(&network)?;
         }
@@ -201,7 +201,7 @@ impl Testnet {
         // A paused node is an error, but must not keep the others from starting.
         let mut paused = None;
         for node in &endpoints.nodes {
-            match process::needs_start(node) {
+            match process::prepare_start(node) {
                 Err(error) if process::running_pid(node).is_some_and(process::is_paused) => {
                     paused = Some(error);
                 }
@@ -212,20 +212,20 @@ impl Testnet {
         let mut started = Vec::new();
         let mut moved = Vec::new();
         for attempt in 1.. {
-            moved.extend(Self::move_ports(folder, &mut endpoints)?);
+            moved.extend(Self::replace_taken_ports(folder, &mut endpoints)?);
             self.start_proxy(folder)?;
             let (ready, failed) = self.start_stopped(&endpoints, left_out)?;
             started.extend(ready);
             let Some((node, error)) = failed else { break };
             // The ports were free a moment ago, but the system may have given one to an outgoing connection since.
-            let is_taken = ports::is_taken(node, endpoints.has_miners());
+            let is_taken = ports::has_port_conflict(node, endpoints.has_miners());
             if !(is_taken && attempt < PORT_ATTEMPTS && matches!(error, TestnetError::Died { .. })) {
                 return Err(error);
             }
         }
         paused.map_or(Ok(()), Err)?;
         started.sort();
-        wait_for_each_other(&endpoints, left_out);
+        wait_until_nodes_connected(&endpoints, left_out);
         Ok(Started { started, created, ready_ms: milliseconds(begun.elapsed()), moved, endpoints })
     }
 
@@ -253,7 +253,7 @@ impl Testnet {
     }
 
     /// Finds new ports for stopped nodes whose ports other programs use.
-    fn move_ports(folder: &Folder, endpoints: &mut Endpoints) -> Result<Vec<Moved>, TestnetError> {
+    fn replace_taken_ports(folder: &Folder, endpoints: &mut Endpoints) -> Result<Vec<Moved>, TestnetError> {
         let stopped = endpoints.nodes.iter().filter(|node| process::running_pid(node).is_none());
         let stopped: Vec<String> = stopped.map(|node| node.name.clone()).collect();
         let mut network = folder.network()?;
@@ -337,7 +337,7 @@ impl Testnet {
         let folder = self.lock_to_start()?;
         self.start_proxy_if_any(&folder)?;
         let node = find(self.add_tokens(folder.endpoints()?), name)?;
-        if process::needs_start(&node)? {
+        if process::prepare_start(&node)? {
             let mut child = process::start(&self.synod, &node)?;
             process::wait_ready(&mut child, &node)?;
         }
@@ -477,7 +477,7 @@ impl Testnet {
 }
 
 /// Waits until the nodes are connected to each other, so that payments and `synod doctor` work right after the start.
-fn wait_for_each_other(endpoints: &Endpoints, left_out: &[String]) {
+fn wait_until_nodes_connected(endpoints: &Endpoints, left_out: &[String]) {
     let begun = Instant::now();
     let nodes: Vec<&Endpoint> =
         endpoints.nodes.iter().filter(|node| !left_out.contains(&node.name)).collect();

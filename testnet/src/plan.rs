@@ -160,9 +160,9 @@ impl Plan {
         let mut ports = Ports::default();
         let mut nodes = Vec::with_capacity(options.nodes);
         for index in 0..options.nodes {
-            nodes.push(node(options, salt, index, &mut ports)?);
+            nodes.push(plan_node(options, salt, index, &mut ports)?);
         }
-        let links = if options.faults { links(options, &nodes, &mut ports)? } else { Vec::new() };
+        let links = if options.faults { plan_proxy_links(options, &nodes, &mut ports)? } else { Vec::new() };
         configure_peers(&mut nodes, &links);
         Ok(Self { genesis, nodes, links })
     }
@@ -183,7 +183,7 @@ impl NodePlan {
         if index >= MOST_NODES {
             return Err(TestnetError::NodeCount { wanted: index + 1, most: MOST_NODES });
         }
-        let mut node = node(options, genesis.salt, index, &mut Ports::default())?;
+        let mut node = plan_node(options, genesis.salt, index, &mut Ports::default())?;
         node.config.p2p.peers = peers;
         Ok(node)
     }
@@ -253,14 +253,14 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
 fn members(options: &Options, salt: B256) -> Vec<Member> {
     let member = |index| Member {
         name: format!("node{index}"),
-        key: SecretKey::from_seed(&seed(b"synod/testnet/validator/v1", salt, index)).public(),
+        key: SecretKey::from_seed(&derive_key_seed(b"synod/testnet/validator/v1", salt, index)).public(),
     };
     let count = if options.ordering.has_committee() { options.nodes } else { 0 };
     (0..count).map(member).collect()
 }
 
 /// Derives the seed of a node's key from the key's kind, the network's salt and the node's index.
-fn seed(kind: &[u8], salt: B256, index: usize) -> [u8; 32] {
+fn derive_key_seed(kind: &[u8], salt: B256, index: usize) -> [u8; 32] {
     let number = u16::try_from(index).expect("at most 16 nodes");
     sha256(&[kind, salt.as_slice(), &number.to_be_bytes()]).0
 }
@@ -286,13 +286,18 @@ pub(crate) fn now() -> UnixMillis {
     UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
-fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Result<NodePlan, TestnetError> {
+fn plan_node(
+    options: &Options,
+    salt: B256,
+    index: usize,
+    ports: &mut Ports,
+) -> Result<NodePlan, TestnetError> {
     let number = u16::try_from(index).expect("at most 16 nodes");
-    let key_seed = seed(b"synod/testnet/node/v1", salt, index);
+    let key_seed = derive_key_seed(b"synod/testnet/node/v1", salt, index);
     let is_member = options.ordering.has_committee();
-    let validator_seed = is_member.then(|| seed(b"synod/testnet/validator/v1", salt, index));
+    let validator_seed = is_member.then(|| derive_key_seed(b"synod/testnet/validator/v1", salt, index));
     let peer = PeerName::from_bytes(SecretKey::from_seed(&key_seed).public().0);
-    let p2p = ports.find(options.p2p_port, number)?;
+    let p2p = ports.reserve_next_free(options.p2p_port, number)?;
     let reward_to = reward_address(index);
     let config = Config {
         name: format!("node{index}"),
@@ -300,14 +305,14 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
         threads: None,
         keys: Default::default(),
         rpc: RpcConfig {
-            listen: ports.find(options.rpc_port, number)?,
+            listen: ports.reserve_next_free(options.rpc_port, number)?,
             native_as_type_2: options.native_as_type_2,
             ..RpcConfig::default()
         },
         // With faults, members must not learn each other's real addresses, which would bypass the proxy.
         pool: PoolConfig::default(),
         p2p: P2pConfig { listen: vec![p2p], learn: !options.faults, ..P2pConfig::default() },
-        web: WebConfig { listen: ports.find(options.web_port, number)?, ..WebConfig::default() },
+        web: WebConfig { listen: ports.reserve_next_free(options.web_port, number)?, ..WebConfig::default() },
         mining: MiningConfig {
             enabled: options.mining_threads > 0 && !is_member,
             threads: options.mining_threads,
@@ -316,7 +321,7 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
         },
         getwork: GetworkConfig {
             enabled: !is_member,
-            listen: ports.find(options.getwork_port, number)?,
+            listen: ports.reserve_next_free(options.getwork_port, number)?,
             user: MINERS.0.to_owned(),
             password: Password::new(MINERS.1),
             reward_to: None,
@@ -338,12 +343,21 @@ fn reward_address(index: usize) -> Address {
 
 /// Plans the fault proxy's links. Their ports follow the nodes' peer ports, outside the ephemeral range, so
 /// that outgoing connections do not take them while the network is down.
-fn links(options: &Options, nodes: &[NodePlan], ports: &mut Ports) -> Result<Vec<Link>, TestnetError> {
+fn plan_proxy_links(
+    options: &Options,
+    nodes: &[NodePlan],
+    ports: &mut Ports,
+) -> Result<Vec<Link>, TestnetError> {
     let mut links = Vec::new();
     let mut number = u16::try_from(nodes.len()).unwrap_or(u16::MAX);
     for from in 0..nodes.len() {
         for (to, node) in nodes.iter().enumerate().filter(|(to, _)| *to != from) {
-            links.push(Link { from, to, listen: ports.find(options.p2p_port, number)?, target: node.p2p });
+            links.push(Link {
+                from,
+                to,
+                listen: ports.reserve_next_free(options.p2p_port, number)?,
+                target: node.p2p,
+            });
             number = number.saturating_add(1);
         }
     }

@@ -38,7 +38,7 @@ pub struct Moved {
 
 impl Ports {
     /// Reserves the port `first + number` if it is free, and otherwise the next free port above it.
-    pub(crate) fn find(&mut self, first: u16, number: u16) -> Result<SocketAddr, TestnetError> {
+    pub(crate) fn reserve_next_free(&mut self, first: u16, number: u16) -> Result<SocketAddr, TestnetError> {
         let start = first.checked_add(number).ok_or(TestnetError::NoPort(first))?;
         for port in start..=start.saturating_add(REACH) {
             if let Some(address) = self.reserve_exact(SocketAddr::from((Ipv4Addr::LOCALHOST, port))) {
@@ -58,7 +58,7 @@ impl Ports {
 }
 
 /// Returns true if another program is using any address of this stopped node.
-pub(crate) fn is_taken(node: &Endpoint, has_miners: bool) -> bool {
+pub(crate) fn has_port_conflict(node: &Endpoint, has_miners: bool) -> bool {
     addresses(node, has_miners).any(|address| listen::bind(address).is_err())
 }
 
@@ -94,7 +94,7 @@ pub fn of_node(node: &Endpoint) -> [Option<SocketAddr>; 4] {
 ///
 /// # Errors
 /// Fails if no port is free, or if a file cannot be read or written.
-pub(crate) fn renumber(
+pub(crate) fn reassign_from_base_ports(
     root: &Path,
     endpoints: &mut Endpoints,
     network: &mut Network,
@@ -125,7 +125,7 @@ pub(crate) fn renumber(
         for address in staying.flat_map(|other| &present[other]) {
             ports.reserve_exact(*address);
         }
-        let found = (0..).zip(&present[kind]).map(|(number, _)| ports.find(first, number));
+        let found = (0..).zip(&present[kind]).map(|(number, _)| ports.reserve_next_free(first, number));
         let found: Vec<SocketAddr> = found.collect::<Result<_, _>>()?;
         if first != before[kind] || displaced(&found) < displaced(&present[kind]) {
             network.edited_ports.retain(|port| present[kind].iter().all(|has| has.port() != *port));
@@ -134,7 +134,7 @@ pub(crate) fn renumber(
         }
     }
     if !new_addresses.is_empty() {
-        rewrite_files(root, endpoints, &new_addresses)?;
+        rewrite_node_configs(root, endpoints, &new_addresses)?;
         apply_new_addresses(endpoints, network, &new_addresses);
     }
     let options = &mut network.options;
@@ -186,7 +186,7 @@ pub(crate) fn adopt_edited_addresses(
         }
     }
     if !peer_places.is_empty() {
-        rewrite_files(root, endpoints, &peer_places)?;
+        rewrite_node_configs(root, endpoints, &peer_places)?;
     }
     Ok(!new_addresses.is_empty())
 }
@@ -222,12 +222,12 @@ pub(crate) fn reassign_taken_ports(
     }
     let mut moved = Vec::with_capacity(taken.len());
     for (name, from) in taken {
-        moved.push(Moved { name, from, to: ports.find(from.port(), 1)? });
+        moved.push(Moved { name, from, to: ports.reserve_next_free(from.port(), 1)? });
     }
     let new_addresses: BTreeMap<SocketAddr, SocketAddr> =
         moved.iter().map(|change| (change.from, change.to)).collect();
     if !new_addresses.is_empty() {
-        rewrite_files(root, endpoints, &new_addresses)?;
+        rewrite_node_configs(root, endpoints, &new_addresses)?;
         apply_new_addresses(endpoints, network, &new_addresses);
     }
     Ok(moved)
@@ -235,7 +235,7 @@ pub(crate) fn reassign_taken_ports(
 
 /// Updates every node's `node.toml` after a change of ports; `new_addresses` maps each old address to its new one.
 /// All other text is preserved, because users edit these files.
-fn rewrite_files(
+fn rewrite_node_configs(
     root: &Path,
     endpoints: &Endpoints,
     new_addresses: &BTreeMap<SocketAddr, SocketAddr>,

@@ -198,7 +198,7 @@ pub(crate) fn stoppable_pid(endpoint: &Endpoint) -> Result<Option<i32>, TestnetE
 ///
 /// # Errors
 /// Fails with [`TestnetError::Paused`] if the node is suspended, or if [`stop`] fails.
-pub(crate) fn needs_start(endpoint: &Endpoint) -> Result<bool, TestnetError> {
+pub(crate) fn prepare_start(endpoint: &Endpoint) -> Result<bool, TestnetError> {
     match node_pid::listening_pid(&endpoint.folder) {
         Some(pid) if is_paused(pid) => Err(TestnetError::Paused { name: endpoint.name.clone(), pid }),
         Some(_) => Ok(false),
@@ -296,10 +296,10 @@ pub fn is_calm(endpoint: &Endpoint) -> bool {
 
 /// Calls `synod_status`, and returns `None` on an error or a timeout.
 fn status(endpoint: &Endpoint, within: Duration) -> Option<StatusView> {
-    let call = client::request(1, "synod_status", serde_json::json!([]));
+    let call = client::encode_request(1, "synod_status", serde_json::json!([]));
     let body =
         http::post(&endpoint.with_token(&endpoint.rpc).ok()?, &call, RequestTimeout::of(within)).ok()?;
-    client::answer(&body).ok()?.ok()
+    client::decode_response(&body).ok()?.ok()
 }
 
 /// Sends an HTTP GET request to a local node, and returns the whole response, including its headers.

@@ -27,7 +27,7 @@ use synod_ledger::log::{LogOptions, Salt};
 use synod_node::home::GENESIS_FILE;
 
 use crate::atomic_replace::{Exchange, sync};
-use crate::copying::{Zeros, copy, demand_space, sizes, sync_folders};
+use crate::copying::{Zeros, copy, ensure_space_for_restore, sizes, sync_folders};
 use crate::error::TestnetError;
 use crate::folder::{Endpoints, Folder, SNAPSHOTS, file_error, read_json, write_json};
 use crate::network::{Started, Testnet};
@@ -116,12 +116,12 @@ impl Testnet {
     ) -> Result<Snapshot, TestnetError> {
         let exchange = Exchange::of(self.root());
         let incoming = exchange.staging_directory();
-        for path in self.paths_in(exchange.home(), scope.beside) {
+        for path in self.covered_paths(exchange.home(), scope.beside) {
             copy(&exchange.home().join(&path), &incoming.join(&path), Zeros::Skip, scope.is_interrupted)?;
         }
         let own = incoming.join(self.folder_name());
         let nodes: Vec<String> = endpoints.nodes.iter().map(|node| node.name.clone()).collect();
-        let height = nodes.iter().filter_map(|node| height(&own.join(node))).max();
+        let height = nodes.iter().filter_map(|node| read_chain_height(&own.join(node))).max();
         let bytes = sizes(&incoming).map_err(|source| file_error(&incoming, source))?.on_disk;
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let created_at = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
@@ -145,10 +145,10 @@ impl Testnet {
         let folder = self.lock()?;
         let endpoints = folder.endpoints()?;
         let snapshot = self.read_metadata(name, Some(&endpoints.genesis_hash))?;
-        let new = self.paths_in(&place, scope.beside);
+        let new = self.covered_paths(&place, scope.beside);
         self.require_complete(&snapshot, &new)?;
         endpoints.nodes.iter().try_for_each(|node| process::stoppable_pid(node).map(drop))?;
-        demand_space(&place)?;
+        ensure_space_for_restore(&place)?;
 
         // The nodes keep running on the current chain until the copy is complete.
         let exchange = Exchange::of(self.root());
@@ -164,7 +164,7 @@ impl Testnet {
             return Err(error);
         }
         let stopped = stopped_nodes(&endpoints);
-        let mut paths = self.paths_in(exchange.home(), scope.beside);
+        let mut paths = self.covered_paths(exchange.home(), scope.beside);
         paths.extend(new);
         paths.sort();
         paths.dedup();
@@ -195,7 +195,7 @@ impl Testnet {
         let node = self.find(node)?;
         let saved = self.snapshot_folder(name)?.join(self.folder_name()).join(&node.name);
         let _folder = self.lock()?;
-        self.demand_snapshot(name)?;
+        self.require_snapshot(name)?;
         process::stop(&node, false)?;
         std::fs::remove_dir_all(&node.folder).map_err(|source| file_error(&node.folder, source))?;
         copy(&saved, &node.folder, Zeros::Write, &|| false)
@@ -238,7 +238,7 @@ impl Testnet {
     pub fn forget(&self, name: &str) -> Result<(), TestnetError> {
         let place = self.snapshot_folder(name)?;
         let _folder = self.lock()?;
-        self.demand_snapshot(name)?;
+        self.require_snapshot(name)?;
         // Rename first, so that an interruption cannot leave a partly deleted snapshot under its name.
         let exchange = Exchange::of(self.root());
         std::fs::rename(&place, exchange.staging_directory()).map_err(|source| file_error(&place, source))?;
@@ -285,7 +285,7 @@ impl Testnet {
         Ok(names)
     }
 
-    fn demand_snapshot(&self, name: &str) -> Result<(), TestnetError> {
+    fn require_snapshot(&self, name: &str) -> Result<(), TestnetError> {
         let names = self.snapshot_names()?;
         if names.iter().any(|known| known == name) {
             return Ok(());
@@ -304,7 +304,7 @@ impl Testnet {
         struct Format {
             format: u32,
         }
-        self.demand_snapshot(name)?;
+        self.require_snapshot(name)?;
         let unusable = |problem: String| TestnetError::SnapshotUnusable { name: name.to_owned(), problem };
         let path = self.snapshot_folder(name)?.join(DESCRIPTION);
         let unreadable = |error: TestnetError| match error {
@@ -339,7 +339,7 @@ impl Testnet {
     }
 
     /// Returns the existing paths below `base` that a snapshot covers, relative to `base`.
-    fn paths_in(&self, base: &Path, beside: &[PathBuf]) -> Vec<PathBuf> {
+    fn covered_paths(&self, base: &Path, beside: &[PathBuf]) -> Vec<PathBuf> {
         let nodes = (0..MOST_NODES).map(|index| format!("node{index}"));
         let own =
             NETWORK_FILES.into_iter().chain([synod_node::test_time::FILE]).map(str::to_owned).chain(nodes);
@@ -364,7 +364,7 @@ fn stopped_nodes(endpoints: &Endpoints) -> Vec<String> {
 
 /// Returns the chain height in a copied data directory. Opening the block log modifies the copy, in the same
 /// way as the node's next start would.
-fn height(folder: &Path) -> Option<u64> {
+fn read_chain_height(folder: &Path) -> Option<u64> {
     let blocks = folder.join("blocks");
     if !blocks.is_dir() {
         return Some(0);

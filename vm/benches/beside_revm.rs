@@ -10,7 +10,7 @@
 
 use std::path::Path;
 use std::time::{Duration, Instant};
-use synod_vm::bench::{Program, geometric_mean, measure, official, programs};
+use synod_vm::bench::{Program, geometric_mean, measure, programs, programs_from_state_tests};
 
 const ROUND: Duration = Duration::from_millis(60);
 
@@ -30,7 +30,7 @@ fn main() {
         let measured = measure(program, ROUND, &|| begin.elapsed());
         let speed = |seconds: f64| format!("{:.0} Mgas/s", measured.gas as f64 / seconds / 1e6);
         let theirs = measured.theirs.unwrap();
-        let ratio = measured.ratio().unwrap();
+        let ratio = measured.speedup_over_revm().unwrap();
         let gas = measured.gas;
         let ours = speed(measured.ours);
         let theirs = speed(theirs);
@@ -45,7 +45,7 @@ fn read(folder: &Path) -> Vec<Program> {
     paths.sort();
     let program = |path: &Path| {
         let stem = path.file_stem().unwrap().to_string_lossy();
-        official(&stem, &std::fs::read_to_string(path).unwrap()).unwrap()
+        programs_from_state_tests(&stem, &std::fs::read_to_string(path).unwrap()).unwrap()
     };
     paths.iter().flat_map(|path| program(path)).collect()
 }

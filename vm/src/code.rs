@@ -29,7 +29,7 @@ const PADDING_BYTES: usize = 33;
 impl Code {
     /// Analyses and pads bytecode. Any byte sequence is accepted.
     pub fn new(bytes: &[u8]) -> Self {
-        let jump_destinations = analyse(bytes);
+        let jump_destinations = jumpdest_bitmap(bytes);
         let mut padded = Vec::with_capacity(bytes.len() + PADDING_BYTES);
         padded.extend_from_slice(bytes);
         padded.resize(bytes.len() + PADDING_BYTES, 0);
@@ -52,8 +52,8 @@ impl Code {
     /// Converts a jump target from the stack to a code offset, or returns `None` if it is not a valid
     /// destination.
     #[inline(always)]
-    pub(crate) fn destination(&self, target: &U256) -> Option<usize> {
-        crate::memory::small(target).filter(|&offset| self.is_jump_destination(offset))
+    pub(crate) fn jump_destination(&self, target: &U256) -> Option<usize> {
+        crate::memory::checked_usize(target).filter(|&offset| self.is_jump_destination(offset))
     }
 
     /// Returns whether a jump may land on `offset`.
@@ -64,7 +64,7 @@ impl Code {
 }
 
 /// Returns a bitmap with one bit per code byte, set for each `JUMPDEST` that is not push data.
-fn analyse(code: &[u8]) -> Box<[u64]> {
+fn jumpdest_bitmap(code: &[u8]) -> Box<[u64]> {
     let mut bits = vec![0u64; code.len().div_ceil(64)];
     let mut at = 0;
     let skips = !synod_types::mutant!("evm-jump-into-push-data");
@@ -97,7 +97,7 @@ impl CodeCache {
     /// The memory overhead of a cache entry beyond its buffers: the map slot, the [`Code`] struct, and four
     /// allocation headers.
     const ENTRY_OVERHEAD_BYTES: usize = 288;
-    /// The memory limit, in bytes, for the entries that [`Self::recycle`] keeps.
+    /// The memory limit, in bytes, for the entries that [`Self::shrink_for_reuse`] keeps.
     const RECYCLED_BYTES: usize = 4 << 20;
 
     /// Returns the analysed code with this hash, calling `load` for the bytecode on a cache miss.
@@ -129,7 +129,7 @@ impl CodeCache {
     ///
     /// All remaining entries become old. The young generation then fills exactly as in a new cache, so one
     /// request cannot change how many reloads the next request needs.
-    pub(crate) fn recycle(&mut self) {
+    pub(crate) fn shrink_for_reuse(&mut self) {
         if self.old_bytes + self.young_bytes > Self::RECYCLED_BYTES {
             self.old.clear();
             self.old_bytes = 0;

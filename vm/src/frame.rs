@@ -82,7 +82,7 @@ impl<T> Scope<'_, '_, T> {
         let Input { source, start, len } = frame.input;
         match source {
             Source::Transaction => &self.environment.data[start..start + len],
-            Source::CallerMemory => self.memory.absolute(start, len),
+            Source::CallerMemory => self.memory.absolute_slice(start, len),
         }
     }
 }
@@ -99,7 +99,7 @@ impl Stacks {
 
     /// Returns the operand stack that starts at index `base`, growing the buffer if necessary.
     #[inline]
-    pub(crate) fn window(&mut self, base: usize) -> &mut Stack {
+    pub(crate) fn stack_at(&mut self, base: usize) -> &mut Stack {
         let end = base + STACK_ROOM;
         if self.0.len() < end {
             self.0.resize(end, U256::ZERO);

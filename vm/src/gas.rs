@@ -90,7 +90,7 @@ pub const fn per_word(bytes: usize, per_word: u64) -> u64 {
 
 /// Returns the total gas cost of EVM memory with w = `words` 32-byte words: 3w + ⌊w²/512⌋ (EVM-1).
 #[inline(always)]
-pub(crate) fn memory(words: u64) -> u64 {
+pub(crate) fn memory_cost(words: u64) -> u64 {
     if synod_types::mutant!("evm-memory-without-its-square") {
         return words.saturating_mul(3);
     }
@@ -108,7 +108,7 @@ pub(crate) fn forwardable(gas: u64) -> u64 {
 
 /// Returns the dynamic gas cost of `EXP` for this exponent.
 #[inline(always)]
-pub(crate) fn exponent(exponent: &U256) -> u64 {
+pub(crate) fn exp_cost(exponent: &U256) -> u64 {
     EXP_BYTE * exponent.byte_len() as u64
 }
 
@@ -167,8 +167,8 @@ mod tests {
     /// Checks that the quadratic memory cost is rounded down, and saturates for huge sizes (EVM-1).
     #[test]
     fn evm_1_memory_costs_three_gas_per_word_plus_a_quadratic_term() {
-        assert_eq!([0, 1, 22, 23, 32, 1024].map(memory), [0, 3, 66, 70, 98, 5_120]);
-        assert_eq!(memory(u64::MAX), u64::MAX);
+        assert_eq!([0, 1, 22, 23, 32, 1024].map(memory_cost), [0, 3, 66, 70, 98, 5_120]);
+        assert_eq!(memory_cost(u64::MAX), u64::MAX);
     }
 
     /// EVM-2: the callee gets all gas except a 64th, rounded down.

@@ -74,7 +74,7 @@ impl Buffers {
 impl<T: Tracer> Machine<'_, '_, T> {
     /// Runs the transaction's top-level call to completion, including all nested calls.
     pub(crate) fn run_call(&mut self, request: CallRequest) -> End {
-        match self.call(request) {
+        match self.start_call(request) {
             Some(end) => end,
             None => self.run(),
         }
@@ -82,7 +82,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
 
     /// Runs the transaction's top-level contract creation to completion, including all nested calls.
     pub(crate) fn run_create(&mut self, request: CreateRequest, creator: AccountId) -> End {
-        match self.create(request, creator) {
+        match self.start_create(request, creator) {
             Some(end) => end,
             None => self.run(),
         }
@@ -99,14 +99,14 @@ impl<T: Tracer> Machine<'_, '_, T> {
             match self.run_top_frame() {
                 Exit::Call(request) => {
                     let output = request.output;
-                    if let Some(end) = self.call(request) {
+                    if let Some(end) = self.start_call(request) {
                         self.deliver_call(end, output);
                     }
                 }
                 Exit::Create(request) => {
                     let address = request.address;
                     let creator = self.top().account;
-                    if let Some(end) = self.create(request, creator) {
+                    if let Some(end) = self.start_create(request, creator) {
                         self.deliver_creation(end, address);
                     }
                 }
@@ -120,14 +120,14 @@ impl<T: Tracer> Machine<'_, '_, T> {
     }
 
     fn run_top_frame(&mut self) -> Exit {
-        if T::STOPS && self.tracer.stop(self.buffers.memory.total()) {
+        if T::STOPS && self.tracer.stop(self.buffers.memory.total_len()) {
             return Exit::Halt(Halt::Stopped);
         }
         let Buffers { frames, stacks, memory, return_data, segments } = &mut *self.buffers;
         let segments = segments.of_fork(self.environment.block.fork);
         let depth = frames.len() - 1;
         let frame = &mut frames[depth];
-        let stack = stacks.window(frame.stack_base);
+        let stack = stacks.stack_at(frame.stack_base);
         let scope = &mut Scope {
             memory,
             journal: &mut self.journal,
@@ -145,7 +145,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
 
     /// Starts a call. Returns the result if the call completes immediately, or `None` if a new frame was
     /// pushed.
-    fn call(&mut self, request: CallRequest) -> Option<End> {
+    fn start_call(&mut self, request: CallRequest) -> Option<End> {
         self.tracer.enter(&CallStart {
             kind: request.kind,
             depth: self.buffers.frames.len(),
@@ -154,17 +154,17 @@ impl<T: Tracer> Machine<'_, '_, T> {
             code_address: request.code_address,
             value: request.value,
             gas: request.gas,
-            input: bytes(request.input, &self.environment, &self.buffers.memory),
+            input: resolve_input(request.input, &self.environment, &self.buffers.memory),
         });
         self.buffers.return_data.clear();
-        let end = self.begin_call(request);
+        let end = self.enter_call(request);
         if let Some(end) = end {
             self.trace_end(end);
         }
         end
     }
 
-    fn begin_call(&mut self, request: CallRequest) -> Option<End> {
+    fn enter_call(&mut self, request: CallRequest) -> Option<End> {
         let moved = if request.transfers { request.value } else { U256::ZERO };
         if let Err(halt) = self.check_depth_and_balance(request.payer, moved) {
             return Some(End { status: Status::Halt(halt), gas_left: request.gas });
@@ -236,7 +236,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
         checkpoint: Checkpoint,
     ) -> End {
         let Buffers { memory, return_data, .. } = &mut *self.buffers;
-        let input = bytes(request.input, &self.environment, memory);
+        let input = resolve_input(request.input, &self.environment, memory);
         match precompile(input, request.gas, return_data) {
             Ok(gas_left) => End { status: Status::Success, gas_left },
             Err(halt) => {
@@ -250,7 +250,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
 
     /// Starts a contract creation. Returns the result if the creation fails immediately, or `None` if a new
     /// frame was pushed.
-    fn create(&mut self, request: CreateRequest, creator: AccountId) -> Option<End> {
+    fn start_create(&mut self, request: CreateRequest, creator: AccountId) -> Option<End> {
         self.tracer.enter(&CallStart {
             kind: request.kind,
             depth: self.buffers.frames.len(),
@@ -259,17 +259,17 @@ impl<T: Tracer> Machine<'_, '_, T> {
             code_address: request.address,
             value: request.value,
             gas: request.gas,
-            input: bytes(request.init_code, &self.environment, &self.buffers.memory),
+            input: resolve_input(request.init_code, &self.environment, &self.buffers.memory),
         });
         self.buffers.return_data.clear();
-        let end = self.begin_create(request, creator);
+        let end = self.enter_create(request, creator);
         if let Some(end) = end {
             self.trace_end(end);
         }
         end
     }
 
-    fn begin_create(&mut self, request: CreateRequest, creator: AccountId) -> Option<End> {
+    fn enter_create(&mut self, request: CreateRequest, creator: AccountId) -> Option<End> {
         let nonce_is_last = self.journal.account(creator).nonce == u64::MAX;
         let allowed = self.check_depth_and_balance(creator, request.value);
         if let Err(halt) = allowed.and(if nonce_is_last { Err(Halt::NonceUsedUp) } else { Ok(()) }) {
@@ -282,14 +282,14 @@ impl<T: Tracer> Machine<'_, '_, T> {
         let before = self.journal.checkpoint();
         self.journal.increment_nonce(creator);
         let (account, _) = self.journal.access(&request.address);
-        if !self.journal.is_free(account) {
+        if !self.journal.can_create_contract_at(account) {
             return Some(End { status: Status::Halt(Halt::AddressInUse), gas_left: 0 });
         }
         let nonce_is_lost = synod_types::mutant!("evm-creation-nonce-reverted");
         let checkpoint = if nonce_is_lost { before } else { self.journal.checkpoint() };
-        self.journal.create(account);
+        self.journal.mark_created(account);
         self.journal.transfer(creator, account, request.value);
-        let code = Code::new(bytes(request.init_code, &self.environment, &self.buffers.memory));
+        let code = Code::new(resolve_input(request.init_code, &self.environment, &self.buffers.memory));
         let frame = Frame {
             kind: request.kind,
             code: Arc::new(code),
@@ -384,7 +384,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
     fn deliver(&mut self, end: End, result: U256) {
         let caller = self.buffers.frames.last_mut().expect("a call has a caller");
         caller.gas += end.gas_left;
-        let stack = self.buffers.stacks.window(caller.stack_base);
+        let stack = self.buffers.stacks.stack_at(caller.stack_base);
         stack[caller.stack_height] = result;
         caller.stack_height += 1;
     }
@@ -413,10 +413,10 @@ fn deploy(journal: &mut Journal<'_>, frame: &Frame, code: &[u8], limit_bytes: us
 }
 
 /// Returns the bytes that `input` refers to, in the transaction's data or in the caller's memory.
-fn bytes<'a>(input: Input, environment: &Environment<'a>, memory: &'a Memory) -> &'a [u8] {
+fn resolve_input<'a>(input: Input, environment: &Environment<'a>, memory: &'a Memory) -> &'a [u8] {
     match input.source {
         Source::Transaction => &environment.data[input.start..input.start + input.len],
-        Source::CallerMemory => memory.absolute(input.start, input.len),
+        Source::CallerMemory => memory.absolute_slice(input.start, input.len),
     }
 }
 

@@ -50,12 +50,12 @@ impl Memory {
     }
 
     /// Returns the combined memory size of all active frames, in bytes.
-    pub(crate) fn total(&self) -> usize {
+    pub(crate) fn total_len(&self) -> usize {
         self.buffer.len()
     }
 
     /// Returns the current frame's whole memory.
-    pub(crate) fn window(&self) -> &[u8] {
+    pub(crate) fn frame_bytes(&self) -> &[u8] {
         &self.buffer[self.base..]
     }
 
@@ -67,7 +67,7 @@ impl Memory {
 
     /// Returns a range of the shared buffer, which may lie in any frame's memory.
     #[inline(always)]
-    pub(crate) fn absolute(&self, start: usize, len: usize) -> &[u8] {
+    pub(crate) fn absolute_slice(&self, start: usize, len: usize) -> &[u8] {
         &self.buffer[start..start + len]
     }
 
@@ -90,7 +90,7 @@ impl Memory {
         }
         let old_words = gas::words(self.len());
         let new_words = gas::words(end);
-        let left = gas::charge(gas, gas::memory(new_words) - gas::memory(old_words))?;
+        let left = gas::charge(gas, gas::memory_cost(new_words) - gas::memory_cost(old_words))?;
         self.buffer.resize(self.base + new_words as usize * 32, 0);
         Ok(left)
     }
@@ -126,7 +126,7 @@ impl Memory {
         if len == 0 {
             return &[];
         }
-        self.absolute(self.base + offset, len)
+        self.absolute_slice(self.base + offset, len)
     }
 
     /// Copies `len` bytes from `source[from..]` into memory at `offset`, padding with zeros past the end of
@@ -177,7 +177,7 @@ fn copy_padded(target: &mut [u8], source: &[u8], from: usize) {
 
 /// Converts a stack item to an offset or length, or returns `None` if it does not fit in a `usize`.
 #[inline(always)]
-pub(crate) fn small(value: &U256) -> Option<usize> {
+pub(crate) fn checked_usize(value: &U256) -> Option<usize> {
     match value.as_limbs() {
         [low, 0, 0, 0] => usize::try_from(*low).ok(),
         _ => None,
@@ -187,8 +187,8 @@ pub(crate) fn small(value: &U256) -> Option<usize> {
 /// Converts a stack item to an offset, saturating at `usize::MAX`. Saturating does not change any result,
 /// because that offset is already beyond all memory and data.
 #[inline(always)]
-pub(crate) fn saturated(value: &U256) -> usize {
-    small(value).unwrap_or(usize::MAX)
+pub(crate) fn saturating_usize(value: &U256) -> usize {
+    checked_usize(value).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]

@@ -228,7 +228,7 @@ pub const TABLE: [Option<Opcode>; 256] = {
 /// # Panics
 ///
 /// Panics if the opcode is undefined.
-pub(crate) const fn row(opcode: u8) -> Opcode {
+pub(crate) const fn properties(opcode: u8) -> Opcode {
     match OSAKA[opcode as usize] {
         Some(row) => row,
         None => panic!("the opcode is not in the table"),
@@ -256,13 +256,13 @@ mod tests {
         assert_eq!(TABLE.iter().flatten().count(), 149);
         assert_eq!(OSAKA.iter().flatten().count(), 150);
         for n in 1..=32u8 {
-            let push = row(PUSH1 + n - 1);
+            let push = properties(PUSH1 + n - 1);
             assert_eq!((push.inputs, push.outputs, push.immediate), (0, 1, n));
             assert_eq!(push.name, format!("PUSH{n}"));
         }
         for n in 1..=16u8 {
-            assert_eq!((row(DUP1 + n - 1).inputs, row(DUP1 + n - 1).outputs), (n, n + 1));
-            assert_eq!((row(SWAP1 + n - 1).inputs, row(SWAP1 + n - 1).outputs), (n + 1, n + 1));
+            assert_eq!((properties(DUP1 + n - 1).inputs, properties(DUP1 + n - 1).outputs), (n, n + 1));
+            assert_eq!((properties(SWAP1 + n - 1).inputs, properties(SWAP1 + n - 1).outputs), (n + 1, n + 1));
         }
     }
 

@@ -102,7 +102,7 @@ impl Client {
     /// ```
     pub fn connect(nodes: &[Endpoint], genesis_hash: B256) -> Result<Self, Failure> {
         let (node, _) =
-            connect(nodes, Trust { genesis_hash, ..Trust::default() }).map_err(Failure::for_program)?;
+            connect(nodes, Trust { genesis_hash, ..Trust::default() }).map_err(Failure::with_library_hint)?;
         Ok(Self { node })
     }
 
@@ -221,7 +221,7 @@ impl Client {
         let node = self.node.fork();
         let result = call(&node);
         self.node.current.fetch_max(node.current.into_inner(), Ordering::Relaxed);
-        result.map_err(Failure::for_program)
+        result.map_err(Failure::with_library_hint)
     }
 
     fn poll_payments(
@@ -230,7 +230,7 @@ impl Client {
         after: Height,
         timeout: Duration,
     ) -> Result<Vec<Payment>, Failure> {
-        if !node.checks_answers() {
+        if !node.verifies_responses() {
             Check::Skipped.demand()?;
         }
         let begun = Instant::now();
@@ -302,7 +302,10 @@ pub fn connect(nodes: &[Endpoint], trust: Trust) -> Result<(Node, StatusView), F
         let mut node = Node::new(located.clone()).with_fallbacks(all.clone(), ());
         failure = match node.status() {
             Ok(mut status) if status.genesis_hash == trust.genesis_hash => {
-                match node.start_checks(trust.clone(), &mut status).and_then(|()| node.demand_genesis()) {
+                match node
+                    .enable_verification(trust.clone(), &mut status)
+                    .and_then(|()| node.require_genesis_if_verifying())
+                {
                     Ok(()) => return Ok((node, status)),
                     Err(failure) => failure,
                 }

@@ -6,7 +6,7 @@ use synod_types::{Address, BlockHash, Genesis, Height, TransactionId, U256};
 use crate::failure::Failure;
 use crate::proof_file::payment::ProvenPayment;
 use crate::proof_file::trust::TrustBasis;
-use crate::proof_file::{ProofError, ProofFile, ProofSubject, refuted};
+use crate::proof_file::{ProofError, ProofFile, ProofSubject, invalid_proof_failure};
 use crate::token_transfer::TokenTransfer;
 
 /// The one input that the verification of a proof must trust.
@@ -43,18 +43,18 @@ pub fn verify_payment(proof: &str, anchor: TrustAnchor<'_>) -> Result<VerifiedPa
         ProofError::Malformed(problem) => {
             Failure::usage(codes::MALFORMED, format!("the text is not a proof: {problem}"))
         }
-        ProofError::Refuted(problem) => refuted(problem),
+        ProofError::Refuted(problem) => invalid_proof_failure(problem),
     })?;
     let basis = match anchor {
-        TrustAnchor::Genesis(genesis) => proof.trust(None, Some(genesis)),
-        TrustAnchor::Block(hash) => proof.trust(Some(hash), None),
+        TrustAnchor::Genesis(genesis) => proof.establish_trust(None, Some(genesis)),
+        TrustAnchor::Block(hash) => proof.establish_trust(Some(hash), None),
     };
-    let basis = basis.map_err(|error| refuted(error.to_string()))?;
+    let basis = basis.map_err(|error| invalid_proof_failure(error.to_string()))?;
     let ProofSubject::Payment(payment) = proof.subject else {
-        return Err(refuted("it shows a balance, not a payment".to_owned()));
+        return Err(invalid_proof_failure("it shows a balance, not a payment".to_owned()));
     };
     // A failed transaction still has a value and a recipient, which must not count as received.
-    payment.verdict()?;
+    payment.require_success()?;
     Ok(VerifiedPayment { payment, height: proof.block.height, basis })
 }
 
@@ -79,12 +79,12 @@ impl VerifiedPayment {
     /// This is the transaction's value. If `account` has code, that code may have refunded or forwarded it. A
     /// payment from `account` to itself also counts, so check [`Self::sender`].
     pub fn received(&self, account: Address) -> U256 {
-        self.payment.received(account, None)
+        self.payment.net_amount_received(account, None)
     }
 
     /// Returns the amount of `token` that `account` received after any fees, in the token's smallest unit.
     pub fn received_tokens(&self, token: Address, account: Address) -> U256 {
-        self.payment.received(account, Some(token))
+        self.payment.net_amount_received(account, Some(token))
     }
 
     /// Returns all ERC-20 transfers that the transaction reports.

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use clap::Args;
 use synod_api::client::{Credentials, Roots, Url};
 use synod_api::codes;
-use synod_client::node::denial::exposed;
+use synod_client::node::denial::unencrypted_token_failure;
 use synod_node::files;
 use zeroize::Zeroizing;
 
@@ -61,11 +61,11 @@ impl Access {
             url = url.with_roots(self.roots.get_or_init(|| read_roots(&path)).clone()?);
         }
         if !url.has_credentials()
-            && let Some(token) = self.token_for(|node| node.is_same_place(&url))?
+            && let Some(token) = self.token_for(|node| node.is_same_node(&url))?
         {
             url = url.with_credentials(token);
         }
-        if url.would_expose_credentials() { Err(exposed(&url)) } else { Ok(url) }
+        if url.would_expose_credentials() { Err(unencrypted_token_failure(&url)) } else { Ok(url) }
     }
 
     /// Returns the token file's token for the node whose URLs `is_node` accepts, or else its token for every node.

@@ -32,7 +32,7 @@ pub(crate) enum Checking {
 impl Checking {
     /// Fails if `--checked` was given and the result is not proven.
     pub(crate) fn require_proof_if_checked(self, check: &Check) -> Outcome<()> {
-        if self == Self::Required { check.require() } else { Ok(()) }
+        if self == Self::Required { check.require_proven() } else { Ok(()) }
     }
 }
 
@@ -80,6 +80,6 @@ pub(crate) fn verification_note(check: &Check) -> String {
 
 /// Returns the text to print for a block's finality: the given description, or "not checked" if the block
 /// could not be verified.
-pub(crate) fn or_not_checked(finality: String, check: &Check) -> String {
+pub(crate) fn finality_or_not_checked(finality: String, check: &Check) -> String {
     if matches!(check, Check::Unproven(_)) { "not checked".to_owned() } else { finality }
 }

@@ -1,6 +1,6 @@
 //! Turns Ctrl-C, SIGTERM and a closed terminal into a flag.
 //!
-//! Until [`arm`] is called, these signals end the process as usual. After that they set the flag, so that a command
+//! Until [`start_catching_signals`] is called, these signals end the process as usual. After that they set the flag, so that a command
 //! can print the id of a transaction that it signed, or stop the processes that it started. A second signal ends the
 //! process at once. Under `nohup`, a closed terminal is ignored.
 
@@ -20,7 +20,7 @@ pub(crate) fn flag() -> &'static AtomicBool {
 }
 
 /// Starts catching SIGINT, SIGTERM and SIGHUP. Later calls have no effect.
-pub(crate) fn arm() {
+pub(crate) fn start_catching_signals() {
     ARMED.call_once(|| {
         let listener = std::thread::Builder::new().name("interrupt".to_owned()).spawn(listen_for_signals);
         // Without the listener, Ctrl-C ends the process as usual.

@@ -13,8 +13,8 @@ use synod_types::B256;
 
 use super::locate::{START_ANY_NODE, START_TESTNET};
 use crate::failure::{Failure, Outcome};
-use crate::home::{Home, private_folder};
-use crate::output::shell_word;
+use crate::home::{Home, create_private_directory};
+use crate::output::shell_quote;
 use crate::wallet::network::Pin;
 
 const FILE_LIMIT: usize = 16 * 1024;
@@ -45,23 +45,23 @@ impl LocalNode {
     }
 
     /// Returns the node's data directory, if this is the node that runs at `url`.
-    pub(crate) fn folder_at(self, url: &Url) -> Option<PathBuf> {
-        let is_at_url = Url::parse(&self.rpc).is_ok_and(|recorded| recorded.is_same_place(url));
+    pub(crate) fn data_directory_if_serving(self, url: &Url) -> Option<PathBuf> {
+        let is_at_url = Url::parse(&self.rpc).is_ok_and(|recorded| recorded.is_same_node(url));
         (is_at_url && home::is_locked(&self.folder)).then_some(self.folder)
     }
 
     /// Returns the node's configuration file, unless the data directory has been moved or deleted.
-    pub(crate) fn config(&self) -> Option<PathBuf> {
+    pub(crate) fn config_path(&self) -> Option<PathBuf> {
         Some(self.folder.join("node.toml")).filter(|file| file.exists())
     }
 
     /// Returns what to do after a command has not reached this node.
     pub(crate) fn unreachable_hint(&self) -> String {
-        match self.config() {
+        match self.config_path() {
             _ if home::is_locked(&self.folder) => format!("your node is at {0}; use --rpc {0}", self.rpc),
             Some(config) => format!(
                 "your node of this network is not running; start it with `synod node --config {}`",
-                shell_word(config.display())
+                shell_quote(config.display())
             ),
             None => format!(
                 "your node is no longer in {}; start it with `synod node --config FILE`, or name a node with --rpc",
@@ -78,7 +78,7 @@ pub(crate) fn default_data_directory(genesis: B256) -> Outcome<PathBuf> {
 
 /// Records the node in `folder` as its network's local node.
 pub(crate) fn record(genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
-    private_folder(&Home::locate()?.networks())?;
+    create_private_directory(&Home::locate()?.networks())?;
     let path = default_data_directory(genesis)?.with_extension("json");
     let write = || {
         let node = LocalNode { folder: std::path::absolute(folder)?, rpc: rpc.to_owned() };
@@ -94,7 +94,7 @@ pub(crate) fn update(genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
     // Joining `.` makes an empty path mean the working directory.
     let Ok(folder) = folder.join(".").canonicalize() else { return Ok(()) };
     let is_recorded = recorded.folder.canonicalize().is_ok_and(|recorded| recorded == folder);
-    let is_outdated = if is_recorded { recorded.rpc != rpc } else { recorded.config().is_none() };
+    let is_outdated = if is_recorded { recorded.rpc != rpc } else { recorded.config_path().is_none() };
     // A second start in a locked directory will fail, and must not replace the running node's URL.
     if is_outdated && !home::is_locked(&folder) { record(genesis, &folder, rpc) } else { Ok(()) }
 }
@@ -103,7 +103,7 @@ pub(crate) fn update(genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
 /// so its command still works after a change of ports.
 pub(crate) fn switch_network_command(genesis: impl std::fmt::Display, rpc: Option<&str>) -> String {
     match rpc {
-        Some(rpc) => format!("synod wallet network --accept {genesis} --rpc {}", shell_word(rpc)),
+        Some(rpc) => format!("synod wallet network --accept {genesis} --rpc {}", shell_quote(rpc)),
         None => format!("synod wallet network --accept {genesis}"),
     }
 }

@@ -43,11 +43,11 @@ struct Endpoint {
 impl Endpoints {
     /// Returns true if `url` is the RPC address of one of the test network's nodes.
     pub(crate) fn has_node_at(&self, url: &Url) -> bool {
-        self.nodes.iter().any(|node| Url::parse(&node.rpc).is_ok_and(|own| own.is_same_place(url)))
+        self.nodes.iter().any(|node| Url::parse(&node.rpc).is_ok_and(|own| own.is_same_node(url)))
     }
 
     /// Returns the name and RPC address of each node.
-    pub(crate) fn located(&self) -> impl Iterator<Item = (String, Located)> {
+    pub(crate) fn named_rpc_addresses(&self) -> impl Iterator<Item = (String, Located)> {
         self.nodes.iter().filter_map(|node| {
             let url = Url::parse(&node.rpc).ok()?;
             Some((
@@ -64,7 +64,7 @@ impl Endpoints {
 /// Fails in the same cases as [`locate_all`].
 pub(crate) fn locate(given: &[String], home: &Home, access: &Access) -> Outcome<Located> {
     let mut all = locate_all(given, home, access)?;
-    let first = if all.len() > 1 { all.iter().position(|node| node.url.answers()) } else { None };
+    let first = if all.len() > 1 { all.iter().position(|node| node.url.accepts_connections()) } else { None };
     Ok(all.swap_remove(first.unwrap_or(0)))
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn locate(given: &[String], home: &Home, access: &Access) -> Outcome<
 /// # Errors
 /// Fails if a given address is invalid, `endpoints.json` is damaged, or [`Access::apply`] fails.
 pub(crate) fn locate_all(given: &[String], home: &Home, access: &Access) -> Outcome<Vec<Located>> {
-    candidate_nodes(given, home)?.into_iter().map(|node| node.with(access)).collect()
+    candidate_nodes(given, home)?.into_iter().map(|node| node.with_access(access)).collect()
 }
 
 fn candidate_nodes(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
@@ -81,7 +81,7 @@ fn candidate_nodes(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
     if !given.is_empty() {
         return given.into_iter().map(|text| parse_rpc_address(text)).collect();
     }
-    let Some(endpoints) = endpoints(home)? else {
+    let Some(endpoints) = read_testnet_endpoints(home)? else {
         let url = Url::parse(DEFAULT_URL).expect("the default is a URL");
         let how_to_start = START_ANY_NODE.to_owned();
         return Ok(vec![Located { url, how_to_start }]);
@@ -113,11 +113,11 @@ fn parse_rpc_address(text: &str) -> Outcome<Located> {
 pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<(String, Located)> {
     let full =
         if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("node{text}") } else { text.to_owned() };
-    let nodes = endpoints(home)?.map(|endpoints| endpoints.nodes).unwrap_or_default();
+    let nodes = read_testnet_endpoints(home)?.map(|endpoints| endpoints.nodes).unwrap_or_default();
     if let Some(node) = nodes.iter().find(|node| node.name == full) {
         let url = Url::parse(&node.rpc).map_err(|problem| damaged_endpoints_failure(home, &problem))?;
         let how_to_start = format!("start it with `synod testnet start {full}`");
-        return Ok((full, Located { url, how_to_start }.with(access)?));
+        return Ok((full, Located { url, how_to_start }.with_access(access)?));
     }
     let is_port = text.parse::<u16>().is_ok_and(|port| port >= FIRST_PORT);
     if !text.contains([':', '.', '@']) && !is_port {
@@ -130,7 +130,7 @@ pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<
         Failure::usage(codes::BAD_RPC, format!("{:?}: {problem}", without_credentials(text)))
     })?;
     let how_to_start = "check the address, and that the node is running".to_owned();
-    Ok((without_credentials(text), Located { url, how_to_start }.with(access)?))
+    Ok((without_credentials(text), Located { url, how_to_start }.with_access(access)?))
 }
 
 /// Removes the `user:token@` part from an address, so that the address is safe to print.
@@ -143,7 +143,7 @@ fn without_credentials(text: &str) -> String {
 ///
 /// # Errors
 /// Fails if the file is unreadable or damaged.
-pub(crate) fn endpoints(home: &Home) -> Outcome<Option<Endpoints>> {
+pub(crate) fn read_testnet_endpoints(home: &Home) -> Outcome<Option<Endpoints>> {
     let path = home.testnet().join("endpoints.json");
     let text = match std::fs::read_to_string(&path) {
         Ok(text) => text,

@@ -227,7 +227,7 @@ impl Scratch {
     }
 
     /// Creates the subdirectory `name` and opens it as log storage.
-    fn disk(&self, name: &str) -> Outcome<RealDisk> {
+    fn create_disk(&self, name: &str) -> Outcome<RealDisk> {
         let path = self.path.join(name);
         std::fs::create_dir_all(&path).map_err(|error| Failure::file(&path, &error))?;
         RealDisk::open(&path).map_err(|error| Failure::failed(codes::BENCH, error.to_string()))
@@ -253,9 +253,9 @@ struct DiskSync {
 
 impl DiskSync {
     fn measure(scratch: &Scratch) -> Outcome<Self> {
-        let raw = scratch.disk("disk-alone")?;
+        let raw = scratch.create_disk("disk-alone")?;
         let load = LogLoad { block_bytes: 16_384, commits: 1, raw_syncs: 100 };
-        let measured = synod_ledger::log::bench::measure(scratch.disk("disk-log")?, &raw, load)
+        let measured = synod_ledger::log::bench::measure(scratch.create_disk("disk-log")?, &raw, load)
             .map_err(|error| Failure::failed(codes::BENCH, error.to_string()))?;
         for name in ["disk-alone", "disk-log"] {
             // Cleanup is best effort: leftovers do not affect the benchmark.
@@ -385,8 +385,8 @@ impl From<Percentiles> for Micros {
 
 fn measure_log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<Figures> {
     let scratch = Scratch::new(folder)?;
-    let log = scratch.disk("log")?;
-    let raw = scratch.disk("raw")?;
+    let log = scratch.create_disk("log")?;
+    let raw = scratch.create_disk("raw")?;
     let load = LogLoad {
         block_bytes: bytes.clamp(1, 4 << 20),
         commits: commits.max(1),
@@ -419,6 +419,6 @@ fn measure_log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<F
 }
 
 /// Parses `--cache`, so that a wrong size is rejected before any node starts.
-fn cache_size(text: &str) -> Result<synod_node::config::Size, String> {
+fn parse_cache_size(text: &str) -> Result<synod_node::config::Size, String> {
     Ok(text.parse::<synod_node::config::Size>()?.check_as_cache()?)
 }

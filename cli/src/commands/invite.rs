@@ -78,7 +78,7 @@ impl Invite {
     /// # Errors
     /// Fails if the node's files cannot be read, or if the node has no usable address.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        let (mut config, genesis) = node_start::read(&self.config)?;
+        let (mut config, genesis) = node_start::read_config_and_genesis(&self.config)?;
         refuse_testnet(&genesis)?;
         let mut others = discovery::read_book(&config.folder, genesis.hash()).reachable_by_name();
         // The invited node keeps these as configured peers. Shuffle them so that a chosen key cannot secure a
@@ -89,7 +89,7 @@ impl Invite {
         let mut member_addresses = Vec::new();
         let (name, running) = self.find_node(context, &config, &genesis)?;
         let mut lost_port = None;
-        let mut nat = port_mapping::observe(&config.p2p.listen);
+        let mut nat = port_mapping::detect_nat(&config.p2p.listen);
         if let Some(Running { node, status }) = running {
             member_addresses = connected_member_addresses(&node);
             if !genesis.ordering.has_committee() && status.base_height.0 > 0 {
@@ -135,7 +135,7 @@ impl Invite {
             return Err(Failure::failed(codes::NO_ADDRESS, "this node has no address that others can use")
                 .hint("set p2p.listen in its node.toml, or give --address HOST:PORT"));
         };
-        warn_of_missing_families(context, &own, &config.p2p.listen);
+        warn_of_missing_ip_versions(context, &own, &config.p2p.listen);
         let mut peers: Vec<_> = own.into_iter().map(|endpoint| PeerAddress { name, endpoint }).collect();
         // Fill the remaining entries with peers that are reachable at least as widely as this node.
         let is_usable = |other: &PeerAddress| config.p2p.learn && other.endpoint.scope() >= Some(scope);
@@ -224,9 +224,9 @@ impl Invite {
         let same = usual.as_ref().filter(|node| node.status.name == config.name);
         let name: PeerName = match same.and_then(|node| node.status.peer_id.parse().ok()) {
             Some(name) => name,
-            None => node_start::peer_name(config, &self.password.ask("the node's key")?)?,
+            None => node_start::decrypt_peer_id(config, &self.password.read_existing("the node's key")?)?,
         };
-        let mut all = usual.into_iter().chain(context.named_nodes()?.into_iter().filter_map(ask));
+        let mut all = usual.into_iter().chain(context.nodes_from_rpc_option()?.into_iter().filter_map(ask));
         Ok((name, all.find(|node| node.status.peer_id == name.to_string())))
     }
 
@@ -292,7 +292,7 @@ fn pick_addresses(local: Vec<SocketAddr>) -> Vec<SocketAddr> {
 
 /// Warns about each address whose IP version the node does not listen on, and notes if all public addresses
 /// are IPv6.
-fn warn_of_missing_families(context: &Context, own: &[Endpoint], listeners: &[SocketAddr]) {
+fn warn_of_missing_ip_versions(context: &Context, own: &[Endpoint], listeners: &[SocketAddr]) {
     for socket in own.iter().filter_map(Endpoint::socket) {
         let family = listen::family_name(socket);
         let wildcard = if socket.is_ipv4() { "0.0.0.0" } else { "[::]" };

@@ -84,7 +84,7 @@ pub(crate) struct Sim {
     #[arg(long, value_delimiter = ',', value_parser = one_of(Fault::ALL.iter().copied(), Fault::name))]
     without: Vec<Fault>,
     /// Use exactly these fault classes, named as for --without; `none` is a run without faults
-    #[arg(long, hide_possible_values = true, value_delimiter = ',', value_parser = fault_or_none())]
+    #[arg(long, hide_possible_values = true, value_delimiter = ',', value_parser = fault_or_none_parser())]
     only: Option<Vec<NamedFault>>,
     /// Print every event
     #[arg(long)]
@@ -115,7 +115,7 @@ pub(crate) struct Sim {
 /// A fault class given to `--only`, where `None` stands for the word `none`.
 type NamedFault = Option<Fault>;
 
-fn fault_or_none() -> Choice<NamedFault> {
+fn fault_or_none_parser() -> Choice<NamedFault> {
     one_of(Fault::ALL.iter().copied().map(Some).chain([None]), |fault| fault.map_or("none", Fault::name))
 }
 
@@ -164,11 +164,11 @@ impl Sim {
             return Err(Failure::usage(codes::BYZANTINE, message));
         }
         if self.protocol == Subject::Switching {
-            self.check_switching()?;
+            self.check_flags_for_switching()?;
         }
         self.ignored_flag_warnings().iter().for_each(|idle| context.output.warning(idle));
         if self.mutants {
-            return mutant_table(self.protocol, context);
+            return print_mutant_table(self.protocol, context);
         }
         if !self.figures {
             mutant_names::check(self.mutant.as_deref())?;
@@ -204,7 +204,7 @@ impl Sim {
         }
     }
 
-    fn check_switching(&self) -> Outcome<()> {
+    fn check_flags_for_switching(&self) -> Outcome<()> {
         if self.ledger == "real" {
             let message =
                 "the real ledger can only be simulated with a single ordering: leave out --ledger real";
@@ -299,7 +299,7 @@ impl Sim {
             let report = with_mutant(self.mutant.as_deref(), || run_case(case));
             found.cases += 1;
             found.events += report.events;
-            progress.say(format!("{} of {} cases", found.cases, found.of));
+            progress.set_message(format!("{} of {} cases", found.cases, found.of));
             if let Some(violation) = report.violation {
                 found.violations.push(format!(
                     "{}: {}\n  replay: {}",
@@ -333,7 +333,7 @@ impl Sim {
             }
             let runs: u64 = saved.workers.iter().map(|report| report.runs).sum();
             let found: usize = saved.workers.iter().map(|report| report.violations.len()).sum();
-            progress.say(format!("{}, {}", count(runs, "run"), count(found as u64, "violation")));
+            progress.set_message(format!("{}, {}", count(runs, "run"), count(found as u64, "violation")));
         }
         drop(progress);
         let mut whole = RangeReport::starting_at(from);
@@ -514,13 +514,13 @@ fn no_mutants_failure() -> Failure {
 }
 
 #[cfg(not(feature = "mutants"))]
-fn mutant_table(_: Subject, _: &Context) -> Outcome<()> {
+fn print_mutant_table(_: Subject, _: &Context) -> Outcome<()> {
     Err(no_mutants_failure())
 }
 
 #[cfg(feature = "mutants")]
-fn mutant_table(subject: Subject, context: &Context) -> Outcome<()> {
-    table::print(subject, context)
+fn print_mutant_table(subject: Subject, context: &Context) -> Outcome<()> {
+    table::run_mutants_and_print(subject, context)
 }
 
 #[derive(Serialize)]

@@ -121,7 +121,7 @@ fn run_all(setup: Setup, root: &Path, files: Vec<PathBuf>, jobs: usize, context:
         let workers: Vec<_> =
             (0..jobs).map(|_| scope.spawn(|| run_worker(setup, root, &queue, &done))).collect();
         while !workers.iter().all(std::thread::ScopedJoinHandle::is_finished) {
-            progress.say(format!("{} of {count} files", done.load(Ordering::Relaxed)));
+            progress.set_message(format!("{} of {count} files", done.load(Ordering::Relaxed)));
             std::thread::sleep(Duration::from_millis(50));
         }
         for worker in workers {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use synod_api::codes;
 use synod_api::types::{CommitteeView, ErrorCode, RulesView};
-use synod_client::check::{Check, Checked, epoch_record, not_checked};
+use synod_client::check::{Check, Checked, epoch_record, missing_proof_failure};
 use synod_node::identity::{self, KeyPaths, Password};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange};
 use synod_types::{Address, B256, PublicKey, SecretKey};
@@ -15,7 +15,7 @@ use crate::client::CallError;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::members::too_many_members_problem;
-use crate::output::{in_quotes, quoted, shown};
+use crate::output::{escape_and_quote, escape_line, quote_if_ambiguous};
 use crate::wallet::password::PasswordSource;
 
 /// The maximum time to wait for the next validator committee to take over, or for the node to prove the
@@ -75,7 +75,9 @@ impl CurrentCommittee {
         loop {
             let Checked { value, check } = session.node.checked_validators()?;
             match check {
-                Check::Unproven(reason) if begun.elapsed() > TIMEOUT => return Err(not_checked(&reason)),
+                Check::Unproven(reason) if begun.elapsed() > TIMEOUT => {
+                    return Err(missing_proof_failure(&reason));
+                }
                 Check::Unproven(_) => session.node.pause(PAUSE)?,
                 _ => return Ok(value),
             }
@@ -138,19 +140,23 @@ impl CurrentCommittee {
 
     /// Returns the index of the member called `name`. `3` is short for `node3`, but is rejected as ambiguous
     /// if a different member has index 3.
-    pub(crate) fn find(&self, name: &str) -> Outcome<usize> {
-        find(&self.record.members, name)
+    pub(crate) fn member_index(&self, name: &str) -> Outcome<usize> {
+        find_member_index(&self.record.members, name)
     }
 
     /// Builds a committee change that makes `members` the validator set, and keeps the current consensus
     /// protocol. Fails if the members do not form a valid committee.
-    pub(crate) fn change(&self, members: Vec<Member>) -> Outcome<CommitteeChange> {
-        self.change_to(&self.record.ordering, members)
+    pub(crate) fn build_change(&self, members: Vec<Member>) -> Outcome<CommitteeChange> {
+        self.build_change_with_ordering(&self.record.ordering, members)
     }
 
     /// Builds a committee change that makes `members` the validator set, and `ordering` the consensus
     /// protocol. Fails if the members do not form a valid committee for that protocol.
-    pub(crate) fn change_to(&self, ordering: &str, members: Vec<Member>) -> Outcome<CommitteeChange> {
+    pub(crate) fn build_change_with_ordering(
+        &self,
+        ordering: &str,
+        members: Vec<Member>,
+    ) -> Outcome<CommitteeChange> {
         if let Some(problem) = too_many_members_problem(ordering, members.len()) {
             return Err(Failure::usage(codes::BAD_COMMITTEE, problem));
         }
@@ -166,7 +172,7 @@ pub(crate) fn ordering_of(change: &CommitteeChange) -> String {
     change.terms().map_or_else(|| change.ordering.clone(), |terms| terms.ordering)
 }
 
-fn find(members: &[Member], name: &str) -> Outcome<usize> {
+fn find_member_index(members: &[Member], name: &str) -> Outcome<usize> {
     let called = |name: &str| members.iter().position(|member| member.name == name);
     if let Some(at) = called(name) {
         return Ok(at);
@@ -174,13 +180,13 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
     let meant = called(&expand_node_number(name));
     let shown = name.parse::<usize>().ok().filter(|row| *row < members.len());
     if let Some(row) = shown.filter(|row| meant != Some(*row)) {
-        let other = quoted(&members[row].name);
+        let other = quote_if_ambiguous(&members[row].name);
         let (code, message) = match meant {
             Some(at) => (
                 codes::AMBIGUOUS_MEMBER,
                 format!(
                     "{name} may mean {} or {other}, which has the number {name}",
-                    quoted(&members[at].name)
+                    quote_if_ambiguous(&members[at].name)
                 ),
             ),
             None => {
@@ -191,19 +197,20 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
             .hint("use the member's full name; `synod chain validators` shows all names"));
     }
     meant.ok_or_else(|| {
-        let known: Vec<String> = members.iter().map(|member| quoted(&member.name)).collect();
-        Failure::usage(codes::NO_SUCH_MEMBER, format!("there is no member {}", in_quotes(name)))
+        let known: Vec<String> = members.iter().map(|member| quote_if_ambiguous(&member.name)).collect();
+        Failure::usage(codes::NO_SUCH_MEMBER, format!("there is no member {}", escape_and_quote(name)))
             .hint(format!("the members are {}", known.join(", ")))
     })
 }
 
 /// Fails if `key` already belongs to one of the `members`.
-pub(crate) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
+pub(crate) fn require_unused_key(members: &[Member], key: &PublicKey) -> Outcome<()> {
     match members.iter().find(|member| member.key == *key) {
-        Some(member) => {
-            Err(Failure::usage(codes::IS_MEMBER, format!("{} is a member already", shown(&member.name)))
-                .hint("if the member lost its vote journal, readmit it with `synod validator rejoin`"))
-        }
+        Some(member) => Err(Failure::usage(
+            codes::IS_MEMBER,
+            format!("{} is a member already", escape_line(&member.name)),
+        )
+        .hint("if the member lost its vote journal, readmit it with `synod validator rejoin`")),
         None => Ok(()),
     }
 }
@@ -254,8 +261,11 @@ impl Approvers {
             context.output.note(format_args!("signing: {what}"));
         }
         let testnet = current.session.network.testnet;
-        let folders =
-            if self.folders.is_empty() && testnet { local_folders(context)? } else { self.folders.clone() };
+        let folders = if self.folders.is_empty() && testnet {
+            local_validator_directories(context)?
+        } else {
+            self.folders.clone()
+        };
         for folder in folders {
             let failed = |message: String| Failure::failed(codes::VALIDATOR_KEY, message);
             let paths = KeyPaths::of_folder(&folder);
@@ -277,13 +287,13 @@ impl Approvers {
 
     fn password(&self, key: &Path) -> Outcome<Password> {
         PasswordSource::from_file(self.member_password_file.clone())
-            .ask(&key.display().to_string())
+            .read_existing(&key.display().to_string())
             .map_err(|failure| failure.hint(MEMBERS_PASSWORD))
     }
 }
 
 /// Returns the data directories of the local network's nodes that have a validator key.
-fn local_folders(context: &Context) -> Outcome<Vec<PathBuf>> {
+fn local_validator_directories(context: &Context) -> Outcome<Vec<PathBuf>> {
     let root = context.home()?.testnet();
     let Ok(entries) = std::fs::read_dir(&root) else { return Ok(Vec::new()) };
     let folders = entries.filter_map(|entry| Some(entry.ok()?.path()));
@@ -316,7 +326,7 @@ mod tests {
     #[test]
     fn a_number_selects_the_member_named_node_n_and_is_rejected_if_ambiguous() {
         let at = |names: &[&str], name: &str| {
-            find(&committee(names), name).map_err(|failure| failure.code().to_owned())
+            find_member_index(&committee(names), name).map_err(|failure| failure.code().to_owned())
         };
         let first = ["node0", "node1", "node2", "node3"];
         assert_eq!((at(&first, "3"), at(&first, "node3")), (Ok(3), Ok(3)));

@@ -15,7 +15,7 @@ use synod_types::{Epoch, Height};
 use super::change::CurrentCommittee;
 use crate::client::Node;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::effect::change_made_by;
+use crate::wallet::effect::applied_committee_change;
 
 /// The outcome of a signed committee change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub(super) fn failure_unless_pending(
 
 /// Returns `None` if it is certain that neither this committee change nor an identical one has taken effect.
 /// Otherwise returns a `Failure` that explains what is known about the outcome.
-pub(super) fn failure_unless_without_effect(
+pub(super) fn failure_if_possibly_applied(
     current: &CurrentCommittee,
     signed: &SignedChange,
 ) -> Outcome<Option<Failure>> {
@@ -184,7 +184,7 @@ fn query_status(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<Ch
         if position.epoch <= change.epoch {
             return Ok(if is_for_other_network(current, signed) {
                 ChangeStatus::Foreign
-            } else if repeated.is_none() && node.has_proven_beyond(present.epoch) {
+            } else if repeated.is_none() && node.has_proven_committee_after(present.epoch) {
                 ChangeStatus::Stale
             } else {
                 ChangeStatus::Void { at, repeated }
@@ -199,7 +199,7 @@ fn query_status(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<Ch
 fn change_applied_in(node: &Node, block: &BlockView) -> Outcome<Option<CommitteeChange>> {
     let BlockTransactions::Full(transactions) = &block.transactions else { return Ok(None) };
     for transaction in transactions.iter().filter(|candidate| candidate.to == Some(COMMITTEE_ADDRESS)) {
-        if let Some(signed) = change_made_by(&node.checked_transaction(transaction.id)?.value) {
+        if let Some(signed) = applied_committee_change(&node.checked_transaction(transaction.id)?.value) {
             return Ok(Some(signed.change));
         }
     }

@@ -19,7 +19,7 @@ use super::saving::save;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
-use crate::output::{quoted, shell_word};
+use crate::output::{quote_if_ambiguous, shell_quote};
 
 /// The summary printed after a change file has been written.
 #[derive(Debug, Serialize)]
@@ -48,19 +48,31 @@ pub(crate) fn describe_difference(current: &CurrentCommittee, signed: &SignedCha
     let ordering = &ordering_of(&signed.change);
     let is_switch = *ordering != current.record.ordering;
     let switch = is_switch.then(|| format!("order by {ordering} instead of {}", current.record.ordering));
-    let gone = gone.map(|member| format!("remove {}", quoted(&member.name)));
+    let gone = gone.map(|member| format!("remove {}", quote_if_ambiguous(&member.name)));
     let mut parts: Vec<String> = switch.into_iter().chain(gone).collect();
     for member in after {
         match before.iter().find(|old| old.key == member.key) {
             None if before.iter().any(|old| replaces(member, old, after)) => {
-                parts.push(format!("replace the key of {} with {}", quoted(&member.name), member.key));
+                parts.push(format!(
+                    "replace the key of {} with {}",
+                    quote_if_ambiguous(&member.name),
+                    member.key
+                ));
             }
-            None => parts.push(format!("add {} with key {}", quoted(&member.name), member.key)),
+            None => parts.push(format!("add {} with key {}", quote_if_ambiguous(&member.name), member.key)),
             Some(old) if old.incarnation != member.incarnation => {
-                parts.push(format!("readmit {} as incarnation {}", quoted(&member.name), member.incarnation));
+                parts.push(format!(
+                    "readmit {} as incarnation {}",
+                    quote_if_ambiguous(&member.name),
+                    member.incarnation
+                ));
             }
             Some(old) if old.name != member.name => {
-                parts.push(format!("rename {} to {}", quoted(&old.name), quoted(&member.name)));
+                parts.push(format!(
+                    "rename {} to {}",
+                    quote_if_ambiguous(&old.name),
+                    quote_if_ambiguous(&member.name)
+                ));
             }
             Some(_) => {}
         }
@@ -100,7 +112,7 @@ pub(crate) fn read(path: &Path, current: &CurrentCommittee) -> Outcome<SignedCha
 /// # Errors
 /// Fails if writing would destroy a different signed change that may still be valid, or a file of another
 /// kind, such as a key.
-pub(super) fn in_place_of(
+pub(super) fn prepare_change_keeping_signatures(
     path: &Path,
     current: &CurrentCommittee,
     change: CommitteeChange,
@@ -153,11 +165,11 @@ impl fmt::Display for ChangeFileReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let file = self.file.display();
         writeln!(formatter, "✓ {file}: {}", self.what)?;
-        let members: Vec<_> = self.members.iter().map(|name| quoted(name)).collect();
+        let members: Vec<_> = self.members.iter().map(|name| quote_if_ambiguous(name)).collect();
         writeln!(formatter, "  members    {}", members.join(", "))?;
         writeln!(formatter, "  state      pending; void if another change ends epoch {} first", self.epoch)?;
         write!(formatter, "  approvals  {} of {} needed\n  next       ", self.approvals, self.quorum)?;
-        let file = shell_word(file);
+        let file = shell_quote(file);
         if self.approvals < self.quorum {
             write!(formatter, "another member runs: synod validator sign {file} --member FOLDER")
         } else {

@@ -13,10 +13,10 @@ use synod_files::write::{Existing, write_private};
 use synod_types::committee::SignedChange;
 use synod_types::hash::sha256;
 use synod_types::rules::Amendment;
-use synod_wallet::home::private_folder;
+use synod_wallet::home::create_private_directory;
 
 use super::change::CurrentCommittee;
-use super::change_status::{failure_unless_without_effect, reports_change_applied};
+use super::change_status::{failure_if_possibly_applied, reports_change_applied};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::payments::store::Store;
@@ -45,7 +45,7 @@ impl SentMint {
         reference: Option<&str>,
     ) -> Outcome<Self> {
         // Keep the files in the location where release 0.4.0 looks for them.
-        let [_, outbox, _] = Store::directories(&context.wallet()?, &current.session.network);
+        let [_, outbox, _] = Store::directories(&context.wallet_directory()?, &current.session.network);
         let name =
             reference.map_or_else(|| request.to_owned(), |name| format!("reference {}", name.to_lowercase()));
         let path = outbox.join("mints").join(sha256(&[name.as_bytes()]).to_string());
@@ -65,12 +65,13 @@ impl SentMint {
                      anyway",
             )
         })?;
-        let change_status = failure_unless_without_effect(current, &earlier)?;
-        change_status.map_or(Ok(()), |change_status| Err(change_status.at("the same mint was sent before")))
+        let change_status = failure_if_possibly_applied(current, &earlier)?;
+        change_status
+            .map_or(Ok(()), |change_status| Err(change_status.with_location("the same mint was sent before")))
     }
 
     pub(super) fn write(&self, signed: &SignedChange) -> Outcome<()> {
-        private_folder(self.path.parent().expect("the record's path has a parent directory"))?;
+        create_private_directory(self.path.parent().expect("the record's path has a parent directory"))?;
         write_private(&self.path, &signed.to_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&self.path, &error))
     }

@@ -40,10 +40,10 @@ impl ChangeOptions {
         // switch is the exception, and is rejected immediately.
         let is_binding = self.out.is_none() || change::ordering_of(&change) != current.record.ordering;
         let mut signed = match &self.out {
-            Some(path) if !self.overwrite => file::in_place_of(path, &current, change)?,
+            Some(path) if !self.overwrite => file::prepare_change_keeping_signatures(path, &current, change)?,
             _ => SignedChange::new(change),
         };
-        ready::check(context, &current, &signed.change, self.force, is_binding)?;
+        ready::check_members_ready(context, &current, &signed.change, self.force, is_binding)?;
         self.approvers.approve(context, &current, &mut signed, what)?;
         match &self.out {
             Some(path) => file::write(context, path, &current, &signed, what),

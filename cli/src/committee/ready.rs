@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use synod_api::codes;
-use synod_api::diagnosis::follower_refusal;
+use synod_api::diagnosis::unreachable_quorum_error;
 use synod_api::types::{CandidateView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
 use synod_node::driver::{MemberMemory, member_memory};
 use synod_node::identity::KeyPaths;
@@ -28,7 +28,7 @@ use super::change::{CurrentCommittee, folder_of_node, ordering_of};
 use crate::client::CallError;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, shell_word, shown};
+use crate::output::{count, escape_line, shell_quote};
 
 /// The number of blocks by which a validator may lag and still count as up to date. Some tolerance is needed,
 /// because the chain keeps growing while the validators are queried.
@@ -51,7 +51,7 @@ pub(crate) struct Force {
 ///
 /// # Errors
 /// Fails with an error that describes the problem and the members involved.
-pub(crate) fn check(
+pub(crate) fn check_members_ready(
     context: &Context,
     current: &CurrentCommittee,
     change: &CommitteeChange,
@@ -63,7 +63,7 @@ pub(crate) fn check(
     let change = &CommitteeChange { ordering: ordering_of(change), ..change.clone() };
     let model = Ordering::from_name(&change.ordering).and_then(fault_model).unwrap_or(FaultModel::Byzantine);
     let present = &current.record;
-    let can_count = check_reach(context, current, is_binding && !force.force)?;
+    let can_count = check_reaches_enough_members(context, current, is_binding && !force.force)?;
     let until = Instant::now() + TIMEOUT;
     let is_switch = change.ordering != present.ordering;
     // Retry briefly, because a node that has just started or received a new key may be ready in a moment.
@@ -72,7 +72,7 @@ pub(crate) fn check(
             return Ok(());
         };
         let next = NextCommittee { readiness: &readiness, present, change, model };
-        let may_improve = next.joining().any(|member| next.reason_not_ready(member).is_some())
+        let may_improve = next.joining_members().any(|member| next.reason_not_ready(member).is_some())
             || (is_binding && next.quorum_problem()?.is_some());
         if !may_improve || !can_count || Instant::now() >= until {
             break readiness;
@@ -124,10 +124,15 @@ pub(crate) fn check(
 
 /// Returns true if the node reaches enough members to count them. A follower that does not would blame healthy
 /// members, so it causes an error if `is_enforced`, and a warning otherwise.
-fn check_reach(context: &Context, current: &CurrentCommittee, is_enforced: bool) -> Outcome<bool> {
+fn check_reaches_enough_members(
+    context: &Context,
+    current: &CurrentCommittee,
+    is_enforced: bool,
+) -> Outcome<bool> {
     let members = current.record.members.len();
-    let refusal =
-        current.reached_by_follower.and_then(|reached| follower_refusal(reached, members, current.quorum));
+    let refusal = current
+        .reached_by_follower
+        .and_then(|reached| unreachable_quorum_error(reached, members, current.quorum));
     let Some(refusal) = refusal else { return Ok(true) };
     if is_enforced {
         return Err(Failure::new(Exit::Refused, codes::NOT_READY, refusal.message)
@@ -227,7 +232,7 @@ impl NextCommittee<'_> {
         // A member that leaves can be updated later.
         let staying = self.change.members.iter().filter_map(|member| self.report_of(&member.key));
         let names: Vec<String> =
-            staying.filter(lacks).map(|member| shown(&member.name).into_owned()).collect();
+            staying.filter(lacks).map(|member| escape_line(&member.name).into_owned()).collect();
         match &names[..] {
             [] => None,
             [name] => Some(format!("the release of {name} does not know {ordering}")),
@@ -242,17 +247,17 @@ impl NextCommittee<'_> {
             self.report_of(&member.key).is_some_and(|report| report.answer == MemberAnswer::Answered)
         };
         let silent = self.change.members.iter().filter(|member| !has_answered(member));
-        silent.map(|member| shown(&member.name).into_owned()).collect()
+        silent.map(|member| escape_line(&member.name).into_owned()).collect()
     }
 
-    fn stays(&self, member: &Member) -> bool {
+    fn is_continuing_member(&self, member: &Member) -> bool {
         self.present.members.iter().any(|old| (old.key, old.incarnation) == (member.key, member.incarnation))
     }
 
     /// Returns the members of the proposed committee that are new, have a new key, or rejoin after losing
     /// their record of past votes.
-    fn joining(&self) -> impl Iterator<Item = &Member> {
-        self.change.members.iter().filter(|member| !self.stays(member))
+    fn joining_members(&self) -> impl Iterator<Item = &Member> {
+        self.change.members.iter().filter(|member| !self.is_continuing_member(member))
     }
 
     fn has_no_journal(&self, member: &Member) -> bool {
@@ -267,7 +272,7 @@ impl NextCommittee<'_> {
         match nodes.max_by_key(|node| (fits(node), node.height)) {
             None if self.has_no_journal(member) => Err(format!(
                 "its node has no votes/ for its key, so it needs `synod validator rejoin {}` afterwards",
-                shell_word(&member.name)
+                shell_quote(&member.name)
             )),
             None => Err("no node with its key is connected".to_owned()),
             Some(node) if !fits(node) => {
@@ -294,18 +299,18 @@ impl NextCommittee<'_> {
                     "the incarnation of {name} is unknown, because its node or the queried node runs \
                      an older release; if it does not vote afterwards, it needs `synod validator \
                      rejoin {name}`",
-                    name = shell_word(&member.name)
+                    name = shell_quote(&member.name)
                 )
             }),
         };
-        self.joining().filter_map(doubt).collect()
+        self.joining_members().filter_map(doubt).collect()
     }
 
     /// Returns the reason why `member` does not currently count towards the quorum, or `None` if it is ready.
     fn reason_not_ready(&self, member: &Member) -> Option<String> {
-        let name = shown(&member.name);
+        let name = escape_line(&member.name);
         let tip = self.readiness.members.iter().filter_map(|member| member.height).max().unwrap_or(Height(0));
-        let report = if self.stays(member) { self.report_of(&member.key) } else { None };
+        let report = if self.is_continuing_member(member) { self.report_of(&member.key) } else { None };
         let height = match report {
             None => match self.candidate(member) {
                 Ok(candidate) => candidate.height,
@@ -350,7 +355,7 @@ impl NextCommittee<'_> {
         let staying: BTreeSet<&PublicKey> = self.change.members.iter().map(|member| &member.key).collect();
         let liars = self.readiness.caught.iter().filter(|liar| staying.contains(&liar.key));
         let offences: Vec<String> = liars
-            .map(|liar| format!("{} {} in epoch {}", shown(&liar.name), liar.proves, liar.epoch))
+            .map(|liar| format!("{} {} in epoch {}", escape_line(&liar.name), liar.proves, liar.epoch))
             .collect();
         (!offences.is_empty()).then(|| {
             format!(

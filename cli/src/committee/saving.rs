@@ -34,7 +34,7 @@ pub(super) fn save(path: &Path, contents: &[u8]) -> io::Result<()> {
         copy_owner(file, &old)?;
         file.write_all(contents)
     });
-    if !replaced.as_ref().is_err_and(forbids_replacing) {
+    if !replaced.as_ref().is_err_and(requires_in_place_write) {
         return replaced;
     }
     write_in_place(original, contents)
@@ -48,7 +48,7 @@ fn write_in_place(mut file: File, contents: &[u8]) -> io::Result<()> {
 
 /// Returns true if the error means that a file can only be written in place. Examples are another user's
 /// file, and a single file that is mounted into a container.
-fn forbids_replacing(error: &io::Error) -> bool {
+fn requires_in_place_write(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         ErrorKind::PermissionDenied

@@ -17,13 +17,13 @@ use synod_types::{Bytes, Epoch, U256};
 
 use super::amend::consequences::Amended;
 use super::change::CurrentCommittee;
-use super::change_status::{failure_unless_pending, failure_unless_without_effect};
+use super::change_status::{failure_if_possibly_applied, failure_unless_pending};
 use super::mints::{SentMint, contains_mint};
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::members::connections::lasting_disconnection_warnings;
-use crate::output::quoted;
+use crate::output::quote_if_ambiguous;
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
 use crate::wallet::fees::TRANSFER_GAS;
@@ -90,8 +90,9 @@ impl SubmissionOptions {
         // A missing payer is reported later, after any problems with the change itself.
         let Ok(signer) = self.signer(&current) else { return Ok(false) };
         let from = signer.account().address;
-        let payment = self.send.payment(context, &current.session, from)?.with_reference(&self.reference);
-        let mut payer = payment.payer()?;
+        let payment =
+            self.send.prepare_payment(context, &current.session, from)?.with_reference(&self.reference);
+        let mut payer = payment.lock_and_open_payer()?;
         let journal = payer.journal();
         let has_request = |key: &PaymentKey| {
             journal.payment(*key).purpose.as_ref().is_some_and(|purpose| purpose.request == request)
@@ -117,7 +118,7 @@ impl SubmissionOptions {
         };
         let what = purpose.action.clone();
         self.sent_mint(context, &current)?
-            .clear_if_reported(self.finish(&payment, &current, sent, &signed, &what))
+            .clear_if_reported(self.wait_for_epoch_and_report(&payment, &current, sent, &signed, &what))
             .map(|()| true)
     }
 
@@ -161,7 +162,7 @@ impl SubmissionOptions {
         let to = Account { name: None, address: COMMITTEE_ADDRESS };
         let payment = self
             .send
-            .payment(context, &current.session, signer.account().address)?
+            .prepare_payment(context, &current.session, signer.account().address)?
             .with_reference(&self.reference);
         let question = format!("Let the committee {what}?");
         let intent = Intent {
@@ -180,11 +181,12 @@ impl SubmissionOptions {
             // Anyone can submit a signed change, so an earlier attempt may have minted even though its
             // transaction was rejected. Check before minting again.
             for earlier in &self.rejected {
-                if let Some(outcome) = failure_unless_without_effect(current, earlier)? {
+                if let Some(outcome) = failure_if_possibly_applied(current, earlier)? {
                     // Record the mint, so that its reference still finds it after the payment journal closes
                     // the rejected transaction.
                     mint.write(earlier)?;
-                    return mint.clear_if_reported(Err(outcome.at("the same mint was sent before")));
+                    return mint
+                        .clear_if_reported(Err(outcome.with_location("the same mint was sent before")));
                 }
             }
             if !self.send.again {
@@ -194,9 +196,11 @@ impl SubmissionOptions {
             mint.write(signed)?;
         }
         let sent = payment
-            .make(&intent, || Ok(gas_upper_bound(&data)))
+            .submit_or_resume(&intent, || Ok(gas_upper_bound(&data)))
             .map_err(|failure| explain_rejection(context, signed, failure));
-        mint.clear_if_reported(sent.and_then(|sent| self.finish(&payment, current, sent, signed, what)))
+        mint.clear_if_reported(
+            sent.and_then(|sent| self.wait_for_epoch_and_report(&payment, current, sent, signed, what)),
+        )
     }
 
     /// Returns the signer of the account that pays the transaction fee.
@@ -216,7 +220,7 @@ impl SubmissionOptions {
     }
 
     /// Waits until a submitted change is executed and its epoch starts, and prints the result.
-    fn finish(
+    fn wait_for_epoch_and_report(
         &self,
         payment: &Payment<'_>,
         current: &CurrentCommittee,
@@ -229,7 +233,7 @@ impl SubmissionOptions {
         let (view, paid) = payment
             .wait_for_outcome(&mut sent)
             .map_err(|failure| explain_rejection(context, signed, failure))?;
-        let paid = paid.with_title("the change".to_owned()).without_assumption();
+        let paid = paid.with_title("the change".to_owned()).without_finality_note();
         if let Some(receipt) = view.receipt.as_ref().filter(|receipt| !receipt.succeeded) {
             sent.mark_reported()?;
             let fee = "the transaction's fee was still paid";
@@ -240,7 +244,7 @@ impl SubmissionOptions {
                     .details(change_status.to_json()["error"]["details"].take()),
                 None => failed(format!(
                     "the committee did not change: {}; {fee}",
-                    Reason::of_ledger(&receipt.output)
+                    Reason::of_native_revert(&receipt.output)
                 )),
             });
         }
@@ -333,7 +337,7 @@ fn gas_upper_bound(data: &Bytes) -> u64 {
 impl fmt::Display for Changed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "✓ epoch {} began: {}", self.epoch, self.what)?;
-        let members: Vec<_> = self.members.iter().map(|name| quoted(name)).collect();
+        let members: Vec<_> = self.members.iter().map(|name| quote_if_ambiguous(name)).collect();
         writeln!(formatter, "  members    {}", members.join(", "))?;
         let may = match &self.assumes {
             None => "fail or be Byzantine".to_owned(),

@@ -50,7 +50,7 @@ impl DecodedCall {
 
 impl Decoder<'_> {
     /// Decodes a call to `contract`. `output` is given only if the call is known to have succeeded.
-    pub(crate) fn call(&self, contract: &Callee, input: &[u8], output: Option<&[u8]>) -> DecodedCall {
+    pub(crate) fn decode_call(&self, contract: &Callee, input: &[u8], output: Option<&[u8]>) -> DecodedCall {
         let raw_output = output.unwrap_or_default();
         if CREATE2_FACTORIES.contains(&contract.address)
             && let Some((salt, init_code)) = input.split_first_chunk::<32>()
@@ -64,7 +64,7 @@ impl Decoder<'_> {
             return decoded;
         }
         let with_arguments = |abi: &JsonAbi| {
-            call::arguments(input, abi, &self.directory)
+            call::decode_arguments(input, abi, &self.directory)
                 .map(|(function, arguments)| (function, Some(arguments)))
         };
         let by_selector_alone = |abi: &JsonAbi| {
@@ -72,8 +72,9 @@ impl Decoder<'_> {
                 .find(|function| function.selector() == selector)
                 .map(|function| (function.clone(), None))
         };
-        let found = self.decode(&[contract], selector, with_arguments);
-        let found = found.or_else(|| self.decode(&[contract], selector, by_selector_alone));
+        let found = self.decode_with_first_matching_abi(&[contract], selector, with_arguments);
+        let found =
+            found.or_else(|| self.decode_with_first_matching_abi(&[contract], selector, by_selector_alone));
         let Some(((function, arguments), source)) = found else { return decoded };
         decoded.function = Some(function.signature());
         decoded.text = match &arguments {
@@ -87,7 +88,7 @@ impl Decoder<'_> {
         };
         decoded.arguments = arguments.map(|arguments| arguments.json);
         if let Some(values) =
-            output.and_then(|output| call::values(&function.outputs, output, &self.directory))
+            output.and_then(|output| call::decode_values(&function.outputs, output, &self.directory))
         {
             decoded.returned = values.text;
             decoded.brief_returned = values.brief;
@@ -104,5 +105,5 @@ impl Decoder<'_> {
 
 /// Formats undecoded bytes. `--json` prints all of them.
 fn abbreviate(bytes: &[u8]) -> String {
-    if bytes.is_empty() { String::new() } else { brief::bytes(bytes) }
+    if bytes.is_empty() { String::new() } else { brief::format_bytes(bytes) }
 }

@@ -31,17 +31,19 @@ pub(crate) struct EventLine {
 
 impl Decoder<'_> {
     /// Decodes a log with the first ABI that declares its event.
-    pub(crate) fn event(&self, log: &LogView, emitter: &Emitter) -> EventLine {
+    pub(crate) fn decode_event(&self, log: &LogView, emitter: &Emitter) -> EventLine {
         let LogView { address, topics, data } = log;
         let attempt = |abi: &_| event::describe(topics, data, [abi], &self.directory);
         let contracts: Vec<&Callee> = emitter.delegated_code.iter().chain([&emitter.contract]).collect();
-        let (decoded, source) =
-            topics.first().and_then(|topic| self.decode(&contracts, &topic.0, attempt)).unzip();
+        let (decoded, source) = topics
+            .first()
+            .and_then(|topic| self.decode_with_first_matching_abi(&contracts, &topic.0, attempt))
+            .unzip();
         let (text, brief) = match &decoded {
             Some(event) => (event.text.clone(), event.brief.clone()),
             None => (event::raw_text(topics, data), event::raw_brief(topics, data)),
         };
-        let title = self.title(&emitter.contract);
+        let title = self.name_or_labelled_address(&emitter.contract);
         let abi_from_node = source == Some(AbiSource::Node);
         let label = if abi_from_node { show::ABI_FROM_NODE } else { "" };
         let (event, arguments) = decoded.map(|event| (event.name, event.arguments)).unzip();

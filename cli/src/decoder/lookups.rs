@@ -33,7 +33,7 @@ pub(super) struct CatalogueLookups<'a> {
     at: BlockReference,
     own: OnceCell<Rc<Catalogue>>,
     contracts: RefCell<BTreeMap<(Callee, AbiSource), Rc<ContractView>>>,
-    /// The contracts that have been looked up since [`Self::take_used`] was last called.
+    /// The contracts that have been looked up since [`Self::take_looked_up_contracts`] was last called.
     used: RefCell<BTreeSet<Callee>>,
     own_declarations: RefCell<BTreeMap<Vec<u8>, JsonAbi>>,
     node_declarations: RefCell<BTreeMap<Vec<u8>, JsonAbi>>,
@@ -77,7 +77,7 @@ impl<'a> CatalogueLookups<'a> {
 
     /// Makes later lookups use another block. A contract's code is the same in all blocks of a branch, but a proxy's
     /// target is not.
-    pub(super) fn move_to(&mut self, at: BlockReference) {
+    pub(super) fn move_to_block(&mut self, at: BlockReference) {
         if self.at != at {
             self.at = at;
             self.contracts.get_mut().retain(|_, contract| contract.layers.len() <= 1);
@@ -93,14 +93,18 @@ impl<'a> CatalogueLookups<'a> {
 
     /// Looks up the code of a contract.
     pub(super) fn contract(&self, source: AbiSource, contract: &Callee) -> Rc<ContractView> {
-        if contract.had_no_code || source == AbiSource::Local && self.own().contracts().is_empty() {
+        if contract.had_no_code
+            || source == AbiSource::Local && self.load_own_catalogue().contracts().is_empty()
+        {
             return Rc::default();
         }
         self.used.borrow_mut().insert(contract.clone());
         let Callee { address, implementations, .. } = contract;
         let look_up = |at| match source {
-            AbiSource::Local => self.node.identify_via(self.own(), *address, implementations, at),
-            AbiSource::Node => self.node.contract_via(*address, implementations, at),
+            AbiSource::Local => {
+                self.node.identify_traced_contract(self.load_own_catalogue(), *address, implementations, at)
+            }
+            AbiSource::Node => self.node.traced_contract(*address, implementations, at),
         };
         self.cached(&self.contracts, (contract.clone(), source), || match look_up(self.at) {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => {
@@ -118,7 +122,10 @@ impl<'a> CatalogueLookups<'a> {
                 if known.len() == MAX_QUERIES {
                     known.clear();
                 }
-                known.entry(selector.to_vec()).or_insert_with(|| self.own().declarations(selector)).clone()
+                known
+                    .entry(selector.to_vec())
+                    .or_insert_with(|| self.load_own_catalogue().declarations(selector))
+                    .clone()
             }
             AbiSource::Node => self.cached(&self.node_declarations, selector.to_vec(), || {
                 self.node.declarations(selector).map(|abi| JsonAbi::clone(&abi))
@@ -127,11 +134,11 @@ impl<'a> CatalogueLookups<'a> {
     }
 
     /// Returns the contracts that have been looked up since the last call.
-    pub(super) fn take_used(&self) -> BTreeSet<Callee> {
+    pub(super) fn take_looked_up_contracts(&self) -> BTreeSet<Callee> {
         self.used.take()
     }
 
-    fn own(&self) -> &Catalogue {
+    fn load_own_catalogue(&self) -> &Catalogue {
         self.own.get_or_init(|| Rc::new(own_catalogue(self.context)))
     }
 

@@ -31,7 +31,7 @@ use crate::client::Node;
 use crate::context::Context;
 use crate::contract::reason::{self, Reason};
 use crate::contract::show::Titles;
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::wallet::names::directory::Directory;
 
 /// Decodes with all ABIs that are available to one command.
@@ -75,8 +75,8 @@ impl<'a> Decoder<'a> {
     }
 
     /// Switches to the contracts as they are after another block of the same branch.
-    pub(crate) fn move_to(&mut self, height: Height) {
-        self.lookups.move_to(BlockReference::Height(height));
+    pub(crate) fn move_to_block(&mut self, height: Height) {
+        self.lookups.move_to_block(BlockReference::Height(height));
     }
 
     /// Discards all matches, because a reorganisation can put other code at an address.
@@ -85,16 +85,28 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes why a call to `contract` failed. Without revert data, the reason is the VM's `halt`.
-    pub(crate) fn reason(&self, output: &[u8], halt: Option<&str>, contract: Option<&Callee>) -> Reason {
-        let fallback =
-            || self.directory.reason(output, halt, contract.map(|contract| contract.address), None);
+    pub(crate) fn decode_failure_reason(
+        &self,
+        output: &[u8],
+        halt: Option<&str>,
+        contract: Option<&Callee>,
+    ) -> Reason {
+        let fallback = || {
+            self.directory.decode_failure_reason(
+                output,
+                halt,
+                contract.map(|contract| contract.address),
+                None,
+            )
+        };
         let Some(selector) = output.get(..4) else { return fallback() };
         // No ABI may reinterpret Solidity's own `Error` and `Panic`.
-        if !Reason::of_ledger(output).is_undecoded() {
+        if !Reason::of_native_revert(output).is_undecoded() {
             return fallback();
         }
-        match self.decode(contract.as_slice(), selector, |abi| reason::declared(output, abi, &self.directory))
-        {
+        match self.decode_with_first_matching_abi(contract.as_slice(), selector, |abi| {
+            reason::decode_custom_error(output, abi, &self.directory)
+        }) {
             Some((reason, AbiSource::Node)) => reason.with_abi_from_node(),
             Some((reason, AbiSource::Local)) => reason,
             None => fallback(),
@@ -102,7 +114,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Returns the wallet's name for an address, or else [`Self::labelled_address`].
-    pub(crate) fn title(&self, contract: &Callee) -> String {
+    pub(crate) fn name_or_labelled_address(&self, contract: &Callee) -> String {
         self.directory.title(contract.address).unwrap_or_else(|| self.labelled_address(contract))
     }
 
@@ -117,20 +129,20 @@ impl<'a> Decoder<'a> {
         }
         match self.code_match(contract) {
             Some(found) if found.abi_from_node => {
-                format!("{text} [node's catalogue: {}]", shown(&found.label))
+                format!("{text} [node's catalogue: {}]", escape_line(&found.label))
             }
-            Some(found) => format!("{text} [{}]", shown(&found.label)),
+            Some(found) => format!("{text} [{}]", escape_line(&found.label)),
             None => text,
         }
     }
 
     /// Returns the matches among the contracts that have been looked up since the last call.
     pub(crate) fn take_code_matches(&self) -> Vec<CodeMatch> {
-        let used = self.lookups.take_used();
+        let used = self.lookups.take_looked_up_contracts();
         let mut matches: Vec<_> = used.iter().filter_map(|contract| self.code_match(contract)).collect();
         matches.dedup();
         // Finding the matches has looked the contracts up again.
-        self.lookups.take_used();
+        self.lookups.take_looked_up_contracts();
         matches
     }
 
@@ -164,7 +176,7 @@ impl<'a> Decoder<'a> {
 
     /// Returns the result of the first ABI with which `attempt` succeeds. The last of `contracts` is the one that
     /// was called, and any others are code that it ran.
-    fn decode<T>(
+    fn decode_with_first_matching_abi<T>(
         &self,
         contracts: &[&Callee],
         selector: &[u8],

@@ -9,31 +9,31 @@ const CONTINUED: &str = " \\\n";
 const HANGING: &str = "  ";
 
 /// Wraps each line of `text` that is a `synod` command, and leaves the other lines as they are.
-pub(super) fn fit(text: &str, width: usize) -> String {
+pub(super) fn wrap_command_lines(text: &str, width: usize) -> String {
     let joined = text.replace(CONTINUED, " ");
-    let lines: Vec<String> = joined.lines().map(|line| fit_line(line, width)).collect();
+    let lines: Vec<String> = joined.lines().map(|line| wrap_if_command(line, width)).collect();
     lines.join("\n")
 }
 
-fn fit_line(line: &str, width: usize) -> String {
+fn wrap_if_command(line: &str, width: usize) -> String {
     let command = line.trim_start();
     if !command.starts_with("synod ") {
         return line.to_owned();
     }
     let indentation = &line[..line.len() - command.len()];
-    let mut words = wrap::words(command, "'\"");
+    let mut words = wrap::split_unquoted_spaces(command, "'\"");
     words.retain(|word| !word.is_empty());
     let whole = format!("{indentation}{}", words.join(" "));
     if whole.chars().count() <= width {
         return whole;
     }
     let available = width.saturating_sub(indentation.len() + HANGING.len() + " \\".len());
-    let lines = wrap::fill(&with_values(&words, available), available);
+    let lines = wrap::fill(&join_flags_with_values(&words, available), available);
     format!("{indentation}{}", lines.join(&format!("{CONTINUED}{indentation}{HANGING}")))
 }
 
 /// Joins each flag with its value, if both fit into `width`.
-fn with_values(words: &[&str], width: usize) -> Vec<String> {
+fn join_flags_with_values(words: &[&str], width: usize) -> Vec<String> {
     let mut joined: Vec<String> = Vec::new();
     for word in words {
         match joined.last_mut() {

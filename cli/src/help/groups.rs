@@ -70,7 +70,10 @@ pub(super) fn template(command: &Command, path: &str, width: usize) -> Option<St
         for name in *names {
             let about = command.find_subcommand(name).and_then(Command::get_about);
             let about = about.map(ToString::to_string).unwrap_or_default();
-            let lines = wrap::fill(&wrap::words(&about, "`"), width.saturating_sub(indentation.len()));
+            let lines = wrap::fill(
+                &wrap::split_unquoted_spaces(&about, "`"),
+                width.saturating_sub(indentation.len()),
+            );
             let about = lines.join(&format!("\n{indentation}"));
             text.push_str(&format!("  {literal}{name:<name_width$}{literal:#}  {about}\n"));
         }

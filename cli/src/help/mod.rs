@@ -9,7 +9,7 @@
 //! - [`examples`] fits the examples to the terminal.
 //! - [`tips`] corrects common wrong guesses.
 //!
-//! The tree that [`arrange`] returns is used only to print help. A command is never parsed with it, so the
+//! The tree that [`apply_layout`] returns is used only to print help. A command is never parsed with it, so the
 //! layout cannot change what a command line means.
 
 mod examples;
@@ -51,7 +51,7 @@ pub(crate) fn width() -> usize {
 }
 
 /// Applies the layout to the root command and all its subcommands.
-pub(crate) fn arrange(root: Command, width: usize) -> Command {
+pub(crate) fn apply_layout(root: Command, width: usize) -> Command {
     let root = root.mut_args(group_if_global).term_width(width);
     let globals: Vec<Arg> = root.get_arguments().filter(|flag| flag.is_global_set()).cloned().collect();
     arrange_command(root, "", &globals, width)
@@ -89,36 +89,37 @@ fn arrange_command(mut command: Command, path: &str, globals: &[Arg], width: usi
     // clap would wrap the examples like prose, but it leaves the template as it is.
     let after_help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
     if let Some((heading, listed)) = after_help.split_once("\n  ") {
-        template = format!("{template}\n{}", examples::fit(&format!("  {listed}"), width));
+        template = format!("{template}\n{}", examples::wrap_command_lines(&format!("  {listed}"), width));
         command = command.after_help(heading.to_owned());
     }
-    with_whole_quotations(command).help_template(template)
+    with_unbreakable_code_spans(command).help_template(template)
 }
 
 /// Keeps clap from breaking a line within backticks.
-fn with_whole_quotations(mut command: Command) -> Command {
-    if let Some(text) = command.get_about().map(join_quotations) {
+fn with_unbreakable_code_spans(mut command: Command) -> Command {
+    if let Some(text) = command.get_about().map(make_code_spans_unbreakable) {
         command = command.about(text);
     }
-    if let Some(text) = command.get_long_about().map(join_quotations) {
+    if let Some(text) = command.get_long_about().map(make_code_spans_unbreakable) {
         command = command.long_about(text);
     }
-    if let Some(text) = command.get_after_help().map(join_quotations) {
+    if let Some(text) = command.get_after_help().map(make_code_spans_unbreakable) {
         command = command.after_help(text);
     }
     command.mut_args(|mut argument| {
-        if let Some(text) = argument.get_help().map(join_quotations) {
+        if let Some(text) = argument.get_help().map(make_code_spans_unbreakable) {
             argument = argument.help(text);
         }
-        if let Some(text) = argument.get_long_help().map(join_quotations) {
+        if let Some(text) = argument.get_long_help().map(make_code_spans_unbreakable) {
             argument = argument.long_help(text);
         }
         argument
     })
 }
 
-fn join_quotations(text: &StyledStr) -> String {
+fn make_code_spans_unbreakable(text: &StyledStr) -> String {
     let text = text.to_string();
-    let words: Vec<String> = wrap::words(&text, "`").iter().map(|word| word.replace(' ', NO_BREAK)).collect();
+    let words: Vec<String> =
+        wrap::split_unquoted_spaces(&text, "`").iter().map(|word| word.replace(' ', NO_BREAK)).collect();
     words.join(" ")
 }

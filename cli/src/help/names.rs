@@ -6,8 +6,8 @@ use clap::{Arg, Command};
 const NAMES: [(&str, &str); 3] = [("ordering", "protocol"), ("out", "output"), ("nodes", "n")];
 
 /// Renames the flags of a command and of those below it.
-pub(crate) fn unify(command: Command) -> Command {
-    command.mut_args(unify_flag).mut_subcommands(unify)
+pub(crate) fn unify_flag_names(command: Command) -> Command {
+    command.mut_args(unify_flag).mut_subcommands(unify_flag_names)
 }
 
 fn unify_flag(flag: Arg) -> Arg {

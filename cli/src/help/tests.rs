@@ -4,7 +4,7 @@
 
 use clap::{Command, CommandFactory};
 
-use super::{NO_BREAK, arrange, examples, groups, short};
+use super::{NO_BREAK, apply_layout, examples, groups, short};
 use crate::{Synod, wrap};
 
 const COLUMNS: usize = 80;
@@ -32,7 +32,7 @@ fn pages() -> Vec<Page> {
             collect(below, arranged_below, below_path.trim_start(), pages);
         }
     }
-    let mut arranged = arrange(Synod::command(), COLUMNS);
+    let mut arranged = apply_layout(Synod::command(), COLUMNS);
     arranged.build();
     let mut pages = Vec::new();
     collect(&Synod::command(), &mut arranged, "", &mut pages);
@@ -152,9 +152,12 @@ fn a_shell_reads_the_same_words_from_a_wrapped_example() {
         let declared = page.declared.get_after_help().unwrap().to_string();
         assert!(shell_words(&page.long).ends_with(&shell_words(&declared)), "{}", page.long);
     }
-    let wrapped = examples::fit("  synod contract deploy a.json --args \"My own token\" --from alice", 40);
+    let wrapped = examples::wrap_command_lines(
+        "  synod contract deploy a.json --args \"My own token\" --from alice",
+        40,
+    );
     assert_eq!(wrapped, "  synod contract deploy a.json \\\n    --args \"My own token\" --from alice");
-    assert_eq!(wrap::words("a 'b c' d", "'"), ["a", "'b c'", "d"]);
+    assert_eq!(wrap::split_unquoted_spaces("a 'b c' d", "'"), ["a", "'b c'", "d"]);
 }
 
 #[test]

@@ -50,7 +50,7 @@ const FLAG_TIPS: [(&str, &str, &str); 6] = [
 ];
 
 /// Replaces the suggestion of an "unexpected argument" error, if the flag is a common wrong guess.
-pub(crate) fn for_flag(mut error: clap::Error, root: &Command, words: &[String]) -> clap::Error {
+pub(crate) fn add_unknown_flag_tip(mut error: clap::Error, root: &Command, words: &[String]) -> clap::Error {
     let Some(ContextValue::String(typed)) = error.get(ContextKind::InvalidArg) else { return error };
     let mut command = root;
     let mut path = Vec::new();
@@ -75,7 +75,7 @@ pub(crate) fn for_flag(mut error: clap::Error, root: &Command, words: &[String])
 }
 
 /// Adds a tip to a "missing argument" error, if the user has probably meant a command that needs none.
-pub(crate) fn for_missing_argument(mut error: clap::Error, words: &[String]) -> clap::Error {
+pub(crate) fn add_missing_argument_tip(mut error: clap::Error, words: &[String]) -> clap::Error {
     let tip = words.windows(2).find_map(|pair| match (pair[0].as_str(), pair[1].as_str()) {
         ("testnet", "stop") => Some("`synod testnet down` stops all nodes"),
         ("testnet", "start") => Some("`synod testnet up` starts all nodes"),
@@ -89,7 +89,11 @@ pub(crate) fn for_missing_argument(mut error: clap::Error, words: &[String]) -> 
 
 /// Adds "did you mean" suggestions to an "unknown subcommand" error if the subcommand exists under another
 /// parent command, such as `synod wallet send` for `synod send`.
-pub(crate) fn for_command(mut error: clap::Error, command: &Command, words: &[String]) -> clap::Error {
+pub(crate) fn add_unknown_subcommand_tip(
+    mut error: clap::Error,
+    command: &Command,
+    words: &[String],
+) -> clap::Error {
     let group = words.iter().skip(1).map(String::as_str).find(|word| command.find_subcommand(word).is_some());
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
     let mut places = command_paths_ending_in(command, word);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use synod_api::types::{CommitteeView, MemberView};
 
 use crate::failure::Outcome;
-use crate::output::shown;
+use crate::output::escape_line;
 
 /// The polling interval while waiting for members to connect to each other.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -82,8 +82,8 @@ fn are_disconnected(first: &MemberView, second: &MemberView) -> bool {
 }
 
 fn describe_disconnection(first: &MemberView, second: &MemberView) -> String {
-    let first_name = shown(&first.name);
-    let second_name = shown(&second.name);
+    let first_name = escape_line(&first.name);
+    let second_name = escape_line(&second.name);
     let help = match (first.addresses.first(), second.addresses.first()) {
         (None, None) => {
             "neither announces an address: start one of them with `synod node --p2p-announce HOST:PORT`, or set \

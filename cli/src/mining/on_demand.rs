@@ -13,7 +13,7 @@ use synod_types::address::address_of;
 use synod_types::{Address, Block, Header, codec};
 
 use super::job;
-use crate::client::{CallError, Node, interrupt, is_passing};
+use crate::client::{CallError, Node, interrupt, is_transient};
 use crate::failure::{Failure, Outcome};
 
 /// The interval between checks for Ctrl-C, and between requests to a node that is not ready.
@@ -27,14 +27,18 @@ pub(crate) fn reward_account() -> Address {
 /// Tries to mine the node's next block. The chain does not grow if the node is not ready, so check its height.
 pub(crate) fn try_mine_next_block(node: &Node) -> Outcome<()> {
     let template = match node.template(reward_account(), None) {
-        Err(CallError::Refused(refusal)) if is_passing(refusal.code) => {
+        Err(CallError::Refused(refusal)) if is_transient(refusal.code) => {
             return node.pause(POLL).map_err(Failure::from);
         }
         template => template?,
     };
     let solution = search(job::of_template(&template, JobId(0), random_extra_nonce()?)?)?;
-    let result =
-        node.solve(&template.template_id, solution.extra_nonce, solution.time_s(), solution.nonce())?;
+    let result = node.submit_solution(
+        &template.template_id,
+        solution.extra_nonce,
+        solution.time_s(),
+        solution.nonce(),
+    )?;
     if result.outcome == SolveOutcome::Wrong {
         let reason = result.reason.unwrap_or_default();
         return Err(Failure::failed(
@@ -46,7 +50,7 @@ pub(crate) fn try_mine_next_block(node: &Node) -> Outcome<()> {
 }
 
 /// Adds the proof of work to a block.
-pub(crate) fn solve(mut block: Block) -> Outcome<Block> {
+pub(crate) fn add_proof_of_work(mut block: Block) -> Outcome<Block> {
     let commitment = codec::encode(&block.commitment);
     let solution = search(job::of_header(
         block.header,

@@ -13,7 +13,7 @@ use synod_vm::Halt;
 use synod_vm::fork::Fork;
 
 use super::payment::Payment;
-use crate::client::refused_locally;
+use crate::client::local_refusal_failure;
 use crate::console;
 use crate::context::{Context, Session};
 use crate::contract::reason::Reason;
@@ -22,7 +22,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::asset;
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::Unsigned;
-use crate::wallet::effect::{Effect, foresee};
+use crate::wallet::effect::{Effect, predict_from_simulation};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Account;
 use crate::wallet::names::book::Book;
@@ -89,12 +89,15 @@ impl DryRun<'_> {
             && request.to.is_none()
             && is_forbidden_deployment(&view)
         {
-            return Err(refused_locally(&(&Rejection::MayNotDeploy(sender)).into()));
+            return Err(local_refusal_failure(&(&Rejection::MayNotDeploy(sender)).into()));
         }
         let directory = Directory { names: &self.session.names, book: self.book };
         let decoder = Decoder::new(self.context, &self.session.node, directory, None).with_abis(self.abi);
-        let reason =
-            decoder.reason(&view.output, view.reason.as_deref(), request.to.map(Callee::from).as_ref());
+        let reason = decoder.decode_failure_reason(
+            &view.output,
+            view.reason.as_deref(),
+            request.to.map(Callee::from).as_ref(),
+        );
         if !self.force {
             console::print_simulated(&self.context.output, &view.console, !view.succeeded);
             let details = serde_json::json!({
@@ -160,7 +163,7 @@ fn is_forbidden_deployment(view: &CallView) -> bool {
 ///
 /// # Errors
 /// Unless `force` is set, fails if the payment would fail, or if a saved contract's address has no code.
-pub(crate) fn payment_gas(
+pub(crate) fn payment_gas_limit(
     payment: &Payment<'_>,
     from: Address,
     to: &Account,
@@ -194,7 +197,7 @@ pub(crate) fn payment_gas(
 ///
 /// # Errors
 /// Fails if the transfer would fail, unless `force` is set.
-pub(crate) fn token_gas(
+pub(crate) fn token_transfer_gas_limit(
     payment: &Payment<'_>,
     request: CallRequest,
     fees: &FeeOptions,
@@ -208,7 +211,7 @@ pub(crate) fn token_gas(
 }
 
 /// Builds the simulation request for a `transfer` from the account `from`.
-pub(crate) fn request_for(from: Address, transfer: &Transfer) -> CallRequest {
+pub(crate) fn call_request_for_transfer(from: Address, transfer: &Transfer) -> CallRequest {
     let (to, value, data) = asset::call(transfer.token, transfer.to, transfer.amount);
     CallRequest { from: Some(from), to: Some(to), value, data, ..CallRequest::default() }
 }
@@ -217,13 +220,13 @@ pub(crate) fn request_for(from: Address, transfer: &Transfer) -> CallRequest {
 ///
 /// # Errors
 /// Fails if the transfer would move no tokens, unless `force` is set.
-pub(crate) fn token_warning(
+pub(crate) fn inexact_delivery_warning(
     token: &Token,
     transfer: &Transfer,
     trial: &CallView,
     force: bool,
 ) -> Outcome<Option<String>> {
-    Ok(match foresee(transfer, trial) {
+    Ok(match predict_from_simulation(transfer, trial) {
         _ if !trial.succeeded => None,
         Effect::Arrived(amount) if amount == transfer.amount => None,
         Effect::Arrived(amount) => Some(format!(
@@ -237,9 +240,10 @@ pub(crate) fn token_warning(
                 false,
             ));
         }
-        Effect::Nothing | Effect::Unclear => {
-            Some(format!("in a simulation, {} reports no transfer to the recipient", token.contract.short()))
-        }
+        Effect::Nothing | Effect::Unclear => Some(format!(
+            "in a simulation, {} reports no transfer to the recipient",
+            token.contract.name_or_address()
+        )),
     })
 }
 
@@ -258,12 +262,13 @@ pub(crate) fn require_successful_simulation(
         let view = session.node.transaction(id)?;
         Ok::<_, Failure>(view.status == TransactionStatus::Unknown)
     };
-    if !is_call(session, transaction)? || !is_new()? {
+    if !is_contract_call_or_creation(session, transaction)? || !is_new()? {
         return Ok(());
     }
     let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
     let trial = DryRun { context, session, book: &book, abi: None, force };
-    let request = CallRequest { gas_limit: Some(transaction.gas_limit.0), ..request_of(transaction) };
+    let request =
+        CallRequest { gas_limit: Some(transaction.gas_limit.0), ..call_request_for_transaction(transaction) };
     query_with_nonce_if_supported(request, |request| trial.simulate(&request)).map(drop)
 }
 
@@ -281,10 +286,10 @@ pub(crate) fn raise_gas_limit_if_needed(
     if let Some(limit) = fees.gas_limit {
         transaction.gas_limit = Gas(limit);
     }
-    if is_call(session, transaction)? {
+    if is_contract_call_or_creation(session, transaction)? {
         let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
         let trial = DryRun { context, session, book: &book, abi: None, force };
-        let needed = query_with_nonce_if_supported(request_of(transaction), |request| {
+        let needed = query_with_nonce_if_supported(call_request_for_transaction(transaction), |request| {
             trial.estimate_gas_limit(request, fees)
         })?;
         transaction.gas_limit = transaction.gas_limit.max(Gas(needed));
@@ -293,13 +298,13 @@ pub(crate) fn raise_gas_limit_if_needed(
 }
 
 /// Returns true if the transaction calls or creates a contract.
-fn is_call(session: &Session, transaction: &Unsigned) -> Outcome<bool> {
+fn is_contract_call_or_creation(session: &Session, transaction: &Unsigned) -> Outcome<bool> {
     transaction.to.map_or(Ok(true), |to| runs_code(session, to))
 }
 
 /// Builds the request to simulate a signed transaction. The request includes the nonce, so that the node
 /// first applies the sender's pending transactions with lower nonces, and no others.
-fn request_of(transaction: &Unsigned) -> CallRequest {
+fn call_request_for_transaction(transaction: &Unsigned) -> CallRequest {
     CallRequest {
         from: Some(transaction.sender),
         to: transaction.to,
@@ -340,7 +345,7 @@ pub(crate) fn require_gas_limit_for_contract(
     let Some(contract) = book.at(to.address) else {
         context.output.note(format_args!(
             "without a node, it is unknown whether {} is a contract; a contract needs more than {TRANSFER_GAS} gas (--gas-limit)",
-            to.short()
+            to.name_or_address()
         ));
         return Ok(());
     };
@@ -365,18 +370,21 @@ pub(crate) fn runs_code(session: &Session, address: Address) -> Outcome<bool> {
 pub(crate) fn no_code_failure(session: &Session, to: &Account, book: &Book) -> Failure {
     let (message, hint) = match deployment_of(session, to, book) {
         Some((id, true)) => (
-            format!("there is no contract at {}: its creation is in a block, but left no code", to.short()),
+            format!(
+                "there is no contract at {}: its creation is in a block, but left no code",
+                to.name_or_address()
+            ),
             format!("`synod contract trace {id}` shows what the creation did"),
         ),
         Some((id, false)) => (
             format!(
                 "there is no contract at {} yet: its creation has not been included in a block",
-                to.short()
+                to.name_or_address()
             ),
             format!("`synod chain tx {id}` shows the status of the creation"),
         ),
         None => (
-            format!("there is no contract at {}", to.short()),
+            format!("there is no contract at {}", to.name_or_address()),
             "`synod contract list` shows the addresses of the known contracts".to_owned(),
         ),
     };

@@ -11,8 +11,8 @@ use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Address, TransactionId, U256};
 
 use crate::failure::Failure;
-use crate::output::{count, shell_word};
-use crate::table::ranges;
+use crate::output::{count, shell_quote};
+use crate::table::format_row_ranges;
 use crate::wallet::payments::error::{PaymentError, Remedy};
 
 pub(crate) const CONTINUE_LIST: &str = "run the same command again to continue (no row is paid twice)";
@@ -41,7 +41,7 @@ pub(crate) enum Rerun {
 
 impl Rerun {
     /// Returns advice on how to keep waiting for the payment `id` without paying twice.
-    pub(crate) fn advice(self, id: TransactionId) -> String {
+    pub(crate) fn keep_waiting_advice(self, id: TransactionId) -> String {
         match self {
             Self::Resumes | Self::Resubmits => {
                 "run the same command again to wait for this payment (it does not pay twice)".to_owned()
@@ -75,13 +75,13 @@ impl Rerun {
     }
 
     /// Converts the error of a single payment into a user-facing error with a hint.
-    pub(crate) fn explain(self, error: PaymentError) -> Failure {
-        if let Some(hint) = self.whole_hint(&error) {
+    pub(crate) fn to_failure_with_hint(self, error: PaymentError) -> Failure {
+        if let Some(hint) = self.standalone_hint(&error) {
             return error.failure.hint(hint);
         }
-        let hint = match (first_step(&error), error.pending, error.owed) {
-            (Some(step), Some(id), _) => format!("{step}; then {}", self.advice(id)),
-            (None, Some(id), _) => self.advice(id),
+        let hint = match (step_before_rerun(&error), error.pending, error.owed) {
+            (Some(step), Some(id), _) => format!("{step}; then {}", self.keep_waiting_advice(id)),
+            (None, Some(id), _) => self.keep_waiting_advice(id),
             // The same command would make another payment, or has an outdated id.
             (step, None, Some(id))
                 if matches!(self, Self::PaysAgain | Self::ResumesById(_) | Self::Bumps) =>
@@ -103,7 +103,7 @@ impl Rerun {
     }
 
     /// Returns the hint for a remedy that must not simply be followed by the same command.
-    pub(crate) fn whole_hint(self, error: &PaymentError) -> Option<String> {
+    pub(crate) fn standalone_hint(self, error: &PaymentError) -> Option<String> {
         let Some(id) = error.pending else {
             let has_nothing_to_repeat =
                 *error.remedy == Remedy::SendAgain && matches!(self, Self::Bumps | Self::Cancels);
@@ -114,13 +114,16 @@ impl Rerun {
                 format!("wait, or offer more with --max-fee and --tip; then {CONTINUE_LIST}")
             }
             Remedy::Bump => {
-                format!("either offer a higher fee with `synod wallet bump {id}`, or {}", self.advice(id))
+                format!(
+                    "either offer a higher fee with `synod wallet bump {id}`, or {}",
+                    self.keep_waiting_advice(id)
+                )
             }
             Remedy::Fund { sender, amount } => format!(
                 "pay at least {} SYN to {} and {}; to give the payment up instead, run `synod wallet cancel {id}`",
                 format_syn(amount),
                 format_address(&sender),
-                self.advice(id)
+                self.keep_waiting_advice(id)
             ),
             Remedy::AwaitSettlement { blocks, seconds, may_retry_now } => {
                 let wait = match blocks {
@@ -135,12 +138,12 @@ impl Rerun {
                 };
                 let sooner =
                     if may_retry_now { format!("; {}", self.early_retry_advice(id)) } else { String::new() };
-                format!("{wait} and {}{sooner}", self.advice(id))
+                format!("{wait} and {}{sooner}", self.keep_waiting_advice(id))
             }
             // The rival may be this payment. Its fee bump shows the receipt, after which the same command pays anew.
             Remedy::AwaitRival(rival) => {
                 let last = match self {
-                    Self::Cancels | Self::Resubmits => self.advice(id),
+                    Self::Cancels | Self::Resubmits => self.keep_waiting_advice(id),
                     _ => format!("finish this payment with `synod wallet resume {id}`"),
                 };
                 format!(
@@ -153,12 +156,12 @@ impl Rerun {
 }
 
 /// Converts the error of a command that has no payment in flight.
-pub(crate) fn explain(error: PaymentError) -> Failure {
-    Rerun::Resumes.explain(error)
+pub(crate) fn failure_with_hint(error: PaymentError) -> Failure {
+    Rerun::Resumes.to_failure_with_hint(error)
 }
 
 /// Returns the hint for a stopped list, which ends with its repetition unless `step` already asks for that.
-pub(crate) fn continue_list_after(step: &str) -> String {
+pub(crate) fn continue_list_hint(step: &str) -> String {
     match step.split_once("repeat the request") {
         Some((before, after)) => format!("{before}run the same command again{after} (no row is paid twice)"),
         None => format!("{step}; then {CONTINUE_LIST}"),
@@ -184,7 +187,7 @@ pub(crate) fn finish_salvage_advice(sender: Address) -> String {
 }
 
 /// Returns the action that the user should take before repeating the command, if any.
-pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
+pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
     Some(match *error.remedy {
         Remedy::AsHinted => return error.failure.next_step().map(str::to_owned),
         // These arise only while a payment is pending, and have whole hints.
@@ -206,7 +209,7 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
         ),
         Remedy::ResolveShared { id, ref run, is_half_paid, newest, ref salvaged_run } => {
             let subject =
-                run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_word(run)));
+                run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_quote(run)));
             let paid = match (newest, run.is_some() && !is_half_paid) {
                 (None, true) => format!("if that was the same debt, run `synod wallet resolve {subject} --paid`"),
                 (None, false) => format!("if that was the same debt, run `synod wallet resolve {id} --paid`"),
@@ -226,7 +229,7 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
                     "{paid}; if this payment is owed in addition, run `synod wallet resolve {id} --not-paid`; if \
                      this run had paid none of these rows by then, run `synod wallet resolve --run {} --not-paid`; \
                      `synod wallet payments` shows each row's dates",
-                    shell_word(run)
+                    shell_quote(run)
                 ),
             }
         }
@@ -246,7 +249,7 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
             format!(
                 "delete {} from the file, {next}; if such a row is owed too, pay it from a file of its own under a \
                  new --run name",
-                ranges(rows.iter().copied())
+                format_row_ranges(rows.iter().copied())
             )
         }
         Remedy::FinishRepeat => "run the command without --again, which pays only the rows that the unfinished repeat \
@@ -258,7 +261,7 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
              command; for a separate payment, use a new reference"
         ),
         Remedy::CancelRuns(ref runs) => {
-            let runs = Vec::from_iter(runs.iter().map(|run| format!("--run {}", shell_word(run)))).join(" ");
+            let runs = Vec::from_iter(runs.iter().map(|run| format!("--run {}", shell_quote(run)))).join(" ");
             format!(
                 "to cancel all unpaid rows, run `synod wallet cancel {runs}`; if the other rows should be \
                  paid, repeat this command with --release"

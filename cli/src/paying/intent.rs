@@ -19,7 +19,7 @@ use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::{Draft, Unsigned};
-use crate::wallet::fees::{FeeOptions, Fees, random_salt, suggested};
+use crate::wallet::fees::{FeeOptions, Fees, fetch_suggested_fees, random_salt};
 use crate::wallet::list::runs;
 use crate::wallet::maturity::Maturity;
 use crate::wallet::names::{Account, Signer};
@@ -64,14 +64,14 @@ pub(crate) struct SendOptions {
 impl SendOptions {
     /// Returns the default send options for a command that pays from a test network's prefunded account, such
     /// as the faucet.
-    pub(crate) fn of_testnet(waiting: WaitOptions, again: bool, retry_now: bool) -> Self {
+    pub(crate) fn for_test_account(waiting: WaitOptions, again: bool, retry_now: bool) -> Self {
         let fees = FeeOptions::default();
         let password = PasswordSource::from_file(None);
         Self { again, retry_now, yes: true, waiting, fees, password }
     }
 
     /// Returns true if `--yes` or `--json` skips the confirmation prompt.
-    pub(crate) fn is_confirmed(&self, context: &Context) -> bool {
+    pub(crate) fn skips_confirmation(&self, context: &Context) -> bool {
         self.yes || context.output.is_json()
     }
 
@@ -79,7 +79,7 @@ impl SendOptions {
     ///
     /// # Errors
     /// Fails if the home directory cannot be determined.
-    pub(crate) fn payment<'a>(
+    pub(crate) fn prepare_payment<'a>(
         &'a self,
         context: &'a Context,
         session: &'a Session,
@@ -129,14 +129,14 @@ impl<'a> Payment<'a> {
     ///
     /// # Errors
     /// Fails if the payment cannot be submitted. Nothing was sent unless the error says otherwise.
-    pub(crate) fn make(
+    pub(crate) fn submit_or_resume(
         &self,
         intent: &Intent<'_>,
         prepare: impl FnOnce() -> Outcome<u64>,
     ) -> Outcome<Sent<'a>> {
-        let mut payer = self.payer()?;
+        let mut payer = self.lock_and_open_payer()?;
         let request = self.request(intent.call(), intent.purpose());
-        let key = match self.try_without_key(&mut payer, request.clone())? {
+        let key = match self.try_resume_without_key(&mut payer, request.clone())? {
             Some(key) => key,
             None => self.sign_and_submit(&mut payer, intent, request, prepare()?)?,
         };
@@ -146,9 +146,9 @@ impl<'a> Payment<'a> {
     /// Resumes a payment that an earlier command with the same arguments (`request`) started, without
     /// rebuilding the transaction. Returns `None` if there is no such payment.
     pub(crate) fn resume(&self, request: &str) -> Outcome<Option<Sent<'a>>> {
-        let mut payer = self.payer()?;
+        let mut payer = self.lock_and_open_payer()?;
         let purpose = Purpose { request: request.to_owned(), action: String::new() };
-        let key = self.try_without_key(&mut payer, self.request(Call::default(), Some(purpose)))?;
+        let key = self.try_resume_without_key(&mut payer, self.request(Call::default(), Some(purpose)))?;
         Ok(key.map(|key| Sent { payer, key }))
     }
 
@@ -173,16 +173,17 @@ impl<'a> Payment<'a> {
         Request { payment, gas_limit: Gas::default(), kind }
     }
 
-    fn try_without_key(&self, payer: &mut Payer<'_>, request: Request) -> Outcome<Option<PaymentKey>> {
+    fn try_resume_without_key(&self, payer: &mut Payer<'_>, request: Request) -> Outcome<Option<PaymentKey>> {
         if self.retries_now && request.kind == RequestKind::SendAgain {
             let message = "--again makes a second payment, so it cannot be combined with --retry-now";
             return Err(Failure::usage(codes::USAGE, message).hint("to retry a payment, leave out --again"));
         }
         let is_plain = request.kind == RequestKind::Send;
         let settings = Settings { retries_now: self.retries_now, ..Settings::default() };
-        let key = payer.pay(request, settings, None).map_err(|error| self.rerun.explain(error))?;
+        let key =
+            payer.pay(request, settings, None).map_err(|error| self.rerun.to_failure_with_hint(error))?;
         if let Some(key) = key {
-            interrupt::arm();
+            interrupt::start_catching_signals();
             // After a failure, the user would take --again for a way to retry.
             if is_plain && !matches!(payer.journal().status(key), Status::Failed(_)) {
                 self.context
@@ -202,13 +203,13 @@ impl<'a> Payment<'a> {
     ) -> Outcome<PaymentKey> {
         let Self { context, session, .. } = *self;
         let options = intent.options;
-        let seen = suggested(&session.node)?;
+        let seen = fetch_suggested_fees(&session.node)?;
         let fees = intent.fees.map_or_else(|| options.fees.decide(Some(&seen), gas_limit), Ok)?;
         let account = session.node.account(self.sender)?;
         require_funds(
             session,
             &intent.signer.account(),
-            intent.value.saturating_add(fees.most_at(seen.next_base_fee)),
+            intent.value.saturating_add(fees.max_total_at(seen.next_base_fee)),
             &account,
         )?;
         let relies_on_journal =
@@ -221,9 +222,9 @@ impl<'a> Payment<'a> {
         // The account is not locked during the prompt, so another command may take this nonce.
         let expected_nonce = payer.engine().payment(0).map_or(account.pending_nonce, |earlier| earlier.nonce);
         self.show_draft(intent, expected_nonce, &fees);
-        context.confirm(intent.question, session.network.testnet || options.is_confirmed(context))?;
+        context.confirm(intent.question, session.network.testnet || options.skips_confirmation(context))?;
 
-        interrupt::arm();
+        interrupt::start_catching_signals();
         let salted = fees.salted(random_salt()?, !intent.signer.signs_as_ethereum(), seen.next_base_fee);
         let settings = Settings {
             fees: intent.fees.unwrap_or(salted),
@@ -232,7 +233,8 @@ impl<'a> Payment<'a> {
             ..Settings::default()
         };
         let paid = payer.pay(Request { gas_limit: fees.gas_limit, ..request }, settings, Some(&key));
-        let payment = paid.map_err(|error| self.rerun.explain(error))?.expect("the engine has a key");
+        let payment =
+            paid.map_err(|error| self.rerun.to_failure_with_hint(error))?.expect("the engine has a key");
         if payment.nonce != expected_nonce {
             context.output.note(format_args!("the payment has the nonce {} instead", payment.nonce));
         }
@@ -288,14 +290,14 @@ pub(crate) fn require_funds(
     if held.balance >= needed {
         return Ok(());
     }
-    let name = from.short();
+    let name = from.name_or_address();
     let has = format_syn(held.balance);
     let immature = held.immature;
     let message =
         format!("{name} can spend {has} SYN, but this needs {} SYN with the fee", format_syn(needed));
     let failure = insufficient_funds_failure(message, check)
         .details(serde_json::json!({"balance": held.balance.to_string(), "needed": needed.to_string()}));
-    Err(match (Maturity::ask(session, held)?, session.network.testnet) {
+    Err(match (Maturity::query(session, held)?, session.network.testnet) {
         (Some(maturity), _) => {
             failure.hint(format!("another {} SYN are mining rewards, which {maturity}", format_syn(immature)))
         }
@@ -321,7 +323,7 @@ fn funding_hint(session: &Session, account: &Account, lacking: U256) -> Option<S
         dev_accounts().iter().position(|(_, address)| *address != account.address && can_pay(*address))?;
     Some(format!(
         "fund the account from dev{source}: synod wallet send --from dev{source} --to {} {}",
-        account.short(),
+        account.name_or_address(),
         format_syn(amount)
     ))
 }
@@ -329,5 +331,9 @@ fn funding_hint(session: &Session, account: &Account, lacking: U256) -> Option<S
 /// Builds an `insufficient_funds` error, marked "not checked" if the balance could not be verified.
 pub(crate) fn insufficient_funds_failure(message: String, check: &Check) -> Failure {
     let failure = Failure::new(Exit::Refused, codes::INSUFFICIENT_FUNDS, message);
-    if let Check::Unproven(reason) = check { failure.at(&format!("not checked ({reason})")) } else { failure }
+    if let Check::Unproven(reason) = check {
+        failure.with_location(&format!("not checked ({reason})"))
+    } else {
+        failure
+    }
 }

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{TransactionStatus, TransactionStatusView};
-use synod_client::proof_file::payment::verdict_of;
+use synod_client::proof_file::payment::require_successful_receipt;
 use synod_client::{Check, Checked};
 use synod_node::keyfile::AccountKey;
 use synod_types::address::format_address;
@@ -124,7 +124,7 @@ impl<'a> Payment<'a> {
         options: &'a WaitOptions,
         rerun: Rerun,
     ) -> Outcome<Self> {
-        session.node.demand_genesis()?;
+        session.node.require_genesis_if_verifying()?;
         session.node.ignore_hints();
         Ok(Self {
             context,
@@ -140,9 +140,9 @@ impl<'a> Payment<'a> {
 
     /// Locks the sender's account, opens its payment journal, and returns the `Payer` that makes payments
     /// from it.
-    pub(crate) fn payer(&self) -> Outcome<Payer<'a>> {
+    pub(crate) fn lock_and_open_payer(&self) -> Outcome<Payer<'a>> {
         let mut payer =
-            Payer::open(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
+            Payer::open(self.session, &self.context.wallet_directory()?, self.sender, &self.context.output)?;
         payer.set_timeout(self.options.timeout.map(Duration::from_secs));
         let rerun = self.rerun;
         if rerun != Rerun::Cancels {
@@ -154,8 +154,12 @@ impl<'a> Payment<'a> {
     /// Returns a `Payer` that reads the sender's payment journal, but neither locks the account nor writes to
     /// disk.
     pub(crate) fn read_only_payer(&self) -> Outcome<Payer<'a>> {
-        let mut payer =
-            Payer::reader(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
+        let mut payer = Payer::open_read_only(
+            self.session,
+            &self.context.wallet_directory()?,
+            self.sender,
+            &self.context.output,
+        )?;
         payer.set_timeout(self.options.timeout.map(Duration::from_secs));
         Ok(payer)
     }
@@ -175,7 +179,7 @@ impl<'a> Payment<'a> {
         settings: Settings,
         key: Option<&AccountKey>,
     ) -> Outcome<PaymentKey> {
-        interrupt::arm();
+        interrupt::start_catching_signals();
         let payment = record::Payment {
             call: transaction.call.clone(),
             created_at: date::now(),
@@ -185,14 +189,16 @@ impl<'a> Payment<'a> {
         let kind =
             RequestKind::Signed { transaction: Box::new(transaction), replaces: replaces.map(Box::new) };
         let submitted = payer.pay(Request { payment, gas_limit, kind }, settings, key);
-        Ok(submitted.map_err(|error| self.rerun.explain(error))?.expect("a signed transaction needs no key"))
+        Ok(submitted
+            .map_err(|error| self.rerun.to_failure_with_hint(error))?
+            .expect("a signed transaction needs no key"))
     }
 
     /// Waits for a submitted payment, and prints the outcome.
     ///
     /// # Errors
     /// Fails if [`Self::wait_for_outcome`] would fail, or if the transaction was included in a block but failed.
-    pub(crate) fn finish(&self, sent: &mut Sent<'_>) -> Outcome<()> {
+    pub(crate) fn wait_and_report(&self, sent: &mut Sent<'_>) -> Outcome<()> {
         self.wait(sent)?;
         self.print_receipt(sent)
     }
@@ -201,7 +207,7 @@ impl<'a> Payment<'a> {
     pub(crate) fn print_receipt(&self, sent: &mut Sent<'_>) -> Outcome<()> {
         let (view, paid) = self.receipt(sent)?;
         if let Some(transfer @ Transfer { token: Some(contract), .. }) = sent.call(&view).transfer()
-            && let Some(token) = Token::ask(self.session, &[contract])
+            && let Some(token) = Token::query(self.session, &[contract])
                 .map_err(|failure| self.annotate_failure_after_submission(sent, failure))?
                 .pop()
                 .flatten()
@@ -232,14 +238,17 @@ impl<'a> Payment<'a> {
         let mut title = format!(
             "{} to {}",
             token.format_amount(transfer.amount),
-            self.session.names.account(&recipient)?.short()
+            self.session.names.account(&recipient)?.name_or_address()
         );
         if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
             title += &format!(", of which {} arrived", token.format_amount(arrived));
         }
         let paid = Paid { title, succeeded, ..paid };
         let arrived = arrived.map(|amount| amount.to_string());
-        self.report(sent, &TokenPaid { paid, recipient, token: token.amount(transfer.amount), arrived })?;
+        self.report(
+            sent,
+            &TokenPaid { paid, recipient, token: token.amount_with_metadata(transfer.amount), arrived },
+        )?;
         require_success(view)?;
         let failure = match effect {
             Some(Effect::Nothing) => Failure::new(
@@ -279,7 +288,10 @@ impl<'a> Payment<'a> {
                 .pow
                 .settled_depth;
         }
-        sent.payer.watch(self.options.wait).map(drop).map_err(|error| self.rerun.explain(error))
+        sent.payer
+            .wait_for_stage(self.options.wait)
+            .map(drop)
+            .map_err(|error| self.rerun.to_failure_with_hint(error))
     }
 
     fn receipt(&self, sent: &Sent<'_>) -> Outcome<(TransactionStatusView, Paid)> {
@@ -300,8 +312,10 @@ impl<'a> Payment<'a> {
             self.warn(warning);
         }
         if self.framing == Framing::Past && view.receipt.is_some() {
-            let time =
-                view.block_time.map(|time| format!(" on {} UTC", date::brief(time))).unwrap_or_default();
+            let time = view
+                .block_time
+                .map(|time| format!(" on {} UTC", date::format_to_minute(time)))
+                .unwrap_or_default();
             self.warn(format!(
                 "this transaction was already executed{time}, and this command only shows its receipt; a \
                  separate payment needs a new nonce"
@@ -317,7 +331,8 @@ impl<'a> Payment<'a> {
     /// # Errors
     /// Fails if the output or the journal cannot be written. Repeating the command then resumes this payment.
     pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &mut Sent<'_>, result: &T) -> Outcome<()> {
-        let reported = self.context.output.result_and_stay(result).and_then(|()| sent.mark_reported());
+        let reported =
+            self.context.output.result_ignoring_closed_pipe(result).and_then(|()| sent.mark_reported());
         reported.map_err(|failure| self.annotate_failure_after_submission(sent, failure))
     }
 
@@ -326,14 +341,14 @@ impl<'a> Payment<'a> {
         let id = sent.id();
         failure
             .with_payment_in_flight()
-            .hint(format!("the payment was sent; {}", self.rerun.advice(id)))
+            .hint(format!("the payment was sent; {}", self.rerun.keep_waiting_advice(id)))
             .details(serde_json::json!({"id": id.to_string()}))
     }
 }
 
 /// Returns an error if the transaction was included in a block but failed.
 pub(crate) fn require_success(view: &TransactionStatusView) -> Outcome<()> {
-    view.receipt.as_ref().map_or(Ok(()), verdict_of)
+    view.receipt.as_ref().map_or(Ok(()), require_successful_receipt)
 }
 
 /// Loads the signer's private key, asking for its password if it has one. Warns if other users can read the
@@ -348,10 +363,10 @@ pub(crate) fn unlock_key(
 ) -> Outcome<AccountKey> {
     match signer {
         Signer::Stored(key) => {
-            if let Some(exposure) = context.keystore()?.exposure(&key.name) {
+            if let Some(exposure) = context.keystore()?.permissions_warning(&key.name) {
                 context.output.warning(exposure);
             }
-            key.open(&password.ask(key.name.as_ref())?)
+            key.decrypt(&password.read_existing(key.name.as_ref())?)
         }
         Signer::Dev(_, key) => Ok(AccountKey::Native((**key).clone())),
     }
@@ -454,7 +469,7 @@ impl Paid {
 
     /// Removes the note that finality depends on honest validators from the payment's receipt. Used by
     /// commands that print this assumption themselves.
-    pub(crate) fn without_assumption(self) -> Self {
+    pub(crate) fn without_finality_note(self) -> Self {
         if self.check.is_proven() { Self { check: Check::Proven(None), ..self } } else { self }
     }
 
@@ -497,8 +512,10 @@ impl fmt::Display for Paid {
             }
         }
         if self.already_executed {
-            let time =
-                self.executed_at.map(|time| format!("{} UTC, ", date::brief(time))).unwrap_or_default();
+            let time = self
+                .executed_at
+                .map(|time| format!("{} UTC, ", date::format_to_minute(time)))
+                .unwrap_or_default();
             writeln!(formatter, "  executed {time}before this command")?;
         }
         if let (Some(Wei(fee)), Some(gas)) = (self.fee, self.gas_used) {

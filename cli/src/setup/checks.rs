@@ -21,7 +21,7 @@ pub(crate) fn read_genesis_to_join(path: &Path) -> Outcome<Genesis> {
 }
 
 /// Validates the genesis as a node does at startup, and returns the initial mining target.
-pub(crate) fn check(genesis: &Genesis) -> Outcome<Target> {
+pub(crate) fn validate_genesis(genesis: &Genesis) -> Outcome<Target> {
     let refused = |problem: String| Failure::usage(codes::GENESIS, problem);
     genesis.check().map_err(|error| refused(error.to_string()))?;
     let block = synod_ledger::execution::genesis_block(genesis);
@@ -33,7 +33,10 @@ pub(crate) fn check(genesis: &Genesis) -> Outcome<Target> {
 ///
 /// # Errors
 /// Fails if the user passed any of `flags`.
-pub(crate) fn refuse_mining(ordering: Ordering, flags: &[(&'static str, bool)]) -> Outcome<()> {
+pub(crate) fn reject_mining_flags_on_committee(
+    ordering: Ordering,
+    flags: &[(&'static str, bool)],
+) -> Outcome<()> {
     match flags.iter().find(|(_, given)| *given) {
         None => Ok(()),
         Some((flag, _)) => Err(Failure::usage(

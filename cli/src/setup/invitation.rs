@@ -19,7 +19,7 @@ use crate::wallet::keystore::random_secret;
 ///
 /// # Errors
 /// Fails if no genesis matches the invitation's hash, or if the genesis belongs to a test network.
-pub(crate) fn genesis(
+pub(crate) fn read_or_download_genesis(
     context: &Context,
     invitation: &Invitation,
     file: Option<&Path>,

@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 use super::nodes::{CONFIG_FILE, write_failure};
 use crate::failure::{Failure, Outcome};
-use crate::home::private_folder;
+use crate::home::create_private_directory;
 use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::{Password, PasswordSource};
 
@@ -70,7 +70,7 @@ impl NodeKeys {
             return Ok(None);
         }
         let failed = |message: String| Failure::failed(codes::VALIDATOR_KEY, message);
-        let password = password.ask(&format!("the keys in {}", folder.display()))?;
+        let password = password.read_existing(&format!("the keys in {}", folder.display()))?;
         let refused = |error: identity::IdentityError| failed(error.to_string());
         let node = identity::open(folder, false, &[0; 32], Some(&password)).map_err(refused)?;
         let validator = identity::open_validator(folder, false, Some(&password)).map_err(refused)?;
@@ -110,7 +110,7 @@ impl NodeKeys {
     /// Fails on an I/O error, or if the system's random number generator is unavailable.
     pub(crate) fn write(&self, folder: &Path, password: Option<&Password>) -> Outcome<()> {
         let (Some(fresh), Some(password)) = (&self.fresh, password) else { return Ok(()) };
-        private_folder(folder)?;
+        create_private_directory(folder)?;
         let write = |name: &str, seed: &[u8; 32]| {
             let path = folder.join(name);
             let text = seal(seed, password)?.to_json();

@@ -6,7 +6,7 @@ use std::path::Path;
 use synod_node::home::GENESIS_FILE;
 use synod_node::identity::NODE_KEY_FILE;
 
-use crate::output::shell_word;
+use crate::output::shell_quote;
 
 /// What has become unusable.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,17 +21,17 @@ pub(crate) fn wrong_password_hint(key_file: &Path) -> String {
     format!(
         "enter the password that was chosen for the node, which need not be the wallet's. A forgotten password \
          cannot be recovered; in that case, {}",
-        advice(key_file, Loss::Password)
+        key_replacement_advice(key_file, Loss::Password)
     )
 }
 
 /// Returns the steps that replace the missing or damaged key in `key_file`.
 pub(crate) fn new_key_advice(key_file: &Path) -> String {
     let is_node_key = key_file.file_name().is_some_and(|name| name == NODE_KEY_FILE);
-    advice(key_file, if is_node_key { Loss::NodeKey } else { Loss::ValidatorKey })
+    key_replacement_advice(key_file, if is_node_key { Loss::NodeKey } else { Loss::ValidatorKey })
 }
 
-fn advice(key_file: &Path, loss: Loss) -> String {
+fn key_replacement_advice(key_file: &Path, loss: Loss) -> String {
     let folder = key_file.parent().unwrap_or(key_file);
     // The section [keys] can place a key outside the data directory, where there is no genesis.
     let genesis = synod_node::lean_genesis::read(folder).ok();
@@ -41,7 +41,7 @@ fn advice(key_file: &Path, loss: Loss) -> String {
             .to_owned();
     }
     let genesis_file = if genesis.is_some() { folder.join(GENESIS_FILE) } else { GENESIS_FILE.into() };
-    let init = format!("`synod init NEW_FOLDER --genesis {}`", shell_word(genesis_file.display()));
+    let init = format!("`synod init NEW_FOLDER --genesis {}`", shell_quote(genesis_file.display()));
     let copy_node_key =
         format!("make a new key with {init}, and move NEW_FOLDER/{NODE_KEY_FILE} to {}", key_file.display());
     if genesis.is_some_and(|genesis| !genesis.ordering.has_committee()) {

@@ -15,8 +15,8 @@ use synod_types::{Genesis, PublicKey};
 use super::keys::{KEY_FILES, NodeKeys};
 use crate::client::local_address::local_url;
 use crate::failure::{Failure, Outcome};
-use crate::home::private_folder;
-use crate::output::shell_word;
+use crate::home::create_private_directory;
+use crate::output::shell_quote;
 use crate::settings::{SettingsOptions, parse_new_name};
 use crate::wallet::names::{Name, NameError};
 use crate::wallet::password::{Password, PasswordSource};
@@ -236,7 +236,7 @@ impl Configured {
     pub(crate) fn require_unused_directories(&self) -> Outcome<()> {
         let mut folders = self.nodes.iter().map(|(node, ..)| &node.folder).chain([&self.root]);
         if let Some(folder) = folders.find(|folder| holds_node(folder)) {
-            let config = shell_word(folder.join(CONFIG_FILE).display());
+            let config = shell_quote(folder.join(CONFIG_FILE).display());
             let message = format!("{} already holds a node, so nothing was changed", folder.display());
             return Err(Failure::failed(codes::EXISTS, message).hint(format!(
                 "start it with `synod node --config {config}`; for another node or network, choose another directory"
@@ -299,7 +299,7 @@ impl Configured {
         for (index, (node, config, keys)) in self.nodes.iter().enumerate() {
             let mut config = config.clone();
             config.p2p.peers.extend(self.other_peer_addresses(index));
-            private_folder(&node.folder)?;
+            create_private_directory(&node.folder)?;
             keys.write(&node.folder, password)?;
             let write = |file: &str, text: String, is_secret: bool| {
                 let path = node.folder.join(file);

@@ -38,7 +38,7 @@ impl StateFile {
     ///
     /// # Errors
     /// Fails if the text exceeds the genesis size limit.
-    pub(crate) fn text(&self) -> Outcome<String> {
+    pub(crate) fn to_json(&self) -> Outcome<String> {
         let text = serde_json::to_string_pretty(self).expect("a state always serializes") + "\n";
         if text.len() <= GENESIS_LIMIT {
             return Ok(text);
@@ -96,7 +96,7 @@ impl StateFile {
     ///
     /// # Errors
     /// Fails if the new network reuses the old chain id.
-    pub(crate) fn apply(self, genesis: &mut Genesis) -> Outcome<Vec<String>> {
+    pub(crate) fn merge_into_genesis(self, genesis: &mut Genesis) -> Outcome<Vec<String>> {
         let mut warnings = vec![self.warning()];
         let mut state = self.state;
         if genesis.chain_id == state.chain_id {

@@ -51,9 +51,9 @@ impl PasswordChange {
     /// Reads the new password from its file or from the terminal.
     ///
     /// # Errors
-    /// Fails in the same cases as [`PasswordSource::choose`].
-    pub(crate) fn choose(&self, of: &str, output: &Output) -> Outcome<Password> {
-        let chosen = PasswordSource::from_file(self.new_password_file.clone()).choose(of, output);
+    /// Fails in the same cases as [`PasswordSource::read_new`].
+    pub(crate) fn read_new(&self, of: &str, output: &Output) -> Outcome<Password> {
+        let chosen = PasswordSource::from_file(self.new_password_file.clone()).read_new(of, output);
         chosen.map_err(|failure| match failure.code() {
             codes::PASSWORD_NEEDED | codes::FILE => {
                 failure.hint("--new-password-file must name a file that holds the new password")
@@ -73,7 +73,7 @@ impl PasswordSource {
     ///
     /// # Errors
     /// Fails if the password file cannot be read, or if there is neither a file nor a terminal.
-    pub(crate) fn ask(&self, of: &str) -> Outcome<Password> {
+    pub(crate) fn read_existing(&self, of: &str) -> Outcome<Password> {
         match &self.password_file {
             Some(path) => read_file(path),
             None => prompt(&format!("Password of {of}: ")),
@@ -83,9 +83,9 @@ impl PasswordSource {
     /// Reads the password for a new key. On a terminal, the user must type it twice.
     ///
     /// # Errors
-    /// Fails in the same cases as [`PasswordSource::ask`], and if the password is empty or the two entries
+    /// Fails in the same cases as [`PasswordSource::read_existing`], and if the password is empty or the two entries
     /// differ.
-    pub(crate) fn choose(&self, of: &str, output: &Output) -> Outcome<Password> {
+    pub(crate) fn read_new(&self, of: &str, output: &Output) -> Outcome<Password> {
         let password = match &self.password_file {
             Some(path) => read_file(path)?,
             None => {

@@ -46,7 +46,7 @@ pub(crate) struct Choice {
 ///
 /// The first 12 of 24 words can also be a valid recovery phrase, so call this only once input has stopped
 /// arriving.
-pub(crate) fn what_is_missing(text: &str, choice: Choice) -> Next {
+pub(crate) fn prompt_if_incomplete(text: &str, choice: Choice) -> Next {
     if text.contains('{') {
         let document = serde_json::from_str::<IgnoredAny>(&files::json(text));
         return if document.is_err_and(|error| error.is_eof()) {
@@ -65,7 +65,7 @@ pub(crate) fn what_is_missing(text: &str, choice: Choice) -> Next {
         Words::parse(text),
         Err(WordsError::Count(_) | WordsError::Numbers(_) | WordsError::Checksum) if (1..24).contains(&count)
     );
-    if !may_go_on || recognise(text, choice).is_ok() {
+    if !may_go_on || parse_secret(text, choice).is_ok() {
         return Next::End;
     }
     let words = if count == 1 { "word" } else { "words" };
@@ -97,7 +97,7 @@ fn seed_line(text: &str) -> Option<&str> {
 ///
 /// # Errors
 /// Fails if `text` is not a valid secret, or if `choice` does not apply to it.
-pub(crate) fn recognise(text: &str, choice: Choice) -> Outcome<Secret> {
+pub(crate) fn parse_secret(text: &str, choice: Choice) -> Outcome<Secret> {
     let text = text.trim();
     if text.is_empty() {
         return Err(Failure::usage(codes::NO_SECRET, "there is nothing to import: the input is empty")
@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     fn missing(text: &str) -> Option<String> {
-        match what_is_missing(text, Choice { kind: None, index: 0 }) {
+        match prompt_if_incomplete(text, Choice { kind: None, index: 0 }) {
             Next::End => None,
             Next::More(prompt) => Some(prompt),
         }
@@ -272,7 +272,7 @@ mod tests {
     fn a_seed_is_found_below_the_warning_that_was_copied_with_it() {
         let shown =
             format!("warning: anybody who sees the seed can spend all the money\n{}\n", "a1".repeat(32));
-        let read = recognise(&shown, Choice { kind: None, index: 0 });
+        let read = parse_secret(&shown, Choice { kind: None, index: 0 });
         let native = key_of(&[0xA1; 32], Kind::Native).unwrap().address();
         assert!(matches!(read, Ok(Secret::Either(key, Some(_))) if key.address() == native));
     }

@@ -78,8 +78,8 @@ impl NoEchoTerminal {
     ///
     /// # Errors
     /// Fails if the terminal has been closed.
-    pub(crate) fn read(&mut self, question: &str, next: impl Fn(&str) -> Next) -> io::Result<Typed> {
-        self.say(question)?;
+    pub(crate) fn read_secret(&mut self, question: &str, next: impl Fn(&str) -> Next) -> io::Result<Typed> {
+        self.print(question)?;
         let mut text = Zeroizing::new(Vec::with_capacity(LENGTH_LIMIT + 1));
         let mut asked_at = 0;
         loop {
@@ -88,17 +88,17 @@ impl NoEchoTerminal {
                 let so_far = Zeroizing::new(String::from_utf8_lossy(&text).into_owned());
                 let is_empty_line = text[asked_at..].iter().all(u8::is_ascii_whitespace);
                 match next(&so_far) {
-                    Next::More(prompt) if !is_empty_line => self.say(&format!("\n{prompt} "))?,
-                    _ => return self.end(&text),
+                    Next::More(prompt) if !is_empty_line => self.print(&format!("\n{prompt} "))?,
+                    _ => return self.finish_input(&text),
                 }
                 asked_at = text.len();
             }
             match self.next_byte()? {
                 Some(3 | 0x1C) => {
-                    self.say("\n")?;
+                    self.print("\n")?;
                     return Ok(Typed::Interrupted);
                 }
-                None | Some(4) => return self.end(&text),
+                None | Some(4) => return self.finish_input(&text),
                 // Backspace deletes the last UTF-8 character of the current line, and Ctrl-U deletes the
                 // whole line.
                 Some(8 | 0x7F) => {
@@ -109,17 +109,17 @@ impl NoEchoTerminal {
                 }
                 Some(0x15) => while text.len() > asked_at && text.pop_if(|last| *last != b'\n').is_some() {},
                 Some(character) if text.len() < LENGTH_LIMIT => text.push(character),
-                Some(_) => return self.end(&text),
+                Some(_) => return self.finish_input(&text),
             }
         }
     }
 
-    fn end(&mut self, text: &[u8]) -> io::Result<Typed> {
-        self.say("\n")?;
+    fn finish_input(&mut self, text: &[u8]) -> io::Result<Typed> {
+        self.print("\n")?;
         Ok(Typed::Text(Zeroizing::new(String::from_utf8_lossy(text).into_owned())))
     }
 
-    fn say(&mut self, text: &str) -> io::Result<()> {
+    fn print(&mut self, text: &str) -> io::Result<()> {
         self.terminal.write_all(text.as_bytes())
     }
 
@@ -215,7 +215,7 @@ mod tests {
     }
 
     /// Prompts for three words on a pseudo-terminal that has received the input `typed`.
-    fn reads(typed: &str) -> (Typed, File, File) {
+    fn prompt_with_input(typed: &str) -> (Typed, File, File) {
         let (mut person, program) = terminal();
         let mut unseen = NoEchoTerminal::on(program.try_clone().unwrap()).unwrap();
         person.write_all(typed.as_bytes()).unwrap();
@@ -223,7 +223,7 @@ mod tests {
             3.. => Next::End,
             count => Next::More(format!("{count} so far")),
         };
-        let typed = unseen.read("Words: ", next).unwrap();
+        let typed = unseen.read_secret("Words: ", next).unwrap();
         (typed, person, program)
     }
 
@@ -253,7 +253,7 @@ mod tests {
             ("one\n\x04", "one\n"),
             ("one\x03two\nthree\n", "interrupted"),
         ] {
-            let (given, person, program) = reads(typed);
+            let (given, person, program) = prompt_with_input(typed);
             assert_eq!(text(&given), read, "{typed:?}");
             // No input is left for the next reader, and the echo is on again.
             let modes = tcgetattr(&program).unwrap().local_modes;

@@ -5,7 +5,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use synod_types::TransactionId;
 
 use super::mnemonic::Kind;
-use super::names::as_meant;
+use super::names::trim_pasted;
 use super::payments::engine::Wait;
 use crate::table::Mark;
 
@@ -43,7 +43,7 @@ pub(crate) fn decimal_mark_parser() -> impl TypedValueParser<Value = Mark> {
 /// # Errors
 /// Fails unless the text is `0x` followed by 64 hex digits.
 pub(crate) fn parse_id(text: &str) -> Result<TransactionId, String> {
-    let text = &as_meant(text);
+    let text = &trim_pasted(text);
     let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
     digits
         .and_then(|_| text.parse().ok())

@@ -68,7 +68,7 @@ fn under_load_only_the_proposer_gets_transactions_before_their_block() {
     for (protocol, role) in [("pbft", "primary"), ("paxos", "leader")] {
         let (net, _) = Net::up(&["--ordering", protocol, "--nodes", "4"]);
         net.pay(0);
-        let leader: usize = net.fact(0, role).parse().unwrap();
+        let leader: usize = net.ordering_fact(0, role).parse().unwrap();
         let origin = (leader + 1) % 4;
         let other = (leader + 2) % 4;
         let load = ["--rate", "1000", "--for", "6", "--senders", "200"];
@@ -269,9 +269,9 @@ fn finalized_height(folder: &std::path::Path) -> Option<u64> {
     let config = std::fs::read_to_string(folder.join("node.toml")).ok()?;
     let rpc = config.split_once("[rpc]")?.1.split_once("listen = \"")?.1;
     let url = Url::parse(rpc.split_once('"')?.0).ok()?;
-    let call = client::request(1, "synod_ordered", json!([]));
+    let call = client::encode_request(1, "synod_ordered", json!([]));
     let body = http::post(&url, &call, request_timeout()).ok()?;
-    client::answer::<Value>(&body).ok()?.ok()?["height"].as_u64()
+    client::decode_response::<Value>(&body).ok()?.ok()?["height"].as_u64()
 }
 
 #[test]
@@ -311,7 +311,7 @@ fn is_process_alive(pid: &str) -> bool {
 #[test]
 fn the_bench_rejects_a_proof_of_work_network_and_gives_the_reason() {
     let node = support::node::FakeNode::start();
-    let ran = Home::beside(&node).run(&["bench", "transfers", "--json"]);
+    let ran = Home::connected_to(&node).run(&["bench", "transfers", "--json"]);
     assert_ne!(ran.code, 0);
     assert!(ran.stderr.contains("mined chain"), "{ran:?}");
 }
@@ -345,7 +345,7 @@ fn a_single_member_with_many_accounts_reports_its_rules_and_processor_time() {
 fn a_running_network_cannot_be_resized() {
     let node = support::node::FakeNode::start();
     for (flag, value) in [("--nodes", "4"), ("--accounts", "4"), ("--cache", "1GiB")] {
-        let ran = Home::beside(&node).run(&["bench", "transfers", flag, value]);
+        let ran = Home::connected_to(&node).run(&["bench", "transfers", flag, value]);
         assert!(ran.code == 2 && ran.stderr.contains("running network"), "{ran:?}");
     }
 }

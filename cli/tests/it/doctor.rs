@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::net::{Net, PAY, up};
+use crate::support::net::{Net, PAY, testnet_up_arguments};
 use crate::support::port_flags;
 
 /// The command's exit code, and its output on both streams.
@@ -100,7 +100,7 @@ fn a_payment_never_goes_to_another_homes_network() {
     let ports = port_flags();
     let own = Net::new();
     let other = Net::new();
-    let line = up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
+    let line = testnet_up_arguments(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
     own.json(&line);
     own.json(&["testnet", "down"]);
     other.json(&line);
@@ -141,7 +141,7 @@ fn a_copied_home_runs_its_own_nodes() {
 fn testnet_up_recovers_from_an_interrupted_creation_and_explains_a_mismatched_network() {
     let net = Net::new();
     let ports = port_flags();
-    let line = up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
+    let line = testnet_up_arguments(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
     // An earlier `testnet up` was interrupted while it made the folders.
     let root = net.0.path().join("testnet");
     std::fs::create_dir_all(root.join("node0")).unwrap();

@@ -10,13 +10,13 @@ use crate::support;
 use crate::support::Home;
 use crate::support::deadline::RunInTime;
 pub(crate) use crate::support::process::{Node, start, until};
-use crate::support::process::{init, ports};
+use crate::support::process::{init_arguments, ports};
 
 #[test]
 fn a_node_key_decrypts_only_with_its_password() {
     let home = Home::new();
     let ports = ports();
-    home.run(&init("one", &ports, &["--difficulty", "1000"])).json();
+    home.run(&init_arguments("one", &ports, &["--difficulty", "1000"])).json();
     std::fs::write(home.folder().join("wrong"), "battery staple\n").unwrap();
     let node = ["node", "--json", "--config", "one/node.toml"];
     let wrong = home.run(&[&node[..], &["--password-file", "wrong"]].concat());
@@ -31,7 +31,7 @@ fn a_node_key_decrypts_only_with_its_password() {
 #[test]
 fn a_port_in_use_is_named_in_the_error() {
     let home = Home::new();
-    home.run(&init("one", &ports(), &["--difficulty", "1000"])).json();
+    home.run(&init_arguments("one", &ports(), &["--difficulty", "1000"])).json();
     for taken in 0..3 {
         let holder = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut wanted = ports();
@@ -176,7 +176,7 @@ fn a_new_consortium_commits_payments_survives_a_stopped_member_and_adds_a_member
     };
     pay(0);
     // Any one of the four may fail: the first primary does.
-    assert_eq!(running.remove(0).end(), 0);
+    assert_eq!(running.remove(0).terminate(), 0);
     pay(3);
 
     // A fifth follows, until three of the members' keys take it in.
@@ -205,7 +205,7 @@ fn a_new_consortium_commits_payments_survives_a_stopped_member_and_adds_a_member
     // A process that has only just started does not handle signals yet.
     fact(0, "votes", "true");
     for node in running {
-        assert_eq!(node.end(), 0);
+        assert_eq!(node.terminate(), 0);
     }
 }
 
@@ -238,7 +238,7 @@ fn a_new_network_inherits_the_tokens_proxies_nonces_rules_and_allowlists_of_an_o
     before("validator|allow|node|2");
     before("validator|set|senders=listed|closed=true|base_fee_floor=3gwei");
     let summary = |rpc: &str| {
-        let ask = |method, parameters| support::ask(rpc, method, parameters).unwrap();
+        let ask = |method, parameters| support::call_rpc(rpc, method, parameters).unwrap();
         let rules = ask("synod_rules", json!([]));
         let account = ask("synod_account", json!([payer]));
         let mut rules: synod_api::types::RulesView = serde_json::from_value(rules).unwrap();
@@ -428,7 +428,7 @@ fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs
     let geth = json!({ "config": { "chainId": 15 }, "alloc": { contract: account } });
     std::fs::write(home.folder().join("geth.json"), geth.to_string()).unwrap();
     let flags = ["--difficulty", "1000", "--alloc-file", "geth.json", "--transaction-gas", "16777216"];
-    let made = home.run(&init("net", &ports, &flags)).json();
+    let made = home.run(&init_arguments("net", &ports, &flags)).json();
     assert_eq!(
         (&made["fork"], &made["contracts"], &made["supply"]),
         (&json!("osaka"), &json!(2), &json!("7"))
@@ -436,7 +436,7 @@ fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs
     let _node = start(&home, "net");
     let rpc = format!("http://{}", ports[0]);
     until(&home, &["chain", "status", "--json", "--rpc", &rpc], |status| status["ready"] == true);
-    let ask = |method, parameters| support::ask(&rpc, method, parameters);
+    let ask = |method, parameters| support::call_rpc(&rpc, method, parameters);
     assert_eq!(ask("eth_call", json!([{ "to": contract }])).unwrap(), format!("{:#066x}", 42));
     assert_eq!(ask("synod_fees", json!([])).unwrap()["transaction_gas"], 1 << 24);
     assert_eq!(ask("synod_genesis", json!([])).unwrap().get("unprotected_transactions"), None);

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::deadline::{WaitInTime, watching};
+use crate::support::deadline::{WaitInTime, with_kill_deadline};
 use crate::support::{Home, Ran, port_flags, ran};
 
 /// A network of one node that mines, in a home of its own.
@@ -155,10 +155,10 @@ fn a_token_is_deployed_called_and_traced_by_name() {
     let mut follower =
         net.0.start(&["contract", "events", "TOKEN", "--from-block", "0", "--follow", "--json"]);
     let mut stream = BufReader::new(follower.stdout.take().unwrap()).lines();
-    assert_eq!(watching(follower.id(), || stream.by_ref().take(2).count()), 2);
+    assert_eq!(with_kill_deadline(follower.id(), || stream.by_ref().take(2).count()), 2);
     let later = net.send(&["TOKEN", "transfer", "dev2", "1"]);
     let seen: Value =
-        serde_json::from_str(&watching(follower.id(), || stream.next()).unwrap().unwrap()).unwrap();
+        serde_json::from_str(&with_kill_deadline(follower.id(), || stream.next()).unwrap().unwrap()).unwrap();
     assert_eq!(seen["transaction"], later["id"]);
     std::process::Command::new("kill").args(["-INT", &follower.id().to_string()]).status().unwrap();
     assert_eq!(ran(follower.output_in_time()).code, 0);
@@ -360,7 +360,7 @@ fn arguments_and_signatures_are_parsed_in_commonly_pasted_formats() {
     // The command ends when the reader of its output is gone, even if no more events come.
     let mut follower = net.0.start(&["contract", "events", "TOKEN", "--follow"]);
     let mut stream = BufReader::new(follower.stdout.take().unwrap()).lines();
-    assert!(watching(follower.id(), || stream.next()).unwrap().unwrap().contains("Transfer("));
+    assert!(with_kill_deadline(follower.id(), || stream.next()).unwrap().unwrap().contains("Transfer("));
     drop(stream);
     assert_eq!(follower.wait_in_time().code(), Some(0));
 }

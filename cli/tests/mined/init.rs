@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::support::Home;
-use crate::support::process::{init, ports, start, until};
+use crate::support::process::{init_arguments, ports, start, until};
 
 #[test]
 fn a_new_proof_of_work_network_can_be_joined_and_accepts_payments() {
@@ -12,7 +12,7 @@ fn a_new_proof_of_work_network_can_be_joined_and_accepts_payments() {
     let [first, second] = [ports(), ports()];
     let options = ["--alloc", "alice=1000", "--difficulty", "5000", "--spacing", "1"];
     let mining = ["--mine", "1", "--reward-to", "alice"];
-    let made = home.run(&init("first", &first, &[&options[..], &mining].concat())).json();
+    let made = home.run(&init_arguments("first", &first, &[&options[..], &mining].concat())).json();
     assert_eq!(made["supply"], "1000000000000000000000");
     assert!(made["chain_id"].as_u64().unwrap() < 1 << 52);
     let genesis: Value =
@@ -39,8 +39,11 @@ fn a_new_proof_of_work_network_can_be_joined_and_accepts_payments() {
     assert_eq!(dev.error_code(2), "dev_account");
 
     let address = made["nodes"][0]["address"].as_str().unwrap().to_owned();
-    let joined =
-        home.run(&init("second", &second, &["--genesis", "first/genesis.json", "--bootstrap", &address]));
+    let joined = home.run(&init_arguments(
+        "second",
+        &second,
+        &["--genesis", "first/genesis.json", "--bootstrap", &address],
+    ));
     assert_eq!(joined.json()["genesis_hash"], made["genesis_hash"]);
     let other = start(&home, "second");
     let other_rpc = format!("http://{}", second[0]);
@@ -51,5 +54,5 @@ fn a_new_proof_of_work_network_can_be_joined_and_accepts_payments() {
     assert_eq!(paid["status"], "included");
     let balance = ["wallet", "balance", "--json", "--rpc", &other_rpc, bob];
     until(&home, &balance, |balance| balance["accounts"][0]["spendable"] == "12500000000000000000");
-    assert_eq!((other.end(), node.end()), (0, 0));
+    assert_eq!((other.terminate(), node.terminate()), (0, 0));
 }

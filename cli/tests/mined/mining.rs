@@ -7,7 +7,7 @@ use std::process::Stdio;
 use serde_json::Value;
 
 use crate::support::browser::Browser;
-use crate::support::deadline::{WaitInTime, watching};
+use crate::support::deadline::{WaitInTime, with_kill_deadline};
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
 use crate::support::{Home, ran};
@@ -19,7 +19,7 @@ fn json_lines(text: &str) -> Vec<Value> {
 #[test]
 fn found_blocks_are_printed_as_json_lines() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let mined = home.run(&["mine", "--json", "--to", "dev3", "--blocks", "3", "--threads", "2"]);
     assert_eq!(mined.code, 0, "{mined:?}");
     let events = json_lines(&mined.stdout);
@@ -30,17 +30,17 @@ fn found_blocks_are_printed_as_json_lines() {
     assert_eq!((&last["event"], &last["blocks"]), (&"stopped".into(), &3.into()));
     let dev3 = home.run(&["wallet", "balance", "--json", "dev3"]).json();
     assert_eq!(last["reward_to"], dev3["accounts"][0]["address"]);
-    assert_eq!(node.solved(), 3);
+    assert_eq!(node.solution_count(), 3);
 }
 
 #[test]
 fn a_running_miner_survives_rpc_errors_except_a_rejected_access_token() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let mine = || home.run(&["mine", "--json", "--to", "dev3", "--blocks", "1"]);
     node.refuse_mining(&["unavailable", "method_not_found"]);
     let mined = mine();
-    assert_eq!((mined.code, node.solved()), (0, 1), "{mined:?}");
+    assert_eq!((mined.code, node.solution_count()), (0, 1), "{mined:?}");
     node.refuse_mining(&["unauthorized"]);
     assert_ne!(mine().code, 0);
 }
@@ -62,7 +62,7 @@ fn the_status_shows_whether_an_external_miner_is_running() {
 #[test]
 fn ctrl_c_stops_the_miner_and_prints_a_summary() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let child = home.start(&["mine", "--json", "--to", "dev3"]);
     node.wait_for_solution();
     let sent = std::process::Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
@@ -91,7 +91,7 @@ fn a_miner_waits_for_a_clock_that_was_set_back_and_says_so() {
     let mut stderr_lines = BufReader::new(miner.stderr.take().unwrap()).lines();
     let explains_the_wait =
         |line: std::io::Result<String>| line.unwrap().contains("no block can be made for another");
-    assert!(watching(miner.id(), || stderr_lines.any(explains_the_wait)));
+    assert!(with_kill_deadline(miner.id(), || stderr_lines.any(explains_the_wait)));
     let advice = illness["hint"].as_str().unwrap().split('`').nth(1).unwrap();
     net.json(&advice.split(' ').skip(1).collect::<Vec<_>>());
     assert!(miner.wait_in_time().success() && net.head(0).0 > height);

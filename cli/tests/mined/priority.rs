@@ -7,8 +7,8 @@ use synod_node::config::MINING_PRIORITY_VARIABLE;
 
 use crate::support::deadline::{RunInTime, until};
 use crate::support::node::FakeNode;
-use crate::support::process::{self, Node, init, ports};
-use crate::support::{Home, installed, report_skipped};
+use crate::support::process::{self, Node, init_arguments, ports};
+use crate::support::{Home, find_on_path, report_skipped};
 
 const SCHED_OTHER: u32 = 0;
 const SCHED_IDLE: u32 = 5;
@@ -18,7 +18,7 @@ const REWARD_TO: &str = "0x0000000000000000000000000000000000001234";
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn the_cli_mines_at_idle_priority_unless_its_flag_says_normal() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let mine = || {
         let mut command = home.command(&["mine", "--to", "dev3"]);
         command.env_remove(MINING_PRIORITY_VARIABLE);
@@ -41,7 +41,7 @@ fn a_node_mines_at_idle_priority_unless_its_environment_says_normal() {
     let home = Home::new();
     let ports = ports();
     let flags = ["--difficulty", "5000", "--mine", "1", "--reward-to", REWARD_TO];
-    let mut create = home.command(&init("net", &ports, &flags));
+    let mut create = home.command(&init_arguments("net", &ports, &flags));
     assert!(create.env_remove(MINING_PRIORITY_VARIABLE).output_in_time().status.success());
     let node = || home.command(&["node", "--config", "net/node.toml"]);
 
@@ -58,11 +58,11 @@ fn a_node_mines_at_idle_priority_unless_its_environment_says_normal() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn starved_miners_name_their_priority_and_its_setting() {
-    let Some(taskset) = installed("taskset") else { return report_skipped("starved miners need taskset") };
+    let Some(taskset) = find_on_path("taskset") else { return report_skipped("starved miners need taskset") };
     let home = Home::new();
     let ports = ports();
     let flags = ["--difficulty", "1000000000000", "--mine", "1", "--reward-to", REWARD_TO];
-    home.run(&init("net", &ports, &flags)).json();
+    home.run(&init_arguments("net", &ports, &flags)).json();
     let spawn = |line: &[&str], name: &str| {
         let output = fs::File::create(home.folder().join(name)).unwrap();
         Node(home.command(line).env_remove(MINING_PRIORITY_VARIABLE).stderr(output).spawn().unwrap())

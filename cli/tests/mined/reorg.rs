@@ -6,7 +6,7 @@ use std::process::Stdio;
 use serde_json::{Value, json};
 use synod_testnet::accounts::WELL_KNOWN;
 
-use crate::support::ask;
+use crate::support::call_rpc;
 use crate::support::deadline::DEADLINE;
 use crate::support::net::Net;
 use crate::support::watch::Watcher;
@@ -17,7 +17,7 @@ const EMITTER: &str = "0x5f5fa0";
 #[test]
 fn dropped_transactions_stay_pending_and_their_events_are_reported_as_removed() {
     let (net, _) = Net::up(&["--ordering", "pow", "--nodes", "2", "--mine", "0", "--no-sync"]);
-    let rpc = |method, parameter: &Value| ask(&net.rpc(0), method, json!([parameter])).unwrap();
+    let rpc = |method, parameter: &Value| call_rpc(&net.rpc(0), method, json!([parameter])).unwrap();
     let removed_flags = |filter| -> Value {
         rpc("eth_getFilterChanges", filter)
             .as_array()
@@ -65,7 +65,7 @@ fn dropped_transactions_stay_pending_and_their_events_are_reported_as_removed() 
 #[test]
 fn a_node_that_missed_the_reorganisation_does_not_lose_the_dropped_transaction() {
     let (net, _) = Net::up(&["--ordering", "pow", "--nodes", "2", "--mine", "0", "--no-sync"]);
-    let rpc = |method, parameter: &Value| ask(&net.rpc(0), method, json!([parameter])).unwrap();
+    let rpc = |method, parameter: &Value| call_rpc(&net.rpc(0), method, json!([parameter])).unwrap();
     let id = rpc("eth_sendTransaction", &json!({ "from": WELL_KNOWN[0], "data": EMITTER }));
     net.json(&["testnet", "mine"]);
     net.json(&["testnet", "stop", "0"]);
@@ -82,7 +82,7 @@ fn a_network_that_cannot_reorganise_on_demand_is_refused() {
         let (net, _) = Net::up(&["--ordering", ordering, "--nodes", "1", "--no-sync"]);
         assert_eq!(net.error(&["testnet", "reorg"])["code"], code);
         assert!(
-            ask(&net.rpc(0), "anvil_reorg", json!([1, []]))
+            call_rpc(&net.rpc(0), "anvil_reorg", json!([1, []]))
                 .unwrap_err()
                 .message
                 .contains("synod testnet reorg")
@@ -111,10 +111,10 @@ fn chain_watch_reports_what_a_reorganisation_dropped_even_from_before_its_start(
     let earlier = mined();
     let watcher = Watcher::start(&net, &["--json"]);
     let later = mined();
-    assert_eq!(watcher.next("transaction")["id"], later);
+    assert_eq!(watcher.next_chain_event("transaction")["id"], later);
 
     watcher.while_suspended(|| net.json(&["testnet", "reorg", "--depth", "2"]));
-    let reorganisation = watcher.next("reorganisation");
+    let reorganisation = watcher.next_chain_event("reorganisation");
     let dropped = reorganisation["dropped_transactions"].as_array().unwrap();
     assert_eq!(
         dropped.iter().map(|transaction| &transaction["id"]).collect::<Vec<_>>(),
@@ -124,6 +124,6 @@ fn chain_watch_reports_what_a_reorganisation_dropped_even_from_before_its_start(
 
     net.json(&["testnet", "mine"]);
     for id in [earlier, later] {
-        assert_eq!(watcher.next("transaction")["id"], id);
+        assert_eq!(watcher.next_chain_event("transaction")["id"], id);
     }
 }

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use serde_json::Value;
 
 use crate::support::deadline::{DEADLINE, RunInTime};
-use crate::support::net::{Net, logs, up};
+use crate::support::net::{Net, logs, testnet_up_arguments};
 use crate::support::socket::Subscriber;
 use crate::support::{port_flags, ran};
 
@@ -87,7 +87,7 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
 fn a_damaged_test_network_is_repaired_or_the_error_names_the_damaged_file() {
     let net = Net::new();
     let ports = port_flags();
-    let up = up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
+    let up = testnet_up_arguments(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
     let error = |arguments: &[&str]| {
         let output = net.synod(&[arguments, &["--json"]].concat());
         assert_eq!(output.status.code(), Some(1), "{arguments:?}");

@@ -4,7 +4,7 @@ use alloy_primitives::keccak256;
 use serde_json::json;
 use synod_testnet::accounts::WELL_KNOWN;
 
-use crate::support::contracts::{assert_in_order, creation, selector};
+use crate::support::contracts::{assert_in_order, creation_request, selector};
 use crate::support::net::Net;
 
 #[test]
@@ -15,13 +15,13 @@ fn a_call_before_an_upgrade_in_the_same_block_is_named_after_the_code_that_it_ra
     for (name, field) in [("V1", "price"), ("V2", "count")] {
         let source = format!("{} 0 MSTORE  {} 32 0 LOG1", &name[1..], keccak256("Opened(uint256)"));
         net.import(name, &["function open()", &format!("event Opened(uint256 {field})")], &source);
-        net.submit(creation(&source));
+        net.submit(creation_request(&source));
     }
     // The proxy forwards each call to the address in its slot. Input of 32 bytes replaces that address afterwards.
     let forward = format!("CALLDATASIZE 0 0 CALLDATACOPY  0 0 CALLDATASIZE 0 {slot} SLOAD GAS DELEGATECALL");
     let target =
         format!("32 CALLDATASIZE EQ 0 CALLDATALOAD MUL  32 CALLDATASIZE EQ ISZERO {slot} SLOAD MUL  ADD");
-    net.submit(creation(&format!("{forward}  {target} {slot} SSTORE")));
+    net.submit(creation_request(&format!("{forward}  {target} {slot} SSTORE")));
     net.submit(json!({ "to": proxy, "data": first.into_word() }));
     net.json(&["testnet", "mine"]);
 

@@ -28,7 +28,7 @@ impl Browser {
     /// Opens a page. On a machine without Chrome or Chromium, reports the omission and returns `None`.
     pub fn open(url: &str) -> Option<Self> {
         // Chrome comes first, because Ubuntu's AppArmor rules block the sandbox of an unpackaged Chromium.
-        let Some(program) = ["google-chrome", "chromium"].into_iter().find_map(super::installed) else {
+        let Some(program) = ["google-chrome", "chromium"].into_iter().find_map(super::find_on_path) else {
             super::report_skipped("a browser test needs `google-chrome` or `chromium` on the PATH");
             return None;
         };
@@ -148,7 +148,7 @@ impl Browser {
     }
 
     /// Types into the focused element.
-    pub fn write(&mut self, text: &str) {
+    pub fn type_text(&mut self, text: &str) {
         self.call("Input.insertText", json!({ "text": text }));
     }
 

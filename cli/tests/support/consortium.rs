@@ -30,7 +30,7 @@ pub struct Consortium {
 
 impl Consortium {
     /// Creates the members' data directories, and starts no node.
-    pub fn found(ordering: &str, members: usize) -> Self {
+    pub fn create(ordering: &str, members: usize) -> Self {
         let mut net = Self {
             processes: Vec::new(),
             home: Home::new(),
@@ -56,7 +56,7 @@ impl Consortium {
         node
     }
 
-    /// Prepares the nodes that start from now on for [`Self::hang_volume`] and [`Self::block`]. Needs glibc.
+    /// Prepares the nodes that start from now on for [`Self::hang_volume`] and [`Self::drop_peer_traffic`]. Needs glibc.
     pub fn enable_faults(&mut self) {
         let library = self.home.folder().join("faults.so");
         let mut compile = Command::new("cc");
@@ -89,7 +89,7 @@ impl Consortium {
     }
 
     pub fn stop(&mut self, node: usize) {
-        assert_eq!(self.processes[node].take().unwrap().end(), 0);
+        assert_eq!(self.processes[node].take().unwrap().terminate(), 0);
     }
 
     pub fn crash(&mut self, node: usize) {
@@ -106,14 +106,14 @@ impl Consortium {
     }
 
     /// Drops the data of the node's peer connections that one of `listeners` has accepted.
-    pub fn block(&self, node: usize, listeners: RangeInclusive<usize>) {
+    pub fn drop_peer_traffic(&self, node: usize, listeners: RangeInclusive<usize>) {
         let ports = format!("{} {}", self.port(*listeners.start()), self.port(*listeners.end()));
         std::fs::write(self.control_file(node, "blocked"), ports).unwrap();
     }
 
     /// Drops the data of all the node's peer connections.
     pub fn cut_off(&self, node: usize) {
-        self.block(node, 0..=NODE_LIMIT - 1);
+        self.drop_peer_traffic(node, 0..=NODE_LIMIT - 1);
     }
 
     pub fn folder(&self, node: usize) -> PathBuf {

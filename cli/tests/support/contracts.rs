@@ -8,7 +8,7 @@ use synod_testnet::accounts::WELL_KNOWN;
 use synod_vm::bench::assembler::assemble;
 
 use super::net::Net;
-use super::{Ran, ask, ran};
+use super::{Ran, call_rpc, ran};
 
 /// The arguments of `testnet up` for the smallest network.
 pub const ONE_NODE: [&str; 5] = ["--ordering", "paxos", "--nodes", "1", "--no-sync"];
@@ -23,7 +23,7 @@ impl Net {
     pub fn submit(&self, mut request: Value) -> String {
         request["from"] = json!(WELL_KNOWN[0]);
         request["gas"] = json!(format!("{:#x}", 400_000));
-        ask(&self.rpc(0), "eth_sendTransaction", json!([request])).unwrap().as_str().unwrap().to_owned()
+        call_rpc(&self.rpc(0), "eth_sendTransaction", json!([request])).unwrap().as_str().unwrap().to_owned()
     }
 
     /// Submits a transaction, and waits for its receipt.
@@ -34,12 +34,12 @@ impl Net {
     }
 
     pub fn receipt(&self, id: &str) -> Value {
-        ask(&self.rpc(0), "synod_transaction", json!([id])).unwrap()["receipt"].take()
+        call_rpc(&self.rpc(0), "synod_transaction", json!([id])).unwrap()["receipt"].take()
     }
 
     /// Deploys a contract, and returns its address.
     pub fn deploy(&self, source: &str) -> String {
-        self.receipt(&self.transact(creation(source)))["created"].as_str().unwrap().to_owned()
+        self.receipt(&self.transact(creation_request(source)))["created"].as_str().unwrap().to_owned()
     }
 
     /// Imports an artifact. Without `source`, it is the artifact of an interface.
@@ -53,7 +53,7 @@ impl Net {
 }
 
 /// The transaction that deploys `source`.
-pub fn creation(source: &str) -> Value {
+pub fn creation_request(source: &str) -> Value {
     let code = assemble(source);
     let constructor = assemble(&format!("{} DUP1 9 0 CODECOPY 0 RETURN", code.len()));
     json!({ "data": format!("{constructor}{}", &code.to_string()[2..]) })
@@ -64,13 +64,13 @@ pub fn selector(signature: &str) -> String {
 }
 
 /// The assembly of `console.log(number)`.
-pub fn log_number(number: u64) -> String {
+pub fn console_log_assembly(number: u64) -> String {
     let selector = selector("log(uint256)");
     format!("{selector} 224 SHL 0 MSTORE  {number} 4 MSTORE  0 0 36 0 {CONSOLE_ADDRESS} GAS STATICCALL POP")
 }
 
 /// The assembly that emits an event without arguments.
-pub fn emit(signature: &str) -> String {
+pub fn emit_event_assembly(signature: &str) -> String {
     format!("{} 0 0 LOG1", keccak256(signature))
 }
 

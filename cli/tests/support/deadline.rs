@@ -46,12 +46,12 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
 /// Runs `wait`, which blocks on the output or the end of the child process `pid`. At the deadline, kills that
 /// process, which unblocks `wait`, and fails the test.
 #[track_caller]
-pub fn watching<T>(pid: u32, wait: impl FnOnce() -> T) -> T {
-    watching_for(DEADLINE, pid, wait)
+pub fn with_kill_deadline<T>(pid: u32, wait: impl FnOnce() -> T) -> T {
+    with_kill_timeout(DEADLINE, pid, wait)
 }
 
 #[track_caller]
-fn watching_for<T>(deadline: Duration, pid: u32, wait: impl FnOnce() -> T) -> T {
+fn with_kill_timeout<T>(deadline: Duration, pid: u32, wait: impl FnOnce() -> T) -> T {
     let (waiting, ended) = sync_channel::<()>(0);
     let watchdog = std::thread::spawn(move || {
         let is_late = ended.recv_timeout(deadline) == Err(RecvTimeoutError::Timeout);
@@ -87,7 +87,7 @@ pub trait RunInTime {
 impl RunInTime for Command {
     fn output_within(&mut self, deadline: Duration) -> Output {
         let child = self.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        watching_for(deadline, child.id(), || child.wait_with_output().unwrap())
+        with_kill_timeout(deadline, child.id(), || child.wait_with_output().unwrap())
     }
 
     fn output_to(&mut self, stdout: impl Into<Stdio>) -> Output {
@@ -108,10 +108,10 @@ pub trait WaitInTime {
 
 impl WaitInTime for Child {
     fn wait_in_time(&mut self) -> ExitStatus {
-        watching(self.id(), || self.wait().unwrap())
+        with_kill_deadline(self.id(), || self.wait().unwrap())
     }
 
     fn output_in_time(self) -> Output {
-        watching(self.id(), || self.wait_with_output().unwrap())
+        with_kill_deadline(self.id(), || self.wait_with_output().unwrap())
     }
 }

@@ -25,11 +25,11 @@ pub struct Call<'a> {
 
 impl Call<'_> {
     pub fn forward(&self) -> Answer {
-        super::ask(self.node, self.method, self.params.clone())
+        super::call_rpc(self.node, self.method, self.params.clone())
     }
 
     /// The true answer with another value at a JSON pointer.
-    pub fn with(&self, pointer: &str, value: Value) -> Answer {
+    pub fn forward_with_field(&self, pointer: &str, value: Value) -> Answer {
         let mut answer = self.forward()?;
         *answer.pointer_mut(pointer).unwrap() = value;
         Ok(answer)

@@ -48,7 +48,7 @@ pub fn assert_survives_leader_loss(ordering: &str) -> Net {
 pub fn leader(net: &Net, node: usize) -> usize {
     let mut leader = None;
     net.until("a leader", || {
-        leader = net.fact(node, "leader").parse().ok();
+        leader = net.ordering_fact(node, "leader").parse().ok();
         leader.is_some()
     });
     leader.unwrap()

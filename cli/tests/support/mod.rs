@@ -54,7 +54,7 @@ impl Home {
         Self { folder, rpc: None }
     }
 
-    pub fn beside(node: &node::FakeNode) -> Self {
+    pub fn connected_to(node: &node::FakeNode) -> Self {
         Self { rpc: Some(node.url()), ..Self::new() }
     }
 
@@ -79,7 +79,7 @@ impl Home {
 
     /// Runs a command that cannot write its result, as on a full disk.
     pub fn run_with_unwritable_stdout(&self, line: &[&str]) -> Ran {
-        ran(self.command(line).output_to(unwritable()))
+        ran(self.command(line).output_to(unwritable_output()))
     }
 
     pub fn start(&self, line: &[&str]) -> Child {
@@ -129,7 +129,7 @@ pub fn node_environment() -> Vec<(&'static str, String)> {
 }
 
 /// Returns an output on which every write fails, but not as a closed pipe does. Only Linux has `/dev/full`.
-pub fn unwritable() -> Stdio {
+pub fn unwritable_output() -> Stdio {
     OwnedFd::from(UnixDatagram::unbound().unwrap()).into()
 }
 
@@ -139,7 +139,7 @@ pub fn report_skipped(what: &str) {
 }
 
 /// Returns the path of a program on the `PATH`.
-pub fn installed(program: &str) -> Option<PathBuf> {
+pub fn find_on_path(program: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path).map(|folder| folder.join(program)).find(|file| file.is_file())
 }
@@ -196,12 +196,12 @@ pub fn port_flags() -> Vec<String> {
 }
 
 /// Calls a method of the node at `url`.
-pub fn ask(url: &str, method: &str, parameters: Value) -> Result<Value, synod_api::types::Refusal> {
+pub fn call_rpc(url: &str, method: &str, parameters: Value) -> Result<Value, synod_api::types::Refusal> {
     use synod_api::client::{self, Url};
     let body = client::http::post(
         &Url::parse(url).unwrap(),
-        &client::request(1, method, parameters),
+        &client::encode_request(1, method, parameters),
         request_timeout(),
     );
-    client::answer(&body.unwrap()).unwrap()
+    client::decode_response(&body.unwrap()).unwrap()
 }

@@ -25,7 +25,7 @@ impl Net {
 
     pub fn up(arguments: &[&str]) -> (Self, Value) {
         let net = Self::new();
-        let started = net.json(&up(arguments, &port_flags()));
+        let started = net.json(&testnet_up_arguments(arguments, &port_flags()));
         (net, started)
     }
 
@@ -115,10 +115,10 @@ impl Net {
     #[track_caller]
     fn status(&self, node: usize) -> Value {
         let url = Url::parse(&self.rpc(node)).unwrap();
-        let request = client::request(1, "synod_status", json!([]));
+        let request = client::encode_request(1, "synod_status", json!([]));
         let status = poll(|| {
             let response = http::post(&url, &request, request_timeout()).ok()?;
-            client::answer::<Value>(&response).unwrap().ok()
+            client::decode_response::<Value>(&response).unwrap().ok()
         });
         status.unwrap_or_else(|| panic!("node{node} does not respond{}", logs(self.0.path())))
     }
@@ -146,13 +146,13 @@ impl Net {
     }
 
     /// One of the facts that a node reports about its ordering.
-    pub fn fact(&self, node: usize, name: &str) -> String {
+    pub fn ordering_fact(&self, node: usize, name: &str) -> String {
         self.status(node)["facts"][name].as_str().unwrap_or_default().to_owned()
     }
 
     /// A fact that is a number.
-    pub fn number(&self, node: usize, fact: &str) -> u64 {
-        self.fact(node, fact).parse().unwrap()
+    pub fn numeric_ordering_fact(&self, node: usize, fact: &str) -> u64 {
+        self.ordering_fact(node, fact).parse().unwrap()
     }
 
     pub fn folder(&self, node: usize) -> PathBuf {
@@ -160,7 +160,7 @@ impl Net {
     }
 
     pub fn until_fact(&self, node: usize, name: &str, value: &str) {
-        self.until(&format!("node{node}: {name} {value}"), || self.fact(node, name) == value);
+        self.until(&format!("node{node}: {name} {value}"), || self.ordering_fact(node, name) == value);
     }
 
     /// A short soak of a committee: kills under load, a kill of all members at once, a pause, an outage, a lost disk.
@@ -182,11 +182,11 @@ impl Net {
         // The node notices the full disk only when a file must grow, here the journal of its mempool.
         let url = Url::parse(&self.rpc(0)).unwrap();
         let transaction = json!({ "from": WELL_KNOWN[0], "to": WELL_KNOWN[1] });
-        let request = client::request(1, "eth_sendTransaction", json!([transaction]));
+        let request = client::encode_request(1, "eth_sendTransaction", json!([transaction]));
         self.until("the pause", || {
             // The node closes its connections when it begins to pause.
             let _may_fail = http::post(&url, &request, request_timeout());
-            self.fact(0, "serves_chain") == "false"
+            self.ordering_fact(0, "serves_chain") == "false"
         });
     }
 
@@ -207,7 +207,7 @@ impl Net {
 }
 
 /// `synod testnet up` on ports of its own.
-pub fn up<'a>(arguments: &[&'a str], ports: &'a [String]) -> Vec<&'a str> {
+pub fn testnet_up_arguments<'a>(arguments: &[&'a str], ports: &'a [String]) -> Vec<&'a str> {
     let ports = ports.iter().map(String::as_str);
     ["testnet", "up"].into_iter().chain(arguments.iter().copied()).chain(ports).collect()
 }

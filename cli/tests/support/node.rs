@@ -74,17 +74,17 @@ pub struct FakeNode {
 impl FakeNode {
     /// From now on, the node reports a peer with which it has not caught up.
     pub fn begin_reconnecting(&self) {
-        self.with(|state| state.is_reconnecting = true);
+        self.with_state(|state| state.is_reconnecting = true);
     }
 
     /// Adds a reorganisation to the node's status.
     pub fn report_reorganisation(&self, dropped: synod_api::types::ReorganisationView) {
-        self.with(|state| state.reorganisations.insert(0, dropped));
+        self.with_state(|state| state.reorganisations.insert(0, dropped));
     }
 
     /// From now on, the node reports that it has lost all its peers.
     pub fn isolate(&self) {
-        self.with(|state| state.is_isolated = true);
+        self.with_state(|state| state.is_isolated = true);
     }
 
     /// A node of a test network that puts every transaction into a block at once.
@@ -112,20 +112,20 @@ impl FakeNode {
     }
 
     pub fn genesis(&self) -> Genesis {
-        self.with(|state| state.genesis.clone().unwrap())
+        self.with_state(|state| state.genesis.clone().unwrap())
     }
 
-    pub fn mines_at_once(&self, mines: bool) {
-        self.with(|state| state.mines_at_once = mines);
+    pub fn set_instant_mining(&self, mines: bool) {
+        self.with_state(|state| state.mines_at_once = mines);
     }
 
     pub fn set_submit_faults(&self, faults: &[SubmitFault]) {
-        self.with(|state| state.faults = faults.iter().copied().collect());
+        self.with_state(|state| state.faults = faults.iter().copied().collect());
     }
 
     /// Puts the pool into a block, and `more` empty blocks on top.
     pub fn mine(&self, more: u64) {
-        self.with(|state| {
+        self.with_state(|state| {
             state.mine();
             state.height += more;
         });
@@ -133,17 +133,17 @@ impl FakeNode {
 
     /// Loses the pool, as a restart without its journal would.
     pub fn forget_pool(&self) {
-        self.with(|state| state.pool.clear());
+        self.with_state(|state| state.pool.clear());
     }
 
     /// Forgets which transactions were replaced, as a restart does.
     pub fn forget_replacements(&self) {
-        self.with(|state| state.replaced.clear());
+        self.with_state(|state| state.replaced.clear());
     }
 
     /// Forgets all blocks so far, as a start from a snapshot does.
     pub fn prune(&self) {
-        self.with(|state| {
+        self.with_state(|state| {
             state.included.clear();
             state.base_height = state.height;
         });
@@ -151,7 +151,7 @@ impl FakeNode {
 
     /// Puts the pool into a block and forgets all blocks, before any client has seen the new one.
     pub fn mine_and_prune(&self) {
-        self.with(|state| {
+        self.with_state(|state| {
             state.mine();
             state.included.clear();
             state.base_height = state.height;
@@ -160,7 +160,7 @@ impl FakeNode {
 
     /// Reverts every block: the transactions in them are unknown again.
     pub fn reorganise_everything(&self) {
-        self.with(|state| {
+        self.with_state(|state| {
             let included = std::mem::take(&mut state.included);
             for (_, transaction) in included.into_values() {
                 *state.nonces.entry(transaction.sender()).or_default() -= 1;
@@ -169,11 +169,11 @@ impl FakeNode {
     }
 
     pub fn set_name(&self, name: &str) {
-        self.with(|state| state.name = Some(name.to_owned()));
+        self.with_state(|state| state.name = Some(name.to_owned()));
     }
 
     pub fn set_balance(&self, address: Address, wei: u128) {
-        self.with(|state| state.balances.insert(address, U256::from(wei)));
+        self.with_state(|state| state.balances.insert(address, U256::from(wei)));
     }
 
     pub fn wait_for_submission(&self, count: usize) {
@@ -185,7 +185,7 @@ impl FakeNode {
     }
 
     pub fn nonce_of(&self, address: Address) -> u64 {
-        self.with(|state| state.nonce(address))
+        self.with_state(|state| state.nonce(address))
     }
 
     pub fn wait_for_hold(&self) {
@@ -193,12 +193,12 @@ impl FakeNode {
     }
 
     pub fn release(&self) {
-        self.with(|state| state.held = 0);
+        self.with_state(|state| state.held = 0);
     }
 
     /// (nonce, value) of everything in the pool and in blocks, by nonce.
     pub fn payments(&self) -> Vec<(u64, u128)> {
-        self.with(|state| {
+        self.with_state(|state| {
             let included = state.included.values().map(|(_, transaction)| transaction);
             let mut all: Vec<(u64, u128)> = included
                 .chain(&state.pool)
@@ -209,24 +209,24 @@ impl FakeNode {
         })
     }
 
-    pub fn solved(&self) -> usize {
-        self.with(|state| state.solved)
+    pub fn solution_count(&self) -> usize {
+        self.with_state(|state| state.solved)
     }
 
     /// Refuses the next solutions with these error codes, and one template request after each of them.
     pub fn refuse_mining(&self, codes: &[&'static str]) {
-        self.with(|state| state.solution_refusals = codes.to_vec());
+        self.with_state(|state| state.solution_refusals = codes.to_vec());
     }
 
     pub fn wait_for_solution(&self) {
         self.wait_until(|state| state.solved > 0);
     }
 
-    pub fn submissions(&self) -> usize {
-        self.with(|state| state.submissions)
+    pub fn submission_count(&self) -> usize {
+        self.with_state(|state| state.submissions)
     }
 
-    fn with<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    fn with_state<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let result = change(&mut self.state.0.lock().unwrap());
         self.state.1.notify_all();
         result
@@ -312,7 +312,7 @@ fn answer(request: &Value, shared: &Shared) -> Answer {
     match method {
         "synod_submit" => return submit(&text(0), shared),
         "synod_template" => return template(&text(0), params[1].as_str(), shared),
-        "synod_solve" => return solve(params, shared),
+        "synod_solve" => return accept_solution(params, shared),
         _ => {}
     }
     let state = shared.0.lock().unwrap();
@@ -408,7 +408,7 @@ fn template(reward_to: &str, old: Option<&str>, shared: &Shared) -> Answer {
     )
 }
 
-fn solve(params: &Value, shared: &Shared) -> Answer {
+fn accept_solution(params: &Value, shared: &Shared) -> Answer {
     let mut state = shared.0.lock().unwrap();
     if let Some(code) = state.solution_refusals.pop() {
         state.template_refusals.push(code);
@@ -462,10 +462,10 @@ impl State {
         };
         if let Some((height, _)) = self.included.get(&verified.id()) {
             let depth = self.height - height + 1;
-            return submitted(verified.id(), Some((*height, depth)));
+            return submit_response(verified.id(), Some((*height, depth)));
         }
         if self.pool.iter().any(|pending| pending.id() == verified.id()) {
-            return submitted(verified.id(), None);
+            return submit_response(verified.id(), None);
         }
         let sender = verified.sender();
         let nonce = verified.body().nonce;
@@ -493,7 +493,7 @@ impl State {
         if self.mines_at_once {
             self.mine();
         }
-        submitted(id, None)
+        submit_response(id, None)
     }
 
     fn mine(&mut self) {
@@ -647,7 +647,7 @@ impl State {
     }
 }
 
-fn submitted(id: TransactionId, included: Option<(u64, u64)>) -> Answer {
+fn submit_response(id: TransactionId, included: Option<(u64, u64)>) -> Answer {
     let view = SubmitView {
         id,
         outcome: if included.is_some() { SubmitOutcome::Included } else { SubmitOutcome::Pending },

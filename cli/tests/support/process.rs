@@ -19,7 +19,7 @@ impl Drop for Node {
 
 impl Node {
     /// Asks it to end, and gives its exit code.
-    pub fn end(mut self) -> i32 {
+    pub fn terminate(mut self) -> i32 {
         let asked = Command::new("kill").args(["-TERM", &self.0.id().to_string()]).status().unwrap();
         assert!(asked.success());
         self.0.wait_in_time().code().unwrap()
@@ -32,7 +32,7 @@ pub fn ports() -> [String; 3] {
     [0, 1, 2].map(|next| format!("127.0.0.1:{}", first + next))
 }
 
-pub fn init<'a>(folder: &'a str, ports: &'a [String; 3], rest: &[&'a str]) -> Vec<&'a str> {
+pub fn init_arguments<'a>(folder: &'a str, ports: &'a [String; 3], rest: &[&'a str]) -> Vec<&'a str> {
     let listen = ["--rpc-listen", &ports[0], "--p2p-listen", &ports[1], "--web-listen", &ports[2]];
     [&["init", "--json", folder], &listen[..], rest].concat()
 }

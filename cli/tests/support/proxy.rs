@@ -52,9 +52,9 @@ impl Proxy {
     }
 
     /// Lets all transactions pass again. Those that it holds arrive late, or are lost.
-    pub fn open(&self, delivers: bool) {
+    pub fn stop_holding(&self, delivers: bool) {
         // Requests are served in order, so none of a killed command comes after this one.
-        super::ask(&self.url, "synod_status", Value::Array(Vec::new())).unwrap();
+        super::call_rpc(&self.url, "synod_status", Value::Array(Vec::new())).unwrap();
         let held = std::mem::take(&mut *self.state.lock().unwrap()).held;
         if delivers {
             for call in &held {

@@ -4,9 +4,9 @@ use std::io::{BufRead, BufReader, PipeReader, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::deadline::watching;
+use super::deadline::with_kill_deadline;
 use super::process::Node;
-use super::{installed, node_environment, report_skipped};
+use super::{find_on_path, node_environment, report_skipped};
 
 /// The text with which the shell reports that a command has ended.
 const ENDED: &str = "exit code of the pasted command:";
@@ -20,7 +20,7 @@ impl Shell {
     /// Opens a shell in `directory`, with `home` as `SYNOD_HOME`. `synod` is not on the `PATH`.
     pub fn open(directory: &Path, home: &Path) -> Self {
         let mut command = Command::new("/bin/sh");
-        if let Some(zsh) = installed("zsh") {
+        if let Some(zsh) = find_on_path("zsh") {
             command = Command::new(zsh);
             // These options keep zsh away from the terminal in which the tests run.
             command.args(["-fi", "+o", "zle", "+o", "monitor", "+o", "promptsp", "+o", "promptcr"]);
@@ -72,7 +72,7 @@ impl Shell {
     #[track_caller]
     pub fn read_until(&mut self, awaited: &str) -> String {
         let mut text = String::new();
-        watching(self.process.0.id(), || {
+        with_kill_deadline(self.process.0.id(), || {
             while !text.contains(awaited) {
                 assert_ne!(self.output.read_line(&mut text).unwrap(), 0, "no {awaited:?} in:\n{text}");
             }

@@ -77,6 +77,6 @@ impl Socket {
     }
 
     pub fn message(&mut self) -> Result<Value, HttpError> {
-        Ok(serde_json::from_slice(&self.0.message(request_timeout())?).unwrap())
+        Ok(serde_json::from_slice(&self.0.receive(request_timeout())?).unwrap())
     }
 }

@@ -46,7 +46,7 @@ impl Terminal {
     }
 
     /// Waits for the end. Returns the exit code, and how many bytes are left for the shell.
-    pub fn end(&mut self) -> (Option<i32>, u64) {
+    pub fn wait_for_exit(&mut self) -> (Option<i32>, u64) {
         let code = self.child.wait_in_time().code();
         let left = rustix::io::ioctl_fionread(&self.program).unwrap();
         while self.read(Duration::ZERO) {}

@@ -5,7 +5,7 @@ use serde_json::json;
 use synod_types::{Address, U256};
 use synod_vm::bench::assembler::assemble;
 
-use super::ask;
+use super::call_rpc;
 use super::net::Net;
 
 /// The call that gives its sender 100,000 tokens without an event, as wrapping a coin does.
@@ -59,8 +59,8 @@ pub fn balance(net: &Net, token: Option<Address>, holder: Address, height: Optio
     let at = height.map_or(json!("latest"), |height| json!(height));
     let call = json!({"to": token, "data": format!("0x70a08231{:x}", holder.into_word())});
     let answer = match token {
-        Some(_) => ask(&net.rpc(0), "synod_call", json!([call, at])).unwrap()["output"].take(),
-        None => ask(&net.rpc(0), "synod_account", json!([holder, at])).unwrap()["balance"].take(),
+        Some(_) => call_rpc(&net.rpc(0), "synod_call", json!([call, at])).unwrap()["output"].take(),
+        None => call_rpc(&net.rpc(0), "synod_account", json!([holder, at])).unwrap()["balance"].take(),
     };
     let text = answer.as_str().unwrap();
     text[..text.len().min(66)].parse::<U256>().unwrap().to()

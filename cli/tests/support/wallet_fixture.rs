@@ -12,7 +12,7 @@ use super::deadline::{RunInTime, WaitInTime, until};
 use super::falsifying_proxy::FalsifyingProxy;
 use super::net::Net;
 use super::process::{self, Node};
-use super::{Home, Ran, ask, ran};
+use super::{Home, Ran, call_rpc, ran};
 
 /// The depth at which a mined block is settled.
 const SETTLED_DEPTH: u64 = 8;
@@ -68,7 +68,7 @@ impl WalletFixture {
         };
         std::fs::rename(net.folder(0), fixture.server.folder().join("node")).unwrap();
         if is_mined {
-            fixture.begin_network(|genesis| {
+            fixture.replace_network(|genesis| {
                 let pow = &mut genesis["pow"];
                 pow["settled_depth"] = SETTLED_DEPTH.into();
                 pow["bits"] = pow["limit_bits"].clone();
@@ -82,7 +82,7 @@ impl WalletFixture {
     }
 
     /// Replaces a mined network with a new one, whose genesis is an edited copy.
-    pub fn begin_network(&mut self, edit: impl FnOnce(&mut Value)) {
+    pub fn replace_network(&mut self, edit: impl FnOnce(&mut Value)) {
         let path = self.server.folder().join("node/genesis.json");
         let mut genesis = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
         edit(&mut genesis);
@@ -110,7 +110,7 @@ impl WalletFixture {
                 return Ok(status);
             }
             if call.method == "synod_history" && mode == ProxyMode::HidesHistory {
-                return call.with("/items", json!([]));
+                return call.forward_with_field("/items", json!([]));
             }
             if call.method != "synod_submit" {
                 return call.forward();
@@ -150,7 +150,7 @@ impl WalletFixture {
     /// Runs a command that replaces a pending transaction, and mines only once the mempool has changed.
     pub fn run_replacement(&self, line: &str) -> Ran {
         let ids = || {
-            let mempool = ask(&self.rpc, "synod_pool", json!([])).unwrap();
+            let mempool = call_rpc(&self.rpc, "synod_pool", json!([])).unwrap();
             Vec::from_iter(mempool["entries"].as_array().unwrap().iter().map(|entry| entry["id"].clone()))
         };
         let before = ids();
@@ -193,17 +193,20 @@ impl WalletFixture {
 
     /// Runs the command in an error's hint that contains `word`.
     #[track_caller]
-    pub fn follow(&self, error: &Value, word: &str) -> Value {
-        self.json(advice(error["hint"].as_str().unwrap(), word).expect("the hint offers such a command"))
+    pub fn run_hinted_command(&self, error: &Value, word: &str) -> Value {
+        self.json(
+            find_quoted_command(error["hint"].as_str().unwrap(), word)
+                .expect("the hint offers such a command"),
+        )
     }
 
     /// Returns the command that pays 1 wei to a person.
-    pub fn send(&self, to: u8) -> String {
+    pub fn send_command(&self, to: u8) -> String {
         format!("wallet send --from dev1 --to {} 1wei", person(to))
     }
 
     /// Writes a list that pays 1 wei to each person, and returns its command.
-    pub fn pay(&self, run: &str, people: &[u8]) -> String {
+    pub fn write_list_command(&self, run: &str, people: &[u8]) -> String {
         let rows: String = people.iter().map(|to| format!("{},1 wei\n", person(*to))).collect();
         std::fs::write(self.home.folder().join(format!("{run}.csv")), format!("to,amount\n{rows}")).unwrap();
         format!("wallet pay {run}.csv --from dev1 --run {run}")
@@ -214,7 +217,7 @@ impl WalletFixture {
     }
 
     /// Returns how many wei each of the first three people holds, once the mempool has nothing to execute.
-    pub fn received(&self) -> [usize; 3] {
+    pub fn balances_once_executed(&self) -> [usize; 3] {
         until("the pending payments", || {
             if self.is_mined && self.has_executable_payment() {
                 self.add_blocks(1);
@@ -231,7 +234,7 @@ impl WalletFixture {
 
     /// Adds enough blocks to settle all earlier ones.
     pub fn settle(&self) {
-        self.received();
+        self.balances_once_executed();
         self.add_blocks(if self.is_mined { SETTLED_DEPTH } else { 1 });
     }
 
@@ -251,12 +254,12 @@ impl WalletFixture {
     }
 
     fn account(&self, address: Address) -> Value {
-        ask(&self.rpc, "synod_account", json!([address])).unwrap()
+        call_rpc(&self.rpc, "synod_account", json!([address])).unwrap()
     }
 
     fn restart_after(&mut self, script: &str) {
         if let Some(node) = self.node.take() {
-            assert_eq!(node.end(), 0);
+            assert_eq!(node.terminate(), 0);
         }
         let ended =
             Command::new("sh").args(["-c", script]).current_dir(self.server.folder()).output_in_time();
@@ -267,6 +270,6 @@ impl WalletFixture {
 }
 
 /// Returns the first quoted command in `text` that contains `word`, without the program's name.
-pub fn advice<'a>(text: &'a str, word: &str) -> Option<&'a str> {
+pub fn find_quoted_command<'a>(text: &'a str, word: &str) -> Option<&'a str> {
     text.split('`').filter_map(|part| part.strip_prefix("synod ")).find(|command| command.contains(word))
 }

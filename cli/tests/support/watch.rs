@@ -48,7 +48,7 @@ impl Watcher {
 
     /// Returns the next JSON line that is about the chain. A busy machine may add lines about the node at any time.
     #[track_caller]
-    pub fn next(&self, kind: &str) -> Value {
+    pub fn next_chain_event(&self, kind: &str) -> Value {
         loop {
             let line = self.line();
             if !["disconnected", "reconnected", "behind", "not_ready", "ready"]
@@ -70,7 +70,7 @@ impl Watcher {
     }
 
     /// Interrupts the command, and returns its exit code.
-    pub fn end(self) -> i32 {
-        self.process.end()
+    pub fn interrupt(self) -> i32 {
+        self.process.terminate()
     }
 }

@@ -85,7 +85,7 @@ impl<P: Protocol> Replica<P> {
             scratch: effects,
             stopped: None,
         };
-        replica.seal();
+        replica.partition_effects();
         replica
     }
 
@@ -103,7 +103,7 @@ impl<P: Protocol> Replica<P> {
             &mut self.scratch,
         );
         self.protocol.step(input, &mut context);
-        self.seal();
+        self.partition_effects();
     }
 
     /// Returns the next journal frame to write, if there are buffered records and no other frame is being
@@ -188,7 +188,7 @@ impl<P: Protocol> Replica<P> {
 
     /// Splits the last step's effects into those that can be released now and those that must wait for the
     /// journal.
-    fn seal(&mut self) {
+    fn partition_effects(&mut self) {
         let frame =
             if self.records.is_empty() { self.in_flight.unwrap_or(self.durable) } else { self.next_frame };
         if frame <= self.durable || mutant!("gen-1-send-before-persist") {

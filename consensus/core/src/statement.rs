@@ -37,7 +37,7 @@ const BPCON: ProtocolTerms = ProtocolTerms { view: "ballot", change: "PROMISE", 
 
 /// Describes a statement; `None` if it is of an unknown kind, or malformed.
 pub fn describe(statement: &SignedStatement) -> Option<Described> {
-    attestation(statement)
+    describe_attestation(statement)
         .or_else(|| {
             describe_view_statement::<pbft::messages::Phase, pbft::messages::CarriedOver>(statement, &PBFT)
         })
@@ -54,11 +54,11 @@ fn field(name: impl Display, value: impl Display) -> (String, String) {
     (name.to_string(), value.to_string())
 }
 
-fn payload(digest: Option<B256>) -> String {
+fn format_payload_digest(digest: Option<B256>) -> String {
     digest.map_or_else(|| "none".to_owned(), |digest| digest.to_string())
 }
 
-fn attestation(statement: &SignedStatement) -> Option<Described> {
+fn describe_attestation(statement: &SignedStatement) -> Option<Described> {
     if statement.tag[..] != *ATTESTATION_TAG {
         return None;
     }
@@ -74,13 +74,20 @@ fn describe_view_statement<P: Phase, C: Carried + DeserializeOwned>(
     let tag = &statement.tag[..];
     if let Some(phase) = P::ALL.into_iter().find(|phase| phase.tag() == tag) {
         let Choice { view, slot, digest } = decode(statement)?;
-        let fields = vec![field(words.view, view), field("slot", slot), field("payload", payload(digest))];
+        let fields = vec![
+            field(words.view, view),
+            field("slot", slot),
+            field("payload", format_payload_digest(digest)),
+        ];
         return Some(Described { kind: phase.to_string(), fields });
     }
     if tag == C::VIEW_CHANGE_TAG {
         let carried: C = decode(statement)?;
         let proven = carried.proven().map(|Choice { view, slot, digest }| {
-            field(format_args!("slot {slot}"), format_args!("{} of {} {view}", payload(digest), words.view))
+            field(
+                format_args!("slot {slot}"),
+                format_args!("{} of {} {view}", format_payload_digest(digest), words.view),
+            )
         });
         let head = [field(words.view, carried.view()), field("certified", carried.stable_slot())];
         return Some(Described {
@@ -108,7 +115,7 @@ mod tests {
     use super::*;
     use crate::bpcon::evidence::{of_forgotten, of_new_views, of_votes};
     use crate::bpcon::messages::{Ballot, NewBallot, Phase};
-    use crate::bpcon::stage::{Stage, choice, null};
+    use crate::bpcon::stage::{Stage, choice, null_choice};
     use crate::committee::Attestation;
     use crate::committee::stage::body;
 
@@ -124,7 +131,8 @@ mod tests {
         let stage = Stage::new(1);
         let one = choice(2, 7, &body("one"));
         let digest = one.digest.unwrap().to_string()[..4].to_owned();
-        let votes = of_votes(&stage.vote(0, Phase::Echo, one), &stage.vote(0, Phase::Echo, null(2, 7)));
+        let votes =
+            of_votes(&stage.vote(0, Phase::Echo, one), &stage.vote(0, Phase::Echo, null_choice(2, 7)));
         assert_eq!(summary(&votes.first), format!("ECHO: ballot 2, slot 7, payload {digest}"));
         assert_eq!(summary(&votes.second), "ECHO: ballot 2, slot 7, payload none");
 
@@ -133,7 +141,7 @@ mod tests {
         assert_eq!(summary(&forgotten.first), format!("PROMISE: ballot 3, certified 0, slot 7 {digest}"));
 
         let begun = stage.new_ballot(1, &[]);
-        let other = NewBallot { pre_prepares: vec![stage.pre_prepare(null(1, 1))], ..begun.clone() };
+        let other = NewBallot { pre_prepares: vec![stage.pre_prepare(null_choice(1, 1))], ..begun.clone() };
         let begun = of_new_views(&begun, &other, &stage.committee);
         let [first, second] = [&begun.first, &begun.second].map(|statement| describe(statement).unwrap());
         assert_eq!((first.kind.as_str(), &first.fields[0]), ("NEW-BALLOT", &field("ballot", Ballot(1))));

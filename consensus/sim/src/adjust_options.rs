@@ -23,7 +23,7 @@ pub(crate) struct Ending {
 
 impl Subject {
     /// Returns the range of node counts with which this protocol can be simulated.
-    pub(crate) fn sizes(self) -> RangeInclusive<usize> {
+    pub(crate) fn node_count_range(self) -> RangeInclusive<usize> {
         match self {
             Self::Pow => 1..=64,
             Self::Pbft | Self::Bpcon => 4..=32,
@@ -39,8 +39,8 @@ impl Options {
     pub fn fitted(&self) -> (Self, Vec<String>) {
         let mut fitted = self.clone();
         let mut misfits = Vec::new();
-        fitted.fit_nodes(&mut misfits);
-        fitted.fit_liars(&mut misfits);
+        fitted.adjust_node_count(&mut misfits);
+        fitted.adjust_byzantine_count(&mut misfits);
         if self.subject == Subject::Pow && fitted.timing.take().is_some() {
             misfits.push(
                 "--timing is left out: it is for committees; `synod sim table --only pow` varies it"
@@ -66,9 +66,9 @@ impl Options {
         (fitted, misfits)
     }
 
-    fn fit_nodes(&mut self, misfits: &mut Vec<String>) {
+    fn adjust_node_count(&mut self, misfits: &mut Vec<String>) {
         let name = self.subject.name();
-        let sizes = self.subject.sizes();
+        let sizes = self.subject.node_count_range();
         let Some(asked) = self.nodes.filter(|nodes| !sizes.contains(nodes)) else { return };
         let nodes = asked.clamp(*sizes.start(), *sizes.end());
         let reason = match self.subject {
@@ -82,7 +82,7 @@ impl Options {
         self.nodes = Some(nodes);
     }
 
-    fn fit_liars(&mut self, misfits: &mut Vec<String>) {
+    fn adjust_byzantine_count(&mut self, misfits: &mut Vec<String>) {
         let Some(liars) = self.byzantine.filter(|liars| *liars > 0) else { return };
         if !matches!(self.subject, Subject::Pbft | Subject::Bpcon) {
             self.byzantine = None;
@@ -92,7 +92,7 @@ impl Options {
             }
             return misfits.push(sentence);
         }
-        let sizes = self.subject.sizes();
+        let sizes = self.subject.node_count_range();
         // The seed could otherwise select fewer members than the requested number of Byzantine members.
         if self.nodes.is_none() && liars > *sizes.start() {
             self.nodes = Some((3 * liars.min(*sizes.end()) + 1).min(*sizes.end()));
@@ -137,19 +137,19 @@ impl Options {
     }
 
     /// True if the `only` option requests a fault for which `is_of_kind` holds.
-    pub(crate) fn demands(&self, is_of_kind: fn(Fault) -> bool) -> bool {
+    pub(crate) fn requests_fault_kind(&self, is_of_kind: fn(Fault) -> bool) -> bool {
         self.only.iter().flatten().any(|fault| is_of_kind(*fault) && self.allows(*fault))
     }
 
     /// Returns the faults to inject: those in the `only` option if it is set, and otherwise the randomly
     /// `drawn` faults.
-    pub(crate) fn swarm(&self, drawn: Swarm) -> Swarm {
+    pub(crate) fn faults_to_inject(&self, drawn: Swarm) -> Swarm {
         self.only.as_ref().map_or(drawn, |only| Swarm::only(only).without(&self.without))
     }
 
     /// Returns which of the closing faults, with which every simulation tests recovery, are allowed by these
     /// options.
-    pub(crate) fn ending(&self) -> Ending {
+    pub(crate) fn allowed_closing_faults(&self) -> Ending {
         Ending {
             cuts: self.allows(Fault::Partition) && self.timing != Some(Timing::Synchronous),
             crashes: self.allows(Fault::Crash),
@@ -160,7 +160,7 @@ impl Options {
 
 /// Scales a simulation's time or event limit in proportion to `blocks`, if more blocks than the default were
 /// requested.
-pub(crate) fn stretched(limit: u64, blocks: u64) -> u64 {
+pub(crate) fn scale_limit_to_blocks(limit: u64, blocks: u64) -> u64 {
     limit.max(limit.saturating_mul(blocks) / Options::BLOCKS)
 }
 

@@ -23,7 +23,7 @@ impl Choices {
     }
 
     /// Creates a source that replays the given choices, each paired with its number of options.
-    pub(crate) fn given(taken: Vec<(usize, usize)>) -> Self {
+    pub(crate) fn replaying(taken: Vec<(usize, usize)>) -> Self {
         Self { taken, asked: 0, random: None }
     }
 

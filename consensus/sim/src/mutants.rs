@@ -43,7 +43,7 @@ pub enum Caught {
     },
 }
 
-pub(super) const fn running(id: &'static str, meaning: &'static str) -> Mutant {
+pub(super) const fn caught_by_simulation(id: &'static str, meaning: &'static str) -> Mutant {
     Mutant { id, meaning, caught: Caught::Running }
 }
 
@@ -61,41 +61,50 @@ pub(crate) use caught_by;
 
 /// The deliberate bugs in proof of work, and in the replica around it.
 pub const MUTANTS: &[Mutant] = &[
-    running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
-    running("gen-2-forget-condemned", "condemned blocks are not written down"),
-    running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
-    running("gen-8-no-retransmit", "lost messages are not asked for again"),
+    caught_by_simulation(
+        "gen-1-send-before-persist",
+        "effects leave before the records of their step are durable",
+    ),
+    caught_by_simulation("gen-2-forget-condemned", "condemned blocks are not written down"),
+    caught_by_simulation(
+        "gen-4-retry-fsync",
+        "a replica goes on after a failed sync, and believes the next one",
+    ),
+    caught_by_simulation("gen-8-no-retransmit", "lost messages are not asked for again"),
     Mutant {
         id: "gen-11-hash-order",
         meaning: "an unordered map decides which peer is asked",
         caught: Caught::RunTwice,
     },
-    running("pow-2-height", "the highest chain wins, not the heaviest"),
+    caught_by_simulation("pow-2-height", "the highest chain wins, not the heaviest"),
     Mutant {
         id: "pow-u64-work",
         meaning: "work is summed in 64 bits",
         caught: Caught::Drill {
             rule: "POW-2",
-            place: "synod_consensus::sim::mutants::more_work_is_more",
-            holds: more_work_is_more,
+            place: "synod_consensus::sim::mutants::cumulative_work_does_not_wrap",
+            holds: cumulative_work_does_not_wrap,
         },
     },
-    running("pow-3-median-off-by-one", "a time equal to the median is accepted"),
-    running("pow-3-time-goes-back", "a time before the parent's is accepted where the genesis forbids it"),
-    running("pow-3-future-is-invalid", "a block from the future is condemned for ever"),
-    running("pow-4-no-clamp", "the target is not clamped to the limit"),
+    caught_by_simulation("pow-3-median-off-by-one", "a time equal to the median is accepted"),
+    caught_by_simulation(
+        "pow-3-time-goes-back",
+        "a time before the parent's is accepted where the genesis forbids it",
+    ),
+    caught_by_simulation("pow-3-future-is-invalid", "a block from the future is condemned for ever"),
+    caught_by_simulation("pow-4-no-clamp", "the target is not clamped to the limit"),
     caught_by!(
         "pow-5-light-branches-kept",
         "side branches with little work are kept without a limit",
         "A7",
         pow::light_branches_are_forgotten
     ),
-    running("pow-6-mismatch-condemns", "a wrong body condemns its header"),
-    running("pow-8-unbounded-orphans", "orphans are kept without a limit"),
-    running("pow-9-rewind-too-little", "a rewind stops one block early"),
-    running("pow-11-stale-template", "the miner keeps its template when the tip changes"),
-    running("pow-14-silent-reversal", "settled blocks are undone without an event"),
-    running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
+    caught_by_simulation("pow-6-mismatch-condemns", "a wrong body condemns its header"),
+    caught_by_simulation("pow-8-unbounded-orphans", "orphans are kept without a limit"),
+    caught_by_simulation("pow-9-rewind-too-little", "a rewind stops one block early"),
+    caught_by_simulation("pow-11-stale-template", "the miner keeps its template when the tip changes"),
+    caught_by_simulation("pow-14-silent-reversal", "settled blocks are undone without an event"),
+    caught_by_simulation("sto-1-ack-before-sync", "a block counts as executed before its sync"),
 ];
 
 /// The result of trying to detect one mutant (deliberate bug).
@@ -153,7 +162,7 @@ pub fn hunt(
 }
 
 /// Checks that a chain's cumulative proof of work does not wrap around at 64 bits.
-fn more_work_is_more() -> bool {
+fn cumulative_work_does_not_wrap() -> bool {
     let much = Work(U256::from(u64::MAX));
     much.plus(Work(U256::from(1))) > much
 }

@@ -101,7 +101,7 @@ impl Network {
         random.chance(self.garble_ppm)
     }
 
-    fn is_parted(&self, from: usize, to: usize) -> bool {
+    fn is_partitioned(&self, from: usize, to: usize) -> bool {
         self.sides.as_ref().is_some_and(|sides| sides[from] != sides[to])
     }
 
@@ -163,7 +163,7 @@ impl Network {
         let duplicate = self.duplicate_ppm;
         let replay = self.replay_ppm;
         let capacity = self.capacity;
-        if now < self.silent_until || self.is_parted(from, to) {
+        if now < self.silent_until || self.is_partitioned(from, to) {
             return [None, None];
         }
         let link = &mut self.links[from * self.nodes + to];
@@ -186,7 +186,7 @@ impl Network {
 
     /// Delivers a message. Returns `false` if its link was cut meanwhile, so that the message is lost.
     pub fn arrive(&mut self, from: usize, to: usize) -> bool {
-        let is_parted = self.is_parted(from, to);
+        let is_parted = self.is_partitioned(from, to);
         let link = &mut self.links[from * self.nodes + to];
         link.in_flight -= 1;
         !link.cut && !is_parted

@@ -9,10 +9,11 @@ pub fn shrink(failing: &Report, run: &dyn Fn(&Options) -> Report, budget: usize)
     let mut best = failing.clone();
     let mut left = budget;
     loop {
-        let smaller = candidates(&best).into_iter().find_map(|options| {
+        let smaller = simpler_variants(&best).into_iter().find_map(|options| {
             left = left.checked_sub(1)?;
             let report = run(&options);
-            let is_same = oracle(&report).is_some() && oracle(&report) == oracle(failing);
+            let is_same =
+                violated_oracle(&report).is_some() && violated_oracle(&report) == violated_oracle(failing);
             is_same.then_some(report)
         });
         match smaller {
@@ -22,13 +23,13 @@ pub fn shrink(failing: &Report, run: &dyn Fn(&Options) -> Report, budget: usize)
     }
 }
 
-fn oracle(report: &Report) -> Option<&str> {
+fn violated_oracle(report: &Report) -> Option<&str> {
     report.violation.as_ref().map(|violation| violation.oracle.as_str())
 }
 
 /// Returns simpler variants of a failing simulation's options to try next: fewer blocks, one kind of fault
 /// fewer, or one node fewer. The largest reductions come first.
-fn candidates(report: &Report) -> Vec<Options> {
+fn simpler_variants(report: &Report) -> Vec<Options> {
     let now = report.options.clone();
     let mut smaller = Vec::new();
     for blocks in [now.blocks / 2, now.blocks - now.blocks / 4] {
@@ -46,7 +47,7 @@ fn candidates(report: &Report) -> Vec<Options> {
         }
         smaller.push(fewer);
     }
-    if report.nodes > 2.max(*now.subject.sizes().start()) {
+    if report.nodes > 2.max(*now.subject.node_count_range().start()) {
         smaller.push(Options { nodes: Some(report.nodes - 1), ..now });
     }
     smaller

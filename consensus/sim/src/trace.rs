@@ -147,7 +147,7 @@ impl Trace {
     }
 
     /// Adds a line of text for a delivered message.
-    pub(crate) fn message(
+    pub(crate) fn record_delivery(
         &mut self,
         at: Time,
         from: usize,
@@ -158,12 +158,12 @@ impl Trace {
             let words = words(&mut self.names);
             let to = TracedProcess { index: to, is_byzantine: self.liars.contains(&to) };
             let kind = TraceKind::Message { to, name: words.name.to_owned() };
-            self.deed(at, from, kind, |_| words.to_string());
+            self.record_action(at, from, kind, |_| words.to_string());
         }
     }
 
     /// Adds a line of text that describes an action of a process.
-    pub(crate) fn deed(
+    pub(crate) fn record_action(
         &mut self,
         at: Time,
         process: usize,
@@ -177,13 +177,13 @@ impl Trace {
     }
 
     /// Marks a process as Byzantine in this and all later lines of the trace.
-    pub(crate) fn liar(&mut self, at: Time, process: usize, clause: &str) {
+    pub(crate) fn mark_byzantine(&mut self, at: Time, process: usize, clause: &str) {
         self.liars.insert(process);
-        self.deed(at, process, TraceKind::Other, |_| clause.to_owned());
+        self.record_action(at, process, TraceKind::Other, |_| clause.to_owned());
     }
 
     /// Adds a line of text for cut links, which are given as pairs of a sender and a receiver.
-    pub(crate) fn cut(&mut self, at: Time, directions: &[(usize, usize)]) {
+    pub(crate) fn record_cut_links(&mut self, at: Time, directions: &[(usize, usize)]) {
         self.line(at, || {
             let receivers = |from| list(directions.iter().filter(|it| it.0 == from).map(|it| it.1));
             let mut sides: Vec<(Vec<usize>, String)> = Vec::new();

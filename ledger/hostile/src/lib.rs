@@ -55,7 +55,7 @@ pub fn seed_range(count: u64) -> std::ops::Range<u64> {
 pub fn alone(path: &str, test: &str, body: impl FnOnce()) {
     let within = path.split_once("::").map_or("", |(_, module)| module);
     let name = if within.is_empty() { test.to_owned() } else { format!("{within}::{test}") };
-    if enter_own_process(&name) {
+    if rerun_unless_in_own_process(&name) {
         body();
     }
 }
@@ -68,10 +68,10 @@ pub fn alone(path: &str, test: &str, body: impl FnOnce()) {
 #[must_use]
 pub fn is_alone() -> bool {
     let thread = std::thread::current();
-    enter_own_process(thread.name().expect("the test harness names each thread after its test"))
+    rerun_unless_in_own_process(thread.name().expect("the test harness names each thread after its test"))
 }
 
-fn enter_own_process(name: &str) -> bool {
+fn rerun_unless_in_own_process(name: &str) -> bool {
     if std::env::var(ALONE).is_ok_and(|alone| alone == name) {
         return true;
     }

@@ -58,14 +58,14 @@ impl VictimProcess {
         }
     }
 
-    pub fn order(&mut self, what: &str) {
+    pub fn send_command(&mut self, what: &str) {
         writeln!(self.stdin.as_ref().unwrap(), "{what}").unwrap();
     }
 
     /// Sends `what` as the last command to the child process under test. Asserts that the process stays
     /// within its memory limit and exits successfully.
-    pub fn end(mut self, what: &str) {
-        self.order(what);
+    pub fn finish_with_command(mut self, what: &str) {
+        self.send_command(what);
         drop(self.stdin.take());
         let mut output = String::new();
         self.stdout.take().unwrap().read_to_string(&mut output).unwrap();
@@ -103,7 +103,7 @@ pub fn is_victim() -> bool {
 }
 
 /// Tells the parent test process that this process is ready to receive hostile input at the address `at`.
-pub fn announce(at: &str) {
+pub fn announce_address(at: &str) {
     println!("{AT}{at}");
 }
 

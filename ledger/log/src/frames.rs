@@ -94,7 +94,7 @@ impl<D: Disk> FrameLog<D> {
         }
         self.preallocate_next_segment()?;
         let space = frame_space(payload.len());
-        if self.offset + space > self.current.bytes() {
+        if self.offset + space > self.current.size_bytes() {
             self.start_next_segment()?;
         }
         let header = FrameHeader::new(self.next_frame(), self.current.header.salt, self.previous, payload);
@@ -173,7 +173,7 @@ impl<D: Disk> FrameLog<D> {
     /// Returns the maximum payload size, in bytes, for a frame that fits both the current and the next
     /// segment.
     pub fn largest_payload(&self) -> usize {
-        let segment = self.current.bytes().min(new_segment_bytes(&self.options) as usize);
+        let segment = self.current.size_bytes().min(new_segment_bytes(&self.options) as usize);
         segment - FRAMES_START - FRAME_HEADER
     }
 
@@ -281,7 +281,7 @@ impl<D: Disk> FrameLog<D> {
         if floor.segment <= self.marker.floor_segment {
             return Ok(());
         }
-        let marker = Marker { at_least: self.durable().through, ..self.marker.at(floor) };
+        let marker = Marker { at_least: self.durable().through, ..self.marker.with_start(floor) };
         let marked = marker.write(&self.disk, self.options.kind);
         self.fatal_unless_full(marked)?;
         self.marker = marker;
@@ -439,7 +439,7 @@ pub(super) fn read_frame<F: DiskFile>(
         return Err(damaged(number, place));
     }
     let mut payload = vec![0; header.length as usize];
-    read_or_damaged(file.read_at(start, &mut payload), number, place)?;
+    map_short_read_to_damage(file.read_at(start, &mut payload), number, place)?;
     if header.matches_payload(&payload) { Ok(payload) } else { Err(damaged(number, place)) }
 }
 
@@ -449,11 +449,11 @@ fn read_header<F: DiskFile>(
     place: FrameLocation,
 ) -> Result<FrameHeader, LogError> {
     let mut bytes = [0; FRAME_HEADER];
-    read_or_damaged(file.read_at(place.offset as u64, &mut bytes), number, place)?;
+    map_short_read_to_damage(file.read_at(place.offset as u64, &mut bytes), number, place)?;
     FrameHeader::decode(&bytes).filter(|header| header.number == number).ok_or_else(|| damaged(number, place))
 }
 
-fn read_or_damaged(
+fn map_short_read_to_damage(
     read: Result<(), DiskError>,
     number: FrameNumber,
     place: FrameLocation,

@@ -5,7 +5,7 @@ use synod_types::{B256, Epoch, Position, Slot};
 
 use super::journal::RecordPlace;
 use super::journal::operation::{Content, Operation};
-use super::layout::{FrameHeader, SegmentHeader, short_check};
+use super::layout::{FrameHeader, SegmentHeader, short_checksum};
 use super::marker::Marker;
 use super::{FrameNumber, LogKind, Salt};
 use synod_hostile::{Decoder, alone, inputs, try_decoders};
@@ -21,7 +21,7 @@ fn checked(
     Decoder::bytes(name, vec![sample], move |bytes| {
         if let Some(body) = bytes.len().checked_sub(8) {
             let mut sealed = bytes.to_vec();
-            let check = short_check(tag, &sealed[..body]);
+            let check = short_checksum(tag, &sealed[..body]);
             sealed[body..].copy_from_slice(&check);
             if let Some(written) = rewrite(&sealed) {
                 assert_eq!(written, sealed[..written.len()]);

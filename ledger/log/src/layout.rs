@@ -73,7 +73,7 @@ impl SegmentHeader {
         bytes[16..20].copy_from_slice(&self.segment.to_be_bytes());
         bytes[20..24].copy_from_slice(&self.bytes.to_be_bytes());
         bytes[24..40].copy_from_slice(&self.salt.0);
-        let check = short_check(b"synod/log/segment/v1", &bytes[..40]);
+        let check = short_checksum(b"synod/log/segment/v1", &bytes[..40]);
         bytes[40..].copy_from_slice(&check);
         bytes
     }
@@ -82,15 +82,15 @@ impl SegmentHeader {
     /// validate the version and kind.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let bytes: &[u8; SEGMENT_HEADER] = bytes.get(..SEGMENT_HEADER)?.try_into().ok()?;
-        let whole =
-            &bytes[..8] == SEGMENT_MAGIC && bytes[40..] == short_check(b"synod/log/segment/v1", &bytes[..40]);
+        let whole = &bytes[..8] == SEGMENT_MAGIC
+            && bytes[40..] == short_checksum(b"synod/log/segment/v1", &bytes[..40]);
         whole.then(|| SegmentHeader {
-            version: number32(&bytes[8..]),
-            kind: number32(&bytes[12..]) & !REUSED,
-            segment: number32(&bytes[16..]),
-            bytes: number32(&bytes[20..]),
+            version: read_u32_be(&bytes[8..]),
+            kind: read_u32_be(&bytes[12..]) & !REUSED,
+            segment: read_u32_be(&bytes[16..]),
+            bytes: read_u32_be(&bytes[20..]),
             salt: Salt(array(&bytes[24..])),
-            is_reused: number32(&bytes[12..]) & REUSED != 0,
+            is_reused: read_u32_be(&bytes[12..]) & REUSED != 0,
         })
     }
 }
@@ -119,7 +119,7 @@ impl FrameHeader {
         bytes[16..32].copy_from_slice(&self.salt.0);
         bytes[32..64].copy_from_slice(self.previous.as_slice());
         bytes[64..96].copy_from_slice(self.hash.as_slice());
-        let check = short_check(b"synod/log/frame-header/v1", &bytes[..96]);
+        let check = short_checksum(b"synod/log/frame-header/v1", &bytes[..96]);
         bytes[96..].copy_from_slice(&check);
         bytes
     }
@@ -131,8 +131,8 @@ impl FrameHeader {
             return None;
         }
         let bytes: &[u8; FRAME_HEADER] = bytes.get(..FRAME_HEADER)?.try_into().ok()?;
-        (bytes[96..] == short_check(b"synod/log/frame-header/v1", &bytes[..96])).then(|| FrameHeader {
-            length: number32(&bytes[4..]),
+        (bytes[96..] == short_checksum(b"synod/log/frame-header/v1", &bytes[..96])).then(|| FrameHeader {
+            length: read_u32_be(&bytes[4..]),
             number: FrameNumber(u64::from_be_bytes(array(&bytes[8..]))),
             salt: Salt(array(&bytes[16..])),
             previous: B256::new(array(&bytes[32..])),
@@ -169,7 +169,7 @@ pub(super) fn segment_salt(salt: Salt, segment: u32) -> Salt {
 
 /// Returns an 8-byte checksum: a truncated, tagged SHA-256. It only needs to detect accidental corruption of
 /// headers.
-pub(super) fn short_check(tag: &[u8], bytes: &[u8]) -> [u8; 8] {
+pub(super) fn short_checksum(tag: &[u8], bytes: &[u8]) -> [u8; 8] {
     array(sha256(&[tag, bytes]).as_slice())
 }
 
@@ -180,7 +180,7 @@ pub(super) fn array<const N: usize>(bytes: &[u8]) -> [u8; N] {
     array
 }
 
-pub(super) fn number32(bytes: &[u8]) -> u32 {
+pub(super) fn read_u32_be(bytes: &[u8]) -> u32 {
     u32::from_be_bytes(array(bytes))
 }
 

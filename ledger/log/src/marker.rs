@@ -9,7 +9,7 @@
 use synod_types::B256;
 
 use super::error::LogError;
-use super::layout::{VERSION, array, number32, short_check};
+use super::layout::{VERSION, array, read_u32_be, short_checksum};
 use super::sealed::Boundary;
 use super::{FrameNumber, LogKind};
 use crate::disk::{Disk, DiskError, DiskFile};
@@ -49,7 +49,7 @@ impl Marker {
     }
 
     /// Returns a copy of this marker with the start of the log moved to `boundary`.
-    pub(super) fn at(self, boundary: Boundary) -> Self {
+    pub(super) fn with_start(self, boundary: Boundary) -> Self {
         Marker {
             floor_segment: boundary.segment,
             floor: boundary.frame,
@@ -96,25 +96,25 @@ impl Marker {
         bytes[28..36].copy_from_slice(&self.floor.0.to_be_bytes());
         bytes[36..68].copy_from_slice(self.floor_previous.as_slice());
         bytes[68..76].copy_from_slice(&self.at_least.0.to_be_bytes());
-        let check = short_check(b"synod/log/marker/v1", &bytes[..76]);
+        let check = short_checksum(b"synod/log/marker/v1", &bytes[..76]);
         bytes[76..].copy_from_slice(&check);
         bytes
     }
 
     pub(super) fn decode(bytes: &[u8; LENGTH], kind: LogKind) -> Result<Self, LogError> {
-        if &bytes[..8] != MAGIC || bytes[76..] != short_check(b"synod/log/marker/v1", &bytes[..76]) {
+        if &bytes[..8] != MAGIC || bytes[76..] != short_checksum(b"synod/log/marker/v1", &bytes[..76]) {
             return Err(unreadable("its checksum does not match"));
         }
-        let version = number32(&bytes[8..]);
+        let version = read_u32_be(&bytes[8..]);
         if version != VERSION {
             return Err(LogError::Version { file: MARKER.to_owned(), found: version, known: VERSION });
         }
-        if number32(&bytes[12..]) != kind.code() {
+        if read_u32_be(&bytes[12..]) != kind.code() {
             return Err(LogError::Kind { file: MARKER.to_owned(), kind });
         }
         Ok(Marker {
             incarnation: u64::from_be_bytes(array(&bytes[16..])),
-            floor_segment: number32(&bytes[24..]),
+            floor_segment: read_u32_be(&bytes[24..]),
             floor: FrameNumber(u64::from_be_bytes(array(&bytes[28..]))),
             floor_previous: B256::new(array(&bytes[36..])),
             at_least: FrameNumber(u64::from_be_bytes(array(&bytes[68..]))),

@@ -43,7 +43,7 @@ pub fn create<D: Disk>(disk: D, options: LogOptions, incarnation: u64) -> Result
     let listing = Listing::read(&disk)?;
     let leftover_frames = match Marker::read(&disk, options.kind) {
         Ok(None) => 0,
-        Ok(Some(marker)) if is_unfinished(&marker, options.kind) => 1,
+        Ok(Some(marker)) if is_interrupted_journal_creation(&marker, options.kind) => 1,
         Err(LogError::Unreadable { .. }) if options.kind == LogKind::Blocks => 0,
         _ => return Err(LogError::Exists { kind: options.kind }),
     };
@@ -105,14 +105,14 @@ pub fn open_from<D: Disk>(
         Ok(None) => return Err(LogError::Missing { kind: options.kind }),
         Err(error) => return Err(error),
     };
-    if is_unfinished(&marker, options.kind) {
+    if is_interrupted_journal_creation(&marker, options.kind) {
         return Err(LogError::Missing { kind: options.kind });
     }
-    let start = boundary.map_or(marker, |boundary| marker.at(boundary));
+    let start = boundary.map_or(marker, |boundary| marker.with_start(boundary));
     let kept: Vec<u32> =
         listing.segments.iter().copied().filter(|segment| *segment >= start.floor_segment).collect();
     let scan = scan(&disk, &options, &start, &kept, visit)?;
-    if options.kind == LogKind::Votes && scan.is_cut_short() {
+    if options.kind == LogKind::Votes && scan.is_last_segment_truncated() {
         // Record the possible loss in the marker now, because padding the truncated file destroys the only
         // other evidence (GEN-3).
         marker.at_least = marker.at_least.max(scan.index.next());
@@ -146,7 +146,7 @@ fn finish<D: Disk>(
         // deleting segments.
         marker.write(&disk, options.kind)?;
     }
-    clear_folder(&disk, &marker, &scan, listing)?;
+    remove_stray_segments(&disk, &marker, &scan, listing)?;
     let current = match open_segment(&disk, scan.end.segment) {
         Err(LogError::Disk(DiskError::NotFound { .. })) => make_segment(&disk, scan.end.segment, &options)?,
         opened => opened?,
@@ -164,7 +164,12 @@ fn finish<D: Disk>(
 }
 
 /// Deletes the segment files outside the log's range, including preallocated and unfinished segments.
-fn clear_folder<D: Disk>(disk: &D, marker: &Marker, scan: &Scan, listing: &Listing) -> Result<(), LogError> {
+fn remove_stray_segments<D: Disk>(
+    disk: &D,
+    marker: &Marker,
+    scan: &Scan,
+    listing: &Listing,
+) -> Result<(), LogError> {
     for name in &listing.unfinished {
         disk.remove(name)?;
     }
@@ -252,7 +257,7 @@ fn repaired_segments(scan: &Scan) -> Vec<u32> {
 
 /// Returns true if `marker`, a log's metadata, belongs to a vote journal whose creation was interrupted. Such
 /// a marker records no durable frame, because [`FrameLog::note_end`] was never called.
-fn is_unfinished(marker: &Marker, kind: LogKind) -> bool {
+fn is_interrupted_journal_creation(marker: &Marker, kind: LogKind) -> bool {
     kind == LogKind::Votes && marker.at_least == FrameNumber(0)
 }
 
@@ -276,7 +281,7 @@ fn count_frames<D: Disk>(disk: &D, options: &LogOptions, listing: &Listing) -> R
 #[doc(hidden)]
 pub fn restore_marker<D: Disk>(disk: &D, options: &LogOptions) -> Result<(), LogError> {
     match Marker::read(disk, options.kind) {
-        Ok(Some(marker)) if !is_unfinished(&marker, options.kind) => Ok(()),
+        Ok(Some(marker)) if !is_interrupted_journal_creation(&marker, options.kind) => Ok(()),
         Ok(_) | Err(LogError::Unreadable { .. }) => {
             let marker = rebuilt_marker(disk, options, &Listing::read(disk)?)?;
             Ok(Marker { at_least: marker.floor, ..marker }.write(disk, options.kind)?)

@@ -55,12 +55,13 @@ impl<D: Disk> ReadOnlyLog<D> {
             Ok(None) | Err(LogError::Unreadable { .. }) => rebuilt_marker(&disk, &options, &listing)?,
             Err(error) => return Err(error),
         };
-        let marker = boundary.map_or(marker, |boundary| marker.at(boundary));
+        let marker = boundary.map_or(marker, |boundary| marker.with_start(boundary));
         let kept: Vec<u32> =
             listing.segments.into_iter().filter(|segment| *segment >= marker.floor_segment).collect();
         let found = scan(&disk, &options, &marker, &kept, visit)?;
         let damaged = found.damage.iter().map(|damage| damage.frames).sum();
-        let may_lack_votes = options.kind == crate::LogKind::Votes && (!has_marker || found.is_cut_short());
+        let may_lack_votes =
+            options.kind == crate::LogKind::Votes && (!has_marker || found.is_last_segment_truncated());
         let ends_early = found.index.next() <= marker.at_least || may_lack_votes;
         Ok(Self { disk, index: found.index, damaged, ends_early })
     }

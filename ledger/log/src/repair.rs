@@ -85,15 +85,15 @@ impl<D: Disk> DamagedLog<D> {
         if payloads.len() as u64 != damage.frames {
             return Err(LogError::WrongRepair { why: "the run has another number of frames" });
         }
-        let hashes = chain(&damage, payloads)?;
+        let hashes = build_chained_headers(&damage, payloads)?;
         let mut layout = Layout::start(&self.disk, &self.options, &damage)?;
         // Lay out all frames before writing any. They must fill the gap exactly, or they could overwrite
         // intact frames.
         let mut places = Vec::with_capacity(payloads.len());
         for payload in payloads {
-            places.push(layout.place(frame_space(payload.len()))?);
+            places.push(layout.allocate_frame(frame_space(payload.len()))?);
         }
-        if layout.place(frame_space(damage.successor.length as usize))? != damage.successor_place {
+        if layout.allocate_frame(frame_space(damage.successor.length as usize))? != damage.successor_place {
             return Err(LogError::WrongRepair { why: "the frame after the run is at another place" });
         }
         for ((place, header), payload) in places.iter().zip(hashes).zip(payloads) {
@@ -126,14 +126,14 @@ impl<D: Disk> DamagedLog<D> {
     /// This is the last resort for a block log, whose blocks can be synced again. A vote journal must never
     /// lose records, so it does not offer this operation.
     pub(super) fn discard_from_damage(self) -> Result<Opened<D>, LogError> {
-        self.cut()?;
+        self.truncate_at_damage()?;
         self.reopen()
     }
 
     /// Removes the first damaged frame and everything after it, without reopening the log. Use it only for a
     /// log whose content can be recovered elsewhere.
     #[doc(hidden)]
-    pub fn cut(&self) -> Result<(), LogError> {
+    pub fn truncate_at_damage(&self) -> Result<(), LogError> {
         let Some(damage) = self.scan.damage.first().copied() else { return Ok(()) };
         let later: Vec<u32> = Listing::read(&self.disk)?
             .segments
@@ -147,7 +147,7 @@ impl<D: Disk> DamagedLog<D> {
             Err(LogError::Unreadable { .. }) => {
                 super::frames::remove_segments(&self.disk, &[damage.segment])?;
             }
-            segment => blank_from(&segment?, damage.offset, &self.options)?,
+            segment => zero_fill_from(&segment?, damage.offset, &self.options)?,
         }
         let marker = Marker { at_least: FrameNumber(damage.first.0 - 1), ..self.marker };
         Ok(marker.write(&self.disk, self.options.kind)?)
@@ -163,7 +163,7 @@ impl Damage {
 
 /// Builds the frame headers for replacement payloads. Fails unless their hash chain connects to the intact
 /// frame after the damage.
-fn chain(damage: &Damage, payloads: &[&[u8]]) -> Result<Vec<FrameHeader>, LogError> {
+fn build_chained_headers(damage: &Damage, payloads: &[&[u8]]) -> Result<Vec<FrameHeader>, LogError> {
     let mut number = damage.first;
     let mut previous = damage.previous;
     let mut headers = Vec::with_capacity(payloads.len());
@@ -190,11 +190,11 @@ struct Layout<'a, D: Disk> {
 impl<'a, D: Disk> Layout<'a, D> {
     fn start(disk: &'a D, options: &'a LogOptions, damage: &Damage) -> Result<Self, LogError> {
         let mut layout = Layout { disk, options, segments: Vec::new(), offset: damage.offset as usize };
-        layout.enter(damage.segment)?;
+        layout.open_or_create_segment(damage.segment)?;
         Ok(layout)
     }
 
-    fn enter(&mut self, number: u32) -> Result<(), LogError> {
+    fn open_or_create_segment(&mut self, number: u32) -> Result<(), LogError> {
         let segment = match open_segment(self.disk, number) {
             Err(LogError::Disk(DiskError::NotFound { .. })) => make_segment(self.disk, number, self.options)?,
             segment => segment?,
@@ -203,11 +203,11 @@ impl<'a, D: Disk> Layout<'a, D> {
         Ok(())
     }
 
-    fn place(&mut self, space: usize) -> Result<FrameLocation, LogError> {
-        let full = |segment: &Segment<D::File>| self.offset + space > segment.bytes();
+    fn allocate_frame(&mut self, space: usize) -> Result<FrameLocation, LogError> {
+        let full = |segment: &Segment<D::File>| self.offset + space > segment.size_bytes();
         let next = self.segments.last().filter(|segment| full(segment)).map(|segment| segment.number() + 1);
         if let Some(next) = next {
-            self.enter(next)?;
+            self.open_or_create_segment(next)?;
             self.offset = FRAMES_START;
         }
         let segment = self.segments.last().map_or(0, Segment::number);
@@ -233,7 +233,11 @@ impl<'a, D: Disk> Layout<'a, D> {
     }
 }
 
-fn blank_from<F: DiskFile>(segment: &Segment<F>, from: u64, options: &LogOptions) -> Result<(), DiskError> {
-    super::open::write_zeros(&*segment.file, from as usize, segment.bytes(), options)?;
+fn zero_fill_from<F: DiskFile>(
+    segment: &Segment<F>,
+    from: u64,
+    options: &LogOptions,
+) -> Result<(), DiskError> {
+    super::open::write_zeros(&*segment.file, from as usize, segment.size_bytes(), options)?;
     segment.file.sync_data()
 }

@@ -65,7 +65,7 @@ pub(super) struct Scan {
 impl Scan {
     /// Returns true if the log's last segment file was truncated. A crash cannot cause this, so acknowledged
     /// frames may have been lost.
-    pub(super) fn is_cut_short(&self) -> bool {
+    pub(super) fn is_last_segment_truncated(&self) -> bool {
         self.repairs
             .iter()
             .any(|repair| matches!(repair, SegmentRepair::Lengthen { segment, .. } if *segment >= self.end.segment))
@@ -231,7 +231,7 @@ impl<D: Disk> Walk<'_, D> {
     }
 
     fn load(&mut self, segment: u32) -> Result<SegmentImage, LogError> {
-        let file = read_whole(self.disk, segment)?;
+        let file = read_segment_file(self.disk, segment)?;
         let missing = file.is_none();
         let bytes = file.unwrap_or_default();
         let header = match self.header(segment, &bytes)? {
@@ -313,10 +313,10 @@ impl SegmentImage {
             .step_by(SECTOR)
             .filter_map(|offset| Some((offset, self.plausible_header(offset)?)))
             .filter(|(_, header)| header.number >= number)
-            .min_by_key(|(offset, header)| (header.number, !self.is_whole(*offset, header)))
+            .min_by_key(|(offset, header)| (header.number, !self.has_intact_payload(*offset, header)))
     }
 
-    fn is_whole(&self, offset: usize, header: &FrameHeader) -> bool {
+    fn has_intact_payload(&self, offset: usize, header: &FrameHeader) -> bool {
         self.payload(offset, header).is_some_and(|payload| header.matches_payload(payload))
     }
 
@@ -361,7 +361,7 @@ impl SegmentImage {
 
 /// Reads a whole segment file, or returns `None` if it is missing. The scan treats a missing file as damage
 /// if later frames exist, and otherwise as a lost end of the log.
-pub(super) fn read_whole<D: Disk>(disk: &D, segment: u32) -> Result<Option<Vec<u8>>, LogError> {
+pub(super) fn read_segment_file<D: Disk>(disk: &D, segment: u32) -> Result<Option<Vec<u8>>, LogError> {
     let name = segment_name(segment);
     let file = match disk.open(&name) {
         Ok(file) => file,

@@ -38,7 +38,7 @@ impl<F> Segment<F> {
         self.header.segment
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         self.header.bytes as usize
     }
 }
@@ -57,7 +57,7 @@ impl<F: DiskFile> Preparation<F> {
         number: u32,
         options: &LogOptions,
     ) -> Result<Self, DiskError> {
-        let name = new_name(number);
+        let name = temporary_segment_name(number);
         match disk.remove(&name) {
             Err(DiskError::NotFound { .. }) => {}
             removed => removed?,
@@ -74,7 +74,7 @@ impl<F: DiskFile> Preparation<F> {
         number: u32,
         options: &LogOptions,
     ) -> Result<Option<Self>, DiskError> {
-        let name = new_name(number);
+        let name = temporary_segment_name(number);
         let header = new_header(number, options);
         disk.rename(&segment_name(trimmed), &name)?;
         let file = disk.open(&name)?;
@@ -116,7 +116,7 @@ impl<F: DiskFile> Preparation<F> {
         write_headers(&self.file, &self.header)?;
         self.file.sync_data()?;
         let number = self.header.segment;
-        disk.rename(&new_name(number), &segment_name(number))?;
+        disk.rename(&temporary_segment_name(number), &segment_name(number))?;
         disk.sync_folder()
     }
 
@@ -125,7 +125,7 @@ impl<F: DiskFile> Preparation<F> {
     }
 }
 
-pub(super) fn new_name(number: u32) -> String {
+pub(super) fn temporary_segment_name(number: u32) -> String {
     format!("{number:010}{NEW_SUFFIX}")
 }
 

@@ -16,7 +16,8 @@ use synod_types::{
 use synod_vm::{Account, Host, Vm, World};
 
 use super::{
-    AllVerified, ApplyLoad, BenchAccounts, BenchError, ledger_error, median_ms, milliseconds, public,
+    AllVerified, ApplyLoad, BenchAccounts, BenchError, dummy_public_key, ledger_error, median_ms,
+    milliseconds,
 };
 use crate::disk::Disk;
 use crate::execution::contract::{BlockHost, environment, to_vm_transaction};
@@ -139,7 +140,10 @@ fn deploy_and_distribute_token<D: Disk>(
         nonce += 1;
         call
     };
-    let token = synod_vm::create_address(&synod_types::address::address_of(&public(u64::MAX)), load.holders);
+    let token = synod_vm::create_address(
+        &synod_types::address::address_of(&dummy_public_key(u64::MAX)),
+        load.holders,
+    );
     let mut put = |transactions| -> Result<Vec<Receipt>, BenchError> {
         let block = crowd.build(ledger, transactions);
         let executed = ledger.append(&block, &AllVerified(crowd.rules.genesis)).map_err(ledger_error)?;
@@ -266,7 +270,7 @@ impl BenchAccounts {
     }
 
     fn call(&self, from: u64, nonce: u64, to: Option<Address>, data: Bytes, gas: u64) -> VerifiedTransaction {
-        let plain = unsigned(&self.rules, public(from), nonce, Address::ZERO, 0);
+        let plain = unsigned(&self.rules, dummy_public_key(from), nonce, Address::ZERO, 0);
         let transaction = NativeTransaction { to, data, gas_limit: Gas(gas), ..plain };
         self.with_dummy_signature(transaction)
     }

@@ -94,8 +94,8 @@ pub(super) fn apply_amendments<S: StateRead + ?Sized>(
     let mut minted = Vec::new();
     for amendment in amendments {
         match *amendment {
-            Amendment::AllowAccount(account, role) => lists::allow(&account, role, since, changes),
-            Amendment::DenyAccount(account) => lists::deny(&account, changes),
+            Amendment::AllowAccount(account, role) => lists::add_to_allowlist(&account, role, since, changes),
+            Amendment::DenyAccount(account) => lists::remove_from_allowlist(&account, changes),
             Amendment::Mint(to, value) => {
                 let account = changes.account(&to);
                 account.balance = account.balance.checked_add(value).expect(MONEY_FITS);

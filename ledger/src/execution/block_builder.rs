@@ -142,7 +142,7 @@ impl<'a> BlockBuilder<'a> {
         let body = &transaction.body();
         let (bytes, gas) = self.check_inclusion(transaction, changes)?;
         let tip = if self.rules.free { 0 } else { gas::price_of(body, self.base_fee) - self.base_fee };
-        let receipt = if committee::is_change(self.rules, body) {
+        let receipt = if committee::is_committee_change(self.rules, body) {
             let change_result = self.change_committee(body, changes);
             // Only the fee is charged. Any value would be lost, because nobody can spend from the committee's
             // address.

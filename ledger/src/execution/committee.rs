@@ -43,7 +43,7 @@ pub(super) struct ValidatedChange {
 }
 
 /// Returns true if the chain has a committee and the transaction is a committee change.
-pub(super) fn is_change(rules: &Rules, body: &Body<'_>) -> bool {
+pub(super) fn is_committee_change(rules: &Rules, body: &Body<'_>) -> bool {
     rules.committee.is_some() && synod_vm::inclusion::is_change(body)
 }
 
@@ -127,7 +127,7 @@ pub fn unknown_ordering<'a>(
     current: &EpochRecord,
     transactions: impl IntoIterator<Item = Body<'a>>,
 ) -> Option<String> {
-    let mut changes = transactions.into_iter().filter(|body| is_change(rules, body));
+    let mut changes = transactions.into_iter().filter(|body| is_committee_change(rules, body));
     changes.find_map(|body| {
         let signed = SignedChange::from_bytes(body.data).ok()?;
         signed.unknown_ordering(current, rules.genesis).map(ToOwned::to_owned)

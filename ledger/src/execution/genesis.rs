@@ -40,7 +40,7 @@ impl Beginning {
 
 /// Returns the initial state: the allocated balances, the contracts, the allowlists and the initial base fee.
 pub fn genesis_entries(genesis: &Genesis) -> Entries {
-    let genesis = genesis.whole();
+    let genesis = genesis.with_initial_state();
     let funded = genesis.alloc.iter().filter(|(_, balance)| !balance.is_zero());
     let mut accounts: BTreeMap<_, _> =
         funded.map(|(address, balance)| (*address, Account::funded(*balance))).collect();

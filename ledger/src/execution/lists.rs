@@ -118,7 +118,7 @@ pub fn accounts<S: StateRead + ?Sized>(state: &S) -> impl Iterator<Item = (Addre
 }
 
 /// Adds an account to the allowlist, or changes its role.
-pub(super) fn allow<S: StateRead + ?Sized>(
+pub(super) fn add_to_allowlist<S: StateRead + ?Sized>(
     account: &Address,
     role: Role,
     since: Height,
@@ -131,7 +131,10 @@ pub(super) fn allow<S: StateRead + ?Sized>(
 }
 
 /// Removes an account from the allowlist, if it is listed.
-pub(super) fn deny<S: StateRead + ?Sized>(account: &Address, changes: &mut DiffBuilder<'_, S>) {
+pub(super) fn remove_from_allowlist<S: StateRead + ?Sized>(
+    account: &Address,
+    changes: &mut DiffBuilder<'_, S>,
+) {
     let Some(Listing { place, .. }) = read_listing(account, changes) else { return };
     let end = changes.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to::<u64>() - 1;
     let last = Address::from_word(changes.slot(&COMMITTEE_ADDRESS, &place_slot(end)).into());

@@ -133,7 +133,7 @@ pub fn execute<S: StateRead + ?Sized>(
     let rules = &*rules.in_force(state);
     let time = seal::clamp_time(proposal.time);
     let mut changes = DiffBuilder::new(state);
-    changes.fetch(accounts_to_prefetch(&proposal));
+    changes.preload_accounts(accounts_to_prefetch(&proposal));
     let mut block = open_block(rules, parent, time, proposal.fee_recipient, &mut changes);
     let height = block.height();
     let base_fee = block.base_fee();
@@ -162,7 +162,7 @@ pub fn execute<S: StateRead + ?Sized>(
     if let Some(next) = &next {
         fees::apply_fee_amendments(rules, &next.constitution.settings, time, changes.system());
     }
-    rewards::issue(rules, height, proposal.fee_recipient, &mut changes);
+    rewards::issue_mining_reward(rules, height, proposal.fee_recipient, &mut changes);
     let diff = changes.finish();
     // Every node runs the same code, so without this check all would agree on a block in which a bug has
     // created or destroyed coins.

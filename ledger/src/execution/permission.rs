@@ -56,7 +56,7 @@ pub fn check<S: StateRead + ?Sized>(
     let body = transaction.body();
     let is_valid_change = || {
         let Some(current) = committee::record_in_force(rules, state) else { return false };
-        if !committee::is_change(rules, &body) {
+        if !committee::is_committee_change(rules, &body) {
             return false;
         }
         let Ok(signed) = SignedChange::from_bytes(body.data) else { return false };

@@ -31,7 +31,7 @@ pub(super) fn credit_matured<S: StateRead + ?Sized>(
 }
 
 /// Issues the mining reward of the block at `height`, and records it as not yet spendable.
-pub(super) fn issue<S: StateRead + ?Sized>(
+pub(super) fn issue_mining_reward<S: StateRead + ?Sized>(
     rules: &Rules,
     height: Height,
     recipient: Address,

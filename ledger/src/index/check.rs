@@ -83,6 +83,6 @@ pub fn stored_account(
     let versions = Versions::open(Arc::new(SledPages::open(copy)?), genesis, 0)?;
     let Some(version) = versions.newest() else { return Ok(None) };
     let height = version.height();
-    let account = State::over(version)?.view().account(address);
+    let account = State::from_checkpoint(version)?.view().account(address);
     Ok(Some((height, account)))
 }

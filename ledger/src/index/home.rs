@@ -16,7 +16,7 @@ use super::files::{Files, On};
 use crate::disk::{Disk, RealDisk, SimDisk};
 use crate::state::stored::{Version, Versions};
 use crate::store::memory::MemoryPages;
-use crate::store::{FirstFailure, SledPages, StoreError, forget_failure, noted_failure};
+use crate::store::{FirstFailure, SledPages, StoreError, forget_failure, read_recorded_failure};
 
 /// The two thresholds above which the account database file counts as bloated: a multiple of the live data's
 /// size, and a size in bytes.
@@ -58,7 +58,7 @@ impl Home for PathBuf {
     }
 
     fn tables(&self) -> Result<(Arc<dyn Files>, FirstFailure), StoreError> {
-        noted_failure(self).map_or(Ok(()), Err)?;
+        read_recorded_failure(self).map_or(Ok(()), Err)?;
         Ok((Arc::new(On(RealDisk::open(&self.join("past"))?)), FirstFailure::of(self)))
     }
 
@@ -66,7 +66,7 @@ impl Home for PathBuf {
         let [folder, copy, old] = ["accounts", "accounts.copy", "accounts.old"].map(|name| self.join(name));
         let failed = |error: io::Error| StoreError::Failed(error.to_string());
         let open = |folder: &Path| Versions::open(Arc::new(SledPages::open(folder)?), genesis, cache_bytes);
-        noted_failure(&folder).map_or(Ok(()), Err)?;
+        read_recorded_failure(&folder).map_or(Ok(()), Err)?;
         // An earlier startup may have crashed between the two renames below, so finish the swap.
         if old.exists() && copy.exists() && !folder.exists() {
             std::fs::rename(&copy, &folder).map_err(failed)?;
@@ -113,7 +113,7 @@ fn remove(folder: &Path) -> io::Result<()> {
 }
 
 fn copy_version(version: &Version, into: &Versions) -> Result<(), StoreError> {
-    let mut update = into.begin_anew();
+    let mut update = into.begin_update_from_empty();
     let mut items = version.items().peekable();
     while items.peek().is_some() {
         let some =

@@ -126,16 +126,16 @@ impl Batch {
         })
     }
 
-    pub(super) fn hash(&mut self, height: Height, hash: &BlockHash) {
+    pub(super) fn add_block_hash(&mut self, height: Height, hash: &BlockHash) {
         self.add(BLOCK, &[&height_bytes(height.0)], |value| value.extend_from_slice(short_hash(&hash.0)));
         self.add(HASH, &[short_hash(&hash.0), &height_bytes(height.0)], |_| {});
     }
 
     /// Adds a block's entries for the `receipts` tables: its hash, receipts, event lookups and account
     /// history.
-    pub(super) fn receipts(&mut self, block: &Executed) {
+    pub(super) fn add_receipt_entries(&mut self, block: &Executed) {
         let height = height_bytes(block.height().0);
-        self.hash(block.height(), &block.hash);
+        self.add_block_hash(block.height(), &block.hash);
         for (index, receipt) in (0_u32..).zip(&block.receipts) {
             let index = index.to_be_bytes();
             self.add(RECEIPT, &[&height, &index], |value| write_receipt(receipt, value));
@@ -150,10 +150,10 @@ impl Batch {
         for contract in logs.map(|log| &log.address).collect::<BTreeSet<_>>() {
             self.add(EVENTS, &[contract.as_slice(), &height], |_| {});
         }
-        block.movements(&mut |account, movement| self.movement(account, movement));
+        block.for_each_movement(&mut |account, movement| self.add_movement(account, movement));
     }
 
-    pub(super) fn movement(&mut self, account: &Address, movement: &Movement) {
+    pub(super) fn add_movement(&mut self, account: &Address, movement: &Movement) {
         let place = place_bytes(movement.place);
         match key_tag_of(movement.kind) {
             NAMED => self.add(NAMED, &[account.as_slice(), &place[..10]], |_| {}),
@@ -162,14 +162,14 @@ impl Batch {
         }
     }
 
-    pub(super) fn system(&mut self, height: Height, system: System) {
+    pub(super) fn add_system_state(&mut self, height: Height, system: System) {
         self.add(SYSTEM, &[&height_bytes(height.0)], |value| Item::System(system).write_value(value));
     }
 
     /// Adds a block's entries for the `state` tables: the previous values of everything that the block
     /// changed.
-    pub(super) fn state(&mut self, block: &Executed) {
-        self.system(block.height(), block.view.system());
+    pub(super) fn add_state_entries(&mut self, block: &Executed) {
+        self.add_system_state(block.height(), block.view.system());
         let Some(diff) = &block.diff else { return };
         let accounts = diff.accounts.iter().map(|change| Item::account(change.address, &change.before));
         let records = diff.records.iter().map(|change| Item::record(change.key, change.before));

@@ -38,7 +38,7 @@ use self::keys::Batch;
 pub(crate) use self::reconcile::SharedPrefix;
 use self::sorted_tables::{Compaction, Part, STEP, SortedTables};
 use crate::recent::Executed;
-use crate::state::item::changed_by;
+use crate::state::item::merge_diffs;
 use crate::state::stored::{Version, Versions};
 use crate::store::{Alarm, FirstFailure, StoreError};
 
@@ -103,9 +103,9 @@ impl Index {
 
     /// Registers `alarm` to be called when the index first fails, in either its history tables or its account
     /// database (STO-5).
-    pub(crate) fn arm(&self, alarm: &Alarm) {
-        self.first_failure.arm(alarm.clone());
-        self.accounts.pages().first_failure().arm(alarm.clone());
+    pub(crate) fn set_failure_alarm(&self, alarm: &Alarm) {
+        self.first_failure.set_failure_callback(alarm.clone());
+        self.accounts.pages().first_failure().set_failure_callback(alarm.clone());
     }
 
     pub(crate) fn failure(&self) -> Option<&StoreError> {
@@ -123,13 +123,13 @@ impl Index {
     /// # Panics
     /// Panics if the index has no checkpoint, which is possible only before it is reconciled with the block
     /// log.
-    pub(crate) fn version(&self) -> Arc<Version> {
+    pub(crate) fn checkpoint_state(&self) -> Arc<Version> {
         self.accounts.newest().expect("a ledger writes its first state when it opens")
     }
 
     /// Returns the lower bound of the indexed history. Receipts are available only for blocks above this
     /// height.
-    pub(crate) fn base(&self) -> Height {
+    pub(crate) fn receipts_base(&self) -> Height {
         Height(self.receipts.span().map_or(0, |(first, _)| first))
     }
 
@@ -140,11 +140,11 @@ impl Index {
 
     /// Returns the lowest height whose historical state is retained.
     pub(crate) fn state_base(&self) -> Height {
-        Height(self.state.span().map_or(0, |(first, _)| first)).max(self.base())
+        Height(self.state.span().map_or(0, |(first, _)| first)).max(self.receipts_base())
     }
 
     /// Sets the heights below which [`Index::compact`] prunes receipts and historical state.
-    pub(crate) fn forget_below(&self, receipts: Height, state: Height) {
+    pub(crate) fn set_prune_heights(&self, receipts: Height, state: Height) {
         self.floors[0].store(receipts.0, Ordering::Relaxed);
         self.floors[1].store(state.max(receipts).0, Ordering::Relaxed);
     }
@@ -156,11 +156,14 @@ impl Index {
         let changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         // Write the tables first. Rolling the accounts back needs the tables, so the accounts must never be
         // ahead of them.
-        let receipts = self.first_failure.run(|| add(&self.receipts, blocks, Batch::receipts))?;
-        let state = self.first_failure.run(|| add(&self.state, blocks, Batch::state))?;
+        let receipts = self
+            .first_failure
+            .run(|| add_table_for_blocks(&self.receipts, blocks, Batch::add_receipt_entries))?;
+        let state =
+            self.first_failure.run(|| add_table_for_blocks(&self.state, blocks, Batch::add_state_entries))?;
         let diffs = blocks.iter().filter_map(|block| block.diff.as_deref());
-        let mut update = self.accounts.update();
-        update.apply(&changed_by(diffs.clone().rev()))?;
+        let mut update = self.accounts.begin_update();
+        update.apply(&merge_diffs(diffs.clone().rev()))?;
         diffs.flat_map(|diff| &diff.code).try_for_each(|(hash, code)| update.add_code(hash, code))?;
         update.publish(last.header, last.commitment.clone())?;
         drop(changing);
@@ -182,14 +185,14 @@ impl Index {
     /// larger ones. Returns true if more work remains.
     pub(crate) fn compact(&self) -> Result<bool, StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        let checkpoint = self.version().height().0;
+        let checkpoint = self.checkpoint_state().height().0;
         let mut has_more = false;
         let backoff = self.backoff.load(Ordering::Relaxed);
         let mut wanted = 0;
         for (set, floor) in [&self.receipts, &self.state].into_iter().zip(&self.floors) {
             let step = self.first_failure.run(|| {
                 set.cut_below(floor.load(Ordering::Relaxed).min(checkpoint.saturating_sub(1)))?;
-                set.merge_step(&|| if backoff > 0 { 0 } else { self.room() })
+                set.merge_step(&|| if backoff > 0 { 0 } else { self.available_disk_bytes() })
             })?;
             match step {
                 Compaction::Idle => {}
@@ -200,42 +203,42 @@ impl Index {
         let backoff = if wanted > 0 { backoff.checked_sub(1).unwrap_or(BACKOFF_STEPS) } else { 0 };
         self.backoff.store(backoff, Ordering::Relaxed);
         self.wanted_room.store(wanted, Ordering::Relaxed);
-        self.accounts.sweep()?;
+        self.accounts.free_superseded_checkpoints()?;
         Ok(has_more)
     }
 
     /// Returns the disk space that background work may use, in bytes.
-    pub(crate) fn room(&self) -> u64 {
+    pub(crate) fn available_disk_bytes(&self) -> u64 {
         let disk = self.folder.as_ref().and_then(|folder| rustix::fs::statvfs(folder).ok());
         disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(RESERVE))
     }
 
     /// Returns the free disk space, in bytes, that the next merge of index tables needs. Returns `None`
     /// unless a merge has been postponed for lack of space.
-    pub(crate) fn wanted_room(&self) -> Option<u64> {
+    pub(crate) fn postponed_merge_bytes(&self) -> Option<u64> {
         Some(self.wanted_room.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
     }
 
     /// Marks the index as failed after a panic in the checkpoint writer.
-    fn fail(&self) -> StoreError {
+    fn mark_failed(&self) -> StoreError {
         self.first_failure.fail(StoreError::Failed("writing a checkpoint panicked".to_owned()))
     }
 
-    pub(crate) fn set(&self) -> [&SortedTables; 2] {
+    pub(crate) fn table_sets(&self) -> [&SortedTables; 2] {
         [&self.receipts, &self.state]
     }
 
     /// Iterates over all index tables, each with a number for its kind: 0 for receipts, and 1 for historical
     /// state.
     pub(crate) fn tables(&self) -> impl Iterator<Item = (usize, Part)> {
-        let each = self.set().into_iter().enumerate();
+        let each = self.table_sets().into_iter().enumerate();
         each.flat_map(|(kind, set)| set.parts().to_vec().into_iter().map(move |part| (kind, part)))
     }
 
-    pub(crate) fn extend_down(&self, floor: Floor) -> Result<(), StoreError> {
+    pub(crate) fn add_placeholders_down_to(&self, floor: Floor) -> Result<(), StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        self.receipts.extend_down(floor.blocks.0)?;
-        self.state.extend_down(floor.state.0)
+        self.receipts.add_placeholder_down_to(floor.blocks.0)?;
+        self.state.add_placeholder_down_to(floor.state.0)
     }
 
     /// Deletes the files of the index tables that are marked as damaged. Returns true if there were any.
@@ -246,7 +249,7 @@ impl Index {
 
 /// Writes a new table for those `blocks` that `set` does not cover yet. Returns the number of entries
 /// written.
-fn add(
+fn add_table_for_blocks(
     set: &SortedTables,
     blocks: &[Arc<Executed>],
     entries: fn(&mut Batch, &Executed),

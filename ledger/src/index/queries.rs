@@ -113,7 +113,7 @@ impl Index {
     }
 
     /// Returns the height of the last block at or below `to` that has a transaction.
-    pub(crate) fn last_active_block(&self, to: Height) -> Result<Option<Height>, StoreError> {
+    pub(crate) fn last_block_with_transactions(&self, to: Height) -> Result<Option<Height>, StoreError> {
         let parts = self.receipts.parts();
         for part in tables_overlapping(&parts, Height(0), to).rev() {
             if let Some(height) = last_with_receipts(part, to.0.min(part.last))? {
@@ -132,7 +132,7 @@ impl Index {
 
     /// Returns the heights at which the block with this hash may be. The index stores only eight bytes of
     /// each hash, so the caller must check the candidates. Unreadable index tables are skipped.
-    pub(crate) fn heights_of(&self, hash: &BlockHash) -> Vec<Height> {
+    pub(crate) fn candidate_heights_of(&self, hash: &BlockHash) -> Vec<Height> {
         let parts = self.receipts.parts();
         let prefix = key(HASH, &[short_hash(&hash.0)]);
         let within = |part| {
@@ -216,7 +216,11 @@ impl Index {
 
     /// Returns a reader for the values that state entries had at `height`, before later blocks overwrote
     /// them. Returns `None` unless the index covers all blocks from `height` to `through`.
-    pub(crate) fn earlier(&self, height: Height, through: Height) -> Result<Option<Earlier>, StoreError> {
+    pub(crate) fn historical_state_reader(
+        &self,
+        height: Height,
+        through: Height,
+    ) -> Result<Option<Earlier>, StoreError> {
         let parts = self.state.parts();
         if parts.last().is_none_or(|last| last.last < through.0) {
             return Ok(None);

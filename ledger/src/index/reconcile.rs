@@ -9,7 +9,7 @@ use super::Index;
 use super::keys::Batch;
 use crate::account_history::Movement;
 use crate::state::HistoricalValues;
-use crate::state::item::{Item, sorted};
+use crate::state::item::{Item, sort_by_tree_key};
 use crate::state::stored::Update;
 use crate::state::{Entries, System};
 use crate::store::StoreError;
@@ -28,7 +28,7 @@ pub(crate) enum SharedPrefix {
 impl Index {
     /// Finds, by binary search, the last indexed block that is also on a given chain. `hash_at` returns that
     /// chain's hashes for the heights `from..=to`.
-    pub(crate) fn shared_prefix<E: From<StoreError>>(
+    pub(crate) fn last_common_block<E: From<StoreError>>(
         &self,
         from: Height,
         to: Height,
@@ -69,12 +69,15 @@ impl Index {
     /// Rolls the account database back to the state after `block`, using the overwritten values that the
     /// index retains. Returns false if those values do not reach back to `block`.
     pub(crate) fn roll_back(&self, block: &Block) -> Result<bool, StoreError> {
-        let Some(earlier) = self.earlier(block.height(), self.version().height())? else { return Ok(false) };
+        let Some(earlier) = self.historical_state_reader(block.height(), self.checkpoint_state().height())?
+        else {
+            return Ok(false);
+        };
         let mut first = HashMap::from([Item::system(earlier.system())]);
         // Changes arrive oldest first, so the first value seen for an entry is its value at `block`.
         earlier.each(&mut |(name, item)| _ = first.entry(name).or_insert(item))?;
-        let mut update = self.accounts.update();
-        update.apply(&sorted(first))?;
+        let mut update = self.accounts.begin_update();
+        update.apply(&sort_by_tree_key(first))?;
         earlier.all_code()?.iter().try_for_each(|(hash, code)| update.add_code(hash, code))?;
         update.publish(block.header, block.commitment.clone()).map(|()| true)
     }
@@ -83,7 +86,7 @@ impl Index {
     /// `None`. Also turns pruning off until `forget_below` is called again.
     pub(crate) fn cut_above(&self, height: Option<Height>) -> Result<(), StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        self.forget_below(Height(0), Height(0));
+        self.set_prune_heights(Height(0), Height(0));
         let height = height.map(|height| height.0);
         let state_base = self.state.span().map(|(first, _)| first);
         self.first_failure.run(|| {
@@ -94,23 +97,23 @@ impl Index {
 
     /// Begins an update that replaces the whole on-disk state, starting from an empty state. The caller must
     /// add the entries in key order.
-    pub(crate) fn begin_anew(&self) -> Update<'_> {
-        self.accounts.begin_anew()
+    pub(crate) fn begin_state_replacement(&self) -> Update<'_> {
+        self.accounts.begin_update_from_empty()
     }
 
     /// Writes the genesis `entries` into a new stored state.
-    pub(crate) fn fill(update: &mut Update<'_>, entries: Entries) -> Result<(), StoreError> {
+    pub(crate) fn write_genesis_entries(update: &mut Update<'_>, entries: Entries) -> Result<(), StoreError> {
         let accounts =
             entries.accounts.into_iter().map(|(address, account)| Item::account(address, &account));
         let records = entries.records.into_iter().map(|(key, record)| Item::record(key, Some(record)));
-        let changes = sorted(accounts.chain(records).chain([Item::system(entries.system)]));
+        let changes = sort_by_tree_key(accounts.chain(records).chain([Item::system(entries.system)]));
         changes.chunks(64 * 1024).try_for_each(|some| update.apply(some))?;
         entries.code.iter().try_for_each(|(hash, code)| update.add_code(hash, code))
     }
 
     /// Commits `update`, which holds the complete state after `block`, as the index's checkpoint. If the
     /// index has no receipt history or no state history yet, that history starts at `block`.
-    pub(crate) fn begin_at(
+    pub(crate) fn commit_full_state_at(
         &self,
         update: Update<'_>,
         block: &Block,
@@ -120,17 +123,17 @@ impl Index {
         let height = block.height();
         if self.state.span().is_none() {
             let mut batch = Batch::default();
-            batch.system(height, system);
+            batch.add_system_state(height, system);
             self.first_failure.run(|| self.state.add(height.0, height.0, batch.sorted()))?;
         }
         if self.receipts.span().is_none() {
             let mut batch = Batch::default();
-            batch.hash(height, &block.hash());
-            let whole = (height.0 == 0).then(|| genesis.whole());
+            batch.add_block_hash(height, &block.hash());
+            let whole = (height.0 == 0).then(|| genesis.with_initial_state());
             for (account, balance) in
                 whole.iter().flat_map(|whole| &whole.alloc).filter(|(_, balance)| !balance.is_zero())
             {
-                batch.movement(account, &Movement::genesis(*account, *balance));
+                batch.add_movement(account, &Movement::genesis(*account, *balance));
             }
             self.first_failure.run(|| self.receipts.add(height.0, height.0, batch.sorted()))?;
         }

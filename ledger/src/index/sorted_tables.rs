@@ -53,7 +53,7 @@ impl Part {
     }
 
     /// Marks the table as damaged, and returns the error to report to the reader.
-    pub(crate) fn fail(&self) -> StoreError {
+    pub(crate) fn mark_damaged(&self) -> StoreError {
         self.is_damaged.store(true, Ordering::Relaxed);
         StoreError::Table { first: self.first, last: self.last }
     }
@@ -86,7 +86,8 @@ impl Part {
     /// Returns a cursor over the table's entries, from `key` until the first key that does not start with
     /// `prefix`. The cursor skips the entries of blocks that have been pruned or rewound.
     pub(super) fn seek_within(&self, key: &[u8], prefix: &[u8]) -> Result<Entries, StoreError> {
-        let cursor = self.table.as_ref().and_then(|table| table.seek(key).ok()).ok_or_else(|| self.fail())?;
+        let cursor =
+            self.table.as_ref().and_then(|table| table.seek(key).ok()).ok_or_else(|| self.mark_damaged())?;
         let mut entries = Entries { cursor, part: self.clone(), prefix: prefix.to_vec() };
         entries.skip_out_of_range()?;
         Ok(entries)
@@ -107,16 +108,18 @@ impl Entries {
     }
 
     pub(super) fn advance(&mut self) -> Result<(), StoreError> {
-        self.cursor.advance().map_err(|_| self.part.fail())?;
+        self.cursor.advance().map_err(|_| self.part.mark_damaged())?;
         self.skip_out_of_range()
     }
 
     fn skip_out_of_range(&mut self) -> Result<(), StoreError> {
         while let Some((key, _)) = self.entry() {
-            if (self.part.first..=self.part.last).contains(&height_of(key).ok_or_else(|| self.part.fail())?) {
+            if (self.part.first..=self.part.last)
+                .contains(&height_of(key).ok_or_else(|| self.part.mark_damaged())?)
+            {
                 break;
             }
-            self.cursor.advance().map_err(|_| self.part.fail())?;
+            self.cursor.advance().map_err(|_| self.part.mark_damaged())?;
         }
         Ok(())
     }
@@ -195,7 +198,7 @@ impl SortedTables {
     /// deleted file, which would still be readable through the open handle.
     pub(crate) fn check_file(&self, part: &Part) {
         if self.find_current(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err()) {
-            part.fail();
+            part.mark_damaged();
         }
     }
 
@@ -208,7 +211,7 @@ impl SortedTables {
     /// Ensures that the index tables cover the blocks from `height` onwards. If the oldest table starts
     /// later, adds a placeholder for the gap. The placeholder counts as a lost table, and is therefore
     /// rebuilt.
-    pub(super) fn extend_down(&self, height: u64) -> Result<(), StoreError> {
+    pub(super) fn add_placeholder_down_to(&self, height: u64) -> Result<(), StoreError> {
         let Some(lowest) = self.parts().first().filter(|lowest| lowest.first > height).cloned() else {
             return Ok(());
         };
@@ -237,7 +240,7 @@ impl SortedTables {
     ) -> Result<Option<TableWriter>, StoreError> {
         let parts = source.parts();
         let narrowed = parts.iter().map(|part| Part { first: part.first.max(damaged.first), ..part.clone() });
-        let mut merge = self.begin_merge(narrowed.collect(), &self.rebuilt_draft())?;
+        let mut merge = self.begin_merge(narrowed.collect(), &self.rebuilt_draft_name())?;
         while merge.step()? {
             if !keep_running() {
                 return Ok(None);
@@ -251,16 +254,17 @@ impl SortedTables {
     pub(crate) fn install(&self, damaged: &Part, draft: TableWriter) -> Result<(), StoreError> {
         let Some(old) = self.find_current(damaged) else { return Ok(()) };
         self.cancel_merges()?;
-        let new = self.complete(draft, &self.rebuilt_draft(), (old.first, old.last, old.level))?;
+        let new =
+            self.finish_table_file(draft, &self.rebuilt_draft_name(), (old.first, old.last, old.level))?;
         self.replace(&[old], Some(new));
         Ok(())
     }
 
     pub(crate) fn remove_draft(&self) -> Result<(), StoreError> {
-        self.remove(&self.rebuilt_draft())
+        self.remove(&self.rebuilt_draft_name())
     }
 
-    fn rebuilt_draft(&self) -> String {
+    fn rebuilt_draft_name(&self) -> String {
         format!("{}.rebuilt", self.name)
     }
 
@@ -273,7 +277,7 @@ impl SortedTables {
 
     pub(crate) fn cancel_merges(&self) -> Result<(), StoreError> {
         let merges = std::mem::take(&mut *self.merges());
-        merges.into_iter().try_for_each(|merge| self.remove(&self.draft_of(&merge.parts)))
+        merges.into_iter().try_for_each(|merge| self.remove(&self.merge_draft_name(&merge.parts)))
     }
 
     pub(super) fn parts(&self) -> Parts {
@@ -298,7 +302,7 @@ impl SortedTables {
         for (key, value) in entries {
             output.add(key, value)?;
         }
-        let part = self.complete(output, &draft, (first, last, 0))?;
+        let part = self.finish_table_file(output, &draft, (first, last, 0))?;
         self.change(|parts| parts.push(part));
         Ok(())
     }
@@ -335,7 +339,7 @@ impl SortedTables {
         let narrowed = range.map(|(first, last)| Part { first, last, ..part.clone() });
         match &narrowed {
             Some(narrowed) => match self.files.rename(&self.name_of(part), &self.name_of(narrowed)) {
-                Err(DiskError::NotFound { .. }) => drop(part.fail()),
+                Err(DiskError::NotFound { .. }) => drop(part.mark_damaged()),
                 renamed => renamed?,
             },
             None => self.remove(&self.name_of(part))?,
@@ -350,7 +354,7 @@ impl SortedTables {
     pub(super) fn merge_step(&self, room: &dyn Fn() -> u64) -> Result<Compaction, StoreError> {
         let mut merges = self.merges();
         let Some(parts) = self.next_tables_to_merge(&merges) else { return Ok(Compaction::Idle) };
-        let draft = self.draft_of(&parts);
+        let draft = self.merge_draft_name(&parts);
         let begun = merges.iter().position(|merge| merge.parts[0].first == parts[0].first);
         let bytes = parts.iter().map(Part::bytes).sum();
         if begun.is_none() && bytes > room() {
@@ -358,7 +362,7 @@ impl SortedTables {
         }
         let merge = begun.map_or_else(|| self.begin_merge(parts, &draft), |at| Ok(merges.remove(at)));
         let stepped = merge.and_then(|mut merge| {
-            if merge.step()? { Ok(Some(merge)) } else { self.finish(merge, &draft).map(|()| None) }
+            if merge.step()? { Ok(Some(merge)) } else { self.finish_merge(merge, &draft).map(|()| None) }
         });
         match stepped {
             Ok(merge) => merges.extend(merge),
@@ -391,9 +395,10 @@ impl SortedTables {
         Ok(Merge { parts, inputs, output: TableWriter::new(self.files.create(draft)?) })
     }
 
-    fn finish(&self, Merge { parts, output, .. }: Merge, draft: &str) -> Result<(), StoreError> {
+    fn finish_merge(&self, Merge { parts, output, .. }: Merge, draft: &str) -> Result<(), StoreError> {
         let level = parts[0].level + u8::from(parts.len() > 1);
-        let merged = self.complete(output, draft, (parts[0].first, parts[parts.len() - 1].last, level))?;
+        let merged =
+            self.finish_table_file(output, draft, (parts[0].first, parts[parts.len() - 1].last, level))?;
         self.replace(&parts, Some(merged));
         if parts.len() > 1 {
             parts.iter().try_for_each(|part| self.remove(&self.name_of(part)))?;
@@ -402,7 +407,12 @@ impl SortedTables {
         Ok(())
     }
 
-    fn complete(&self, output: TableWriter, draft: &str, range: (u64, u64, u8)) -> Result<Part, StoreError> {
+    fn finish_table_file(
+        &self,
+        output: TableWriter,
+        draft: &str,
+        range: (u64, u64, u8),
+    ) -> Result<Part, StoreError> {
         let table = Table::open(output.finish(range.0, &self.genesis)?, &self.genesis)?;
         let part = Part::new(Some(table), range);
         self.files.rename(draft, &self.name_of(&part))?;
@@ -429,7 +439,7 @@ impl SortedTables {
         format!("{}.{}-{}.{}", self.name, part.first, part.last, part.level)
     }
 
-    fn draft_of(&self, parts: &[Part]) -> String {
+    fn merge_draft_name(&self, parts: &[Part]) -> String {
         format!("{}.new{}", self.name, parts[0].level)
     }
 }

@@ -54,10 +54,10 @@ impl TableWriter {
         // Give a large value its own page. A receipt may be megabytes long, and reading the preceding entries
         // should not load it.
         if value.len() >= PAGE_BYTES && !self.levels[0].0.is_empty() {
-            self.close(0);
+            self.close_page(0);
         }
         self.add_at(0, key, value);
-        if self.buffer.len() < BUFFER_BYTES { Ok(()) } else { self.write() }
+        if self.buffer.len() < BUFFER_BYTES { Ok(()) } else { self.flush_buffer() }
     }
 
     /// Writes the remaining pages and the footer, and syncs the file. `first` is the lowest block height that
@@ -66,14 +66,16 @@ impl TableWriter {
         let mut level = 0;
         while level + 1 < self.levels.len() {
             if !self.levels[level].0.is_empty() {
-                self.close(level);
+                self.close_page(level);
             }
             level += 1;
         }
         let top = std::mem::take(&mut self.levels[level].0);
-        let top = self.emit(&top);
-        self.emit(&[&[FORMAT, level as u8][..], &top, &first.to_be_bytes(), genesis.as_slice()].concat());
-        self.write()?;
+        let top = self.buffer_page(&top);
+        self.buffer_page(
+            &[&[FORMAT, level as u8][..], &top, &first.to_be_bytes(), genesis.as_slice()].concat(),
+        );
+        self.flush_buffer()?;
         self.file.sync_data()?;
         Ok(self.file)
     }
@@ -96,26 +98,26 @@ impl TableWriter {
         last.truncate(shared);
         last.extend_from_slice(&key[shared..]);
         if page.len() >= PAGE_BYTES {
-            self.close(level);
+            self.close_page(level);
         }
     }
 
-    fn close(&mut self, level: usize) {
+    fn close_page(&mut self, level: usize) {
         let (mut page, last) = std::mem::take(&mut self.levels[level]);
-        let place = self.emit(&page);
+        let place = self.buffer_page(&page);
         page.clear();
         self.levels[level].0 = page;
         self.add_at(level + 1, &last, &place);
     }
 
-    fn emit(&mut self, page: &[u8]) -> Vec<u8> {
+    fn buffer_page(&mut self, page: &[u8]) -> Vec<u8> {
         let offset = self.written + self.buffer.len() as u64;
         self.buffer.extend_from_slice(page);
         self.buffer.extend(checksum(offset, page));
         [&offset.to_be_bytes()[..], &(page.len() as u32 + 4).to_be_bytes()].concat()
     }
 
-    fn write(&mut self) -> Result<(), StoreError> {
+    fn flush_buffer(&mut self) -> Result<(), StoreError> {
         self.file.write_at(self.written, &self.buffer)?;
         let before = self.written;
         self.written += self.buffer.len() as u64;
@@ -252,10 +254,10 @@ impl LoadedPage {
         if self.value.end == self.bytes.len() {
             return Ok(false);
         }
-        self.read().map(|()| true).ok_or(MALFORMED)
+        self.decode_next_entry().map(|()| true).ok_or(MALFORMED)
     }
 
-    fn read(&mut self) -> Option<()> {
+    fn decode_next_entry(&mut self) -> Option<()> {
         let mut input = Input(&self.bytes[self.value.end..]);
         let [shared, rest] = input.array()?;
         let mut length = 0;

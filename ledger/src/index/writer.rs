@@ -64,7 +64,7 @@ impl Writer {
         // The excess counts towards the next checkpoint, so that no more than two are ever unwritten.
         let excess = self.weight.saturating_sub(self.every.weight);
         let job = std::mem::take(&mut self.waiting);
-        self.hand_over(job);
+        self.start_checkpoint(job);
         self.weight = excess;
     }
 
@@ -96,10 +96,10 @@ impl Writer {
             }
             return;
         }
-        self.hand_over(job);
+        self.start_checkpoint(job);
     }
 
-    fn hand_over(&mut self, job: Job) {
+    fn start_checkpoint(&mut self, job: Job) {
         self.weight = 0;
         match &self.thread {
             _ if job.is_empty() || self.index.failure().is_some() => {}
@@ -114,7 +114,7 @@ impl Writer {
         self.index.begin_closing();
         // The window only saves a replay. It must not take the space that the node needs to start again.
         let needed_bytes = (self.weight + weight) as u64 * DISK_BYTES_PER_WEIGHT;
-        if needed_bytes <= self.index.room() {
+        if needed_bytes <= self.index.available_disk_bytes() {
             self.waiting.extend(window);
         }
         drop(self);
@@ -145,7 +145,7 @@ fn run(index: &Index, jobs: &Receiver<Job>) {
     };
     // Errors have already triggered the failure callback (STO-5). Make a panic trigger it too.
     if catch_unwind(AssertUnwindSafe(work)).is_err() {
-        index.fail();
+        index.mark_failed();
     }
 }
 
@@ -154,7 +154,7 @@ impl Drop for Writer {
     fn drop(&mut self) {
         let rest = std::mem::take(&mut self.waiting);
         if !std::thread::panicking() {
-            self.hand_over(rest);
+            self.start_checkpoint(rest);
         }
         if let Some((jobs, thread)) = self.thread.take() {
             drop(jobs);

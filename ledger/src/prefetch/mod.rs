@@ -56,7 +56,7 @@ impl Prefetcher {
         if !self.0.is_open() {
             return;
         }
-        let names = names_in(transactions);
+        let names = referenced_state_entries(transactions);
         if names.len() >= WORTH_A_WORKER {
             self.0.push_hint(Work::Names(names));
         }
@@ -80,7 +80,7 @@ impl Prefetcher {
 
 /// Lists the state entries that transactions name, up to [`NAME_LIMIT`]. Each transaction is given with its
 /// sender.
-fn names_in(transactions: &mut dyn Iterator<Item = (Address, Body<'_>)>) -> Vec<Name> {
+fn referenced_state_entries(transactions: &mut dyn Iterator<Item = (Address, Body<'_>)>) -> Vec<Name> {
     let mut names = Vec::with_capacity(2 * transactions.size_hint().0.min(NAME_LIMIT / 2));
     for (sender, body) in transactions {
         names.push(Name::Account(sender));

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use synod_types::B256;
 
 use crate::state::StateCache;
-use crate::state::stored::or_stop;
+use crate::state::stored::unwrap_or_unwind;
 use crate::tree::SharedTree;
 
 /// The number of buckets that one step reads. A block that needs the worker waits for at most one step, which
@@ -59,7 +59,7 @@ impl Preload {
         if usize::from(self.next_key[0]) >= stored.shares().fitting_pages {
             return None;
         }
-        let (items, next_key) = or_stop(stored.items_from(self.next_key, BUCKETS_PER_STEP));
+        let (items, next_key) = unwrap_or_unwind(stored.items_from(self.next_key, BUCKETS_PER_STEP));
         if self.scope == PreloadScope::All {
             tree.preload(&items);
             self.cache.preload(items, evictions);

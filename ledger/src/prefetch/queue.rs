@@ -106,7 +106,7 @@ impl Queue {
     }
 
     /// Has the workers do `parts` before any hint, and waits until they have finished. The queue must be open.
-    pub(super) fn run_now(&self, parts: Vec<Work>) {
+    pub(super) fn run_first_and_wait(&self, parts: Vec<Work>) {
         let (waiter, finished) = sync_channel(0);
         self.push_parts(parts, Some(&waiter));
         drop(waiter);

@@ -159,11 +159,11 @@ impl Pair {
         assert!(prefetcher.is_preloading());
         self.perform_preload(&prefetcher, usize::MAX);
         assert!(!prefetcher.is_preloading());
-        self.missing(&(0..ACCOUNTS).map(|number| Name::Account(address(number))).collect::<Vec<_>>())
+        self.count_uncached(&(0..ACCOUNTS).map(|number| Name::Account(address(number))).collect::<Vec<_>>())
     }
 
     /// Returns how many of `names` lack their value in memory, and how many lack their path.
-    fn missing(&self, names: &[Name]) -> (usize, usize) {
+    fn count_uncached(&self, names: &[Name]) -> (usize, usize) {
         let mut uncached = names.to_vec();
         self.ledger.state.cache().retain_missing(&mut uncached);
         (uncached.len(), self.ledger.tree.lock().trie.gaps(&keys_of(names)).len())
@@ -309,7 +309,7 @@ fn a_hint_loads_the_sender_the_recipient_and_the_access_list() {
         let mut names =
             [payment.sender(), payment.body().to.unwrap(), address(7)].map(Name::Account).to_vec();
         names.push(Name::Record(RecordKey::Slot(address(7), slots[5])));
-        assert_eq!(pair.missing(&names), (4, 4));
+        assert_eq!(pair.count_uncached(&names), (4, 4));
         let prefetcher = without_workers();
         if is_block {
             let mut block = pair.oracle.beginning.block().clone();
@@ -320,7 +320,7 @@ fn a_hint_loads_the_sender_the_recipient_and_the_access_list() {
             prefetcher.hint([&payment]);
         }
         pair.perform_hints(&prefetcher);
-        assert_eq!(pair.missing(&names), (0, 0));
+        assert_eq!(pair.count_uncached(&names), (0, 0));
     }
 }
 
@@ -369,7 +369,7 @@ fn hints_that_are_never_executed_do_not_load_the_whole_state() {
     prefetcher.hint(&pair.payments(5 * ACCOUNTS));
     pair.perform_hints(&prefetcher);
     let names: Vec<_> = (0..ACCOUNTS).map(|number| Name::Account(address(number))).collect();
-    let (values, paths) = pair.missing(&names);
+    let (values, paths) = pair.count_uncached(&names);
     assert!(values > 200 && paths > 150, "{values} values and {paths} paths are not loaded");
 }
 

@@ -9,12 +9,12 @@ use synod_types::transaction::Body;
 use synod_types::{Address, B256, Block};
 
 use super::queue::{Queue, Work};
-use super::{Prefetcher, PreloadScope, WORTH_A_WORKER, names_in};
+use super::{Prefetcher, PreloadScope, WORTH_A_WORKER, referenced_state_entries};
 use crate::options::Options;
 use crate::state::StateCache;
 use crate::state::item::{Name, keys_of};
 use crate::tree::{PATHS_PER_BATCH, SharedTree};
-use crate::trie::key_order;
+use crate::trie::trie_sort_key;
 
 /// The ledger's prefetch threads. Dropping this value stops them, and waits until they have exited.
 #[derive(Default)]
@@ -62,10 +62,10 @@ impl Workers {
         if !self.queue.is_open() {
             return;
         }
-        let mut names = names_in(&mut transactions);
+        let mut names = referenced_state_entries(&mut transactions);
         cache.retain_missing(&mut names);
         if names.len() >= WORTH_A_WORKER {
-            self.queue.run_now(vec![Work::Names(names)]);
+            self.queue.run_first_and_wait(vec![Work::Names(names)]);
         }
     }
 
@@ -73,7 +73,7 @@ impl Workers {
     pub(crate) fn load_paths(&self, keys: &[B256], tree: &SharedTree) {
         if self.queue.is_open() && keys.len() > PATHS_PER_BATCH {
             let parts = keys.chunks(PATHS_PER_BATCH).map(|batch| Work::Paths(batch.to_vec()));
-            self.queue.run_now(parts.collect());
+            self.queue.run_first_and_wait(parts.collect());
         }
         // If a worker could not read a path, the same failure now stops this thread.
         tree.load_paths(keys);
@@ -104,8 +104,8 @@ pub(super) fn perform(work: Work, tree: &SharedTree) -> Vec<Work> {
     match work {
         Work::Block(bytes) => {
             let Ok(block) = Block::from_bytes(&bytes) else { return Vec::new() };
-            divide(
-                names_in(
+            batch_by_tree_key(
+                referenced_state_entries(
                     &mut block
                         .transactions
                         .iter()
@@ -114,7 +114,7 @@ pub(super) fn perform(work: Work, tree: &SharedTree) -> Vec<Work> {
                 tree,
             )
         }
-        Work::Names(names) => divide(names, tree),
+        Work::Names(names) => batch_by_tree_key(names, tree),
         Work::Entries(entries) => {
             load(&entries, tree);
             Vec::new()
@@ -128,7 +128,7 @@ pub(super) fn perform(work: Work, tree: &SharedTree) -> Vec<Work> {
 }
 
 /// Divides state entries into batches by tree key, so that two workers rarely need the same page.
-fn divide(mut names: Vec<Name>, tree: &SharedTree) -> Vec<Work> {
+fn batch_by_tree_key(mut names: Vec<Name>, tree: &SharedTree) -> Vec<Work> {
     let locked = tree.lock();
     let cache = locked.cache.clone();
     let has_all_paths = !locked.trie.is_partial();
@@ -139,7 +139,7 @@ fn divide(mut names: Vec<Name>, tree: &SharedTree) -> Vec<Work> {
     let distinct: HashSet<&Name> = names.iter().collect();
     let distinct: Vec<Name> = distinct.into_iter().copied().collect();
     let mut entries: Vec<_> = keys_of(&distinct).into_iter().zip(distinct).collect();
-    entries.sort_unstable_by_key(|(key, _)| key_order(key));
+    entries.sort_unstable_by_key(|(key, _)| trie_sort_key(key));
     entries.chunks(PATHS_PER_BATCH).map(|batch| Work::Entries(batch.to_vec())).collect()
 }
 

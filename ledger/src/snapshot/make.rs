@@ -59,13 +59,20 @@ pub fn make<D: Disk>(
     headers: Vec<Header>,
     proof: &[u8],
 ) -> Result<Manifest, MakeError> {
-    make_frozen(snapshots, genesis, (&block.commitment, &block.view.freeze()), headers, proof, &|| true)
+    make_from_frozen_state(
+        snapshots,
+        genesis,
+        (&block.commitment, &block.view.freeze()),
+        headers,
+        proof,
+        &|| true,
+    )
 }
 
 /// Writes a snapshot like [`make`], but from a state that the caller has already captured with
 /// `View::freeze`. Fails with [`MakeError::Stopped`] if `keep_running` returns false.
 #[doc(hidden)]
-pub fn make_frozen<D: Disk>(
+pub fn make_from_frozen_state<D: Disk>(
     snapshots: &Snapshots<D>,
     genesis: &Genesis,
     (commitment, state): (&Commitment, &Frozen),

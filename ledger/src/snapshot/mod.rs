@@ -42,7 +42,7 @@ pub use chunk::CHUNK_LIMIT;
 pub use folder::{Draft, SnapshotError, Snapshots};
 pub(crate) use intake::referenced_code_hash as named_code;
 pub use intake::{ChunkError, Intake};
-pub use make::{MakeError, make, make_frozen};
+pub use make::{MakeError, make, make_from_frozen_state};
 pub use manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
 pub use start::{Base, Bases, BeginError, begin_above};
 

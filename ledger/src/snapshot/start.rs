@@ -91,7 +91,10 @@ impl Base {
     /// Writes the snapshot's state into the account database, chunk by chunk. Returns the snapshot's base fee
     /// and supply totals. The outer error is a database failure, and the inner error is a problem with the
     /// snapshot.
-    pub(crate) fn fill(&self, update: &mut Update<'_>) -> Result<Result<System, SnapshotError>, StoreError> {
+    pub(crate) fn write_state_into(
+        &self,
+        update: &mut Update<'_>,
+    ) -> Result<Result<System, SnapshotError>, StoreError> {
         let mut written = Ok(());
         let read = self.folder.read_all(self.manifest.height(), &mut |brought| {
             written = written.clone().and_then(|()| match brought {

@@ -122,11 +122,11 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
 
     /// Loads the given accounts from the parent state in one batch, which is faster because their CPU cache
     /// misses overlap. Must be called before any account is changed.
-    pub(crate) fn fetch(&mut self, mut addresses: Vec<Address>) {
+    pub(crate) fn preload_accounts(&mut self, mut addresses: Vec<Address>) {
         assert!(self.accounts.is_empty(), "nothing is changed yet");
         self.account_indexes.reserve(addresses.len());
         addresses.retain(|address| self.account_indexes.insert(*address, 0).is_none());
-        addresses.sort_unstable_by_key(address_order);
+        addresses.sort_unstable_by_key(address_sort_key);
         for (index, address) in (0..).zip(&addresses) {
             self.account_indexes.insert(*address, index);
         }
@@ -220,7 +220,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
     pub fn finish(self) -> Diff {
         let mut accounts = self.accounts;
         accounts.retain(|change| change.before != change.after);
-        accounts.sort_unstable_by_key(|change| address_order(&change.address));
+        accounts.sort_unstable_by_key(|change| address_sort_key(&change.address));
         accounts.shrink_to_fit();
         let records = self.records.into_iter().filter(|(_, (before, after))| before != after);
         Diff {
@@ -234,7 +234,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
 
 /// Returns a value that sorts like `address`, but is compared without a call to `memcmp`.
 #[inline]
-fn address_order(address: &Address) -> (u128, u32) {
+fn address_sort_key(address: &Address) -> (u128, u32) {
     let [high @ .., a, b, c, d] = address.into_array();
     (u128::from_be_bytes(high), u32::from_be_bytes([a, b, c, d]))
 }

@@ -7,11 +7,11 @@ use synod_types::{Address, B256, Height, U256};
 
 use super::{Account, Diff, Record, RecordKey, Reward, System, leaves};
 use crate::compact::{Input, put_number};
-use crate::trie::{Leaf, key_order};
+use crate::trie::{Leaf, trie_sort_key};
 
 /// The number of entries from which hashing them together is faster than hashing one at a time.
 const WORTH_A_BATCH: usize = 4;
-/// The number of keys that [`sorted`] hashes together, which limits its temporary memory.
+/// The number of keys that [`sort_by_tree_key`] hashes together, which limits its temporary memory.
 const KEYS_PER_BATCH: usize = 256;
 
 /// The key of a state entry, before it is hashed into a tree key.
@@ -38,7 +38,7 @@ pub(crate) enum Item {
 pub(crate) type Changes = Vec<(B256, Option<Item>)>;
 
 /// Hashes the key of each entry, and returns the entries sorted by the resulting tree key.
-pub(crate) fn sorted(values: impl IntoIterator<Item = (Name, Option<Item>)>) -> Changes {
+pub(crate) fn sort_by_tree_key(values: impl IntoIterator<Item = (Name, Option<Item>)>) -> Changes {
     let mut values = values.into_iter().peekable();
     let mut changes = Changes::with_capacity(values.size_hint().0);
     while values.peek().is_some() {
@@ -46,7 +46,7 @@ pub(crate) fn sorted(values: impl IntoIterator<Item = (Name, Option<Item>)>) -> 
         let keys = keys_of(&names);
         changes.extend(keys.into_iter().zip(items));
     }
-    changes.sort_by_cached_key(|(key, _)| key_order(key));
+    changes.sort_by_cached_key(|(key, _)| trie_sort_key(key));
     changes
 }
 
@@ -113,7 +113,7 @@ fn record_leaves(items: &[Item]) -> impl Iterator<Item = Leaf> {
 }
 
 /// Merges diffs, given newest first, into the final value of every entry that they changed.
-pub(crate) fn changed_by<'a>(newest_first: impl Iterator<Item = &'a Diff>) -> Changes {
+pub(crate) fn merge_diffs<'a>(newest_first: impl Iterator<Item = &'a Diff>) -> Changes {
     let mut accounts = HashMap::default();
     let mut records = HashMap::default();
     let mut system = None;
@@ -128,7 +128,7 @@ pub(crate) fn changed_by<'a>(newest_first: impl Iterator<Item = &'a Diff>) -> Ch
     }
     let accounts = accounts.into_iter().map(|(address, account)| Item::account(*address, account));
     let records = records.into_iter().map(|(key, record)| Item::record(*key, *record));
-    sorted(accounts.chain(records).chain(system.map(Item::system)))
+    sort_by_tree_key(accounts.chain(records).chain(system.map(Item::system)))
 }
 
 impl Name {

@@ -11,7 +11,7 @@ use synod_types::proof::account::ACCOUNT_TAG;
 pub use synod_types::proof::account::{account_key, account_value};
 use synod_types::{Address, B256, Height};
 
-use super::stored::or_stop;
+use super::stored::unwrap_or_unwind;
 use super::{Account, AccountChange, Diff, Entries, Record, RecordChange, RecordKey, System, View};
 use crate::trie::{Change, Leaf, Trie};
 
@@ -63,15 +63,15 @@ pub fn system_leaf(system: &System) -> Leaf {
 
 /// Returns the state tree updates that apply a block's diff.
 pub fn changes(diff: &Diff) -> Vec<Change> {
-    batch(diff, |change| &change.after, |change| change.after.as_ref(), &diff.system.1)
+    build_tree_changes(diff, |change| &change.after, |change| change.after.as_ref(), &diff.system.1)
 }
 
 /// Returns the state tree updates that undo a block's diff.
 pub fn changes_back(diff: &Diff) -> Vec<Change> {
-    batch(diff, |change| &change.before, |change| change.before.as_ref(), &diff.system.0)
+    build_tree_changes(diff, |change| &change.before, |change| change.before.as_ref(), &diff.system.0)
 }
 
-fn batch(
+fn build_tree_changes(
     diff: &Diff,
     account: impl Fn(&AccountChange) -> &Account,
     record: impl Fn(&RecordChange) -> Option<&Record>,
@@ -133,7 +133,7 @@ pub(super) fn record_key(key: &RecordKey) -> B256 {
 
 /// Builds the complete state tree of `view` in memory.
 pub fn tree(view: &View) -> Trie {
-    Trie::from_leaves(view.freeze().items().map(|entry| or_stop(entry).0).collect())
+    Trie::from_leaves(view.freeze().items().map(|entry| unwrap_or_unwind(entry).0).collect())
 }
 
 /// Returns the tree leaves of all entries, for building a state tree in one pass.

@@ -15,7 +15,7 @@ use synod_types::{Address, B256, Bytes, mutant};
 use super::cache_shares::{ACCOUNT_BYTES, size_after_eviction};
 use super::item::{Item, Name};
 use super::journal::Step;
-use super::stored::{Version, or_stop};
+use super::stored::{Version, unwrap_or_unwind};
 use super::{Account, AccountChange, Diff, Record, RecordKey};
 
 /// The number of separately locked shards per map. A lock is held only for one lookup or for one block's
@@ -72,7 +72,7 @@ impl StateCache {
 
     /// Returns true if every account, slot and reward is in memory.
     pub(crate) fn is_complete(&self) -> bool {
-        self.0.rest().is_none()
+        self.0.version_for_cache_misses().is_none()
     }
 
     /// Returns true if both handles fill the same cache.
@@ -123,7 +123,7 @@ impl StateCache {
     /// Reads the entry `name`, whose tree key is `tree_key`, and caches it if there is space.
     pub(crate) fn load(&self, name: &Name, tree_key: &B256) {
         match name {
-            Name::Account(address) => _ = self.0.account_at(address, &|| *tree_key),
+            Name::Account(address) => _ = self.0.account_with_tree_key(address, &|| *tree_key),
             Name::Record(key) => _ = self.0.record(key),
             Name::System => {}
         }
@@ -143,7 +143,7 @@ impl Maps {
 
     /// Turns these in-memory maps into a cache of the on-disk state `checkpoint`. If `is_complete` is true, the
     /// maps must already hold that whole state. Otherwise they must be empty.
-    pub(super) fn before(self, checkpoint: Checkpoint, is_complete: bool) -> Self {
+    pub(super) fn into_cache_of(self, checkpoint: Checkpoint, is_complete: bool) -> Self {
         let behind = BackingStore {
             share_bytes: checkpoint.version.shares().maps.into(),
             checkpoint: RwLock::new(checkpoint),
@@ -159,18 +159,18 @@ impl Maps {
         Some(Arc::clone(&self.behind.as_ref()?.checkpoint.read().expect(UNPOISONED).version))
     }
 
-    /// Returns the checkpoint of [`Self::rest`].
+    /// Returns the checkpoint of [`Self::version_for_cache_misses`].
     pub(super) fn checkpoint_if_incomplete(&self) -> Option<Checkpoint> {
         let behind = self.behind.as_ref().filter(|behind| !behind.is_complete.load(SeqCst))?;
         Some(behind.checkpoint.read().expect(UNPOISONED).clone())
     }
 
     /// Returns the on-disk state to read on a cache miss, or `None` if the whole state is in memory.
-    pub(super) fn rest(&self) -> Option<Arc<Version>> {
+    pub(super) fn version_for_cache_misses(&self) -> Option<Arc<Version>> {
         self.behind.as_ref().filter(|behind| !behind.is_complete.load(SeqCst)).and_then(|_| self.stored())
     }
 
-    pub(super) fn follow(&self, checkpoint: Checkpoint) {
+    pub(super) fn switch_to_checkpoint(&self, checkpoint: Checkpoint) {
         let Some(behind) = &self.behind else { return };
         behind.share_bytes.store(checkpoint.version.shares().maps, SeqCst);
         let older = std::mem::replace(&mut *behind.checkpoint.write().expect(UNPOISONED), checkpoint);
@@ -227,16 +227,20 @@ impl Maps {
     }
 
     pub(super) fn account(&self, address: &Address) -> Account {
-        self.account_at(address, &|| Name::Account(*address).key())
+        self.account_with_tree_key(address, &|| Name::Account(*address).key())
     }
 
     /// Returns an account. `tree_key` supplies its key in the state tree after a cache miss.
-    fn account_at(&self, address: &Address, tree_key: &dyn Fn() -> B256) -> Account {
+    fn account_with_tree_key(&self, address: &Address, tree_key: &dyn Fn() -> B256) -> Account {
         self.read(&self.accounts[account_shard(address)], address, || {
-            Some(match or_stop(self.rest()?.item_at(&Name::Account(*address), tree_key())) {
-                Some(Item::Account(_, account)) => (account, ACCOUNT_BYTES),
-                _ => (Account::default(), ACCOUNT_BYTES),
-            })
+            Some(
+                match unwrap_or_unwind(
+                    self.version_for_cache_misses()?.item_with_tree_key(&Name::Account(*address), tree_key()),
+                ) {
+                    Some(Item::Account(_, account)) => (account, ACCOUNT_BYTES),
+                    _ => (Account::default(), ACCOUNT_BYTES),
+                },
+            )
         })
         .unwrap_or_default()
     }
@@ -249,7 +253,7 @@ impl Maps {
             let shard = self.accounts[account_shard(&some[0])].read().expect(UNPOISONED);
             found.extend(some.iter().map(|address| shard.get(address).cloned()));
         }
-        let is_all = self.rest().is_none();
+        let is_all = self.version_for_cache_misses().is_none();
         let missing = |address| if is_all { Account::default() } else { self.account(address) };
         found
             .into_iter()
@@ -260,7 +264,7 @@ impl Maps {
 
     pub(super) fn record(&self, key: &RecordKey) -> Option<Record> {
         self.read(&self.records[record_shard(key)], key, || {
-            Some(match or_stop(self.rest()?.item(&Name::Record(*key))) {
+            Some(match unwrap_or_unwind(self.version_for_cache_misses()?.item(&Name::Record(*key))) {
                 Some(Item::Record(_, record)) => (Some(record), RECORD_BYTES),
                 _ => (None, RECORD_BYTES),
             })
@@ -269,7 +273,7 @@ impl Maps {
 
     pub(super) fn code(&self, hash: &B256) -> Option<Bytes> {
         self.read(&self.code, hash, || {
-            let code = or_stop(self.stored()?.code(hash))?;
+            let code = unwrap_or_unwind(self.stored()?.code(hash))?;
             let bytes = code.len();
             Some((code, bytes))
         })
@@ -323,7 +327,7 @@ impl Maps {
     }
 
     /// Returns a copy of the accounts, slots and rewards in one shard.
-    pub(super) fn shard(&self, shard: usize) -> Vec<(Name, Option<Item>)> {
+    pub(super) fn shard_entries(&self, shard: usize) -> Vec<(Name, Option<Item>)> {
         let accounts = self.accounts[shard].read().expect(UNPOISONED);
         let mut copy: Vec<_> =
             accounts.iter().map(|(address, account)| Item::account(*address, account)).collect();

@@ -38,17 +38,17 @@ impl State {
     }
 
     /// Opens the state of the checkpoint `version`, with an in-memory cache in front of it.
-    pub(crate) fn over(version: Arc<Version>) -> Result<Self, StoreError> {
+    pub(crate) fn from_checkpoint(version: Arc<Version>) -> Result<Self, StoreError> {
         let Some(Item::System(system)) = version.item(&Name::System)? else {
             return Err(StoreError::Damaged("the accounts lack the system record"));
         };
         let mut loading = Loading::default();
-        let is_complete = version.leaves() <= LOADED_AT_ONCE.min(version.shares().maps as u64 / 256);
+        let is_complete = version.leaf_count() <= LOADED_AT_ONCE.min(version.shares().maps as u64 / 256);
         for entry in version.items().take_while(|_| is_complete) {
             loading.item(entry?.1);
         }
         let tip = Step::first(system);
-        let maps = loading.0.before(Checkpoint { version, step: Arc::clone(&tip) }, is_complete);
+        let maps = loading.0.into_cache_of(Checkpoint { version, step: Arc::clone(&tip) }, is_complete);
         Ok(Self { maps: Arc::new(maps), tip })
     }
 
@@ -60,13 +60,13 @@ impl State {
     /// Makes cache misses read from `version`, a newer on-disk checkpoint of the state in `written`. If the cache
     /// is full, also evicts the excess from the entries that can be reloaded from there. `since` returns the diffs
     /// of the later blocks, whose entries must stay in memory.
-    pub(crate) fn follow(
+    pub(crate) fn switch_to_checkpoint(
         &self,
         version: Arc<Version>,
         written: &View,
         since: impl FnOnce() -> Vec<Arc<Diff>>,
     ) {
-        self.maps.follow(Checkpoint { version, step: Arc::clone(&written.step) });
+        self.maps.switch_to_checkpoint(Checkpoint { version, step: Arc::clone(&written.step) });
         if self.maps.is_full() {
             self.maps.evict(&since(), self.maps.size_after_eviction());
         }
@@ -79,7 +79,7 @@ impl State {
 
     /// Applies a block's diff.
     pub fn apply(&mut self, diff: Arc<Diff>) {
-        self.advance(diff.clone(), false);
+        self.append_to_journal(diff.clone(), false);
         self.maps.set_accounts(&diff.accounts, |change| &change.after);
         for change in &diff.records {
             self.maps.set_record(&change.key, change.after);
@@ -89,7 +89,7 @@ impl State {
 
     /// Undoes the last applied diff.
     pub fn revert(&mut self, diff: Arc<Diff>) {
-        self.advance(diff.clone(), true);
+        self.append_to_journal(diff.clone(), true);
         self.maps.set_accounts(&diff.accounts, |change| &change.before);
         for change in &diff.records {
             self.maps.set_record(&change.key, change.before);
@@ -99,7 +99,7 @@ impl State {
         diff.code.iter().for_each(|(hash, _)| self.maps.remove_code(hash));
     }
 
-    fn advance(&mut self, diff: Arc<Diff>, reversed: bool) {
+    fn append_to_journal(&mut self, diff: Arc<Diff>, reversed: bool) {
         let (before, after) = if reversed { (diff.system.1, diff.system.0) } else { diff.system };
         assert_eq!(self.tip.system, before, "a diff is applied to the state that it was made from");
         let step = Arc::new(Step { diff: Some(diff), reversed, system: after, next: OnceLock::new() });

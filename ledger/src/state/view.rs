@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use synod_types::{Address, B256, Bytes, Height, U256};
 
-use super::item::{Item, Name, sorted};
+use super::item::{Item, Name, sort_by_tree_key};
 use super::journal::{ONLY_THE_FIRST, Step};
 use super::maps::{Maps, SHARDS};
-use super::stored::or_stop;
+use super::stored::unwrap_or_unwind;
 use super::{Account, Diff, Frozen, Record, RecordKey, Reward, StateRead, System};
 use crate::store::StoreError;
 
@@ -70,7 +70,7 @@ impl StateRead for View {
             None => {}
         }
         let mut account = self.maps.account(address);
-        self.undo(address, &mut account);
+        self.revert_account(address, &mut account);
         account
     }
 
@@ -81,7 +81,7 @@ impl StateRead for View {
         let mut accounts = self.maps.accounts(sorted);
         if self.step.next.get().is_some() {
             let at_this_place = sorted.iter().zip(&mut accounts);
-            at_this_place.for_each(|(address, account)| self.undo(address, account));
+            at_this_place.for_each(|(address, account)| self.revert_account(address, account));
         }
         accounts
     }
@@ -95,7 +95,7 @@ impl StateRead for View {
 
     fn code(&self, hash: &B256) -> Option<Bytes> {
         let undone = || self.undone_code().find(|(known, _)| known == hash).map(|(_, code)| code.clone());
-        self.maps.code(hash).or_else(undone).or_else(|| or_stop(self.earlier.as_ref()?.code(hash)))
+        self.maps.code(hash).or_else(undone).or_else(|| unwrap_or_unwind(self.earlier.as_ref()?.code(hash)))
     }
 
     fn reward(&self, height: Height) -> Option<Reward> {
@@ -145,7 +145,7 @@ impl View {
     /// code and does not load the whole stored state into memory.
     pub fn shards(&self, mut each: impl FnMut(Vec<(Address, Account)>, Vec<(RecordKey, Record)>)) {
         let frozen = self.freeze();
-        let mut items = frozen.items().map(or_stop).peekable();
+        let mut items = frozen.items().map(unwrap_or_unwind).peekable();
         while items.peek().is_some() {
             let mut accounts = Vec::new();
             let mut records = Vec::new();
@@ -166,8 +166,8 @@ impl View {
         let mut code: HashMap<B256, Bytes> = self.maps.all_code().into_iter().collect();
         code.extend(self.undone_code().cloned());
         if let Some(stored) = self.maps.stored() {
-            let hashes = or_stop(stored.code_hashes()).into_iter();
-            code.extend(hashes.filter_map(|hash| Some((hash, or_stop(stored.code(&hash))?))));
+            let hashes = unwrap_or_unwind(stored.code_hashes()).into_iter();
+            code.extend(hashes.filter_map(|hash| Some((hash, unwrap_or_unwind(stored.code(&hash))?))));
         }
         code.into_iter().collect()
     }
@@ -179,8 +179,8 @@ impl View {
     #[doc(hidden)]
     pub fn freeze(&self) -> Frozen {
         let mut current = Vec::new();
-        if self.maps.rest().is_none() {
-            current.extend((0..SHARDS).flat_map(|shard| self.maps.shard(shard)));
+        if self.maps.version_for_cache_misses().is_none() {
+            current.extend((0..SHARDS).flat_map(|shard| self.maps.shard_entries(shard)));
         }
         let mut code: HashMap<B256, Bytes> = self.maps.all_code().into_iter().collect();
         // This check comes after the copy, which an eviction may have made incomplete. Of an incomplete state,
@@ -195,7 +195,7 @@ impl View {
         // Later changes are visited oldest first, so the first old value seen for a key is its value in this
         // view.
         let mut note = |(name, item)| _ = first.entry(name).or_insert(item);
-        self.earlier.iter().for_each(|earlier| or_stop(earlier.each(&mut note)));
+        self.earlier.iter().for_each(|earlier| unwrap_or_unwind(earlier.each(&mut note)));
         for (diff, reversed) in self.step.later_diffs() {
             for change in &diff.accounts {
                 note(Item::account(change.address, if reversed { &change.after } else { &change.before }));
@@ -205,16 +205,21 @@ impl View {
             }
         }
         code.extend(self.undone_code().cloned());
-        code.extend(self.earlier.iter().flat_map(|earlier| or_stop(earlier.all_code())));
+        code.extend(self.earlier.iter().flat_map(|earlier| unwrap_or_unwind(earlier.all_code())));
         let unchanged = current.into_iter().filter(|(name, _)| !first.contains_key(name));
-        let newer = sorted(unchanged.chain(first.iter().map(|(name, item)| (*name, item.clone()))));
+        let newer = sort_by_tree_key(unchanged.chain(first.iter().map(|(name, item)| (*name, item.clone()))));
         Frozen { rest, newer, stored, code }
     }
 
     /// Given an account's value in the `older` view, computes its value in this view from the diffs in
     /// between, without reading the disk. Returns `None` if `older` does not precede this view.
     #[doc(hidden)]
-    pub fn carried_from(&self, older: &Self, address: &Address, mut account: Account) -> Option<Account> {
+    pub fn roll_account_forward(
+        &self,
+        older: &Self,
+        address: &Address,
+        mut account: Account,
+    ) -> Option<Account> {
         let mut step = &older.step;
         while !Arc::ptr_eq(step, &self.step) {
             step = step.next.get()?;
@@ -234,11 +239,11 @@ impl View {
     /// Returns an entry's historical value from the index, if this is a historical view and the entry has
     /// changed since.
     fn historical_value(&self, name: Name) -> Option<Option<Item>> {
-        or_stop(self.earlier.as_ref()?.value(name))
+        unwrap_or_unwind(self.earlier.as_ref()?.value(name))
     }
 
     /// Reverts `account` from its current value to its value at this view's block.
-    fn undo(&self, address: &Address, account: &mut Account) {
+    fn revert_account(&self, address: &Address, account: &mut Account) {
         let later = self.step.later_diffs().find_map(|(diff, reversed)| {
             diff.account(address).map(|change| if reversed { &change.after } else { &change.before })
         });

@@ -74,7 +74,7 @@ pub(crate) struct FirstFailure {
 
 impl FirstFailure {
     pub(crate) fn of(folder: &Path) -> Self {
-        Self { note: Some(note_of(folder)), ..Self::default() }
+        Self { note: Some(failure_file_path(folder)), ..Self::default() }
     }
 
     /// Registers the callback for the store's first failure, and invokes it at once if the store has already
@@ -82,7 +82,7 @@ impl FirstFailure {
     ///
     /// The ledger registers the callback only after startup, because it handles a failure during startup by
     /// rebuilding the store.
-    pub(crate) fn arm(&self, alarm: Alarm) {
+    pub(crate) fn set_failure_callback(&self, alarm: Alarm) {
         let alarm = self.alarm.get_or_init(|| alarm);
         if let Some(failure) = self.failure.get() {
             (alarm.0)(failure);
@@ -101,11 +101,11 @@ impl FirstFailure {
         {
             return Err(failure.clone());
         }
-        self.watch(call())
+        self.record_if_error(call())
     }
 
     /// Returns `result`, and marks the store as failed if it is an error.
-    pub(crate) fn watch<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
+    pub(crate) fn record_if_error<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         result.map_err(|error| self.fail(error))
     }
 
@@ -127,19 +127,19 @@ impl FirstFailure {
 }
 
 /// Returns the failure that an earlier process recorded for the store in `folder`, if any.
-pub(crate) fn noted_failure(folder: &Path) -> Option<StoreError> {
-    std::fs::read_to_string(note_of(folder)).ok().map(StoreError::Failed)
+pub(crate) fn read_recorded_failure(folder: &Path) -> Option<StoreError> {
+    std::fs::read_to_string(failure_file_path(folder)).ok().map(StoreError::Failed)
 }
 
 /// Deletes the recorded failure of the store in `folder`. Call this after the directory has been replaced.
 pub(crate) fn forget_failure(folder: &Path) -> std::io::Result<()> {
-    match std::fs::remove_file(note_of(folder)) {
+    match std::fs::remove_file(failure_file_path(folder)) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }
 }
 
-fn note_of(folder: &Path) -> PathBuf {
+fn failure_file_path(folder: &Path) -> PathBuf {
     let mut name = folder.file_name().unwrap_or_default().to_owned();
     name.push(".failed");
     folder.with_file_name(name)

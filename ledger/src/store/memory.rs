@@ -8,7 +8,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use synod_types::codec;
 
-use super::{FirstFailure, Pages, StoreError, VALUE_LIMIT, Write, seal, unseal};
+use super::{
+    FirstFailure, Pages, StoreError, VALUE_LIMIT, Write, prepend_checksum, verify_and_strip_checksum,
+};
 use crate::compact::Input;
 use crate::disk::{Disk, DiskError, DiskFile, SimDisk, SimFile};
 
@@ -31,7 +33,7 @@ struct Content {
 }
 
 impl Content {
-    fn take(&mut self, batch: Vec<Write>, sealed: &[u8]) {
+    fn apply_batch(&mut self, batch: Vec<Write>, sealed: &[u8]) {
         for (key, value) in batch {
             match value {
                 Some(value) => drop(self.pages.insert(key, value)),
@@ -42,10 +44,13 @@ impl Content {
         self.chain = sealed[..8].to_vec();
     }
 
-    fn read(&mut self, input: &mut Input<'_>) -> Option<()> {
+    fn replay_next_batch(&mut self, input: &mut Input<'_>) -> Option<()> {
         let length = u32::from_be_bytes(input.array()?);
         let sealed = input.take(length as usize)?;
-        self.take(codec::decode::<_, { 1 << 24 }>(&unseal(&self.chain, sealed).ok()?).ok()?, sealed);
+        self.apply_batch(
+            codec::decode::<_, { 1 << 24 }>(&verify_and_strip_checksum(&self.chain, sealed).ok()?).ok()?,
+            sealed,
+        );
         Some(())
     }
 }
@@ -62,7 +67,7 @@ impl MemoryPages {
         let mut content = Content::default();
         file.read_at(0, &mut bytes)?;
         let mut input = Input(&bytes);
-        while content.read(&mut input).is_some() {}
+        while content.replay_next_batch(&mut input).is_some() {}
         Ok(Self { file, content: Mutex::new(content), first_failure: FirstFailure::default() })
     }
 
@@ -88,9 +93,9 @@ impl Pages for MemoryPages {
         );
         self.first_failure.run(|| {
             let mut content = self.content();
-            let sealed = seal(&content.chain, &codec::encode(&batch));
+            let sealed = prepend_checksum(&content.chain, &codec::encode(&batch));
             self.file.write_at(content.end, &[&(sealed.len() as u32).to_be_bytes()[..], &sealed].concat())?;
-            content.take(batch, &sealed);
+            content.apply_batch(batch, &sealed);
             Ok(())
         })
     }

@@ -12,7 +12,7 @@
 use synod_types::B256;
 use synod_types::hash::{compress_each, digest_of};
 
-use super::{Change, Leaf, Link, Slot, Trie, bit, hash, key_order};
+use super::{Change, Leaf, Link, Slot, Trie, bit, hash, trie_sort_key};
 use crate::parallel::run_both;
 
 /// The minimum number of changes in a subtree at which it is divided among threads. Tests use a low
@@ -35,16 +35,16 @@ impl Trie {
     /// Changes nothing, and returns the sorted keys whose paths must be loaded first, if there are any.
     pub(crate) fn try_apply(&mut self, batch: &[Change], threads: usize) -> Result<Vec<Change>, Vec<B256>> {
         let mut sorted = batch.to_vec();
-        sorted.sort_unstable_by_key(|change| key_order(&change.key));
+        sorted.sort_unstable_by_key(|change| trie_sort_key(&change.key));
         assert!(sorted.windows(2).all(|pair| pair[0].key != pair[1].key), "a key is named twice in a batch");
         let mut survey = self.survey(&sorted, threads);
         let mut cold_keys: Vec<B256> =
             survey.parts.iter().flat_map(|part| &part.cold_keys).copied().collect();
         if !cold_keys.is_empty() {
-            cold_keys.sort_unstable_by_key(key_order);
+            cold_keys.sort_unstable_by_key(trie_sort_key);
             return Err(cold_keys);
         }
-        let found = found(&sorted, &survey.parts);
+        let found = existing_leaves(&sorted, &survey.parts);
         let inverse = inverse(&sorted, &found);
         let keeps_shape =
             |(change, found): (&Change, &Option<Found>)| found.is_some() == change.value.is_some();
@@ -363,7 +363,7 @@ impl Group {
 }
 
 /// Returns, for each change in the batch, its existing leaf, or `None` if its key is absent.
-fn found(batch: &[Change], survey: &[Part]) -> Vec<Option<Found>> {
+fn existing_leaves(batch: &[Change], survey: &[Part]) -> Vec<Option<Found>> {
     let mut found = vec![None; batch.len()];
     for end in survey.iter().flat_map(|part| &part.ends) {
         if end.there.key == batch[end.change as usize].key {

@@ -3,7 +3,7 @@
 
 use synod_types::B256;
 
-use super::{COLD_BIT, Leaf, Link, Node, Trie, bit, first_difference, hash, key_order};
+use super::{COLD_BIT, Leaf, Link, Node, Trie, bit, first_difference, hash, trie_sort_key};
 
 impl Trie {
     /// Builds a trie from leaves given in any order.
@@ -11,7 +11,7 @@ impl Trie {
     /// # Panics
     /// Panics if two leaves have the same key.
     pub fn from_leaves(mut leaves: Vec<Leaf>) -> Self {
-        leaves.sort_unstable_by_key(|leaf| key_order(&leaf.key));
+        leaves.sort_unstable_by_key(|leaf| trie_sort_key(&leaf.key));
         assert!(leaves.windows(2).all(|pair| pair[0].key != pair[1].key), "a key is named twice");
         assert!(leaves.len() < COLD_BIT as usize, "2^30 leaves are more than memory holds");
         let mut trie = Self {

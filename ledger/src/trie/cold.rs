@@ -13,7 +13,7 @@ use synod_types::{B256, mutant};
 use super::forest::{Forest, ForestNode, HashedForest};
 use super::piece::{Piece, Prefix};
 use super::proof::{End, Proof, Step};
-use super::{Leaf, Link, Slot, Trie, bit, key_order};
+use super::{Leaf, Link, Slot, Trie, bit, trie_sort_key};
 
 /// Decides how much of a subtree stays in memory when it is loaded from disk. If it has at most this many
 /// leaves and child subtrees, only the path to the requested key is kept. Loading and hashing such a small
@@ -81,7 +81,8 @@ impl Subtrees {
         let mut forest = Forest::with_capacity(pieces.len());
         let mut loaded = Vec::with_capacity(gaps.len());
         for gap in gaps {
-            let first = leaves.partition_point(|leaf| key_order(&leaf.key) < key_order(&gap.prefix.bits));
+            let first =
+                leaves.partition_point(|leaf| trie_sort_key(&leaf.key) < trie_sort_key(&gap.prefix.bits));
             let count = leaves[first..].partition_point(|leaf| gap.prefix.covers(&leaf.key));
             if let Some(root) = forest.add(&pieces[first..first + count]) {
                 loaded.push(Subtree { gap, root, is_small: false });
@@ -123,7 +124,7 @@ impl Trie {
             if prefix == gap.prefix && is_current {
                 self.free_leaves.push(link.index() as u32);
                 self.cold_links -= 1;
-                let copy = self.copy(forest, *root, is_small.then_some(&gap.key));
+                let copy = self.import_subtree(forest, *root, is_small.then_some(&gap.key));
                 self.set_link(slot, copy);
             }
         }
@@ -131,7 +132,7 @@ impl Trie {
     }
 
     /// Returns a proof like [`Trie::prove`], temporarily loading any missing parts of the path from `stored`.
-    pub(crate) fn prove_through(&self, key: &B256, stored: &dyn ColdPart) -> Proof {
+    pub(crate) fn prove_with_stored_nodes(&self, key: &B256, stored: &dyn ColdPart) -> Proof {
         let (mut steps, Some(mut link)) = (Vec::new(), self.root) else { return self.prove(key) };
         while !link.is_leaf() {
             let node = &self.nodes[link.index()];
@@ -145,8 +146,8 @@ impl Trie {
             Piece::Cold(prefix, hash) => {
                 let subtrees = Subtrees::load(vec![Gap { key: *key, prefix, hash }], stored);
                 let mut below = Self::default();
-                below.root = Some(below.copy(&subtrees.forest, subtrees.loaded[0].root, Some(key)));
-                let rest = below.prove_through(key, stored);
+                below.root = Some(below.import_subtree(&subtrees.forest, subtrees.loaded[0].root, Some(key)));
+                let rest = below.prove_with_stored_nodes(key, stored);
                 Proof { steps: [steps, rest.steps].concat(), end: rest.end }
             }
         }
@@ -179,7 +180,7 @@ impl Trie {
 
     /// Copies the subtree at `node` from `forest`, and returns its link. If `key` is given, subtrees off its
     /// path are kept only as hashes.
-    fn copy(&mut self, forest: &HashedForest, node: usize, key: Option<&B256>) -> Link {
+    fn import_subtree(&mut self, forest: &HashedForest, node: usize, key: Option<&B256>) -> Link {
         let (depth, children) = match forest.node(node) {
             ForestNode::Piece(piece) => return self.add(piece),
             ForestNode::Inner { depth, children } => (*depth, *children),
@@ -190,7 +191,7 @@ impl Trie {
             if is_off_path && matches!(forest.node(child), ForestNode::Inner { .. }) {
                 self.add(&Piece::Cold(Prefix::of(forest.first_key(child), depth + 1), forest.hash(child)))
             } else {
-                self.copy(forest, child, key)
+                self.import_subtree(forest, child, key)
             }
         });
         let link = self.new_node(links, depth, children.map(|child| forest.hash(child)));

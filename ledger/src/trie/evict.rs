@@ -17,7 +17,7 @@ impl Trie {
     /// subtrees that had to stay. The trie keeps its allocations, because it is about to grow again.
     pub(crate) fn evict(&mut self, unwritten_age: u64, goal_bytes: usize) -> usize {
         let Some(root) = self.root else { return 0 };
-        let (oldest_age, mut oldest_count) = self.oldest_kept(goal_bytes / BYTES_PER_LEAF);
+        let (oldest_age, mut oldest_count) = self.eviction_age_cutoff(goal_bytes / BYTES_PER_LEAF);
         let mut is_node_kept = vec![false; self.nodes.len()];
         let mut is_leaf_kept = vec![false; self.leaves.len()];
         let mut unwritten_nodes = 0;
@@ -56,7 +56,7 @@ impl Trie {
     }
 
     /// Returns the age at which the youngest `count` nodes end, and how many of them have that age.
-    fn oldest_kept(&self, count: usize) -> (u16, usize) {
+    fn eviction_age_cutoff(&self, count: usize) -> (u16, usize) {
         if count >= self.nodes.len() {
             return (u16::MAX, usize::MAX);
         }

@@ -178,7 +178,7 @@ impl Trie {
 
 /// Returns a value that sorts like `key`, but is compared without a call to `memcmp`.
 #[inline]
-pub(crate) fn key_order(key: &B256) -> (u128, u128) {
+pub(crate) fn trie_sort_key(key: &B256) -> (u128, u128) {
     let (halves, _) = key.0.as_chunks();
     (u128::from_be_bytes(halves[0]), u128::from_be_bytes(halves[1]))
 }

@@ -195,7 +195,7 @@ impl Marks {
         if let Some((last, _)) = self.last {
             let depth = first_difference(&last.key, &leaf.key);
             let closed = self
-                .close(Some(depth))
+                .finish_subtree(Some(depth))
                 .map(|(hash, first)| (Sibling { depth, hash }, first..self.rights.len()));
             self.left.extend(closed);
         }
@@ -208,14 +208,14 @@ impl Marks {
     /// Returns the Merkle root, and a proof for each leaf that was pushed with `is_marked`. A proof lists the
     /// right siblings on the leaf's path, from the root downwards.
     pub(crate) fn finish(mut self) -> Option<(B256, Vec<Vec<Sibling>>)> {
-        let (root, _) = self.close(None)?;
+        let (root, _) = self.finish_subtree(None)?;
         self.rights.iter_mut().for_each(|right| right.reverse());
         Some((root, self.rights))
     }
 
     /// Completes the subtree below `depth` that ends with the last leaf added, by hashing its remaining inner
     /// nodes. Returns the subtree's hash, and the number of earlier leaves that need a proof.
-    fn close(&mut self, depth: Option<u8>) -> Option<(B256, usize)> {
+    fn finish_subtree(&mut self, depth: Option<u8>) -> Option<(B256, usize)> {
         let (mut hash, mut first) = self.last.map(|(leaf, first)| (leaf.hash(), first))?;
         while let Some((side, marks)) = self.left.pop_if(|(side, _)| Some(side.depth) > depth) {
             first = marks.start;

@@ -26,7 +26,7 @@ fn chain() -> Ledger<MemoryHistory> {
 }
 
 /// Returns init code that copies from all contracts, `passes` times over.
-fn copying(passes: usize) -> Bytes {
+fn code_copying_all_contracts(passes: usize) -> Bytes {
     let copy =
         |[high, low]: [u8; 2]| [op::PUSH0, op::PUSH0, op::PUSH0, op::PUSH2, high, low, op::EXTCODECOPY];
     CONTRACTS.map(u16::to_be_bytes).flat_map(copy).collect::<Vec<u8>>().repeat(passes).into()
@@ -37,13 +37,16 @@ fn a_transaction_that_loads_too_much_code_for_a_simulation_still_succeeds_in_a_b
     let mut chain = chain();
     let reader = chain.reader();
     let rules = chain.rules().clone();
-    let call =
-        |passes| Transaction { data: copying(passes), gas_limit: BOUNDS.gas, ..Transaction::default() };
+    let call = |passes| Transaction {
+        data: code_copying_all_contracts(passes),
+        gas_limit: BOUNDS.gas,
+        ..Transaction::default()
+    };
     assert_eq!(reader.call(Height(0), &call(2), &BOUNDS).unwrap().answer.status, Status::Success);
     assert!(matches!(reader.call(Height(0), &call(4), &BOUNDS), Err(CallError::Stopped)));
     assert!(reader.call(Height(0), &call(2), &BOUNDS).is_ok(), "the next call has its own reloads");
 
-    let mut heavy = running(&rules, key(0).public(), 0, None, copying(4));
+    let mut heavy = running(&rules, key(0).public(), 0, None, code_copying_all_contracts(4));
     heavy.gas_limit = Gas(BOUNDS.gas);
     let payment = transfer(&rules, &key(1), 0, key(2).public(), 1);
     let transactions = vec![signed(&rules, &key(0), heavy), payment.clone()];

@@ -25,7 +25,7 @@ fn start(history: MemoryHistory, index: &Path) -> Chain {
 }
 
 /// Appends a block of account 1's transactions. Returns it with its receipts.
-fn block(chain: &mut Chain, wanted: Vec<NativeTransaction>) -> (Block, Vec<Receipt>) {
+fn append_block(chain: &mut Chain, wanted: Vec<NativeTransaction>) -> (Block, Vec<Receipt>) {
     let rules = chain.rules().clone();
     let nonce = chain.view().account(&account(1)).nonce;
     let numbered =
@@ -124,14 +124,14 @@ fn a14_contracts_are_there_after_a_restart() {
         NativeTransaction { gas_limit: Gas(8_000_000), ..creation }
     });
     let deployments = deployments.collect();
-    let mut history = vec![block(&mut chain, deployments)];
+    let mut history = vec![append_block(&mut chain, deployments)];
     let contracts: Vec<Address> = history[0].1.iter().map(|receipt| receipt.created.unwrap()).collect();
     for word in 1..=20 {
         let mut calls = vec![call(&chain, contracts[0], [word, word * 3])];
         if word % 5 == 0 {
             calls.extend([call(&chain, contracts[1], [0, 0]), call(&chain, contracts[3], [0, 0])]);
         }
-        history.push(block(&mut chain, calls));
+        history.push(append_block(&mut chain, calls));
     }
     check(&chain, &history, &contracts);
     let entries = chain.view().entries();
@@ -143,7 +143,7 @@ fn a14_contracts_are_there_after_a_restart() {
     check(&chain, &history, &contracts);
     // The chain continues, and contracts from the index run.
     let last = call(&chain, contracts[0], [21, 63]);
-    let (_, receipts) = block(&mut chain, vec![last]);
+    let (_, receipts) = append_block(&mut chain, vec![last]);
     assert!(receipts[0].succeeded);
 }
 
@@ -156,7 +156,7 @@ fn cry_5_exactly_the_next_nonce_is_included_and_a_failed_transaction_uses_it() {
     // An undefined instruction takes all gas.
     let failing = running(chain.rules(), key(1).public(), 0, None, vec![0x0c]);
     let before = chain.view().account(&account(1));
-    let (_, receipts) = block(&mut chain, vec![failing.clone()]);
+    let (_, receipts) = append_block(&mut chain, vec![failing.clone()]);
     let after = chain.view().account(&account(1));
     assert_eq!((receipts[0].succeeded, receipts[0].gas_used), (false, failing.gas_limit));
     let fee = U256::from(receipts[0].gas_used.0) * U256::from(receipts[0].effective_fee);
@@ -184,9 +184,9 @@ fn rpc_3_a_page_of_events_is_limited_in_blocks_and_in_events() {
         gas_limit: Gas(30_000_000),
         ..running(chain.rules(), key(1).public(), 0, None, noisy.to_vec())
     };
-    block(&mut chain, vec![noise]);
+    append_block(&mut chain, vec![noise]);
     for _ in 0..PAGE_BLOCKS {
-        block(&mut chain, Vec::new());
+        append_block(&mut chain, Vec::new());
     }
     let page = |height, index| {
         let from = LogPlace { height: Height(height), index };
@@ -207,13 +207,13 @@ fn rpc_3_a_page_of_events_is_limited_in_blocks_read_even_if_none_matches() {
     let mut chain = start(MemoryHistory::default(), &folder.path().join("index"));
     let codes = [&[0x60, 7, 0x5f, 0x5f, 0xa1][..], &[0x5f, 0x5f, 0xa0]];
     let deployments = codes.map(|code| create(&chain, code)).to_vec();
-    let (first, receipts) = block(&mut chain, deployments);
+    let (first, receipts) = append_block(&mut chain, deployments);
     let contracts: Vec<Address> = receipts.iter().map(|receipt| receipt.created.unwrap()).collect();
     let mut log = MemoryHistory::default();
     log.append(&first).unwrap();
     for _ in 0..PAGE_READS + 20 {
         let calls = contracts.iter().map(|contract| call(&chain, *contract, [0, 0])).collect();
-        log.append(&block(&mut chain, calls).0).unwrap();
+        log.append(&append_block(&mut chain, calls).0).unwrap();
     }
     // Blocks that wait in memory for the index are not read, and do not count.
     chain.close();
@@ -236,7 +236,7 @@ fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
     let greedy = [0x61, 0x07, 0xd0, 0x51, 0x50, 0x5b, 0x60, 5, 0x56];
     deployments.push(create(&chain, &greedy));
     let created: Vec<_> =
-        block(&mut chain, deployments).1.iter().map(|receipt| receipt.created.unwrap()).collect();
+        append_block(&mut chain, deployments).1.iter().map(|receipt| receipt.created.unwrap()).collect();
     let [store, revert, endless, environment, greedy] = created[..] else { unreachable!() };
     let reader = chain.reader();
     let head = chain.head().height();
@@ -270,7 +270,7 @@ fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
     let first = limited(gas - gas / 32);
     let second = limited(gas);
     let third = call(&chain, environment, [0, 0]);
-    let (_, receipts) = block(&mut chain, vec![first, second, third]);
+    let (_, receipts) = append_block(&mut chain, vec![first, second, third]);
     assert_eq!(receipts.iter().map(|receipt| receipt.succeeded).collect::<Vec<_>>(), [false, true, true]);
     assert!(matches!(
         reader.estimate(head, &query(revert, [0, 0]), &UNHURRIED).unwrap().answer,
@@ -298,7 +298,7 @@ fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
     let answer = reader.call(Height(1), &query(store, [0, 0]), &UNHURRIED).unwrap();
     let mut blocks_until = |is_reached: &dyn Fn() -> bool| {
         for _ in (0..20_000).take_while(|_| !is_reached()) {
-            block(&mut chain, Vec::new());
+            append_block(&mut chain, Vec::new());
             std::thread::sleep(std::time::Duration::from_millis(1));
         }
         assert!(is_reached());
@@ -320,11 +320,11 @@ fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
 fn pow_9_a_rewind_reverts_contract_state() {
     let folder = tempfile::tempdir().unwrap();
     let mut chain = start(MemoryHistory::default(), &folder.path().join("index"));
-    let base = block(&mut chain, Vec::new()).0;
+    let base = append_block(&mut chain, Vec::new()).0;
     let creation = create(&chain, &program("store"));
-    let store = block(&mut chain, vec![creation]).1[0].created.unwrap();
+    let store = append_block(&mut chain, vec![creation]).1[0].created.unwrap();
     let write = call(&chain, store, [1, 2]);
-    block(&mut chain, vec![write]);
+    append_block(&mut chain, vec![write]);
     assert!(chain.view().account(&store).has_code());
     chain.rewind(&base.hash()).unwrap();
     assert!(chain.view().account(&store).is_empty());
@@ -333,10 +333,10 @@ fn pow_9_a_rewind_reverts_contract_state() {
     let first = LogPlace { height: Height(0), index: 0 };
     assert_eq!(chain.reader().logs(&LogFilter::default(), first, Height(9), 10).unwrap().logs, []);
     let creation = create(&chain, &program("write"));
-    let other = block(&mut chain, vec![creation]).1[0].created.unwrap();
+    let other = append_block(&mut chain, vec![creation]).1[0].created.unwrap();
     assert_eq!(other, store, "the address follows from sender and nonce");
     let write = call(&chain, other, [1, 2]);
-    block(&mut chain, vec![write]);
+    append_block(&mut chain, vec![write]);
     assert_eq!(chain.view().slot(&store, &B256::ZERO), U256::ONE);
     assert_eq!(chain.recount_root(), chain.head().commitment.state_root);
 }
@@ -345,7 +345,7 @@ fn pow_9_a_rewind_reverts_contract_state() {
 fn contract_history(index: &Path) -> (Vec<Block>, Vec<Entries>, Address) {
     let mut chain = start(MemoryHistory::default(), index);
     let creation = create(&chain, &program("store"));
-    let (first, receipts) = block(&mut chain, vec![creation]);
+    let (first, receipts) = append_block(&mut chain, vec![creation]);
     let store = receipts[0].created.unwrap();
     let mut blocks = vec![first];
     let mut states = vec![chain.view().entries()];
@@ -356,7 +356,7 @@ fn contract_history(index: &Path) -> (Vec<Block>, Vec<Entries>, Address) {
         if number.is_multiple_of(6) {
             wanted.push(create(&chain, &program("child")));
         }
-        blocks.push(block(&mut chain, wanted).0);
+        blocks.push(append_block(&mut chain, wanted).0);
         states.push(chain.view().entries());
     }
     chain.close();
@@ -377,7 +377,7 @@ fn pow_14_a_rewind_below_the_in_memory_window_restores_contract_state() {
         // Two more blocks leave the window, which is one too few for another checkpoint.
         for number in 41..=42 {
             let wanted = vec![call(&chain, store, [0, number])];
-            block(&mut chain, wanted);
+            append_block(&mut chain, wanted);
         }
         let rewound = chain.rewind(&blocks[to - 1].hash()).unwrap();
         assert_eq!((rewound.replayed, rewound.replayed_from), (true, Height(from)), "to {to}");
@@ -386,7 +386,7 @@ fn pow_14_a_rewind_below_the_in_memory_window_restores_contract_state() {
         let mut branch = blocks[..to].to_vec();
         for number in 1..=20 {
             let wanted = vec![call(&chain, store, [0, 500 + number]), call(&chain, store, [number, 0])];
-            let (next, receipts) = block(&mut chain, wanted);
+            let (next, receipts) = append_block(&mut chain, wanted);
             assert!(receipts.iter().all(|receipt| receipt.succeeded));
             branch.push(next);
         }

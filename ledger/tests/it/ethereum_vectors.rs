@@ -81,7 +81,7 @@ fn transactions_are_judged_as_ethereum_judges_them_in_official_vectors() {
 }
 
 /// Reads a legacy transaction whose value and data are these RLP items. Any small r and s belong to some key.
-fn with_items(value: &[u8], data: &[u8]) -> Result<EthereumTransaction, EthereumError> {
+fn decode_with_value_and_data(value: &[u8], data: &[u8]) -> Result<EthereumTransaction, EthereumError> {
     let fields = [&[1, 1, 1, 0x80], value, data, &[37, 1, 1]].concat();
     let head = match u16::try_from(fields.len()).unwrap().to_be_bytes() {
         [0, short @ ..56] => vec![0xc0 + short],
@@ -101,8 +101,8 @@ fn rlp_items_are_read_as_ethereum_reads_them_in_official_vectors() {
     assert!(cases.len() > 50);
     for (name, case) in cases {
         let item: Bytes = case["out"].as_str().unwrap().parse().unwrap();
-        let value = with_items(&item, &[0x80]).map(|read| read.request().value).ok();
-        let data = with_items(&[0x80], &item).map(|read| read.request().data.to_vec()).ok();
+        let value = decode_with_value_and_data(&item, &[0x80]).map(|read| read.request().value).ok();
+        let data = decode_with_value_and_data(&[0x80], &item).map(|read| read.request().data.to_vec()).ok();
         match &case["in"] {
             Value::Number(number) => assert_eq!(value, number.as_u64().map(U256::from), "{name}"),
             Value::String(text) if text.starts_with('#') => {

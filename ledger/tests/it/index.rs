@@ -22,7 +22,7 @@ fn folder() -> (tempfile::TempDir, PathBuf) {
 }
 
 /// A chain of 40 blocks with its index written and closed.
-fn indexed(index: &Path) -> Vec<Block> {
+fn build_indexed_chain(index: &Path) -> Vec<Block> {
     let (mut chain, report) = start(MemoryHistory::default(), index);
     assert_eq!(report.index, IndexFound::Empty);
     let blocks = extend(&mut chain, 40, 0);
@@ -73,7 +73,7 @@ fn check(chain: &Chain, blocks: &[Block]) {
 #[test]
 fn a_replay_reports_its_progress_after_each_block() {
     let (_folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     let (sender, receiver) = std::sync::mpsc::sync_channel(100);
     let on_progress = Progress::new(move |reached, last| sender.send((reached.0, last.0)).unwrap());
     let options =
@@ -85,7 +85,7 @@ fn a_replay_reports_its_progress_after_each_block() {
 #[test]
 fn sto_4_a_good_index_is_used_and_only_the_rest_is_replayed() {
     let (_folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     let (mut chain, report) = start(log_of(&blocks), &index);
     assert_eq!(report.index, IndexFound::Used { height: Height(36) });
     assert_eq!(report.replayed_from, Height(36));
@@ -97,7 +97,7 @@ fn sto_4_a_good_index_is_used_and_only_the_rest_is_replayed() {
 #[test]
 fn sto_4_a_missing_index_is_rebuilt() {
     let (_folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     std::fs::remove_dir_all(&index).unwrap();
     let (chain, report) = start(log_of(&blocks), &index);
     assert_eq!((report.index, report.replayed_from), (IndexFound::Empty, Height(0)));
@@ -107,7 +107,7 @@ fn sto_4_a_missing_index_is_rebuilt() {
 #[test]
 fn sto_4_an_older_index_catches_up() {
     let (_folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     let (mut ahead, _) = start(log_of(&blocks), &index.with_file_name("ahead"));
     let more = extend(&mut ahead, 30, 0);
     let all = [blocks, more].concat();
@@ -119,7 +119,7 @@ fn sto_4_an_older_index_catches_up() {
 #[test]
 fn sto_4_an_index_newer_than_the_log_is_rolled_back() {
     let (_folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     let (chain, report) = start(log_of(&blocks[..20]), &index);
     assert_eq!((report.index, report.replayed_from), (IndexFound::Used { height: Height(20) }, Height(20)));
     check(&chain, &blocks[..20]);
@@ -128,7 +128,7 @@ fn sto_4_an_index_newer_than_the_log_is_rolled_back() {
 /// The other branch has equal payments, so that only the blocks tell the branches apart.
 fn start_on_another_branch() -> IndexFound {
     let (_folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     let (mut other, _) = start(log_of(&blocks[..10]), &index.with_file_name("other"));
     let branch = [blocks[..10].to_vec(), extend(&mut other, 35, 1)].concat();
     let (chain, report) = start(log_of(&branch), &index);
@@ -152,7 +152,7 @@ fn sto_4_the_mutant_that_skips_the_branch_check_is_detected() {
 #[test]
 fn sto_4_an_index_of_another_network_is_moved_aside() {
     let (_folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     let other = Genesis { salt: B256::repeat_byte(4), ..genesis() };
     let options = Options { index: Some(index.clone()), ..Options::new([1; 32]) };
     let (chain, report) = Ledger::open(other, MemoryHistory::default(), options).unwrap();
@@ -172,7 +172,7 @@ fn sto_4_an_index_of_another_network_is_moved_aside() {
 #[test]
 fn sto_4_a_damaged_index_is_moved_aside_or_does_no_harm() {
     let (kept, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     let copy = kept.path().join("copy");
     let mut rebuilt = 0;
     for case in 0..24 {
@@ -213,7 +213,7 @@ fn a_directory_without_a_valid_index_is_rebuilt() {
 #[test]
 fn damage_is_reported_before_the_rebuild_begins() {
     let (_folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     std::fs::write(index.join("accounts.failed"), "a wrong checksum").unwrap();
     let (sender, events) = std::sync::mpsc::sync_channel(100);
     let progress_sender = sender.clone();
@@ -253,7 +253,7 @@ fn pow_14_a_rewind_below_the_checkpoint_rolls_the_index_back() {
 #[test]
 fn pow_9_a_rewind_to_the_checkpoint_replays_from_it_and_keeps_the_index() {
     let (_folder, index) = folder();
-    let mut blocks = indexed(&index);
+    let mut blocks = build_indexed_chain(&index);
     let (mut chain, report) = start(log_of(&blocks), &index);
     let checkpoint = report.replayed_from;
     // Two more blocks leave the window, which is one too few for another checkpoint.
@@ -274,7 +274,7 @@ fn pow_9_a_rewind_to_the_checkpoint_replays_from_it_and_keeps_the_index() {
 #[test]
 fn sto_5_an_index_that_failed_is_rebuilt_at_the_next_start() {
     let (folder, index) = folder();
-    let blocks = indexed(&index);
+    let blocks = build_indexed_chain(&index);
     std::fs::write(folder.path().join("index.failed"), "the index failed (the disk)").unwrap();
     let (chain, report) = start(log_of(&blocks), &index);
     let IndexFound::Rebuilt { reason } = report.index else { panic!("{:?}", report.index) };

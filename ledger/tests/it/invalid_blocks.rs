@@ -28,7 +28,7 @@ fn resealed(mut block: Block) -> Block {
 }
 
 /// Checks that the bad block is refused and changes nothing: the good block can still be appended.
-fn refused(chain: &mut Chain, bad: &Block, good: &Block) -> Refused {
+fn assert_block_rejected(chain: &mut Chain, bad: &Block, good: &Block) -> Refused {
     let root = chain.recount_root();
     let head = chain.head().hash;
     let Err(AppendError::Refused(reason)) = chain.append(bad, &()) else { panic!("it was taken") };
@@ -49,9 +49,9 @@ fn pow_6_a_body_that_does_not_match_its_header_is_rejected_without_invalidating_
     let good = build(&mut chain, vec![payment(&rules, 0), payment(&rules, 1)]);
     let mut bad = good.clone();
     bad.transactions.pop();
-    let reason = refused(&mut chain, &bad, &good);
+    let reason = assert_block_rejected(&mut chain, &bad, &good);
     assert!(reason.blames_the_body_alone());
-    let reason = refused(&mut chain, &resealed(bad), &good);
+    let reason = assert_block_rejected(&mut chain, &resealed(bad), &good);
     assert!(!reason.blames_the_body_alone(), "{reason}");
     chain.append(&good, &()).unwrap();
 }
@@ -67,13 +67,13 @@ fn pow_6_a_body_mismatch_is_reported_before_an_invalid_transaction() {
         let mut bad = good.clone();
         let Transaction::Native(native) = &mut bad.transactions[1] else { unreachable!() };
         native.signature.0[0] ^= 1;
-        assert!(refused(&mut chain, &bad, &good).blames_the_body_alone());
+        assert!(assert_block_rejected(&mut chain, &bad, &good).blames_the_body_alone());
         let mut swapped = good.clone();
         swapped.transactions.swap(0, 1);
-        assert!(refused(&mut chain, &swapped, &good).blames_the_body_alone());
+        assert!(assert_block_rejected(&mut chain, &swapped, &good).blames_the_body_alone());
         let mut shorter = good.clone();
         shorter.transactions.pop();
-        assert!(refused(&mut chain, &shorter, &good).blames_the_body_alone());
+        assert!(assert_block_rejected(&mut chain, &shorter, &good).blames_the_body_alone());
     }
 }
 
@@ -86,12 +86,12 @@ fn a2_a_bad_signature_or_an_unchargeable_transaction_makes_a_block_invalid() {
     let mut bad = good.clone();
     let Transaction::Native(native) = &mut bad.transactions[0] else { unreachable!() };
     native.signature.0[0] ^= 1;
-    let reason = refused(&mut chain, &resealed(bad), &good);
+    let reason = assert_block_rejected(&mut chain, &resealed(bad), &good);
     assert!(matches!(reason, Refused::Transaction { index: 0, .. }), "{reason}");
 
     let mut twice = good.clone();
     twice.transactions.push(twice.transactions[0].clone());
-    let reason = refused(&mut chain, &resealed(twice), &good);
+    let reason = assert_block_rejected(&mut chain, &resealed(twice), &good);
     let replayed = LeftOut::NonceTooLow { expected: 1, found: 0 };
     assert!(matches!(reason, Refused::LeftOut { reason, .. } if *reason == replayed));
 
@@ -99,7 +99,7 @@ fn a2_a_bad_signature_or_an_unchargeable_transaction_makes_a_block_invalid() {
         synod_types::NativeTransaction { to: None, ..unsigned(&rules, key(1).public(), 1, account(2), 0) };
     let mut creating = good.clone();
     creating.transactions.push(signed(&rules, &key(1), creation).into_transaction());
-    let reason = refused(&mut chain, &resealed(creating), &good);
+    let reason = assert_block_rejected(&mut chain, &resealed(creating), &good);
     let too_low = LeftOut::GasTooLow { needed: Gas(53_000), limit: Gas(21_000) };
     assert!(matches!(reason, Refused::LeftOut { reason, .. } if *reason == too_low));
 }
@@ -124,13 +124,13 @@ fn a_block_with_any_wrong_derived_field_is_rejected() {
     for (field, spoil) in spoilt {
         let mut bad = good.clone();
         spoil(&mut bad);
-        let reason = refused(&mut chain, &resealed(bad), &good);
+        let reason = assert_block_rejected(&mut chain, &resealed(bad), &good);
         assert!(matches!(reason, Refused::Difference(difference) if difference.0 == field), "{field}");
     }
     // Another fee recipient changes the state root.
     let mut bad = good.clone();
     bad.commitment.fee_recipient = account(5);
-    assert!(matches!(refused(&mut chain, &resealed(bad), &good), Refused::Difference(_)));
+    assert!(matches!(assert_block_rejected(&mut chain, &resealed(bad), &good), Refused::Difference(_)));
     // The ledger does not check the fields that a miner varies.
     let mut mined = good;
     mined.header.bits = 9;
@@ -145,7 +145,7 @@ fn a_block_whose_parent_is_not_the_head_is_rejected() {
     let good = build(&mut chain, Vec::new());
     let mut bad = good.clone();
     bad.header.parent = good.hash();
-    assert!(matches!(refused(&mut chain, &bad, &good), Refused::NotOnHead { .. }));
+    assert!(matches!(assert_block_rejected(&mut chain, &bad, &good), Refused::NotOnHead { .. }));
     chain.append(&good, &()).unwrap();
     let Err(AppendError::Refused(Refused::NotOnHead { .. })) = chain.append(&good, &()) else {
         panic!("once is enough");

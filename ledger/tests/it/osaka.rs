@@ -76,7 +76,7 @@ fn extend(chain: &mut Chain, transactions: impl Into<Vec<VerifiedTransaction>>) 
     built
 }
 
-fn reasons(built: &Built) -> Vec<&'static str> {
+fn exclusion_codes(built: &Built) -> Vec<&'static str> {
     built.left_out.iter().map(|(_, reason)| reason.code()).collect()
 }
 
@@ -108,7 +108,7 @@ fn a_delegated_account_runs_code_when_it_is_paid_and_still_signs() {
         &mut chain,
         [signed_by(1, sponsored), signed_by(1, call(1, owner)), signed_by(2, call(1, account(30)))],
     );
-    assert_eq!((reasons(&built), built.receipts[0].gas_used), (vec![], Gas(46_000 - 46_000 / 5)));
+    assert_eq!((exclusion_codes(&built), built.receipts[0].gas_used), (vec![], Gas(46_000 - 46_000 / 5)));
     assert_eq!((chain.view().slot(&owner, &B256::ZERO), chain.view().account(&owner).nonce), (U256::ONE, 2));
 
     let ending = authorizing(Authorization::signed(0, Address::ZERO, 3, &signer(2)), call(2, owner));
@@ -125,7 +125,7 @@ fn others_can_use_up_a_delegated_accounts_nonce_and_money_within_a_block() {
     let draining = authorizing(Authorization::signed(7, SPENDER, 0, &signer(2)), call(0, owner));
     let own = [0, 1, 2].map(|nonce| signed_by(2, call(nonce, account(30))));
     let built = extend(&mut chain, [&[signed_by(1, draining)][..], &own].concat());
-    assert_eq!(reasons(&built), ["nonce_too_low", "nonce_too_low", "insufficient_funds"]);
+    assert_eq!(exclusion_codes(&built), ["nonce_too_low", "nonce_too_low", "insufficient_funds"]);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_native_account_cannot_delegate() {
     genesis.contracts.insert(account(1), Contract { code, ..Contract::default() });
     let mut chain = open(genesis);
     let payment = transfer(chain.rules(), &key(1), 0, key(30).public(), 5);
-    assert_eq!(reasons(&extend(&mut chain, [payment])), ["sender_is_contract"]);
+    assert_eq!(exclusion_codes(&extend(&mut chain, [payment])), ["sender_is_contract"]);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn cancun_has_none_of_osakas_rules() {
     ];
     let run = |fork| {
         let built = extend(&mut open(network(fork)), all.clone());
-        (built.receipts.iter().map(|receipt| receipt.gas_used.0).collect::<Vec<_>>(), reasons(&built))
+        (built.receipts.iter().map(|receipt| receipt.gas_used.0).collect::<Vec<_>>(), exclusion_codes(&built))
     };
     assert_eq!(run(ForkName::Cancun), (vec![22_600, 21_000], vec!["nonce_too_low", "no_delegation"]));
     assert_eq!(run(ForkName::Osaka), (vec![25_000, 27_900, 46_000], vec!["gas_too_low"]));

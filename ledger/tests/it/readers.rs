@@ -24,7 +24,7 @@ struct Gate(Arc<Mutex<Option<Closed>>>);
 type Closed = (SyncSender<()>, Receiver<()>);
 
 impl Gate {
-    fn pass(&self) {
+    fn block_if_closed(&self) {
         if let Some((waiting, open)) = self.0.lock().unwrap().take() {
             waiting.send(()).unwrap();
             open.recv().unwrap();
@@ -80,7 +80,7 @@ impl DiskFile for GatedFile {
     }
 
     fn sync_data(&self) -> Result<(), DiskError> {
-        self.1.pass();
+        self.1.block_if_closed();
         self.0.sync_data()
     }
 }

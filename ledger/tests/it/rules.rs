@@ -47,7 +47,7 @@ fn network(consortium: Consortium) -> Genesis {
 }
 
 /// Account 0 may send and deploy, and account 1 may send.
-fn listed() -> Consortium {
+fn consortium_with_allowlists() -> Consortium {
     let accounts = [(account(0), Role::Deploy), (account(1), Role::Send)].into();
     Consortium { senders: Who::Listed, deployers: Who::Listed, accounts, ..Consortium::default() }
 }
@@ -64,15 +64,19 @@ fn call(chain: &Chain, from: u64, to: Option<Address>, data: impl Into<Bytes>) -
     signed(chain.rules(), &key(from), native)
 }
 
-fn ethereum(number: u8) -> EthereumKey {
+fn ethereum_key(number: u8) -> EthereumKey {
     EthereumKey::from_bytes(&[number; 32]).unwrap()
 }
 
-fn by_ethereum(chain: &Chain, number: u8, change: impl FnOnce(&mut EthereumRequest)) -> VerifiedTransaction {
+fn ethereum_transaction(
+    chain: &Chain,
+    number: u8,
+    change: impl FnOnce(&mut EthereumRequest),
+) -> VerifiedTransaction {
     let mut request = EthereumRequest {
         kind: EthereumKind::DynamicFee,
         chain_id: Some(7),
-        nonce: chain.view().account(&ethereum(number).address()).nonce,
+        nonce: chain.view().account(&ethereum_key(number).address()).nonce,
         max_tip: 1,
         max_fee: 5 * GWEI,
         gas_limit: Gas(200_000),
@@ -83,7 +87,7 @@ fn by_ethereum(chain: &Chain, number: u8, change: impl FnOnce(&mut EthereumReque
         authorizations: Vec::new(),
     };
     change(&mut request);
-    Transaction::Ethereum(request.sign(&ethereum(number))).accepted_before(B256::ZERO)
+    Transaction::Ethereum(request.sign(&ethereum_key(number))).accepted_before(B256::ZERO)
 }
 
 /// A change with these amendments, approved by so many members.
@@ -186,7 +190,7 @@ fn amendments_without_a_quorum_fail_as_in_releases_that_lack_them() {
 
 #[test]
 fn only_listed_accounts_may_send_but_anybody_may_submit_an_approved_committee_change() {
-    let mut chain = open(network(listed()));
+    let mut chain = open(network(consortium_with_allowlists()));
     let pay = |from| move |chain: &Chain| call(chain, from, Some(account(9)), []);
     assert!(run(&mut chain, pay(1)).is_ok());
     assert_eq!(run(&mut chain, pay(2)), Err(LeftOut::MayNotSend));
@@ -212,8 +216,8 @@ fn only_listed_accounts_may_send_but_anybody_may_submit_an_approved_committee_ch
 
 #[test]
 fn the_list_of_accounts_agrees_with_a_plain_map() {
-    let mut chain = open(network(listed()));
-    let mut expected = listed().accounts;
+    let mut chain = open(network(consortium_with_allowlists()));
+    let mut expected = consortium_with_allowlists().accounts;
     for step in 0u64..40 {
         let target = account(1 + step * step % 7);
         let role = [None, Some(Role::Send), Some(Role::Deploy)][(step * 5 / 4 % 3) as usize];
@@ -240,7 +244,7 @@ fn the_list_of_accounts_agrees_with_a_plain_map() {
 
 #[test]
 fn creation_fails_at_any_depth_unless_the_sender_may_deploy() {
-    let mut chain = open(network(listed()));
+    let mut chain = open(network(consortium_with_allowlists()));
     let through_deployer = |from| {
         move |chain: &Chain| {
             call(chain, from, Some(CREATE2_DEPLOYER), [&[0; 32][..], &deploying(&[0])].concat())
@@ -254,16 +258,16 @@ fn creation_fails_at_any_depth_unless_the_sender_may_deploy() {
 
 #[test]
 fn an_account_that_may_not_send_neither_delegates_nor_runs_delegated_code() {
-    let owner = ethereum(1).address();
-    let sponsor = ethereum(2).address();
-    let mut consortium = Consortium { free: true, ..listed() };
+    let owner = ethereum_key(1).address();
+    let sponsor = ethereum_key(2).address();
+    let mut consortium = Consortium { free: true, ..consortium_with_allowlists() };
     consortium.accounts.insert(sponsor, Role::Send);
     let mut chain = open(Genesis { fork: ForkName::Osaka, ..network(consortium) });
     let delegate = |chain: &Chain| {
-        by_ethereum(chain, 2, |request| {
+        ethereum_transaction(chain, 2, |request| {
             request.kind = EthereumKind::SetCode;
             request.to = Some(owner);
-            request.authorizations = vec![Authorization::signed(7, COUNTER, 0, &ethereum(1))];
+            request.authorizations = vec![Authorization::signed(7, COUNTER, 0, &ethereum_key(1))];
         })
     };
     let counted = |chain: &Chain| chain.view().slot(&owner, &B256::ZERO).to::<u64>();
@@ -288,7 +292,8 @@ fn on_a_free_network_an_empty_account_can_send_whatever_fee_it_offers() {
     genesis.fees.target_gas_per_second = 21_000;
     let mut chain = open(genesis);
     for _ in 0..8 {
-        let transactions = vec![call(&chain, 50, Some(account(9)), []), by_ethereum(&chain, 1, |_| {})];
+        let transactions =
+            vec![call(&chain, 50, Some(account(9)), []), ethereum_transaction(&chain, 1, |_| {})];
         let (receipts, _) = extend(&mut chain, transactions);
         assert!(
             receipts.len() == 2
@@ -304,7 +309,7 @@ fn on_a_free_network_an_empty_account_can_send_whatever_fee_it_offers() {
         run(&mut chain, |chain| call(chain, 50, Some(COUNTER), [])),
         Err(LeftOut::Unaffordable { .. })
     ));
-    assert_eq!(run(&mut chain, |chain| by_ethereum(chain, 1, |_| {})), Err(LeftOut::NativeOnly));
+    assert_eq!(run(&mut chain, |chain| ethereum_transaction(chain, 1, |_| {})), Err(LeftOut::NativeOnly));
     assert_eq!(chain.head().commitment.base_fee, GWEI);
     replay_on_second_node(&chain);
 }

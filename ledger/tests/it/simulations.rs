@@ -30,7 +30,7 @@ fn chain() -> Chain {
 }
 
 /// Account 11's transactions from nonce 0 on: creations of code, and calls.
-fn waiting(chain: &Chain, wanted: &[(Option<Address>, Bytes)]) -> Vec<VerifiedTransaction> {
+fn pending_transactions(chain: &Chain, wanted: &[(Option<Address>, Bytes)]) -> Vec<VerifiedTransaction> {
     let rules = chain.rules();
     let key = key(11);
     let one = |(nonce, (to, data)): (u64, &(Option<Address>, Bytes))| {
@@ -72,7 +72,7 @@ fn the_senders_executable_pending_transactions_run_before_the_simulated_call() {
     let counter = create_address(&account(11), 0);
     let create = (None, deploying(&COUNTER));
     let call = (Some(counter), Bytes::new());
-    let all = waiting(&chain, &[create, call.clone(), call]);
+    let all = pending_transactions(&chain, &[create, call.clone(), call]);
     let count = |waiting: Vec<VerifiedTransaction>| {
         let next = Next { block: Vec::new(), now, waiting, as_latest: false };
         let tried = reader.call_next(&next, &query(Some(counter), []), &UNHURRIED).unwrap().answer;
@@ -99,7 +99,7 @@ fn rpc_3_pending_transactions_and_the_simulated_call_share_one_gas_and_time_limi
     let next = Next {
         block: Vec::new(),
         now,
-        waiting: waiting(&chain, &[loops.clone(), loops.clone()]),
+        waiting: pending_transactions(&chain, &[loops.clone(), loops.clone()]),
         as_latest: false,
     };
     let small = reader.call_next(&next, &query(None, CLOCK), &UNHURRIED).unwrap().answer;
@@ -113,7 +113,7 @@ fn rpc_3_pending_transactions_and_the_simulated_call_share_one_gas_and_time_limi
     let next = Next {
         block: Vec::new(),
         now,
-        waiting: waiting(&chain, &[loops.clone(), loops.clone(), loops]),
+        waiting: pending_transactions(&chain, &[loops.clone(), loops.clone(), loops]),
         as_latest: false,
     };
     let none = reader.estimate_next(&next, &query(None, CLOCK), &UNHURRIED);

@@ -20,25 +20,28 @@ type Chain = Ledger<MemoryHistory>;
 
 #[test]
 fn a_code_override_affects_only_its_own_call() {
-    let chain = chain_with(returning("1"));
+    let chain = chain_with(code_returning_stack_top("1"));
     // The two jumping programs have equal lengths, but their jump destinations differ.
     for (source, expected) in [("@end JUMP STOP end: 2", 2), ("@end JUMP end: JUMPDEST 3", 3)] {
-        assert_eq!(result(&chain), 1);
-        assert_eq!(number(&call_with_code(&chain, returning(source), &BOUNDS).unwrap()), expected);
+        assert_eq!(call_contract(&chain), 1);
+        assert_eq!(
+            output_as_u64(&call_with_code(&chain, code_returning_stack_top(source), &BOUNDS).unwrap()),
+            expected
+        );
     }
     assert!(call_with_code(&chain, Bytes::new(), &BOUNDS).unwrap().output.is_empty());
-    assert_eq!(result(&chain), 1);
+    assert_eq!(call_contract(&chain), 1);
 }
 
 #[test]
 fn a_reorganisation_replaces_the_code_at_an_address() {
-    let mut chain = chain_with(returning("1"));
-    assert_eq!(result(&chain), 1);
+    let mut chain = chain_with(code_returning_stack_top("1"));
+    assert_eq!(call_contract(&chain), 1);
     let parent = chain.head().header.parent;
     chain.rewind(&parent).unwrap();
     assert!(chain.reader().call(Height(0), &call(), &BOUNDS).unwrap().answer.output.is_empty());
-    deploy(&mut chain, returning("2"));
-    assert_eq!(result(&chain), 2);
+    deploy(&mut chain, code_returning_stack_top("2"));
+    assert_eq!(call_contract(&chain), 2);
 }
 
 #[test]
@@ -53,11 +56,12 @@ fn the_same_code_follows_the_fork_of_each_request() {
 
 #[test]
 fn a_call_that_succeeds_times_out_or_panics_leaves_nothing_behind() {
-    let chain = chain_with(returning("0 SLOAD 0 TLOAD ADD MSIZE ADD 0 MLOAD ADD RETURNDATASIZE ADD"));
+    let chain =
+        chain_with(code_returning_stack_top("0 SLOAD 0 TLOAD ADD MSIZE ADD 0 MLOAD ADD RETURNDATASIZE ADD"));
     let observe = || chain.reader().call(Height(1), &call(), &BOUNDS).unwrap().answer;
     let expected = observe();
     let writes = "1 0 SSTORE 1 0 TSTORE 1 0 MSTORE 0 0 LOG0";
-    call_with_code(&chain, returning(&format!("{writes} 1")), &BOUNDS).unwrap();
+    call_with_code(&chain, code_returning_stack_top(&format!("{writes} 1")), &BOUNDS).unwrap();
     assert_eq!(observe(), expected);
 
     let endless = assemble(&format!("{writes} loop: @loop JUMP"));
@@ -81,7 +85,7 @@ fn a_call_that_succeeds_times_out_or_panics_leaves_nothing_behind() {
 fn calls_estimates_and_simulations_share_analysed_code() {
     let next = Next { now: UnixMillis(0), block: Vec::new(), waiting: Vec::new(), as_latest: false };
     let assert_code_is_kept = |request: &dyn Fn(&Chain) -> bool| {
-        let chain = chain_with(returning("1"));
+        let chain = chain_with(code_returning_stack_top("1"));
         assert!(request(&chain));
         assert_eq!(code_loads(&chain), 0);
     };
@@ -94,7 +98,7 @@ fn calls_estimates_and_simulations_share_analysed_code() {
 
 #[test]
 fn the_number_of_idle_vms_is_bounded() {
-    let chain = chain_with(returning("1"));
+    let chain = chain_with(code_returning_stack_top("1"));
     assert_eq!(code_loads_of_nested_requests(&chain, IDLE_VMS + 3), IDLE_VMS + 3);
     assert_eq!(code_loads_of_nested_requests(&chain, IDLE_VMS + 3), 3);
 }
@@ -116,7 +120,7 @@ fn code_loads_of_nested_requests(chain: &Chain, count: usize) -> usize {
 }
 
 /// Returns code that runs `source`, and returns the top of the stack.
-fn returning(source: &str) -> Bytes {
+fn code_returning_stack_top(source: &str) -> Bytes {
     assemble(&format!("{source} 0 MSTORE 32 0 RETURN"))
 }
 
@@ -147,12 +151,12 @@ fn call() -> Transaction {
     Transaction { to: Some(contract()), gas_limit: BOUNDS.gas, ..Transaction::default() }
 }
 
-fn number(execution: &Execution) -> u64 {
+fn output_as_u64(execution: &Execution) -> u64 {
     U256::from_be_slice(&execution.output).to()
 }
 
-fn result(chain: &Chain) -> u64 {
-    number(&chain.reader().call(Height(1), &call(), &BOUNDS).unwrap().answer)
+fn call_contract(chain: &Chain) -> u64 {
+    output_as_u64(&chain.reader().call(Height(1), &call(), &BOUNDS).unwrap().answer)
 }
 
 fn call_with_code(chain: &Chain, code: Bytes, bounds: &Bounds<'_>) -> Result<Execution, CallError> {

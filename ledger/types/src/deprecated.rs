@@ -18,7 +18,7 @@ pub fn list_leaf(item: &[u8]) -> B256 {
 /// Returns the [`list_root`](hash::list_root) of a list, given its leaf hashes.
 #[deprecated(since = "0.3.0", note = "use `list_root`")]
 pub fn root_of_leaves(leaves: Vec<B256>) -> B256 {
-    hash::root_above(leaves)
+    hash::root_from_leaf_hashes(leaves)
 }
 
 /// Verifies a batch of signatures, and returns for each whether it is valid.

@@ -20,7 +20,7 @@ use crate::hash::sha256;
 use crate::keys::PublicKey;
 use crate::number::{Gas, UnixMillis};
 use crate::rules::Consortium;
-pub(crate) use contracts::each_key_once;
+pub(crate) use contracts::deserialize_unique_keys;
 pub use contracts::{CREATE2_DEPLOYER, Contract};
 use encoding::{allocation, decimal, named};
 #[doc(hidden)]
@@ -83,7 +83,7 @@ pub struct Genesis {
     pub unprotected_transactions: bool,
     /// The accounts that begin with code, storage or a nonce.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[serde(serialize_with = "named::contracts", deserialize_with = "contracts::each_key_once")]
+    #[serde(serialize_with = "named::contracts", deserialize_with = "contracts::deserialize_unique_keys")]
     pub contracts: BTreeMap<Address, Contract>,
     /// The permissioning, fee and minting rules of a consortium network. These rules cannot be used under
     /// proof of work.

@@ -97,7 +97,7 @@ mod tests {
 
     /// Asserts that single verification, with and without precomputed tables, agrees with randomly composed
     /// batches.
-    fn assert_one_verdict(claims: &[Claim<'_>], seed: u64) -> Vec<bool> {
+    fn assert_verifiers_agree(claims: &[Claim<'_>], seed: u64) -> Vec<bool> {
         let mut rng = ChaCha20Rng::seed_from_u64(seed);
         let single: Vec<bool> =
             claims.iter().map(|claim| verify(&claim.key, claim.message, &claim.signature)).collect();
@@ -144,7 +144,7 @@ mod tests {
             .iter()
             .map(|(message, key, signature)| Claim { key: *key, message, signature: *signature })
             .collect();
-        let verdicts = assert_one_verdict(&claims, 1);
+        let verdicts = assert_verifiers_agree(&claims, 1);
         // ZIP-215 accepts cases 0 to 5 and 9 to 11 of the collection, and refuses S out of range (6 to 8).
         let expected = [true, true, true, true, true, true, false, false, false, true, true, true];
         assert_eq!(verdicts[..12], expected);
@@ -168,7 +168,7 @@ mod tests {
             .iter()
             .map(|(message, key, signature, _)| Claim { key: *key, message, signature: *signature })
             .collect();
-        let verdicts = assert_one_verdict(&claims, 2);
+        let verdicts = assert_verifiers_agree(&claims, 2);
         // RFC 8032 and ZIP-215 differ where R = (0, 1) is encoded with the sign bit of x set.
         let mut non_canonical_one = [0; 32];
         non_canonical_one[0] = 1;

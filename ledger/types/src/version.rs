@@ -26,6 +26,6 @@ pub fn with_commit(release: &str, commit: Option<&str>) -> String {
 }
 
 /// Returns this build's release version, followed by its commit if known.
-pub fn full() -> String {
+pub fn release_with_commit() -> String {
     with_commit(RELEASE, commit())
 }

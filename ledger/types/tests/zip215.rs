@@ -45,7 +45,7 @@ fn challenge(r: &[u8], key: &[u8], message: &[u8]) -> Scalar {
 }
 
 /// ZIP-215: A and R are any encodings of points, S is below the order, and 8·S·B = 8·R + 8·k·A.
-fn holds(case: &Case) -> bool {
+fn is_valid_by_zip215(case: &Case) -> bool {
     let point = |bytes: &[u8]| CompressedEdwardsY(bytes.try_into().unwrap()).decompress();
     let (r, s) = case.signature.split_at(32);
     let (Some(key), Some(r_point)) = (point(&case.key), point(r)) else { return false };
@@ -57,7 +57,7 @@ fn holds(case: &Case) -> bool {
 }
 
 /// Encodings of every point of small order, canonical or not, and others that are not canonical.
-fn strange_points() -> Vec<[u8; 32]> {
+fn edge_case_points() -> Vec<[u8; 32]> {
     let mut points: Vec<[u8; 32]> = EIGHT_TORSION.iter().map(|point| point.compress().to_bytes()).collect();
     let mut low_half = |first: u8, rest: u8, top: u8| {
         let mut bytes = [rest; 32];
@@ -94,7 +94,7 @@ fn honest(mutator: &mut Mutator) -> Case {
 }
 
 /// A signature that holds although key and commitment have parts of small order.
-fn mixed(mutator: &mut Mutator) -> Case {
+fn mixed_order_case(mutator: &mut Mutator) -> Case {
     let secret = scalar(mutator);
     let nonce = scalar(mutator);
     let message = message(mutator);
@@ -106,7 +106,7 @@ fn mixed(mutator: &mut Mutator) -> Case {
 }
 
 /// Key and commitment of small order or strangely written: S = 0 makes many of them hold.
-fn strange(mutator: &mut Mutator, points: &[[u8; 32]]) -> Case {
+fn small_order_case(mutator: &mut Mutator, points: &[[u8; 32]]) -> Case {
     let key = *mutator.pick(points);
     let r = *mutator.pick(points);
     let s = if mutator.below(3) == 0 { scalar(mutator).to_bytes() } else { [0; 32] };
@@ -118,7 +118,7 @@ fn join(r: [u8; 32], s: [u8; 32]) -> [u8; 64] {
 }
 
 /// S and the order of the group: the same number, not below the order any more.
-fn beyond_the_order(case: &mut Case) {
+fn add_group_order_to_s(case: &mut Case) {
     let mut carry = 0;
     for (byte, order) in case.signature[32..].iter_mut().zip(ORDER) {
         let sum = u16::from(*byte) + u16::from(order) + carry;
@@ -133,7 +133,7 @@ fn spoil(case: &mut Case, mutator: &mut Mutator, points: &[[u8; 32]]) {
         0 => case.signature[mutator.below(64)] ^= bit,
         1 => case.key[mutator.below(32)] ^= bit,
         2 => case.message.push(0),
-        3 => beyond_the_order(case),
+        3 => add_group_order_to_s(case),
         4 => case.signature[..32].copy_from_slice(&mutator.pick(points)[..]),
         5 => case.key = *mutator.pick(points),
         _ => case.signature[63] ^= 0x80,
@@ -173,8 +173,8 @@ fn published() -> Vec<Case> {
 
 fn case(mutator: &mut Mutator, points: &[[u8; 32]], published: &[Case]) -> Case {
     let mut case = match mutator.below(4) {
-        0 => mixed(mutator),
-        1 => strange(mutator, points),
+        0 => mixed_order_case(mutator),
+        1 => small_order_case(mutator, points),
         2 if !published.is_empty() => mutator.pick(published).clone(),
         _ => honest(mutator),
     };
@@ -188,7 +188,7 @@ fn case(mutator: &mut Mutator, points: &[[u8; 32]], published: &[Case]) -> Case 
 fn cry_1_one_verdict_in_every_batch_composition() {
     let total: usize =
         std::env::var("SYNOD_HOSTILE_INPUTS").ok().and_then(|text| text.parse().ok()).unwrap_or(4_000);
-    let points = strange_points();
+    let points = edge_case_points();
     let published = published();
     let mut mutator = Mutator::new(215);
     let mut randomness = ChaCha20Rng::seed_from_u64(215);
@@ -209,7 +209,7 @@ fn cry_1_one_verdict_in_every_batch_composition() {
         let flavour = mutator.below(4);
         let mut cases: Vec<Case> = (0..size)
             .map(|at| match flavour {
-                0 => mixed(&mut mutator),
+                0 => mixed_order_case(&mut mutator),
                 1 if at > 0 => honest(&mut mutator),
                 _ => first.pop().unwrap_or_else(|| case(&mut mutator, &points, &published)),
             })
@@ -222,7 +222,7 @@ fn cry_1_one_verdict_in_every_batch_composition() {
         let batch = known.verify_batch(&claims, &mut randomness);
         for (number, (case, in_batch)) in cases.iter().zip(&batch).enumerate() {
             let alone = verify(&PublicKey(case.key), &case.message, &Signature(case.signature));
-            let expected = holds(case);
+            let expected = is_valid_by_zip215(case);
             let what =
                 || format!("signature {number} of batch {batches}: {:?} {:?}", case.key, case.signature);
             assert_eq!(alone, expected, "single and ZIP-215 differ on {}", what());

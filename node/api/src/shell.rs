@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 /// Quotes a name or a path so that a shell reads it as one literal word. The result has no control
 /// characters.
-pub fn shell_word(word: impl Display) -> String {
+pub fn shell_quote(word: impl Display) -> String {
     let word = word.to_string();
     let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-+@%,=".contains(letter);
     if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
@@ -31,7 +31,7 @@ mod tests {
 
     #[test]
     fn a_shell_parses_each_quoted_word_back_to_the_original() {
-        assert_eq!(shell_word("net/zürich-1.toml"), "net/zürich-1.toml");
+        assert_eq!(shell_quote("net/zürich-1.toml"), "net/zürich-1.toml");
         for word in [
             "",
             "~",
@@ -45,7 +45,7 @@ mod tests {
             "é\n1'",
             "\x1b[2J",
         ] {
-            let quoted = shell_word(word);
+            let quoted = shell_quote(word);
             assert!(!quoted.contains(char::is_control));
             let shell = std::process::Command::new("bash")
                 .arg("-c")

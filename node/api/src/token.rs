@@ -8,15 +8,17 @@ const HIDDEN: &str = "***";
 
 /// Returns `text` with all access tokens, and the `user:password` part of any URL, replaced by `***`.
 pub fn redacted(text: &str) -> String {
-    text.split_inclusive(char::is_whitespace).map(|word| without_tokens(&without_user(word))).collect()
+    text.split_inclusive(char::is_whitespace)
+        .map(|word| redact_tokens(&redact_url_credentials(word)))
+        .collect()
 }
 
-fn without_user(word: &str) -> String {
+fn redact_url_credentials(word: &str) -> String {
     let url = word.split_once("://").and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?.1)));
     url.map_or_else(|| word.to_owned(), |(scheme, host)| format!("{scheme}://{HIDDEN}@{host}"))
 }
 
-fn without_tokens(word: &str) -> String {
+fn redact_tokens(word: &str) -> String {
     let mut parts = word.split(PREFIX);
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |shown, part| {

@@ -19,23 +19,23 @@ const FLAGS: [&str; 3] = [
 ];
 
 /// Escapes `text` for display on a single line.
-pub fn shown(text: &str) -> Cow<'_, str> {
+pub fn escape_line(text: &str) -> Cow<'_, str> {
     escape(text, char::is_control)
 }
 
 /// Escapes `text`, including its quotes and backslashes, and wraps it in double quotes.
-pub fn in_quotes(text: &str) -> String {
+pub fn escape_and_quote(text: &str) -> String {
     format!("\"{}\"", escape(text, |character| character.is_control() || matches!(character, '"' | '\\')))
 }
 
 /// Escapes a multi-line message for display, keeping its line breaks and tabs.
-pub fn shown_lines(text: &str) -> Cow<'_, str> {
+pub fn escape_multiline(text: &str) -> Cow<'_, str> {
     escape(text, |character| character.is_control() && !matches!(character, '\n' | '\t'))
 }
 
 /// Escapes a JSON document for display, using JSON's own escape syntax. The document stays valid, because
 /// characters that are unsafe for a terminal can only occur inside its strings.
-pub fn shown_json(text: &str) -> Cow<'_, str> {
+pub fn escape_json(text: &str) -> Cow<'_, str> {
     let is_escaped = |character| is_hidden(character) || matches!(character, '\u{7f}'..='\u{9f}');
     if !text.contains(is_escaped) {
         return Cow::Borrowed(text);
@@ -107,11 +107,11 @@ mod tests {
             ("a\u{200d}b \u{2066}x\u{2028}", "a\\u{200d}b \\u{2066}x\\u{2028}"),
             ("🏴\u{e0061}\u{e007f}", "🏴\\u{e0061}\\u{e007f}"),
         ] {
-            assert_eq!(shown(text), escaped);
+            assert_eq!(escape_line(text), escaped);
         }
-        assert_eq!(shown_lines("one\n\u{1b}two"), "one\n\\u{1b}two");
-        assert_eq!(in_quotes("a\" \\n\n"), r#""a\" \\n\n""#);
-        assert_eq!(shown_json("\"\u{9b}\u{202e}ä\""), r#""\u009b\u202eä""#);
+        assert_eq!(escape_multiline("one\n\u{1b}two"), "one\n\\u{1b}two");
+        assert_eq!(escape_and_quote("a\" \\n\n"), r#""a\" \\n\n""#);
+        assert_eq!(escape_json("\"\u{9b}\u{202e}ä\""), r#""\u009b\u202eä""#);
     }
 
     #[test]
@@ -130,8 +130,8 @@ mod tests {
             "👩\u{200d}🚀",
             "❤\u{fe0f}",
         ] {
-            assert_eq!(shown(text), text);
-            assert_eq!(in_quotes(text), format!("\"{text}\""));
+            assert_eq!(escape_line(text), text);
+            assert_eq!(escape_and_quote(text), format!("\"{text}\""));
         }
     }
 }

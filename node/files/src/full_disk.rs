@@ -19,6 +19,6 @@ pub fn is_on() -> bool {
 ///
 /// # Errors
 /// Fails with `ENOSPC` while the simulation is on.
-pub fn room_to_grow() -> io::Result<()> {
+pub fn fail_if_simulated() -> io::Result<()> {
     if is_on() { Err(io::Error::from_raw_os_error(libc::ENOSPC)) } else { Ok(()) }
 }

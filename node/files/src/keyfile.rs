@@ -231,7 +231,7 @@ impl KeyFile {
         }
         let form = |error: serde_json::Error| KeyFileError::Form(error.to_string());
         let text = read::json(text);
-        if is_ethereum(&text) {
+        if is_ethereum_keystore(&text) {
             return Err(KeyFileError::Ethereum);
         }
         let Version { version } = serde_json::from_str(&text).map_err(form)?;
@@ -342,7 +342,7 @@ fn require_native(key: AccountKey) -> Result<SecretKey, KeyFileError> {
 }
 
 /// Returns true if `text` is an Ethereum keystore, which has a `crypto` field (`Crypto` in version 1).
-fn is_ethereum(text: &str) -> bool {
+fn is_ethereum_keystore(text: &str) -> bool {
     let document: Option<serde_json::Value> = serde_json::from_str(text).ok();
     document.is_some_and(|document| document.get("crypto").or(document.get("Crypto")).is_some())
 }

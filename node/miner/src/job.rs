@@ -106,12 +106,12 @@ impl Active {
     /// Claims the next range of nonces (work unit) for the calling mining thread. Returns `None` once all of
     /// the job's ranges are claimed.
     pub(super) fn take(&self) -> Option<Work> {
-        let index = self.has_untaken().then(|| self.next.fetch_add(1, Ordering::Relaxed))?;
+        let index = self.has_unclaimed_work().then(|| self.next.fetch_add(1, Ordering::Relaxed))?;
         (index < self.units).then(|| self.work(index))
     }
 
     /// Returns true if [`take`](Self::take) may still return a work unit.
-    pub(super) fn has_untaken(&self) -> bool {
+    pub(super) fn has_unclaimed_work(&self) -> bool {
         self.next.load(Ordering::Relaxed) < self.units
     }
 
@@ -127,7 +127,7 @@ impl Active {
     }
 
     /// Returns true if a solution has ended the search.
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn is_solved(&self) -> bool {
         self.over.load(Ordering::Acquire)
     }
 
@@ -160,21 +160,21 @@ impl Work {
 impl Solution {
     /// Returns the nonce from the header's last four bytes.
     pub fn nonce(&self) -> u32 {
-        little_endian(&self.header, 76)
+        read_u32_le(&self.header, 76)
     }
 
     /// Returns the header's timestamp in seconds.
     pub fn time_s(&self) -> u32 {
-        little_endian(&self.header, TIME.start)
+        read_u32_le(&self.header, TIME.start)
     }
 }
 
 fn roll_time(header: &mut [u8; 80], seconds: u32) {
-    let time = little_endian(header, TIME.start).wrapping_add(seconds);
+    let time = read_u32_le(header, TIME.start).wrapping_add(seconds);
     header[TIME].copy_from_slice(&time.to_le_bytes());
 }
 
-fn little_endian(header: &[u8; 80], at: usize) -> u32 {
+fn read_u32_le(header: &[u8; 80], at: usize) -> u32 {
     u32::from_le_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]])
 }
 
@@ -218,7 +218,7 @@ mod tests {
         while let Some(work) = active.take() {
             let header = work.puzzle.header(0);
             assert_eq!(header[36..44], work.extra_nonce.to_le_bytes());
-            let time = little_endian(&header, TIME.start);
+            let time = read_u32_le(&header, TIME.start);
             match covered.last_mut() {
                 Some((t, x, range)) if (*t, *x) == (time, work.extra_nonce) => {
                     assert_eq!(range.end, work.nonces.start);
@@ -238,7 +238,7 @@ mod tests {
             taken += 1;
         }
         assert_eq!(taken, 2 * NONCES / UNIT_NONCES);
-        assert!(active.take().is_none() && !active.has_untaken());
+        assert!(active.take().is_none() && !active.has_unclaimed_work());
         assert!((1..taken).all(|_| !active.finish_unit()));
         assert!(active.finish_unit());
     }
@@ -259,8 +259,8 @@ mod tests {
     #[test]
     fn only_the_first_solution_is_accepted_unless_search_on_is_set() {
         let active = Active::new(job(0..NONCES, 0..1, 0));
-        assert!(active.accept_solution() && active.is_over() && !active.accept_solution());
+        assert!(active.accept_solution() && active.is_solved() && !active.accept_solution());
         let active = Active::new(Job { search_on: true, ..job(0..NONCES, 0..1, 0) });
-        assert!(active.accept_solution() && active.accept_solution() && !active.is_over());
+        assert!(active.accept_solution() && active.accept_solution() && !active.is_solved());
     }
 }

@@ -80,7 +80,7 @@ impl Counter {
         self.hashes.load(Ordering::Relaxed)
     }
 
-    pub(super) fn note_chunk(&self, chunk: HashRate) {
+    pub(super) fn update_best_rate(&self, chunk: HashRate) {
         self.best_rate.fetch_max(chunk.per_second() as u64, Ordering::Relaxed);
     }
 

@@ -89,7 +89,7 @@ impl Miner {
     /// Replaces the current job. A job with an empty search space is immediately reported as exhausted.
     pub fn search(&self, job: Job) {
         let active = Arc::new(Active::new(job));
-        self.shared.command(|control| control.job = Some(active.clone()));
+        self.shared.update_control_and_wake(|control| control.job = Some(active.clone()));
         if active.is_empty() {
             self.shared.report(Report::Exhausted(active.job.id));
         }
@@ -97,17 +97,17 @@ impl Miner {
 
     /// Drops the current job.
     pub fn clear(&self) {
-        self.shared.command(|control| control.job = None);
+        self.shared.update_control_and_wake(|control| control.job = None);
     }
 
     /// Stops hashing. The search continues from the same nonce after the pause.
     pub fn pause(&self) {
-        self.shared.command(|control| control.paused = true);
+        self.shared.update_control_and_wake(|control| control.paused = true);
     }
 
     /// Continues after a pause.
     pub fn resume(&self) {
-        self.shared.command(|control| control.paused = false);
+        self.shared.update_control_and_wake(|control| control.paused = false);
     }
 
     /// Returns true if the miner is paused.
@@ -170,7 +170,7 @@ impl Miner {
 
 impl Drop for Miner {
     fn drop(&mut self) {
-        self.shared.command(|control| control.closing = true);
+        self.shared.update_control_and_wake(|control| control.closing = true);
         for thread in self.threads.drain(..) {
             // The panic hook has printed the reason if the thread panicked. The other threads must still be
             // joined.

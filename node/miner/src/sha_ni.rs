@@ -84,8 +84,8 @@ impl Start {
         let known = &puzzle.schedule;
         let (abef, cdgh) = packed(puzzle.after_round_1);
         let (midstate_abef, midstate_cdgh) = packed(puzzle.midstate);
-        let before_20 = Pair::quad([PADDING, 0, 640, known.w16]);
-        let before_28 = Pair::quad([0, 0, small_sigma0(640), known.w31_rest]);
+        let before_20 = Pair::from_same_words([PADDING, 0, 640, known.w16]);
+        let before_28 = Pair::from_same_words([0, 0, small_sigma0(640), known.w31_rest]);
         Self { abef, cdgh, midstate_abef, midstate_cdgh, before_20, before_28 }
     }
 }
@@ -104,12 +104,12 @@ fn first_hash(puzzle: &Puzzle, start: &Start, w3: [u32; 2]) -> [Pair; 2] {
     let known = &puzzle.schedule;
     let mut s = State { abef: start.abef, cdgh: start.cdgh };
     let w2_plus_constant = puzzle.tail[2].wrapping_add(ROUND_CONSTANTS[2]);
-    s.two_rounds(Pair::each(w3, |w3| [w2_plus_constant, w3.wrapping_add(ROUND_CONSTANTS[3]), 0, 0]));
+    s.two_rounds(Pair::from_inputs(w3, |w3| [w2_plus_constant, w3.wrapping_add(ROUND_CONSTANTS[3]), 0, 0]));
     s.four_rounds(plus_constants::<4>([PADDING, 0, 0, 0]));
     s.four_rounds(plus_constants::<8>([0; 4]));
     s.four_rounds(plus_constants::<12>([0, 0, 0, 640]));
 
-    let w16 = Pair::each(w3, |w3| {
+    let w16 = Pair::from_inputs(w3, |w3| {
         let w18 = known.w18_rest.wrapping_add(small_sigma0(w3));
         [known.w16, known.w17, w18, known.w19_rest.wrapping_add(w3)]
     });
@@ -142,8 +142,8 @@ fn last_words_of_second_hash(w0: Pair, w4: Pair) -> [u32; 2] {
     s.four_rounds(plus_constants::<8>([PADDING, 0, 0, 0]));
     s.four_rounds(plus_constants::<12>([0, 0, 0, 256]));
 
-    let w8 = Pair::quad([PADDING, 0, 0, 0]);
-    let w12 = Pair::quad([0, 0, 0, 256]);
+    let w8 = Pair::from_same_words([PADDING, 0, 0, 0]);
+    let w12 = Pair::from_same_words([0, 0, 0, 256]);
     let w16 = w0.message_1(w4).message_2(w12);
     s.four_scheduled_rounds::<16>(w16);
     let w20 = w4.message_1(w8).add(w16.words_after_first(w12)).message_2(w16);
@@ -213,7 +213,7 @@ fn next_words(w: &[Pair; 4], i: usize) -> Pair {
 #[inline(always)]
 fn plus_constants<const I: usize>([a, b, c, d]: [u32; 4]) -> Pair {
     let k = &ROUND_CONSTANTS;
-    Pair::quad([
+    Pair::from_same_words([
         a.wrapping_add(k[I]),
         b.wrapping_add(k[I + 1]),
         c.wrapping_add(k[I + 2]),
@@ -224,7 +224,7 @@ fn plus_constants<const I: usize>([a, b, c, d]: [u32; 4]) -> Pair {
 /// Packs the SHA-256 state `a` to `h` into the ABEF and CDGH vectors that the SHA-NI instructions use.
 #[inline(always)]
 fn packed([a, b, c, d, e, f, g, h]: [u32; 8]) -> (Pair, Pair) {
-    (Pair::quad([f, e, b, a]), Pair::quad([h, g, d, c]))
+    (Pair::from_same_words([f, e, b, a]), Pair::from_same_words([h, g, d, c]))
 }
 
 /// Unpacks the ABEF and CDGH vectors into the state words `a` to `d` and `e` to `h`.
@@ -249,7 +249,7 @@ struct Pair([__m128i; 2]);
 impl Pair {
     /// Creates a pair with the same four words in both vectors.
     #[inline(always)]
-    fn quad(words: [u32; 4]) -> Self {
+    fn from_same_words(words: [u32; 4]) -> Self {
         let [a, b, c, d] = words;
         let quad = unsafe { _mm_set_epi32(d as i32, c as i32, b as i32, a as i32) };
         Self([quad, quad])
@@ -258,9 +258,9 @@ impl Pair {
     /// Builds one vector for each of the two interleaved SHA-256 computations. The function `words` expands a
     /// computation's 32-bit input into the four elements of its vector.
     #[inline(always)]
-    fn each([one, two]: [u32; 2], words: impl Fn(u32) -> [u32; 4]) -> Self {
-        let Self([one, _]) = Self::quad(words(one));
-        let Self([two, _]) = Self::quad(words(two));
+    fn from_inputs([one, two]: [u32; 2], words: impl Fn(u32) -> [u32; 4]) -> Self {
+        let Self([one, _]) = Self::from_same_words(words(one));
+        let Self([two, _]) = Self::from_same_words(words(two));
         Self([one, two])
     }
 

@@ -66,7 +66,7 @@ impl Shared {
     }
 
     /// Applies `change` to the control state, and wakes all idle and sleeping threads.
-    pub(super) fn command(&self, change: impl FnOnce(&mut Control)) {
+    pub(super) fn update_control_and_wake(&self, change: impl FnOnce(&mut Control)) {
         let mut control = self.lock();
         change(&mut control);
         control.waiting = 0;
@@ -76,7 +76,7 @@ impl Shared {
 
     pub(super) fn set_share(&self, share: Share) {
         self.share.store(share.as_per_mille(), Ordering::Relaxed);
-        self.command(|_| ());
+        self.update_control_and_wake(|_| ());
     }
 
     pub(super) fn share(&self) -> Share {
@@ -149,12 +149,12 @@ impl Worker {
         while let Some((generation, active)) = self.next_job() {
             let mut unit = self.take_unfinished_work(&active).or_else(|| active.take());
             while let Some(mut work) = unit {
-                self.hash(&active, &mut work, generation);
+                self.search_nonces(&active, &mut work, generation);
                 if !work.nonces.is_empty() {
                     self.held = Some((active.clone(), work));
                     break;
                 }
-                if active.finish_unit() && !active.is_over() {
+                if active.finish_unit() && !active.is_solved() {
                     self.shared.report(Report::Exhausted(active.job.id));
                 }
                 unit = active.take();
@@ -186,7 +186,7 @@ impl Worker {
     }
 
     fn has_work_in(&self, active: &Arc<Active>) -> bool {
-        !active.is_over() && (active.has_untaken() || self.has_unfinished_work_in(active))
+        !active.is_solved() && (active.has_unclaimed_work() || self.has_unfinished_work_in(active))
     }
 
     fn has_unfinished_work_in(&self, active: &Arc<Active>) -> bool {
@@ -202,9 +202,9 @@ impl Worker {
 
     /// Searches a range of nonces in short batches, until the range is finished, the job is solved, or the
     /// miner receives a command such as a pause or a new job.
-    fn hash(&mut self, active: &Active, work: &mut Work, generation: u64) {
+    fn search_nonces(&mut self, active: &Active, work: &mut Work, generation: u64) {
         let shared = self.shared.clone();
-        while !work.nonces.is_empty() && shared.generation() == generation && !active.is_over() {
+        while !work.nonces.is_empty() && shared.generation() == generation && !active.is_solved() {
             let chunk = self.pace.take_chunk(&mut work.nonces);
             let begun = Instant::now();
             let hashes = shared.settings.kernel.scan(&work.puzzle, chunk, &mut |nonce| {
@@ -215,7 +215,7 @@ impl Worker {
             });
             let time = begun.elapsed();
             shared.counters[self.index].add(hashes);
-            shared.counters[self.index].note_chunk(HashRate { hashes, time });
+            shared.counters[self.index].update_best_rate(HashRate { hashes, time });
             self.pace.record_chunk(hashes, time, shared.share());
             if shared.settings.polite {
                 thread::yield_now();

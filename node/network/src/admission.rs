@@ -4,7 +4,7 @@ use super::config::LearntPeer;
 use super::driver::{Driver, Ended, Lease, OtherPeer, ROUND};
 use super::error::{CLOSED_AFTER_DIAL, dial_problem, root_cause};
 use super::frame::{FrameError, Hello, HelloError};
-use super::health::{is_damage, is_silence};
+use super::health::{is_data_corruption, is_idle_timeout};
 use super::kind::{Demerit, OUT};
 use super::link::Link;
 use super::lookup;
@@ -42,13 +42,13 @@ impl Driver {
             link.dial_problem.send_replace(CLOSED_AFTER_DIAL.to_owned());
         }
         let connection = Connection { id, outbound, address, since: Instant::now() };
-        for closing in self.peers.connected(self.local, peer, connection) {
-            self.log_end(peer, "the peer connected again, so it must have lost this connection");
+        for closing in self.peers.record_connection(self.local, peer, connection) {
+            self.log_disconnection(peer, "the peer connected again, so it must have lost this connection");
             self.swarm.close_connection(closing);
             if closing == id
                 && let Some(known) = self.peers.find(&peer)
             {
-                known.link.health.record_replacement(connection.since);
+                known.link.health.record_connection_replaced(connection.since);
             }
         }
     }
@@ -56,25 +56,25 @@ impl Driver {
     pub(super) fn on_closed(&mut self, peer: PeerName, id: ConnectionId, cause: Option<&ConnectionError>) {
         tracing::debug!(%peer, ?cause, "connection closed");
         if let (Some(cause), Some(known)) = (cause, self.peers.find(&peer)) {
-            if is_damage(cause) {
+            if is_data_corruption(cause) {
                 known.link.health.record_corruption(Instant::now());
             }
             if known.is_active(id) {
-                if is_silence(cause) {
+                if is_idle_timeout(cause) {
                     known.link.health.record_silence();
                 }
-                self.log_end(peer, &root_cause(cause));
+                self.log_disconnection(peer, &root_cause(cause));
             }
         }
-        for closing in self.peers.disconnected(&peer, id) {
+        for closing in self.peers.record_disconnection(&peer, id) {
             self.swarm.close_connection(closing);
         }
     }
 
     /// Handles a connection whose direct stream could not be opened. Only a peer of another chain is banned.
-    pub(super) fn on_unopened_stream(&mut self, peer: PeerName, has_refused: bool) {
+    pub(super) fn on_direct_stream_open_failure(&mut self, peer: PeerName, has_refused: bool) {
         if !has_refused {
-            return self.log_end(peer, "the link failed during the handshake");
+            return self.log_disconnection(peer, "the link failed during the handshake");
         }
         if let Some(known) = self.peers.find(&peer) {
             known.link.health.record_other_genesis();
@@ -82,14 +82,14 @@ impl Driver {
         let reason = format!("it does not speak the protocols of genesis {}", self.genesis);
         // A connection that closes during the negotiation looks like a refusal, and a ban would cost a vote.
         if self.peers.is_member(&peer) {
-            self.log_end(peer, &format!("it closed the connection, or {reason}"));
+            self.log_disconnection(peer, &format!("it closed the connection, or {reason}"));
         } else {
             self.disconnect_and_ban(peer, "foreign", &reason);
         }
     }
 
     /// Logs why a connection ended. At the default level, only members and configured peers appear.
-    fn log_end(&mut self, peer: PeerName, reason: &str) {
+    fn log_disconnection(&mut self, peer: PeerName, reason: &str) {
         let is_trusted = self.links.find(&peer).is_some_and(|link| link.is_trusted());
         if is_trusted && self.logged.should_log(&format!("{peer} {reason}"), Instant::now()) {
             tracing::info!(%peer, "a connection ended: {reason}");
@@ -99,7 +99,7 @@ impl Driver {
     }
 
     /// Tells peer discovery if a dial has failed because another peer responded.
-    pub(super) fn report_other_peer(&self, expected: &PeerId, error: &DialError) {
+    pub(super) fn report_unexpected_peer(&self, expected: &PeerId, error: &DialError) {
         if let DialError::WrongPeerId { obtained, address } = error
             && let Some(expected) = PeerName::of(expected)
             && let Some(found) = PeerName::of(obtained)
@@ -165,7 +165,7 @@ impl Driver {
     pub(super) fn on_session_end(&mut self, (name, id, end): Ended) {
         let is_active = self.peers.find(&name).is_some_and(|peer| peer.is_active(id));
         if is_active && !matches!(end, End::Shutdown | End::Cancelled) {
-            self.log_end(name, &end.to_string());
+            self.log_disconnection(name, &end.to_string());
         }
         let peer = self.peers.find(&name);
         let is_leaving = peer.is_some_and(|peer| {
@@ -184,7 +184,7 @@ impl Driver {
                     self.local
                 );
             }
-            peer.is_leaving(id)
+            peer.is_redundant(id)
         });
         if !is_leaving {
             self.swarm.close_connection(id);
@@ -197,7 +197,7 @@ impl Driver {
             }
             End::Frame(error) if error.is_misbehaviour() => self.disconnect_and_ban(name, "frame", error),
             End::NotAdmitted | End::Refused => {
-                self.metrics.refused("closed");
+                self.metrics.record_refusal("closed");
                 self.peers.back_off_after_refusal(&name, Instant::now());
             }
             _ => {}
@@ -206,7 +206,7 @@ impl Driver {
     }
 
     /// Applies a changed admission policy (the allowlist of a closed network).
-    pub(super) fn on_policy(&mut self) {
+    pub(super) fn on_policy_change(&mut self) {
         let is_closed = self.policy.borrow().guests.is_some();
         let was_closed = std::mem::replace(&mut self.swarm.behaviour_mut().gossip.is_closed, is_closed);
         if is_closed && !was_closed {
@@ -222,14 +222,16 @@ impl Driver {
     fn enforce_policy(&mut self, now: Instant) {
         let policy = self.policy.borrow().clone();
         self.drop_peers(|link, is_held| {
-            link.has_lost_role(&policy, now) || (link.is_sync_only() && !is_held)
+            link.must_disconnect_under(&policy, now) || (link.is_sync_only() && !is_held)
         });
     }
 
     fn drop_peers(&mut self, must_go: impl Fn(&Link, bool) -> bool) {
         for (name, peer) in self.peers.all() {
             let id = name.peer_id();
-            if peer.connection.is_some() && must_go(&peer.link, self.swarm.behaviour().gossip.holds(&id)) {
+            if peer.connection.is_some()
+                && must_go(&peer.link, self.swarm.behaviour().gossip.is_withholding_gossip(&id))
+            {
                 tracing::info!(peer = %name, "closing a connection: the peer's role in the closed network has changed");
                 peer.end_session();
                 // An error means that the peer is not connected.
@@ -243,12 +245,12 @@ impl Driver {
     pub(super) fn update_learnt_members(&mut self, mut members: Vec<LearntPeer>) {
         members.truncate(LEARNT);
         members.retain(|member| member.name != self.local);
-        let changed = self.peers.learn(members);
+        let changed = self.peers.replace_learnt_members(members);
         let stack = self.swarm.behaviour_mut();
         for (name, is_member) in changed {
             let peer = name.peer_id();
-            stack.gate.reserve(peer, is_member);
-            stack.gossip.trust(peer, is_member);
+            stack.gate.set_reserved(peer, is_member);
+            stack.gossip.set_trusted(peer, is_member);
             if is_member {
                 stack.limits.bypass_peer_id(&peer);
             } else {
@@ -268,19 +270,20 @@ impl Driver {
         let is_open_follower =
             self.may_discover.load(Ordering::Relaxed) && self.policy.borrow().guests.is_none();
         let source =
-            if is_open_follower && !self.has_private_peer { source.through_public_peers() } else { source };
+            if is_open_follower && !self.has_private_peer { source.restricted_to_public() } else { source };
         if let Some(sockets) = lookup::sockets_without_lookup(&endpoints, source) {
             self.dial(name, &sockets);
             return;
         }
         let lookup = self.lookup.clone();
         let time_limit = self.clocks.connect;
-        self.looking_up.spawn(async move { (name, lookup.sockets(&endpoints, source, time_limit).await) });
+        self.looking_up
+            .spawn(async move { (name, lookup.resolve_dialable(&endpoints, source, time_limit).await) });
     }
 
     /// Dials an address from the address book once, unless the peer is already connected or is a committee
     /// member.
-    pub(super) fn dial_learnt(&mut self, name: PeerName, socket: SocketAddr, lease: Lease) {
+    pub(super) fn dial_discovered_address(&mut self, name: PeerName, socket: SocketAddr, lease: Lease) {
         if self.peers.is_member(&name) {
             return;
         }
@@ -294,7 +297,7 @@ impl Driver {
 
     /// Closes the outbound connections that peer discovery opened and no longer wants, unless the peer has
     /// become a committee member.
-    fn close_unleased(&mut self) {
+    fn close_unwanted_discovery_connections(&mut self) {
         for (id, (name, lease)) in &self.leases {
             if lease.is_closed() && !self.peers.is_member(name) {
                 self.swarm.close_connection(*id);
@@ -342,7 +345,7 @@ impl Driver {
     /// closes connections that sent no hello, and penalises peers that gossiped too much.
     pub(super) fn run_maintenance(&mut self, now: Instant) {
         self.penalise_excess_gossip();
-        self.close_unleased();
+        self.close_unwanted_discovery_connections();
         self.replace_connections_without_gossip(now);
         self.replace_connections_with_failed_gossip(now);
         self.enforce_policy(now);
@@ -384,7 +387,7 @@ impl Driver {
         }
         for (peer, connection) in silent {
             tracing::info!(%peer, "dropping a peer that sent no hello in time");
-            self.metrics.refused("silent");
+            self.metrics.record_refusal("silent");
             self.swarm.close_connection(connection);
         }
     }
@@ -400,7 +403,7 @@ impl Driver {
             }
         }
         for (peer, connection) in overdue {
-            self.log_end(peer, "the peer did not subscribe to this chain's gossip");
+            self.log_disconnection(peer, "the peer did not subscribe to this chain's gossip");
             self.swarm.close_connection(connection);
         }
     }
@@ -415,14 +418,14 @@ impl Driver {
     fn replace_connections_with_failed_gossip(&mut self, now: Instant) {
         let is_active = |name: &PeerName, id| self.peers.find(name).is_some_and(|peer| peer.is_active(id));
         for (peer, connection) in self.reconnections.take_due(now, is_active) {
-            self.log_end(peer, "its gossip stream had failed");
+            self.log_disconnection(peer, "its gossip stream had failed");
             self.metrics.gossip_stream_failed();
             self.swarm.close_connection(connection);
         }
     }
 
     fn penalise_excess_gossip(&mut self) {
-        let (eager, dropped) = self.swarm.behaviour_mut().gossip.take_excess();
+        let (eager, dropped) = self.swarm.behaviour_mut().gossip.take_violation_counts();
         self.metrics.gossip_throttled(dropped);
         for (peer, times) in eager {
             if let Some(peer) = PeerName::of(&peer) {
@@ -433,7 +436,7 @@ impl Driver {
 
     /// Lowers a peer's score, and bans the peer if the score reaches the minimum.
     pub(super) fn penalise(&mut self, name: PeerName, points: f64, reason: &'static str) {
-        self.metrics.demerit(reason);
+        self.metrics.record_penalty(reason);
         let Some(peer) = self.peers.find(&name) else { return };
         let before = peer.standing;
         peer.standing = (before - points).max(OUT);
@@ -454,7 +457,7 @@ impl Driver {
     ) {
         let wait = self.clocks.ban;
         tracing::warn!("dropping peer {peer} and refusing it for {wait:?}: {reason}");
-        self.metrics.refused(label);
+        self.metrics.record_refusal(label);
         let until = Instant::now() + wait;
         self.swarm.behaviour_mut().gate.ban(peer.peer_id(), until);
         // An error means that the peer is not connected.

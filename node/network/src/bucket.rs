@@ -24,19 +24,19 @@ impl Bucket {
     }
 
     /// Returns true if a token is available, without taking it.
-    pub fn has(&mut self, now: Instant) -> bool {
-        self.fill(now);
+    pub fn has_token(&mut self, now: Instant) -> bool {
+        self.refill(now);
         self.parts >= PARTS
     }
 
     /// Takes one token if available, and returns whether it did.
     pub fn take(&mut self, now: Instant) -> bool {
-        self.take_above(0, now)
+        self.take_keeping_reserve(0, now)
     }
 
     /// Takes one token if `reserve` tokens remain afterwards, and returns whether it did.
-    pub(crate) fn take_above(&mut self, reserve: u32, now: Instant) -> bool {
-        self.fill(now);
+    pub(crate) fn take_keeping_reserve(&mut self, reserve: u32, now: Instant) -> bool {
+        self.refill(now);
         let has = self.parts >= (i128::from(reserve) + 1) * PARTS;
         self.charge(has.into());
         has
@@ -67,19 +67,19 @@ impl Bucket {
     }
 
     /// Returns the time until the balance is no longer negative, or zero if it is not negative now.
-    pub(crate) fn debt(&mut self, now: Instant) -> Duration {
-        self.fill(now);
+    pub(crate) fn time_until_out_of_debt(&mut self, now: Instant) -> Duration {
+        self.refill(now);
         let nanos = (-self.parts).checked_div(self.per_second.into()).unwrap_or(0);
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
     }
 
     /// Returns true if the bucket is full, and therefore equivalent to a new bucket.
     pub fn is_full(&mut self, now: Instant) -> bool {
-        self.fill(now);
+        self.refill(now);
         self.parts >= i128::from(self.burst) * PARTS
     }
 
-    fn fill(&mut self, now: Instant) {
+    fn refill(&mut self, now: Instant) {
         let nanos = u64::try_from(now.saturating_duration_since(self.filled).as_nanos()).unwrap_or(u64::MAX);
         let grown = i128::from(nanos) * i128::from(self.per_second);
         self.parts = (self.parts + grown).min(i128::from(self.burst) * PARTS);
@@ -117,9 +117,9 @@ mod tests {
         let start = Instant::now();
         let mut bucket = Bucket::new(3, 2, start);
         bucket.charge(3);
-        assert_eq!(bucket.debt(start), Duration::ZERO);
+        assert_eq!(bucket.time_until_out_of_debt(start), Duration::ZERO);
         bucket.charge(4);
-        assert_eq!(bucket.debt(start), Duration::from_secs(2));
-        assert_eq!(bucket.debt(start + Duration::from_secs(3)), Duration::ZERO);
+        assert_eq!(bucket.time_until_out_of_debt(start), Duration::from_secs(2));
+        assert_eq!(bucket.time_until_out_of_debt(start + Duration::from_secs(3)), Duration::ZERO);
     }
 }

@@ -129,8 +129,8 @@ impl Driver {
                     Some(command) => self.on_command(command),
                     None => break,
                 },
-                Ok(()) = self.policy.changed() => self.on_policy(),
-                Some(peer) = self.admitted.1.recv() => self.swarm.behaviour_mut().gossip.release(peer.peer_id()),
+                Ok(()) = self.policy.changed() => self.on_policy_change(),
+                Some(peer) = self.admitted.1.recv() => self.swarm.behaviour_mut().gossip.enable_gossip(peer.peer_id()),
                 Some(peer) = self.gossip_failures.recv() => self.on_gossip_failure(&peer),
                 Some(ended) = self.sessions.join_next() => {
                     if let Ok(ended) = ended {
@@ -148,7 +148,7 @@ impl Driver {
                         self.dial(peer, &sockets);
                     }
                 }
-                () = sleep_until(wake.into()) => self.on_time(Instant::now()),
+                () = sleep_until(wake.into()) => self.run_due_timers(Instant::now()),
                 () = wait_for_shutdown(&mut self.shutdown) => break,
             }
         }
@@ -193,12 +193,12 @@ impl Driver {
             Command::Demote(peer, Demerit::Slow)
                 if self.links.find(&peer).is_some_and(|link| link.is_trusted()) =>
             {
-                self.metrics.demerit(Demerit::Slow.label());
+                self.metrics.record_penalty(Demerit::Slow.label());
             }
             Command::Demote(peer, demerit) => self.penalise(peer, demerit.points(), demerit.label()),
-            Command::Open(peer, opening) => self.open(peer, opening),
+            Command::Open(peer, opening) => self.open_request_stream(peer, opening),
             Command::Learn(members) => self.update_learnt_members(members),
-            Command::DialLearnt { name, socket, lease } => self.dial_learnt(name, socket, lease),
+            Command::DialLearnt { name, socket, lease } => self.dial_discovered_address(name, socket, lease),
         }
     }
 
@@ -227,13 +227,13 @@ impl Driver {
         let message = MessageId::new(&id.content);
         let from = id.from.peer_id();
         let gossip = &mut self.swarm.behaviour_mut().gossip.gossip;
-        self.metrics.verdict(id.topic, verdict);
+        self.metrics.record_gossip_verdict(id.topic, verdict);
         if !gossip.report_message_validation_result(&message, &from, acceptance) {
             self.metrics.gossip_dropped(id.topic, "verdict_late");
         }
     }
 
-    fn open(&mut self, peer: PeerName, opening: Opening) {
+    fn open_request_stream(&mut self, peer: PeerName, opening: Opening) {
         let is_about_catching_up =
             matches!(opening.subject, Subject::Sync | Subject::Membership | Subject::Seats);
         let may_hear = |link: &Link| link.is_up() && (is_about_catching_up || !link.is_sync_only());
@@ -257,7 +257,7 @@ impl Driver {
                 }
             }
             SwarmEvent::OutgoingConnectionError { peer_id: Some(peer_id), connection_id, error } => {
-                self.report_other_peer(&peer_id, &error);
+                self.report_unexpected_peer(&peer_id, &error);
                 match self.leases.remove(&connection_id) {
                     // A learnt address has its own backoff, and says nothing about the peer's configured ones.
                     Some((peer, _)) => tracing::debug!(%peer, cause = dial_problem(&error), "dial failed"),
@@ -266,7 +266,7 @@ impl Driver {
             }
             SwarmEvent::IncomingConnectionError { error, send_back_addr, .. } => {
                 tracing::debug!(address = %send_back_addr, %error, "an incoming connection failed or was refused");
-                self.metrics.refused("incoming");
+                self.metrics.record_refusal("incoming");
             }
             SwarmEvent::ListenerClosed { addresses, reason, .. } => {
                 let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
@@ -329,7 +329,7 @@ impl Driver {
             StreamEvent::Foreign { peer, connection, has_refused } => {
                 self.swarm.close_connection(connection);
                 if let Some(peer) = PeerName::of(&peer) {
-                    self.on_unopened_stream(peer, has_refused);
+                    self.on_direct_stream_open_failure(peer, has_refused);
                 }
             }
             StreamEvent::Request { peer, subject, stream } => {
@@ -346,7 +346,7 @@ impl Driver {
         };
         let slots = match Slots::take(&link, &self.places) {
             Ok(slots) => slots,
-            Err(reason) => return self.turn_away(&link, stream, reason),
+            Err(reason) => return self.reject_as_busy(&link, stream, reason),
         };
         let time_limit = self.limits.request_timeout;
         let to_node = self.to_node.clone();
@@ -361,19 +361,19 @@ impl Driver {
         });
     }
 
-    fn turn_away(&mut self, link: &Link, stream: Stream, reason: NoSlot) {
+    fn reject_as_busy(&mut self, link: &Link, stream: Stream, reason: NoSlot) {
         self.metrics.request_dropped("limited");
         if self.turned_away.len() < TURNED_AWAY {
             let time_limit = self.limits.request_timeout;
-            self.turned_away.spawn(async move { drop(request::turn_away(stream, time_limit).await) });
+            self.turned_away.spawn(async move { drop(request::reply_busy(stream, time_limit).await) });
         }
         // Honest members of release 0.6.0 exceed their slots, and a ban would cut off their votes.
-        if reason == NoSlot::OwnLimit && !link.is_trusted() && !link.tolerates_excess() {
+        if reason == NoSlot::OwnLimit && !link.is_trusted() && !link.take_excess_request_token() {
             self.penalise(link.name, Demerit::Eager.points(), Demerit::Eager.label());
         }
     }
 
-    fn on_time(&mut self, now: Instant) {
+    fn run_due_timers(&mut self, now: Instant) {
         for due in self.peers.take_due(now) {
             self.begin_dial(due);
         }

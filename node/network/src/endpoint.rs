@@ -77,9 +77,9 @@ impl Endpoint {
         let host = match parts.next()? {
             Protocol::Ip4(ip) => Host::Ip(ip.into()),
             Protocol::Ip6(ip) => Host::Ip(ip.into()),
-            Protocol::Dns(name) => Host::Name(host_name(&name)?, Family::Any),
-            Protocol::Dns4(name) => Host::Name(host_name(&name)?, Family::V4),
-            Protocol::Dns6(name) => Host::Name(host_name(&name)?, Family::V6),
+            Protocol::Dns(name) => Host::Name(normalise_host_name(&name)?, Family::Any),
+            Protocol::Dns4(name) => Host::Name(normalise_host_name(&name)?, Family::V4),
+            Protocol::Dns6(name) => Host::Name(normalise_host_name(&name)?, Family::V6),
             _ => return None,
         };
         let Some(Protocol::Tcp(port)) = parts.next() else { return None };
@@ -101,7 +101,7 @@ impl Endpoint {
 
 /// Validates a host name and converts it to lower case. A name that ends in a number is rejected as a
 /// mistyped IP address, which resolvers would read as a different address (`10.1` as `10.0.0.1`).
-fn host_name(text: &str) -> Option<String> {
+fn normalise_host_name(text: &str) -> Option<String> {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
@@ -139,7 +139,7 @@ impl FromStr for Endpoint {
             return Ok(socket.into());
         }
         let (host, port) = text.rsplit_once(':').ok_or_else(refused)?;
-        let (host, port) = host_name(host).zip(port.parse().ok()).ok_or_else(refused)?;
+        let (host, port) = normalise_host_name(host).zip(port.parse().ok()).ok_or_else(refused)?;
         Ok(Self { host: Host::Name(host, Family::Any), port })
     }
 }

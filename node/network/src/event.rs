@@ -161,7 +161,7 @@ impl NetworkEvents {
 pub(super) struct Waiting(Arc<AtomicUsize>);
 
 impl Waiting {
-    fn one_more(&self) -> Waits {
+    fn track_event(&self) -> Waits {
         self.0.fetch_add(1, Ordering::AcqRel);
         Waits(Self::clone(self))
     }
@@ -268,7 +268,7 @@ impl EventSender {
         share: Option<OwnedSemaphorePermit>,
         waiting: Option<&Waiting>,
     ) -> Result<(), NodeGone> {
-        let waits = waiting.map(Waiting::one_more);
+        let waits = waiting.map(Waiting::track_event);
         self.sender.send(Delivery { event, _share: share, waits }).await.map_err(|_| NodeGone)
     }
 

@@ -60,12 +60,12 @@ pub(super) async fn read_body(
     length: usize,
     time_limit: Duration,
 ) -> Result<Vec<u8>, FrameError> {
-    read_body_reporting(stream, length, time_limit, |_| {}).await
+    read_body_with_progress(stream, length, time_limit, |_| {}).await
 }
 
 /// Reads a frame's body like [`read_body`]. While a body of several chunks is incomplete, calls `report` with the
 /// number of the frame's bytes that have arrived, including its length.
-pub(super) async fn read_body_reporting(
+pub(super) async fn read_body_with_progress(
     stream: &mut (impl AsyncRead + Unpin),
     length: usize,
     time_limit: Duration,
@@ -142,7 +142,11 @@ pub(super) enum HelloError {
 
 impl Hello {
     pub(super) fn ours(genesis: B256) -> Self {
-        Self { version: WIRE_VERSION, genesis, agent: format!("synod/{}", synod_types::version::full()) }
+        Self {
+            version: WIRE_VERSION,
+            genesis,
+            agent: format!("synod/{}", synod_types::version::release_with_commit()),
+        }
     }
 
     /// Sends this node's hello, reads the peer's, and compares them.
@@ -198,7 +202,7 @@ pub(super) enum Status {
 }
 
 /// Encodes the body of a response frame: the status byte followed by the data.
-pub(super) fn answer(status: Status, bytes: &Bytes) -> Vec<u8> {
+pub(super) fn encode_response(status: Status, bytes: &Bytes) -> Vec<u8> {
     let mut body = Vec::with_capacity(1 + bytes.len());
     body.push(status as u8);
     body.extend_from_slice(bytes);

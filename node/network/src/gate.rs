@@ -112,7 +112,7 @@ impl Gate {
     }
 
     /// Sets whether a peer is reserved, which exempts it from the limits on untrusted peers.
-    pub(super) fn reserve(&mut self, peer: PeerId, is_reserved: bool) {
+    pub(super) fn set_reserved(&mut self, peer: PeerId, is_reserved: bool) {
         if is_reserved {
             self.reserved.insert(peer);
         } else {
@@ -146,7 +146,11 @@ impl Gate {
         Ok(())
     }
 
-    fn admit_from(&mut self, connection: ConnectionId, address: &Multiaddr) -> Result<(), ConnectionDenied> {
+    fn admit_pending_inbound(
+        &mut self,
+        connection: ConnectionId,
+        address: &Multiaddr,
+    ) -> Result<(), ConnectionDenied> {
         let Some(subnet) = subnet(address) else {
             return Ok(());
         };
@@ -161,7 +165,11 @@ impl Gate {
     }
 
     /// Counts an inbound connection against its subnet's limit, once the handshake has identified the peer.
-    fn count(&mut self, connection: ConnectionId, peer: PeerId) -> Result<(), ConnectionDenied> {
+    fn count_against_subnet_limit(
+        &mut self,
+        connection: ConnectionId,
+        peer: PeerId,
+    ) -> Result<(), ConnectionDenied> {
         let counts =
             |subnet: &Subnet| !matches!(subnet, Subnet::Private(_)) && !self.reserved.contains(&peer);
         let Some(subnet) = self.pending.remove(&connection).filter(counts) else { return Ok(()) };
@@ -230,7 +238,7 @@ impl NetworkBehaviour for Gate {
         _: &Multiaddr,
         remote: &Multiaddr,
     ) -> Result<(), ConnectionDenied> {
-        self.admit_from(connection, remote)
+        self.admit_pending_inbound(connection, remote)
     }
 
     fn handle_established_inbound_connection(
@@ -240,7 +248,7 @@ impl NetworkBehaviour for Gate {
         _: &Multiaddr,
         _: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
-        self.count(connection, peer)?;
+        self.count_against_subnet_limit(connection, peer)?;
         self.take_inbound_slot(connection, peer)?;
         self.admit(peer, connection)?;
         Ok(dummy::ConnectionHandler)
@@ -388,8 +396,9 @@ mod tests {
     fn p2p_6_one_address_cannot_take_all_handshakes() {
         for ip in ["8.8.8.1", "192.168.1.7"] {
             let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
-            let begun =
-                (0..20).filter(|id| gate.admit_from(ConnectionId::new_unchecked(*id), &address(ip)).is_ok());
+            let begun = (0..20).filter(|id| {
+                gate.admit_pending_inbound(ConnectionId::new_unchecked(*id), &address(ip)).is_ok()
+            });
             assert_eq!(begun.count(), HANDSHAKES);
         }
     }

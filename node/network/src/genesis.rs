@@ -82,7 +82,9 @@ impl Network {
             let Ok(offset) = query.data[..].try_into().map(u64::from_be_bytes) else { continue };
             let file = file.clone();
             let height = height();
-            if let Ok(Ok(answer)) = tokio::task::spawn_blocking(move || answer(&file, offset, height)).await {
+            if let Ok(Ok(answer)) =
+                tokio::task::spawn_blocking(move || read_chunk_response(&file, offset, height)).await
+            {
                 query.reply.send(answer.into());
             }
         }
@@ -94,7 +96,7 @@ pub(super) fn request(offset: u64) -> [u8; 8] {
     offset.to_be_bytes()
 }
 
-pub(super) fn answer(path: &Path, offset: u64, height: Height) -> io::Result<Vec<u8>> {
+pub(super) fn read_chunk_response(path: &Path, offset: u64, height: Height) -> io::Result<Vec<u8>> {
     let mut file = File::open(path)?;
     let mut answer = height.0.to_be_bytes().to_vec();
     file.seek(SeekFrom::Start(offset))?;
@@ -151,7 +153,8 @@ impl Invitation {
         let mut addresses: Vec<_> = self.configured_peers().cloned().collect();
         for PeerAddress { name, endpoint } in self.third_party_names() {
             let source = Source::Peer(endpoint.scope().unwrap_or(Scope::Public));
-            let sockets = Lookup::system().sockets(slice::from_ref(endpoint), source, LOOKUP_TIMEOUT).await;
+            let sockets =
+                Lookup::system().resolve_dialable(slice::from_ref(endpoint), source, LOOKUP_TIMEOUT).await;
             if sockets.is_empty() {
                 let problem = "its host name was not found, or has no public address".to_owned();
                 problems.insert(*name, PeerProblem::Unreachable(problem));

@@ -16,9 +16,9 @@ fn frames_keep_their_encoding() {
     let mut framed = Vec::new();
     frame::append(&mut framed, b"body");
     assert_eq!(framed, b"\0\0\0\x04body");
-    assert_eq!(frame::answer(Status::Here, &Bytes::from_static(b"data")), b"\0data");
-    assert_eq!(frame::answer(Status::Busy, &Bytes::new()), [1]);
-    assert_eq!(frame::answer(Status::Refused, &Bytes::new()), [2]);
+    assert_eq!(frame::encode_response(Status::Here, &Bytes::from_static(b"data")), b"\0data");
+    assert_eq!(frame::encode_response(Status::Busy, &Bytes::new()), [1]);
+    assert_eq!(frame::encode_response(Status::Refused, &Bytes::new()), [2]);
 }
 
 #[test]
@@ -48,5 +48,5 @@ fn the_download_of_the_genesis_keeps_its_encoding() {
     assert_eq!(genesis::request(2)[..], hex!("0000000000000002"));
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "genesis").unwrap();
-    assert_eq!(genesis::answer(file.path(), 2, Height(7)).unwrap(), b"\0\0\0\0\0\0\0\x07nesis");
+    assert_eq!(genesis::read_chunk_response(file.path(), 2, Height(7)).unwrap(), b"\0\0\0\0\0\0\0\x07nesis");
 }

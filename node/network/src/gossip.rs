@@ -61,7 +61,7 @@ pub(super) fn gossip(genesis: &B256, testnet: bool, registry: &mut Registry) -> 
         TopicFilter::new(genesis),
     )?
     .with_metrics(registry.sub_registry_with_prefix("gossipsub"), MetricsConfig::default());
-    gossip.with_peer_score(scores(genesis, Timeouts::of(testnet)), thresholds())?;
+    gossip.with_peer_score(peer_score_params(genesis, Timeouts::of(testnet)), thresholds())?;
     for topic in Topic::ALL {
         gossip.subscribe(&topic.topic(genesis)).map_err(|error| error.to_string())?;
     }
@@ -127,7 +127,7 @@ fn max_undelivered_messages(clocks: Timeouts) -> f64 {
     IDS_SENT as f64 * heartbeats
 }
 
-fn scores(genesis: &B256, clocks: Timeouts) -> PeerScoreParams {
+fn peer_score_params(genesis: &B256, clocks: Timeouts) -> PeerScoreParams {
     let undelivered = max_undelivered_messages(clocks);
     let topic = TopicScoreParams {
         topic_weight: 1.0,
@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn p2p_3_undelivered_messages_end_a_peers_advertisements_but_not_its_gossip() {
         for clocks in [true, false].map(Timeouts::of) {
-            let scores = scores(&B256::ZERO, clocks);
+            let scores = peer_score_params(&B256::ZERO, clocks);
             let score_at = |count: f64| {
                 let excess = (count - scores.behaviour_penalty_threshold).max(0.0);
                 excess * excess * scores.behaviour_penalty_weight
@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn p2p_3_the_highest_earned_score_cannot_offset_two_invalid_messages() {
-        let invalid = scores(&B256::ZERO, Timeouts::of(false))
+        let invalid = peer_score_params(&B256::ZERO, Timeouts::of(false))
             .topics
             .values()
             .next()

@@ -69,7 +69,7 @@ impl Network {
 
     /// Returns the number of direct messages sent so far, and their total size in bytes.
     pub fn directly_sent(&self) -> (u64, u64) {
-        self.0.metrics.directly_sent()
+        self.0.metrics.direct_message_totals()
     }
 
     /// Returns this node's listen addresses with its peer id, in the form used in another node's
@@ -133,7 +133,8 @@ impl Network {
     /// connected peer with a newer release. It is never kept for the next connection, because the peer may
     /// then run a different release.
     pub fn send_new(&self, peer: PeerName, data: Bytes) -> bool {
-        let is_new = self.0.links.find(&peer).is_some_and(|link| link.is_old() == Some(false));
+        let is_new =
+            self.0.links.find(&peer).is_some_and(|link| link.uses_old_direct_protocol() == Some(false));
         is_new && self.send(peer, Class::Block, data)
     }
 
@@ -155,7 +156,7 @@ impl Network {
     /// Counts `bytes` that the peer charges to this node's rate limit for direct messages, so that this node's
     /// requests wait instead of exceeding that limit.
     #[doc(hidden)]
-    pub fn charge_self(&self, peer: PeerName, bytes: usize) {
+    pub fn charge_outgoing_rate_limit(&self, peer: PeerName, bytes: usize) {
         if let Some(link) = self.0.links.find(&peer) {
             link.pacer.charge_bytes(bytes);
         }
@@ -224,7 +225,7 @@ impl Network {
 
     /// Returns true if the peer is connected over loopback, and therefore runs on this machine.
     pub fn is_near(&self, peer: PeerName) -> bool {
-        self.0.links.find(&peer).is_some_and(|link| link.is_near())
+        self.0.links.find(&peer).is_some_and(|link| link.is_loopback())
     }
 
     /// Returns the widest network scope (loopback, private or public) from which a peer has connected since
@@ -240,7 +241,7 @@ impl Network {
 
     /// Returns recent link statistics for each peer that is connected or should be.
     pub fn links(&self) -> Vec<LinkInfo> {
-        self.0.links.healths()
+        self.0.links.link_statistics()
     }
 
     /// Flushes the queued messages, closes all connections and releases the port. Completes within a few

@@ -77,12 +77,12 @@ struct Record {
 
 /// Returns true if a connection ended because data failed its integrity check, which means that it was
 /// altered in transit.
-pub(super) fn is_damage(cause: &ConnectionError) -> bool {
+pub(super) fn is_data_corruption(cause: &ConnectionError) -> bool {
     has_kind(cause, ErrorKind::InvalidData)
 }
 
 /// Returns true if a connection ended because nothing arrived on its socket.
-pub(super) fn is_silence(cause: &ConnectionError) -> bool {
+pub(super) fn is_idle_timeout(cause: &ConnectionError) -> bool {
     has_kind(cause, ErrorKind::TimedOut)
 }
 
@@ -93,48 +93,48 @@ fn has_kind(cause: &ConnectionError, kind: ErrorKind) -> bool {
 }
 
 impl Health {
-    fn record(&self) -> MutexGuard<'_, Record> {
+    fn lock_record(&self) -> MutexGuard<'_, Record> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records the round-trip time of a small request.
     pub(super) fn record_round_trip(&self, after: Duration, now: Instant) {
-        push_bounded(&mut self.record().answers, (now, after), ANSWERS);
+        push_bounded(&mut self.lock_record().answers, (now, after), ANSWERS);
     }
 
     /// Records that a connection ended because of corrupt data.
     pub(super) fn record_corruption(&self, now: Instant) {
-        push_bounded(&mut self.record().damaged, now, EVENTS);
+        push_bounded(&mut self.lock_record().damaged, now, EVENTS);
     }
 
     /// Records that the peer reconnected while it was still connected.
-    pub(super) fn record_replacement(&self, now: Instant) {
-        push_bounded(&mut self.record().replaced, now, EVENTS);
+    pub(super) fn record_connection_replaced(&self, now: Instant) {
+        push_bounded(&mut self.lock_record().replaced, now, EVENTS);
     }
 
     /// Records that the peer has a different genesis.
     pub(super) fn record_other_genesis(&self) {
-        self.record().is_foreign = true;
+        self.lock_record().is_foreign = true;
     }
 
     /// Records that the peer did not admit this node. Returns true if that was not already recorded.
     pub(super) fn record_refusal(&self) -> bool {
-        !std::mem::replace(&mut self.record().has_refused, true)
+        !std::mem::replace(&mut self.lock_record().has_refused, true)
     }
 
     /// Records the result of a bandwidth probe: the measured speed if it is low, and otherwise `None`.
     pub(super) fn record_probe(&self, bytes_per_second: Option<u64>) {
-        self.record().bytes_per_second = bytes_per_second;
+        self.lock_record().bytes_per_second = bytes_per_second;
     }
 
     /// Records that a connection ended because the peer stopped sending data.
     pub(super) fn record_silence(&self) {
-        self.record().fell_silent = true;
+        self.lock_record().fell_silent = true;
     }
 
     /// Clears the reasons for the last disconnection, after the peer has reconnected.
     pub(super) fn record_reconnection(&self) {
-        let mut record = self.record();
+        let mut record = self.lock_record();
         record.fell_silent = false;
         record.is_foreign = false;
         record.has_refused = false;
@@ -142,7 +142,7 @@ impl Health {
 
     /// Returns the link's statistics as of `now`.
     pub(super) fn summary(&self, now: Instant) -> LinkHealth {
-        let record = self.record();
+        let record = self.lock_record();
         let is_recent = |at: &Instant| now.saturating_duration_since(*at) < MEMORY;
         let answers: Vec<Duration> =
             record.answers.iter().filter(|(at, _)| is_recent(at)).map(|(_, after)| *after).collect();
@@ -200,7 +200,7 @@ mod tests {
         for _ in 0..100 {
             health.record_corruption(start);
         }
-        health.record_replacement(start);
+        health.record_connection_replaced(start);
         health.record_other_genesis();
         health.record_silence();
         let expected = LinkHealth {
@@ -240,10 +240,10 @@ mod tests {
     fn only_corrupt_data_errors_count_as_link_damage() {
         let of = |kind: ErrorKind| {
             let inner = yamux::ConnectionError::Decode(yamux::FrameDecodeError::Io(kind.into()));
-            is_damage(&ConnectionError::IO(io::Error::other(inner)))
+            is_data_corruption(&ConnectionError::IO(io::Error::other(inner)))
         };
         assert!(of(ErrorKind::InvalidData));
         assert!(!of(ErrorKind::ConnectionReset) && !of(ErrorKind::UnexpectedEof));
-        assert!(!is_damage(&ConnectionError::KeepAliveTimeout));
+        assert!(!is_data_corruption(&ConnectionError::KeepAliveTimeout));
     }
 }

@@ -150,7 +150,7 @@ impl Link {
     /// Marks the peer as trusted, after it has been identified as a committee member.
     pub(super) fn trust(&self) {
         self.trusted.store(true, Ordering::Relaxed);
-        self.outbox.leave_quota();
+        self.outbox.exempt_from_quota();
     }
 
     pub(super) fn mark_connected(
@@ -202,17 +202,17 @@ impl Link {
     /// Returns true if the peer must be disconnected because `policy` changes its access rights. Also returns
     /// true if the peer is connected only so that this node can sync from it, and has not responded for too
     /// long.
-    pub(super) fn has_lost_role(&self, policy: &AdmissionPolicy, now: Instant) -> bool {
+    pub(super) fn must_disconnect_under(&self, policy: &AdmissionPolicy, now: Instant) -> bool {
         lock(&self.live).as_ref().is_some_and(|live| {
             let is_idle = now.saturating_duration_since(live.answered_at) > SYNC_ONLY_TIMEOUT;
-            !policy.keeps_role(self.name, &live.outcome)
+            !policy.leaves_access_unchanged(self.name, &live.outcome)
                 || (live.outcome.sync_only_epoch.is_some() && is_idle)
         })
     }
 
     pub(super) fn mark_disconnected(&self) {
         *lock(&self.live) = None;
-        self.set_receiving(0);
+        self.set_receiving_bytes(0);
         self.went_down.notify_waiters();
     }
 
@@ -220,7 +220,7 @@ impl Link {
     ///
     /// A connection that this node closes does not wake its streams. Their requests would keep their slots until
     /// they time out, which would delay the requests on the next connection.
-    pub(super) async fn while_up<T>(&self, request: impl Future<Output = T>) -> Option<T> {
+    pub(super) async fn run_until_disconnected<T>(&self, request: impl Future<Output = T>) -> Option<T> {
         let went_down = self.went_down.notified();
         if !self.is_up() {
             return None;
@@ -233,7 +233,7 @@ impl Link {
     }
 
     /// Updates [`PeerInfo::receiving_bytes`].
-    pub(super) fn set_receiving(&self, bytes: usize) {
+    pub(super) fn set_receiving_bytes(&self, bytes: usize) {
         self.receiving_bytes.store(bytes, Ordering::Relaxed);
     }
 
@@ -243,11 +243,11 @@ impl Link {
 
     /// Returns whether the peer uses the older version of the direct stream protocol, or `None` if it is not
     /// connected.
-    pub(super) fn is_old(&self) -> Option<bool> {
+    pub(super) fn uses_old_direct_protocol(&self) -> Option<bool> {
         lock(&self.live).as_ref().map(|live| live.is_old)
     }
 
-    pub(super) fn is_near(&self) -> bool {
+    pub(super) fn is_loopback(&self) -> bool {
         lock(&self.live).as_ref().is_some_and(|live| live.address.ip().to_canonical().is_loopback())
     }
 
@@ -258,7 +258,7 @@ impl Link {
     }
 
     /// Forgets the subscriptions, after the peer's last connection has closed.
-    pub(super) fn unsubscribe(&self) {
+    pub(super) fn clear_subscriptions(&self) {
         self.topics.send_replace(0);
     }
 
@@ -268,7 +268,7 @@ impl Link {
     }
 
     /// Resolves once the peer is subscribed to every topic, so that gossip reaches it.
-    pub(super) async fn reachable_by_gossip(&self) {
+    pub(super) async fn wait_until_subscribed(&self) {
         let reached = self.topics.subscribe().wait_for(|topics| *topics == all_topics()).await.is_ok();
         assert!(reached, "the sender lives as long as the link");
     }
@@ -282,13 +282,13 @@ impl Link {
     ///
     /// During a long pause of this node or of the link, an honest peer's requests time out, and it sends new ones.
     /// All of them then arrive together, and exceed its slots.
-    pub(super) fn tolerates_excess(&self) -> bool {
+    pub(super) fn take_excess_request_token(&self) -> bool {
         lock(&self.tolerated_excess).take(Instant::now())
     }
 
     /// Returns how long to pause reading from the peer until it is back within its rate limit.
-    pub(super) fn debt(&self) -> Duration {
-        lock(&self.bucket).debt(Instant::now())
+    pub(super) fn rate_limit_delay(&self) -> Duration {
+        lock(&self.bucket).time_until_out_of_debt(Instant::now())
     }
 
     /// Deducts the cost of a request or a response from the peer's rate limiter.
@@ -363,12 +363,12 @@ impl Links {
     }
 
     /// Returns the link statistics of all connected or trusted peers.
-    pub(super) fn healths(&self) -> Vec<LinkInfo> {
+    pub(super) fn link_statistics(&self) -> Vec<LinkInfo> {
         let now = Instant::now();
         let info = |link: &Arc<Link>| LinkInfo {
             name: link.name,
             connected: link.is_up(),
-            is_old: link.is_old() == Some(true),
+            is_old: link.uses_old_direct_protocol() == Some(true),
             health: link.health.summary(now),
         };
         lock(&self.0).values().filter(|link| link.is_trusted() || link.is_up()).map(info).collect()

@@ -42,7 +42,7 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 ///
 /// # Errors
 /// Fails if the address is in use or does not belong to this machine.
-pub fn bind_alone(address: SocketAddr) -> io::Result<TcpListener> {
+pub fn bind_single_family(address: SocketAddr) -> io::Result<TcpListener> {
     socket(address, true)
 }
 
@@ -59,7 +59,7 @@ pub fn is_family_missing(address: SocketAddr) -> bool {
 ///
 /// # Errors
 /// Fails with the first address if none of the addresses can be used.
-pub fn of_present_families(addresses: &[SocketAddr]) -> Result<Vec<SocketAddr>, SocketAddr> {
+pub fn filter_supported_families(addresses: &[SocketAddr]) -> Result<Vec<SocketAddr>, SocketAddr> {
     let usable: Vec<_> = addresses.iter().copied().filter(|address| !is_family_missing(*address)).collect();
     match addresses.first() {
         Some(first) if usable.is_empty() => Err(*first),
@@ -144,7 +144,7 @@ mod tests {
         let port = listener.local_addr().unwrap().port();
         assert!(answers(Ipv4Addr::LOCALHOST, port) && answers(Ipv6Addr::LOCALHOST, port));
         // Peers use a separate listener for each protocol.
-        let taken = bind_alone(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).unwrap_err();
+        let taken = bind_single_family(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).unwrap_err();
         assert_eq!(taken.kind(), ErrorKind::AddrInUse);
     }
 
@@ -160,8 +160,8 @@ mod tests {
         assert!(answers(Ipv6Addr::LOCALHOST, port) && answers(Ipv4Addr::LOCALHOST, port));
         assert_eq!(bind(v6).unwrap_err().kind(), ErrorKind::AddrInUse);
         drop((v4, second));
-        let _v6 = bind_alone(v6).unwrap();
-        let _v4 = bind_alone(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).unwrap();
+        let _v6 = bind_single_family(v6).unwrap();
+        let _v4 = bind_single_family(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).unwrap();
     }
 
     #[test]

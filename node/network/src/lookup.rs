@@ -44,7 +44,7 @@ impl Source {
     /// Returns a stricter address source for a committee member on another machine, under which only its
     /// public addresses are dialled. A non-voting node uses it if all its peers are public, so that they
     /// cannot make it dial into its private network.
-    pub(super) fn through_public_peers(self) -> Self {
+    pub(super) fn restricted_to_public(self) -> Self {
         if self == (Self::Member { is_near: false }) { Self::Peer(Scope::Public) } else { self }
     }
 
@@ -54,13 +54,13 @@ impl Source {
             Self::Configuration => true,
             Self::Peer(scope) => scope.may_share(socket),
             Self::Member { is_near } => {
-                may_be_peer(socket.ip()) && (is_near || !socket.ip().to_canonical().is_loopback())
+                is_dialable_ip(socket.ip()) && (is_near || !socket.ip().to_canonical().is_loopback())
             }
         }
     }
 }
 
-fn may_be_peer(ip: IpAddr) -> bool {
+fn is_dialable_ip(ip: IpAddr) -> bool {
     match ip.to_canonical() {
         IpAddr::V4(ip) => {
             !(ip.is_unspecified() || ip.is_link_local() || ip.is_multicast() || ip.is_broadcast())
@@ -92,7 +92,7 @@ impl Lookup {
 
     /// Resolves endpoints to the socket addresses that may be dialled. The result is empty if none can be
     /// resolved.
-    pub(super) async fn sockets(
+    pub(super) async fn resolve_dialable(
         &self,
         places: &[Endpoint],
         source: Source,
@@ -104,7 +104,8 @@ impl Lookup {
                 sockets.extend(place.socket());
                 continue;
             };
-            let fits = |ip| place.allows_ip(ip) && (may_be_peer(ip) || place.scope() != Some(Scope::Public));
+            let fits =
+                |ip| place.allows_ip(ip) && (is_dialable_ip(ip) || place.scope() != Some(Scope::Public));
             match timeout(time_limit, (self.resolve)(name.to_owned(), place.port())).await {
                 Ok(Ok(found)) => sockets.extend(found.into_iter().filter(|socket| fits(socket.ip()))),
                 // Stay silent, so that an untrusted peer cannot fill the log.
@@ -161,7 +162,7 @@ mod tests {
             sockets_without_lookup(&all, source).unwrap().iter().map(ToString::to_string).collect()
         };
         assert_eq!(dialled(MEMBER), ["203.0.113.5:1", "10.0.0.5:1", "[2001:db8::1]:1"]);
-        assert_eq!(dialled(MEMBER.through_public_peers()), ["203.0.113.5:1", "[2001:db8::1]:1"]);
+        assert_eq!(dialled(MEMBER.restricted_to_public()), ["203.0.113.5:1", "[2001:db8::1]:1"]);
         assert_eq!(dialled(NEIGHBOUR).len(), 5, "loopback addresses count on the same machine");
         assert_eq!(
             dialled(Source::Configuration).len(),
@@ -186,19 +187,19 @@ mod tests {
         });
         let asked = places(&["/dns4/paris/tcp/7", "/dns6/paris/tcp/7", "oslo:7", "192.0.2.1:8"]);
         assert_eq!(sockets_without_lookup(&asked, MEMBER), None);
-        let found = lookup.sockets(&asked, MEMBER, Duration::from_secs(9)).await;
+        let found = lookup.resolve_dialable(&asked, MEMBER, Duration::from_secs(9)).await;
         assert_eq!(found, [([203, 0, 113, 5], 7).into(), ([192, 0, 2, 1], 8).into()]);
-        let found = lookup.sockets(&asked, Source::Configuration, Duration::from_secs(9)).await;
+        let found = lookup.resolve_dialable(&asked, Source::Configuration, Duration::from_secs(9)).await;
         assert_eq!(found.len(), 3);
         let asked = places(&["rome.example:1", "rome.local:2"]);
-        let found = lookup.sockets(&asked, Source::Configuration, Duration::from_secs(9)).await;
+        let found = lookup.resolve_dialable(&asked, Source::Configuration, Duration::from_secs(9)).await;
         assert_eq!(found, [([169, 254, 1, 1], 2).into()]);
     }
 
     #[tokio::test]
     async fn the_system_resolver_resolves_localhost() {
         let asked = places(&["localhost:7"]);
-        let found = Lookup::system().sockets(&asked, NEIGHBOUR, Duration::from_secs(9)).await;
+        let found = Lookup::system().resolve_dialable(&asked, NEIGHBOUR, Duration::from_secs(9)).await;
         assert!(!found.is_empty() && found.iter().all(|socket| socket.ip().is_loopback()), "{found:?}");
     }
 }

@@ -85,20 +85,20 @@ impl Metrics {
         metrics
     }
 
-    pub(super) fn peer(&self, outbound: bool, change: i64) {
+    pub(super) fn adjust_peer_count(&self, outbound: bool, change: i64) {
         let direction = if outbound { "outbound" } else { "inbound" };
         self.peers.get_or_create(&Direction { direction }).inc_by(change);
     }
 
     pub(super) fn sent(&self, carrier: Carrier, bytes: usize) {
-        self.traffic("out", carrier, bytes);
+        self.record_traffic("out", carrier, bytes);
     }
 
     pub(super) fn received(&self, carrier: Carrier, bytes: usize) {
-        self.traffic("in", carrier, bytes);
+        self.record_traffic("in", carrier, bytes);
     }
 
-    fn traffic(&self, direction: &'static str, carrier: Carrier, bytes: usize) {
+    fn record_traffic(&self, direction: &'static str, carrier: Carrier, bytes: usize) {
         let class = match carrier {
             Carrier::Gossip(topic) => topic_label(topic),
             Carrier::Direct => "direct",
@@ -111,7 +111,7 @@ impl Metrics {
     }
 
     /// Returns the number of direct messages sent so far, and their total size in bytes.
-    pub(super) fn directly_sent(&self) -> (u64, u64) {
+    pub(super) fn direct_message_totals(&self) -> (u64, u64) {
         let traffic = Traffic { direction: "out", class: "direct" };
         (self.messages.get_or_create(&traffic).get(), self.bytes.get_or_create(&traffic).get())
     }
@@ -146,11 +146,11 @@ impl Metrics {
     }
 
     /// Counts a pause in reading from a peer that exceeded its request rate.
-    pub(super) fn paused(&self) {
+    pub(super) fn record_read_pause(&self) {
         self.paused.inc();
     }
 
-    pub(super) fn verdict(&self, topic: Topic, verdict: Verdict) {
+    pub(super) fn record_gossip_verdict(&self, topic: Topic, verdict: Verdict) {
         let verdict = match verdict {
             Verdict::Accept => "accept",
             Verdict::Reject => "reject",
@@ -159,11 +159,11 @@ impl Metrics {
         self.verdicts.get_or_create(&VerdictLabels { topic: topic_label(topic), verdict }).inc();
     }
 
-    pub(super) fn refused(&self, reason: &'static str) {
+    pub(super) fn record_refusal(&self, reason: &'static str) {
         self.refused.get_or_create(&ReasonLabel { reason }).inc();
     }
 
-    pub(super) fn demerit(&self, reason: &'static str) {
+    pub(super) fn record_penalty(&self, reason: &'static str) {
         self.demerits.get_or_create(&ReasonLabel { reason }).inc();
     }
 }
@@ -183,7 +183,7 @@ mod tests {
     fn released_metrics_keep_their_names_and_labels() {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
-        metrics.peer(true, 1);
+        metrics.adjust_peer_count(true, 1);
         metrics.sent(Carrier::Direct, 1);
         metrics.dropped.get_or_create(&Dropped { class: "a", reason: "b" }).inc();
         metrics.verdicts.get_or_create(&VerdictLabels { topic: "a", verdict: "b" }).inc();

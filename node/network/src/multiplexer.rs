@@ -99,7 +99,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
         }
     }
 
-    fn next(&mut self, context: &mut Context<'_>) -> Poll<Result<Stream, ConnectionError>> {
+    fn poll_next_inbound(&mut self, context: &mut Context<'_>) -> Poll<Result<Stream, ConnectionError>> {
         let next = ready!(self.connection.poll_next_inbound(context));
         Poll::Ready(next.unwrap_or(Err(ConnectionError::Closed)))
     }
@@ -116,7 +116,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
         if let Some(stream) = self.opened.pop_front() {
             return Poll::Ready(Ok(stream));
         }
-        let next = self.next(context);
+        let next = self.poll_next_inbound(context);
         if next.is_pending() {
             self.waiting = Some(context.waker().clone());
         }
@@ -144,7 +144,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Result<StreamMuxerEvent, ConnectionError>> {
-        let stream = ready!(self.next(context))?;
+        let stream = ready!(self.poll_next_inbound(context))?;
         // Dropping a stream that is one too many resets it.
         if self.opened.len() < STREAMS {
             self.opened.push_back(stream);

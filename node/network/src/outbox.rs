@@ -104,7 +104,7 @@ impl Outbox {
     }
 
     /// Exempts the queue from the quota for untrusted peers, after the peer has become trusted.
-    pub(super) fn leave_quota(&self) {
+    pub(super) fn exempt_from_quota(&self) {
         self.has_left.store(true, Ordering::Relaxed);
     }
 

@@ -101,7 +101,7 @@ impl Pacer {
         if tokens.take(now) {
             return None;
         }
-        Some(tokens.debt(now) + Duration::from_secs(1) / PER_SECOND)
+        Some(tokens.time_until_out_of_debt(now) + Duration::from_secs(1) / PER_SECOND)
     }
 }
 

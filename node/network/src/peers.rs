@@ -2,7 +2,7 @@
 //!
 //! The libp2p swarm never redials on its own, so this table schedules the dials. The back-off doubles, has
 //! jitter, and is reset by a valid hello. The table dials configured addresses, and addresses that committee
-//! members have signed ([`Peers::learn`]). A configured address is tried first, so that a proxy between two
+//! members have signed ([`Peers::replace_learnt_members`]). A configured address is tried first, so that a proxy between two
 //! nodes stays in use. If that address fails, every second attempt uses the signed address, in case the
 //! member has moved.
 //!
@@ -135,7 +135,7 @@ impl Peers {
         let mut peers =
             Self { local, rows, reserved, links, limits, clocks, jitter: Jitter::default(), quota };
         for address in configured {
-            let fresh = peers.dialling(address.name, Source::Configuration);
+            let fresh = peers.initial_dial_state(address.name, Source::Configuration);
             let dialling = peers.peer_entry(address.name, true).dialling.get_or_insert(fresh);
             if !dialling.endpoints.contains(&address.endpoint) {
                 dialling.endpoints.push(address.endpoint.clone());
@@ -145,7 +145,7 @@ impl Peers {
     }
 
     /// Creates a peer's initial redial state, with the first dial scheduled.
-    fn dialling(&self, name: PeerName, source: Source) -> Dialling {
+    fn initial_dial_state(&self, name: PeerName, source: Source) -> Dialling {
         let stagger = if self.local < name { Duration::ZERO } else { 2 * self.clocks.redial_first };
         let due = Some(Instant::now() + stagger);
         let cap = self.redial_cap(&name);
@@ -165,7 +165,7 @@ impl Peers {
 
     /// Replaces the set of committee members that are dialled at their announced addresses. Returns the
     /// members that were added (`true`) and removed (`false`).
-    pub(super) fn learn(&mut self, members: Vec<LearntPeer>) -> Vec<(PeerName, bool)> {
+    pub(super) fn replace_learnt_members(&mut self, members: Vec<LearntPeer>) -> Vec<(PeerName, bool)> {
         let is_named = |name: &PeerName| members.iter().any(|member| member.name == *name);
         let former = self.rows.iter_mut().filter(|(name, _)| !is_named(name));
         for dialling in former.filter_map(|(_, peer)| peer.dialling.as_mut()) {
@@ -182,14 +182,14 @@ impl Peers {
             self.redial_or_remove(&name);
             changed.push((name, false));
         }
-        changed.extend(members.into_iter().filter_map(|member| self.learn_one(member)));
+        changed.extend(members.into_iter().filter_map(|member| self.update_learnt_member(member)));
         changed
     }
 
-    fn learn_one(&mut self, member: LearntPeer) -> Option<(PeerName, bool)> {
+    fn update_learnt_member(&mut self, member: LearntPeer) -> Option<(PeerName, bool)> {
         let LearntPeer { name, endpoints, is_near } = member;
         let source = Source::Member { is_near };
-        let fresh = self.dialling(name, source);
+        let fresh = self.initial_dial_state(name, source);
         let peer = self.peer_entry(name, true);
         peer.link.trust();
         let is_new = peer.dialling.is_none();
@@ -244,7 +244,7 @@ impl Peers {
     }
 
     /// Records a new connection. Returns the connections that must be closed because of it.
-    pub(super) fn connected(
+    pub(super) fn record_connection(
         &mut self,
         local: PeerName,
         name: PeerName,
@@ -276,7 +276,7 @@ impl Peers {
 
     /// Records that a connection has closed. If it was the peer's active connection, schedules a redial or
     /// removes the peer's entry. Returns further connections that the caller must close.
-    pub(super) fn disconnected(&mut self, name: &PeerName, id: ConnectionId) -> Vec<ConnectionId> {
+    pub(super) fn record_disconnection(&mut self, name: &PeerName, id: ConnectionId) -> Vec<ConnectionId> {
         let mut closing = Vec::new();
         if let Some(peer) = self.rows.get_mut(name) {
             peer.leaving.retain(|(leaving, _)| *leaving != id);
@@ -336,7 +336,7 @@ impl Peers {
         if peer.connection.is_some() {
             return;
         }
-        peer.link.unsubscribe();
+        peer.link.clear_subscriptions();
         let first = self.clocks.redial_first;
         let unit = self.jitter.next();
         match &mut peer.dialling {
@@ -408,7 +408,7 @@ impl Peer {
     }
 
     /// Returns true if the connection is redundant and will be closed shortly.
-    pub(super) fn is_leaving(&self, id: ConnectionId) -> bool {
+    pub(super) fn is_redundant(&self, id: ConnectionId) -> bool {
         self.leaving.iter().any(|(leaving, _)| *leaving == id)
     }
 
@@ -505,11 +505,11 @@ mod tests {
             let of_large = connection(2, local == LARGE, now);
             for (first, second) in [(of_small, of_large), (of_large, of_small)] {
                 let mut peers = table(&[]);
-                assert!(peers.connected(local, remote, first).is_empty());
-                assert!(peers.connected(local, remote, second).is_empty());
+                assert!(peers.record_connection(local, remote, first).is_empty());
+                assert!(peers.record_connection(local, remote, second).is_empty());
                 let peer = peers.find(&remote).unwrap();
                 assert_eq!(peer.connection, Some(of_small));
-                assert!(peer.is_leaving(of_large.id) && !peer.is_leaving(of_small.id));
+                assert!(peer.is_redundant(of_large.id) && !peer.is_redundant(of_small.id));
             }
         }
     }
@@ -520,17 +520,17 @@ mod tests {
         let staying = connection(1, true, now);
         let leaving = connection(2, false, now);
         let mut peers = table(&[]);
-        peers.connected(SMALL, LARGE, leaving);
-        peers.connected(SMALL, LARGE, staying);
+        peers.record_connection(SMALL, LARGE, leaving);
+        peers.record_connection(SMALL, LARGE, staying);
         assert!(peers.take_expired_redundant(now + LINGERING / 2).is_empty());
         assert_eq!(peers.take_expired_redundant(now + LINGERING), [leaving.id]);
         assert!(peers.take_expired_redundant(now + LINGERING).is_empty());
 
         // Without the connection that stays, it must be closed.
-        peers.connected(SMALL, LARGE, leaving);
-        assert!(peers.disconnected(&LARGE, leaving.id).is_empty());
-        peers.connected(SMALL, LARGE, leaving);
-        assert_eq!(peers.disconnected(&LARGE, staying.id), [leaving.id]);
+        peers.record_connection(SMALL, LARGE, leaving);
+        assert!(peers.record_disconnection(&LARGE, leaving.id).is_empty());
+        peers.record_connection(SMALL, LARGE, leaving);
+        assert_eq!(peers.record_disconnection(&LARGE, staying.id), [leaving.id]);
         assert!(peers.find(&LARGE).is_none());
     }
 
@@ -540,13 +540,13 @@ mod tests {
         let dead = connection(1, true, now);
         let back = connection(2, false, now + WINDOW * 3);
         let mut peers = table(&[]);
-        peers.connected(SMALL, LARGE, dead);
-        assert_eq!(peers.connected(SMALL, LARGE, back), [dead.id, back.id]);
+        peers.record_connection(SMALL, LARGE, dead);
+        assert_eq!(peers.record_connection(SMALL, LARGE, back), [dead.id, back.id]);
         assert_eq!(peers.find(&LARGE).unwrap().connection, None);
         // Two connections from the same side are never a simultaneous dial, however close in time.
-        peers.connected(SMALL, LARGE, back);
+        peers.record_connection(SMALL, LARGE, back);
         let again = connection(3, false, back.since);
-        assert_eq!(peers.connected(SMALL, LARGE, again), [back.id, again.id]);
+        assert_eq!(peers.record_connection(SMALL, LARGE, again), [back.id, again.id]);
     }
 
     #[test]
@@ -580,7 +580,7 @@ mod tests {
         for configured in [vec![address], Vec::new()] {
             let limits = NetworkLimits::default();
             let mut peers = Peers::new(SMALL, &configured, &[], Arc::default(), &limits, Timeouts::of(false));
-            peers.learn(vec![member.clone()]);
+            peers.replace_learnt_members(vec![member.clone()]);
             for _ in 0..20 {
                 let due = peers.next_due().unwrap();
                 assert!(due <= Instant::now() + REDIAL_MEMBER);
@@ -612,7 +612,7 @@ mod tests {
         let source = Source::Member { is_near: true };
         let other = PeerName::from_bytes([3; 32]);
         let mut peers = table(&[PeerAddress::new(LARGE, place(9))]);
-        assert_eq!(peers.learn(vec![member(LARGE, 7), member(other, 8)]), [(other, true)]);
+        assert_eq!(peers.replace_learnt_members(vec![member(LARGE, 7), member(other, 8)]), [(other, true)]);
         let later = Instant::now() + Duration::from_secs(60);
         let configured = Due { name: LARGE, endpoints: vec![place(9)], source: Source::Configuration };
         let learnt = Due { name: other, endpoints: vec![place(8)], source };
@@ -620,10 +620,10 @@ mod tests {
 
         // The member moved while its old address did not answer.
         peers.dial_failed(&other);
-        assert!(peers.learn(vec![member(other, 10)]).is_empty());
+        assert!(peers.replace_learnt_members(vec![member(other, 10)]).is_empty());
         assert_eq!(peers.take_due(later), [Due { name: other, endpoints: vec![place(10)], source }]);
 
-        assert_eq!(peers.learn(Vec::new()), [(other, false)]);
+        assert_eq!(peers.replace_learnt_members(Vec::new()), [(other, false)]);
         assert!(peers.find(&other).is_none(), "it is no longer a member, and not connected");
         assert!(peers.find(&LARGE).is_some(), "configured peers stay");
     }
@@ -633,7 +633,7 @@ mod tests {
         let place = |port: u16| Endpoint::from(SocketAddr::from(([127, 0, 0, 1], port)));
         let member = |port| LearntPeer { name: LARGE, endpoints: vec![place(port)], is_near: true };
         let mut peers = table(&[PeerAddress::new(LARGE, place(9))]);
-        peers.learn(vec![member(7)]);
+        peers.replace_learnt_members(vec![member(7)]);
         let dialled = |peers: &mut Peers| {
             let due = peers.take_due(Instant::now() + Duration::from_secs(600));
             peers.dial_failed(&LARGE);
@@ -642,7 +642,7 @@ mod tests {
         let attempts = [(); 4].map(|()| dialled(&mut peers));
         assert_eq!(attempts, [9, 7, 9, 7].map(|port| vec![place(port)]));
         // It is no longer a member, so its word does not count.
-        peers.learn(Vec::new());
+        peers.replace_learnt_members(Vec::new());
         assert_eq!([(); 2].map(|()| dialled(&mut peers)), [9, 9].map(|port| vec![place(port)]));
     }
 
@@ -652,15 +652,15 @@ mod tests {
         let mut peers = table(&[address]);
         let now = Instant::now();
         let inbound = connection(1, false, now);
-        peers.connected(SMALL, LARGE, inbound);
+        peers.record_connection(SMALL, LARGE, inbound);
         assert_eq!(peers.next_due(), None);
-        peers.disconnected(&LARGE, inbound.id);
+        peers.record_disconnection(&LARGE, inbound.id);
         assert!(peers.next_due().is_some());
 
         let stranger = PeerName::from_bytes([3; 32]);
-        peers.connected(SMALL, stranger, inbound);
+        peers.record_connection(SMALL, stranger, inbound);
         assert!(peers.links.find(&stranger).is_some());
-        peers.disconnected(&stranger, inbound.id);
+        peers.record_disconnection(&stranger, inbound.id);
         assert!(peers.find(&stranger).is_none());
         assert!(peers.links.find(&stranger).is_none());
     }

@@ -52,7 +52,7 @@ impl AdmissionPolicy {
 
     /// Returns true if this policy would leave a connected peer's access unchanged. A peer is either fully
     /// admitted, or connected only so that this node can sync from it.
-    pub(super) fn keeps_role(&self, peer: PeerName, outcome: &Outcome) -> bool {
+    pub(super) fn leaves_access_unchanged(&self, peer: PeerName, outcome: &Outcome) -> bool {
         let is_admitted = self.admits(peer, &outcome.keys);
         outcome.sync_only_epoch.map_or(is_admitted, |theirs| !is_admitted && theirs > self.epoch)
     }

@@ -61,7 +61,8 @@ impl Network {
     }
 
     async fn measure_round_trip(&self, peer: PeerName, query: &'static [u8]) -> Option<Duration> {
-        let response = self.ask(peer, Subject::Probe, Bytes::from_static(query), Arc::default());
+        let response =
+            self.request_with_caller_timeout(peer, Subject::Probe, Bytes::from_static(query), Arc::default());
         Some(timeout(self.0.time_limit, response).await.ok()?.ok()?.round_trip)
     }
 }

@@ -16,7 +16,7 @@ use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::sample;
 use super::stall_notice::StallNotice;
-use super::transfer::{stall_limit, unless_contended};
+use super::transfer::{run_unless_contended, stall_limit};
 use alloy_primitives::Bytes;
 use libp2p::futures::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use std::collections::BTreeMap;
@@ -102,9 +102,9 @@ impl Serving {
     /// Reads a peer's request, obtains the node's response, and writes it. A slow peer cannot tie up the
     /// shared slots.
     pub(super) async fn run(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<(), FrameError> {
-        let serving = async { self.link.while_up(self.serve(stream)).await.unwrap_or(Ok(())) };
+        let serving = async { self.link.run_until_disconnected(self.serve(stream)).await.unwrap_or(Ok(())) };
         let Some(shared) = &self.slots.shared else { return serving.await };
-        let served = unless_contended(shared.semaphore(), self.time_limit, serving).await;
+        let served = run_unless_contended(shared.semaphore(), self.time_limit, serving).await;
         served.unwrap_or(Err(FrameError::Stalled(self.time_limit)))
     }
 
@@ -114,8 +114,8 @@ impl Serving {
         self.metrics.received(Carrier::Request, length);
         let answer = timeout(self.time_limit, self.call_handler(query.into())).await;
         let body = match answer.map_err(|_| FrameError::Stalled(self.time_limit))? {
-            Some(answer) => frame::answer(Status::Here, &answer),
-            None => frame::answer(Status::Refused, &Bytes::new()),
+            Some(answer) => frame::encode_response(Status::Here, &answer),
+            None => frame::encode_response(Status::Refused, &Bytes::new()),
         };
         self.metrics.sent(Carrier::Response, body.len());
         let cost = body.len() / BYTES_PER_TOKEN;
@@ -165,11 +165,11 @@ impl Serving {
 }
 
 /// Responds to a request with the "busy" status.
-pub(super) async fn turn_away(
+pub(super) async fn reply_busy(
     mut stream: impl AsyncWrite + Unpin,
     time_limit: Duration,
 ) -> Result<(), FrameError> {
-    reply(&mut stream, frame::answer(Status::Busy, &Bytes::new()), time_limit).await
+    reply(&mut stream, frame::encode_response(Status::Busy, &Bytes::new()), time_limit).await
 }
 
 async fn reply(

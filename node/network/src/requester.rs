@@ -25,7 +25,7 @@ use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::pacing::{Lane, Turn};
 use super::streams::Opening;
-use super::transfer::{Progress, is_download, stall_limit, unless_contended};
+use super::transfer::{Progress, is_download, run_unless_contended, stall_limit};
 
 /// A response up to this size is read to its end even if no caller waits for it.
 const SMALL_RESPONSE: usize = 8 * KIB;
@@ -91,7 +91,7 @@ impl Network {
         link.unsent_queries.remove(subject, &query);
         let peer = link.name;
         let response = timeout(self.0.time_limit, self.exchange(link, turn?, query, Arc::default())).await;
-        self.note_result(peer, subject, response.ok())
+        self.record_response_or_timeout(peer, subject, response.ok())
     }
 
     /// Requests a response that may be large. Only a lack of progress ends the request, unless other downloads wait.
@@ -109,7 +109,11 @@ impl Network {
             if subject == Subject::Pool { &self.0.asking_for_transactions } else { &self.0.asking };
         let _permit = downloads.acquire().await.map_err(|_| RequestError::Stopped)?;
         let response = self.exchange(link, turn, query, progress);
-        self.note_result(peer, subject, unless_contended(downloads, self.0.time_limit, response).await)
+        self.record_response_or_timeout(
+            peer,
+            subject,
+            run_unless_contended(downloads, self.0.time_limit, response).await,
+        )
     }
 
     /// Like [`Network::query`], for a caller with a short timeout of its own. The request is not shared, and does not
@@ -118,18 +122,18 @@ impl Network {
     /// # Errors
     /// Fails with a [`RequestError`].
     #[doc(hidden)]
-    pub async fn timed_query(
+    pub async fn query_unshared(
         &self,
         peer: PeerName,
         subject: Subject,
         query: Bytes,
     ) -> Result<Bytes, RequestError> {
-        let response = self.ask(peer, subject, query, Arc::default()).await;
-        self.note_result(peer, subject, Some(response))
+        let response = self.request_with_caller_timeout(peer, subject, query, Arc::default()).await;
+        self.record_response_or_timeout(peer, subject, Some(response))
     }
 
     /// Sends a request whose caller sets the timeout. The peer is not penalised for missing it.
-    pub(super) async fn ask(
+    pub(super) async fn request_with_caller_timeout(
         &self,
         peer: PeerName,
         subject: Subject,
@@ -164,12 +168,12 @@ impl Network {
         let metrics = self.0.metrics.clone();
         let exchange = Exchange { link, lane: turn.lane, query, progress, time_limit, commands, metrics };
         let (caller, response) = oneshot::channel();
-        tokio::spawn(async move { exchange.link.while_up(exchange.run(turn, caller)).await });
+        tokio::spawn(async move { exchange.link.run_until_disconnected(exchange.run(turn, caller)).await });
         response.await.unwrap_or(Err(RequestError::NotConnected))
     }
 
     /// Counts a response, or penalises a timeout, which `None` stands for.
-    fn note_result(
+    fn record_response_or_timeout(
         &self,
         peer: PeerName,
         subject: Subject,
@@ -246,7 +250,7 @@ impl Exchange {
         frame::write(stream, &buffer, self.time_limit).await?;
         let length = frame::read_length(stream, 1 + RESPONSE_LIMIT, self.time_limit).await?;
         self.link.pacer.charge_bytes(length);
-        let mut counted = self.progress.count(stream, length);
+        let mut counted = self.progress.start_counting(stream, length);
         tokio::select! {
             body = frame::read_body(&mut counted, length, self.time_limit) => Ok(body?.into()),
             () = caller.closed(), if length > SMALL_RESPONSE => Err(RequestError::Stopped),

@@ -62,7 +62,7 @@ pub fn interface_addresses(listen: SocketAddr) -> Vec<SocketAddr> {
         ip: interface.ip(),
         is_up: interface.is_oper_up(),
     });
-    addresses_among(interfaces.collect(), listen)
+    listen_addresses_on(interfaces.collect(), listen)
 }
 
 /// One address of a network interface.
@@ -85,7 +85,7 @@ impl Interface<'_> {
     }
 }
 
-fn addresses_among(mut interfaces: Vec<Interface<'_>>, listen: SocketAddr) -> Vec<SocketAddr> {
+fn listen_addresses_on(mut interfaces: Vec<Interface<'_>>, listen: SocketAddr) -> Vec<SocketAddr> {
     if !listen.ip().is_unspecified() {
         interfaces.retain(|interface| interface.ip == listen.ip());
         let is_down = !interfaces.is_empty() && interfaces.iter().all(|interface| !interface.is_up);
@@ -107,7 +107,7 @@ mod tests {
         let socket = |last: u8| SocketAddr::from(([10, 0, 0, last], 7));
         let interfaces = [("lxdbr0", 1, true), ("eno1", 2, false), ("docker0", 3, true), ("wlan0", 4, true)]
             .map(|(name, last, is_up)| Interface { name, ip: socket(last).ip(), is_up });
-        let addresses = |listen: &str| addresses_among(interfaces.to_vec(), listen.parse().unwrap());
+        let addresses = |listen: &str| listen_addresses_on(interfaces.to_vec(), listen.parse().unwrap());
         assert_eq!(addresses("0.0.0.0:7"), [socket(4), socket(1)]);
         assert_eq!(addresses("10.0.0.3:7"), [socket(3)]);
         assert_eq!(addresses("10.0.0.2:7"), []);

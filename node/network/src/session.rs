@@ -27,7 +27,7 @@ use super::name::PeerName;
 use super::outbox::Outgoing;
 use super::policy::{AdmissionPolicy, Outcome};
 use super::session_end::End;
-use super::transfer::unless_contended;
+use super::transfer::run_unless_contended;
 use libp2p::Stream;
 use libp2p::futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use std::net::SocketAddr;
@@ -79,7 +79,7 @@ impl Session {
     pub(super) async fn run(mut self, mut stream: Stream, mut ending: Ending) -> End {
         let theirs = tokio::select! {
             theirs = self.run_handshake(&mut stream) => theirs,
-            end = ending.now() => return end,
+            end = ending.wait_without_drain() => return end,
         };
         let (theirs, outcome) = match theirs {
             Ok(theirs) => theirs,
@@ -119,7 +119,7 @@ impl Session {
         self.admitted.send(self.link.name).await.map_err(|_| End::Shutdown)?;
         // Votes must not depend on gossip. Release 0.5.0 sends no subscriptions while it holds a dead connection
         // to this node.
-        let _ = timeout(self.clocks.subscriptions, self.link.reachable_by_gossip()).await;
+        let _ = timeout(self.clocks.subscriptions, self.link.wait_until_subscribed()).await;
         Ok((theirs, outcome))
     }
 
@@ -129,11 +129,11 @@ impl Session {
         let event = NetworkEvent::Connected { peer, address: self.address, outbound: self.outbound };
         tokio::select! {
             delivered = self.to_node.deliver(event, Some(&self.link.waiting)) => if delivered.is_err() { return End::Shutdown },
-            end = ending.now() => return end,
+            end = ending.wait_without_drain() => return end,
         }
-        self.metrics.peer(self.outbound, 1);
+        self.metrics.adjust_peer_count(self.outbound, 1);
         let end = self.exchange_messages(stream, ending).await;
-        self.metrics.peer(self.outbound, -1);
+        self.metrics.adjust_peer_count(self.outbound, -1);
         // After `Disconnected`, the node must not be able to send to the dead link.
         self.close_link();
         let event = NetworkEvent::Disconnected { peer };
@@ -152,7 +152,7 @@ impl Session {
         let end = tokio::select! {
             end = self.read(reader) => end,
             end = self.write(writer, shutdown) => end,
-            end = ending.after_drain() => end,
+            end = ending.wait_with_drain() => end,
         };
         if *ending.shutdown.borrow() { End::Shutdown } else { end }
     }
@@ -176,7 +176,7 @@ impl Session {
     ) -> Result<bool, FrameError> {
         self.pause_if_over_rate().await;
         let length = frame::read_length(stream, MESSAGE_LIMIT, Duration::MAX);
-        let length = self.link.long_downloads.wait_behind(self.clocks.stalled, length).await;
+        let length = self.link.long_downloads.wait_with_extended_timeout(self.clocks.stalled, length).await;
         let length = length.ok_or(FrameError::Stalled(self.clocks.stalled))??;
         if length == 0 {
             let Some(late) = disorder.take_delayed() else { return Ok(true) };
@@ -184,10 +184,11 @@ impl Session {
         }
         let share = self.budget.take(length).await;
         let time_limit = self.clocks.stalled;
-        let reading =
-            frame::read_body_reporting(stream, length, time_limit, |bytes| self.link.set_receiving(bytes));
-        let read = unless_contended(share.semaphore(), time_limit, reading).await;
-        self.link.set_receiving(0);
+        let reading = frame::read_body_with_progress(stream, length, time_limit, |bytes| {
+            self.link.set_receiving_bytes(bytes);
+        });
+        let read = run_unless_contended(share.semaphore(), time_limit, reading).await;
+        self.link.set_receiving_bytes(0);
         let data = read.ok_or(FrameError::Stalled(time_limit))??;
         self.metrics.received(Carrier::Direct, length);
         if disorder.is_off() {
@@ -211,9 +212,9 @@ impl Session {
     /// than lost, so a new node can fetch a long chain without timeouts. The pause is always too short for
     /// the peer to consider this node dead.
     async fn pause_if_over_rate(&self) {
-        let debt = self.link.debt();
+        let debt = self.link.rate_limit_delay();
         if !debt.is_zero() {
-            self.metrics.paused();
+            self.metrics.record_read_pause();
             sleep(debt.min(self.clocks.dead / 2)).await;
         }
     }
@@ -285,7 +286,7 @@ fn is_long(message: &Outgoing) -> bool {
 
 impl Ending {
     /// Resolves when the driver or a shutdown ends the session.
-    async fn now(&mut self) -> End {
+    async fn wait_without_drain(&mut self) -> End {
         tokio::select! {
             _ = &mut self.cancel => End::Cancelled,
             _ = self.shutdown.wait_for(|leaving| *leaving) => End::Shutdown,
@@ -294,8 +295,8 @@ impl Ending {
 
     /// Resolves when the session is cancelled or the node shuts down. On shutdown, it first gives the session
     /// time to send its queued messages.
-    async fn after_drain(&mut self) -> End {
-        let end = self.now().await;
+    async fn wait_with_drain(&mut self) -> End {
+        let end = self.wait_without_drain().await;
         if matches!(end, End::Shutdown) {
             sleep(DRAIN_TIMEOUT).await;
         }

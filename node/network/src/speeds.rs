@@ -62,7 +62,7 @@ impl Speeds {
     }
 
     /// If challenges are paused, returns the total rate during the race that caused the pause.
-    pub(super) fn pause(&self, now: Instant) -> Option<f64> {
+    pub(super) fn race_rate_if_paused(&self, now: Instant) -> Option<f64> {
         self.pause.filter(|(end, _)| now < *end).map(|(_, race_rate)| race_rate)
     }
 

@@ -105,7 +105,7 @@ impl StallAnnouncer {
 
 async fn deliver(network: Network, peer: PeerName, notice: StallNotice) -> (PeerName, Delivery) {
     let sent_at = Instant::now();
-    match network.ask(peer, Subject::Stall, notice.to_bytes(), Arc::default()).await {
+    match network.request_with_caller_timeout(peer, Subject::Stall, notice.to_bytes(), Arc::default()).await {
         Ok(_) | Err(RequestError::Unsupported) => (peer, Delivery::Done { notice, sent_at }),
         Err(_) => (peer, Delivery::Failed),
     }

@@ -13,7 +13,7 @@ use super::name;
 use super::peers::Peers;
 use super::recent_messages::RecentMessages;
 use super::swarm::{self, Stack, StackEvent};
-use crate::listen::{bind_alone, family_name, of_present_families};
+use crate::listen::{bind_single_family, family_name, filter_supported_families};
 use libp2p::Swarm;
 use libp2p::core::transport::ListenerId;
 use libp2p::futures::StreamExt;
@@ -168,7 +168,7 @@ type Listening = (Vec<SocketAddr>, Vec<SwarmEvent<StackEvent>>);
 async fn listen(swarm: &mut Swarm<Stack>, sockets: &[SocketAddr]) -> Result<Listening, NetworkError> {
     let mut waiting: HashMap<ListenerId, SocketAddr> = HashMap::new();
     let refuse = |address: &SocketAddr, reason: String| NetworkError::Listen { address: *address, reason };
-    let usable = of_present_families(sockets)
+    let usable = filter_supported_families(sockets)
         .map_err(|first| refuse(&first, format!("this machine has no {}", family_name(first))))?;
     for address in sockets {
         // libp2p would wait for ever for an interface of a missing family.
@@ -179,7 +179,7 @@ async fn listen(swarm: &mut Swarm<Stack>, sockets: &[SocketAddr]) -> Result<List
         // libp2p lets several sockets share a port, and the system would then spread our peers over them. So
         // this checks that nobody else listens there. libp2p listens for IPv6 only, so IPv4 can use the same
         // port.
-        drop(bind_alone(*address).map_err(|error| refuse(address, error.to_string()))?);
+        drop(bind_single_family(*address).map_err(|error| refuse(address, error.to_string()))?);
         let listener =
             swarm.listen_on(name::multiaddr(*address)).map_err(|error| refuse(address, error.to_string()))?;
         waiting.insert(listener, *address);

@@ -70,7 +70,7 @@ impl Names {
         [self.direct.clone(), self.old_direct.clone()]
     }
 
-    fn request(&self, subject: Subject) -> StreamProtocol {
+    fn request_protocol(&self, subject: Subject) -> StreamProtocol {
         let found = self.requests.iter().find(|(named, _)| *named == subject);
         found.map(|(_, name)| name.clone()).expect("every subject has a name")
     }
@@ -198,7 +198,7 @@ impl Handler {
     fn request_stream(&mut self, purpose: Purpose) {
         let names = match &purpose {
             Purpose::Direct => self.names.direct_protocols().to_vec(),
-            Purpose::Request(opening) => vec![self.names.request(opening.subject)],
+            Purpose::Request(opening) => vec![self.names.request_protocol(opening.subject)],
         };
         let time_limit = match &purpose {
             Purpose::Direct => NEGOTIATION_TIMEOUT,

@@ -77,7 +77,7 @@ impl Share {
     }
 
     /// Returns the number of tokens that gossip with this cost must leave in the bucket.
-    fn reserve(self, cost: Cost) -> u32 {
+    fn tokens_to_keep(self, cost: Cost) -> u32 {
         if cost.has_transactions { self.burst / 4 } else { 0 }
     }
 }
@@ -185,18 +185,18 @@ impl Throttle {
     }
 
     /// Enables gossip with an admitted peer by passing its buffered subscriptions to gossipsub.
-    pub(super) fn release(&mut self, peer: PeerId) {
+    pub(super) fn enable_gossip(&mut self, peer: PeerId) {
         for (connection, event) in self.held.remove(&peer).unwrap_or_default() {
             self.gossip.on_connection_handler_event(peer, connection, event);
         }
     }
 
-    pub(super) fn holds(&self, peer: &PeerId) -> bool {
+    pub(super) fn is_withholding_gossip(&self, peer: &PeerId) -> bool {
         self.held.contains_key(peer)
     }
 
     /// Sets whether a peer is trusted. A change resets the peer's rate limiters.
-    pub(super) fn trust(&mut self, peer: PeerId, is_trusted: bool) {
+    pub(super) fn set_trusted(&mut self, peer: PeerId, is_trusted: bool) {
         let has_changed = if is_trusted { self.trusted.insert(peer) } else { self.trusted.remove(&peer) };
         if has_changed {
             self.shares.remove(&peer);
@@ -205,7 +205,7 @@ impl Throttle {
 
     /// Returns and resets the number of rate limit violations of each untrusted peer, and the total number of
     /// dropped events.
-    pub(super) fn take_excess(&mut self) -> (BTreeMap<PeerId, u32>, u64) {
+    pub(super) fn take_violation_counts(&mut self) -> (BTreeMap<PeerId, u32>, u64) {
         (std::mem::take(&mut self.eager), std::mem::take(&mut self.dropped))
     }
 
@@ -234,11 +234,11 @@ impl Throttle {
         let trusted = self.trusted.contains(&peer);
         let share = if trusted { HONEST } else { STRANGER };
         let allowance = self.shares.entry(peer).or_insert_with(|| Allowance::new(share, now));
-        let mut passes = allowance.share.take_above(share.reserve(cost), now);
+        let mut passes = allowance.share.take_keeping_reserve(share.tokens_to_keep(cost), now);
         if passes {
             allowance.share.charge(cost.own - 1);
             if !trusted && cost.messages > 0 {
-                passes = self.strangers.take_above(STRANGERS.reserve(cost), now);
+                passes = self.strangers.take_keeping_reserve(STRANGERS.tokens_to_keep(cost), now);
                 if passes {
                     self.strangers.charge(cost.messages - 1);
                 }
@@ -418,18 +418,18 @@ mod tests {
         let excess_allowance = STRANGER.burst + HONEST.burst;
         let passed = (0..excess_allowance).filter(|_| throttle.admit(peer, MESSAGE, now)).count();
         assert_eq!(passed, STRANGER.burst as usize);
-        let (eager, dropped) = throttle.take_excess();
+        let (eager, dropped) = throttle.take_violation_counts();
         assert_eq!((eager.len(), dropped), (0, u64::from(HONEST.burst)), "dropped, but not blamed");
         for _ in 0..9 {
             throttle.admit(peer, MESSAGE, now);
         }
-        assert_eq!(throttle.take_excess().0.get(&peer), Some(&9));
+        assert_eq!(throttle.take_violation_counts().0.get(&peer), Some(&9));
         let later = now + Duration::from_secs(1);
         assert!(
             throttle.admit(peer, Cost { own: 64, messages: 63, ..MESSAGE }, later),
             "its share grows back"
         );
-        assert!(throttle.take_excess().0.is_empty());
+        assert!(throttle.take_violation_counts().0.is_empty());
     }
 
     /// Checks that an honest peer under full load is never throttled. For two minutes, the peer sends 200
@@ -444,7 +444,7 @@ mod tests {
             assert!(throttle.admit(peer, BATCH, now));
             assert!(throttle.admit(peer, UPKEEP, now));
         }
-        assert_eq!(throttle.take_excess().1, 0);
+        assert_eq!(throttle.take_violation_counts().1, 0);
     }
 
     #[test]
@@ -455,7 +455,7 @@ mod tests {
         let passed =
             (0..100).flat_map(|_| &peers).filter(|peer| throttle.admit(**peer, MESSAGE, now)).count();
         assert_eq!(passed, STRANGERS.burst as usize);
-        assert!(throttle.take_excess().0.is_empty());
+        assert!(throttle.take_violation_counts().0.is_empty());
         assert!(throttle.admit(PeerId::random(), UPKEEP, now), "another stranger's subscription is accepted");
     }
 
@@ -476,7 +476,7 @@ mod tests {
                 assert!(throttle.admit(*peer, MESSAGE, now) && throttle.admit(*peer, UPKEEP, now));
             }
         }
-        let (penalised, dropped) = throttle.take_excess();
+        let (penalised, dropped) = throttle.take_violation_counts();
         assert!(penalised.is_empty() && dropped > 0);
     }
 
@@ -488,6 +488,6 @@ mod tests {
         while throttle.admit(PeerId::random(), Cost { own: 101, messages: 100, ..MESSAGE }, now) {}
         let passed = (0..HONEST.burst + 9).filter(|_| throttle.admit(friend, MESSAGE, now)).count();
         assert_eq!(passed, HONEST.burst as usize);
-        assert!(!throttle.take_excess().0.contains_key(&friend));
+        assert!(!throttle.take_violation_counts().0.contains_key(&friend));
     }
 }

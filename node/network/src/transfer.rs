@@ -74,7 +74,7 @@ impl LongDownloads {
 
     /// Waits for `message` from the same peer. Returns `None` after `time_limit`, unless a long download is running,
     /// behind whose data the message may be queued.
-    pub(super) async fn wait_behind<T>(
+    pub(super) async fn wait_with_extended_timeout<T>(
         &self,
         time_limit: Duration,
         message: impl Future<Output = T>,
@@ -121,7 +121,7 @@ impl Progress {
     }
 
     /// Starts counting a response of `length` bytes, which is read from the returned stream.
-    pub(super) fn count<S>(&self, stream: S, length: usize) -> Counted<'_, S> {
+    pub(super) fn start_counting<S>(&self, stream: S, length: usize) -> Counted<'_, S> {
         self.length.store(length, Ordering::Relaxed);
         Counted { stream, progress: self }
     }
@@ -140,7 +140,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Counted<'_, S> {
 }
 
 /// Runs `transfer`. Abandons it and returns `None` if `capacity` is exhausted after the `guaranteed` time.
-pub(super) async fn unless_contended<T>(
+pub(super) async fn run_unless_contended<T>(
     capacity: &Semaphore,
     guaranteed: Duration,
     transfer: impl Future<Output = T>,
@@ -174,14 +174,14 @@ mod tests {
             while !downloads.is_any_running() {
                 sleep(limit).await;
             }
-            downloads.wait_behind(limit, sleep(4 * limit)).await
+            downloads.wait_with_extended_timeout(limit, sleep(4 * limit)).await
         };
         let begun = Instant::now();
         assert!(!downloads.is_any_recent(begun));
         assert_eq!(downloads.track(late_message).await, Some(()));
         assert!(downloads.is_any_recent(begun));
         assert!(!downloads.is_any_recent(Instant::now() + PAUSE_BETWEEN_DOWNLOADS));
-        assert_eq!(downloads.wait_behind(limit, pending::<()>()).await, None);
+        assert_eq!(downloads.wait_with_extended_timeout(limit, pending::<()>()).await, None);
     }
 
     #[tokio::test]
@@ -189,10 +189,10 @@ mod tests {
         let capacity = Semaphore::new(10);
         let held = capacity.acquire_many(7).await.unwrap();
         let slow = sleep(Duration::from_millis(50));
-        assert_eq!(unless_contended(&capacity, Duration::ZERO, slow).await, Some(()));
+        assert_eq!(run_unless_contended(&capacity, Duration::ZERO, slow).await, Some(()));
 
         let endless = async {
-            assert_eq!(unless_contended(&capacity, Duration::ZERO, pending::<()>()).await, None);
+            assert_eq!(run_unless_contended(&capacity, Duration::ZERO, pending::<()>()).await, None);
             drop(held);
         };
         let both = async { tokio::join!(endless, capacity.acquire_many(7)) };

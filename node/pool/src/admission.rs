@@ -4,7 +4,7 @@
 use synod_types::{Address, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
 use super::eviction::{Rank, Tail};
-use super::queue::{Entry, cost};
+use super::queue::{Entry, max_cost};
 use super::{AccountState, AccountView, Arrival, Insertion, Origin, Pool, Rejection};
 
 /// The per-sender rate limit for replacing transactions on a network without fees, as (milliseconds per
@@ -23,11 +23,11 @@ impl Pool {
         now: UnixMillis,
         view: &impl AccountView,
     ) -> Result<Insertion, Rejection> {
-        self.insert_with(transaction, origin, now, view)
+        self.insert_dyn(transaction, origin, now, view)
     }
 
     /// Implements [`Self::insert`] without a type parameter, so that the code is compiled in this crate.
-    fn insert_with(
+    fn insert_dyn(
         &mut self,
         transaction: VerifiedTransaction,
         origin: Origin,
@@ -78,7 +78,7 @@ impl Pool {
         self.now = arrival.now;
         self.update_account(sender, account);
         let nonce = transaction.body().nonce;
-        let replaced = if existing.is_some() { self.take(sender, nonce) } else { None };
+        let replaced = if existing.is_some() { self.remove_entry(sender, nonce) } else { None };
         self.insert_tentatively(transaction, cost, arrival, account);
 
         // Capacity can be checked only after the insertion. A transaction's eviction rank depends on its
@@ -114,7 +114,7 @@ impl Pool {
         let offered = self.offered_early.remove(&transaction.id()).then_some(arrival.now);
         self.add_entry(account, Entry { offered, ..Entry::new(transaction, cost, arrival, ticket) });
         self.reindex_sender(sender);
-        self.index_if_crowded();
+        self.build_index_if_half_full();
     }
 
     /// Removes a tentatively inserted transaction, and restores the transaction that it replaced, if any.
@@ -125,7 +125,7 @@ impl Pool {
         account: AccountState,
         replaced: Option<Entry>,
     ) {
-        self.take(sender, nonce);
+        self.remove_entry(sender, nonce);
         if let Some(original) = replaced {
             self.add_entry(account, original);
         }
@@ -144,7 +144,7 @@ impl Pool {
 
     /// Removes `victims` from the mempool, and returns their IDs.
     fn evict(&mut self, victims: &[Tail]) -> Vec<TransactionId> {
-        let evicted = victims.iter().filter_map(|tail| self.take(tail.sender, tail.nonce));
+        let evicted = victims.iter().filter_map(|tail| self.remove_entry(tail.sender, tail.nonce));
         let evicted = evicted.map(|entry| entry.id).collect();
         for tail in victims {
             self.reindex_sender(tail.sender);
@@ -177,7 +177,7 @@ impl Pool {
         let waiting = queue.map_or(U256::ZERO, |queue| queue.cost_below(transaction.body().nonce));
         let balance = account.balance;
         let refuse = |cost| Rejection::InsufficientFunds { cost, waiting, balance };
-        let cost = cost(transaction, self.rules.free).ok_or(refuse(U256::MAX))?;
+        let cost = max_cost(transaction, self.rules.free).ok_or(refuse(U256::MAX))?;
         if funded && cost.checked_add(waiting).is_none_or(|sum| sum > balance) {
             return Err(refuse(cost));
         }
@@ -220,7 +220,7 @@ impl Pool {
         existing: TransactionId,
         arrival: Arrival,
     ) -> Result<UnixMillis, Rejection> {
-        if self.replaced.by(transaction.id()).is_some() {
+        if self.replaced.latest_replacement(transaction.id()).is_some() {
             return Err(Rejection::WasReplaced { by: existing });
         }
         let (pause_ms, burst) = REPLACEMENTS;
@@ -247,7 +247,7 @@ impl Pool {
         let window = self.limits.nonces_per_sender;
         let outside = |nonce: &u64| *nonce < account.nonce || *nonce - account.nonce >= window;
         let dropped: Vec<u64> = queue.entries().iter().map(|entry| entry.nonce).filter(outside).collect();
-        let dropped = dropped.into_iter().filter_map(|nonce| self.take(sender, nonce)).collect();
+        let dropped = dropped.into_iter().filter_map(|nonce| self.remove_entry(sender, nonce)).collect();
         self.reindex_sender(sender);
         dropped
     }

@@ -58,7 +58,7 @@ pub(super) fn update_index(tails: &mut BTreeSet<Tail>, sender: Address, queue: &
 
 impl Pool {
     /// Builds the eviction index once the mempool is more than half full.
-    pub(super) fn index_if_crowded(&mut self) {
+    pub(super) fn build_index_if_half_full(&mut self) {
         if self.tails.is_none() && self.bytes > self.limits.bytes / 2 {
             let tails = self.tails.insert(BTreeSet::new());
             self.queues

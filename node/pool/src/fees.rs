@@ -22,7 +22,7 @@ impl BaseFee {
         Self { now, above: Vec::new() }
     }
 
-    pub(super) fn now(&self) -> u128 {
+    pub(super) fn current(&self) -> u128 {
         self.now
     }
 

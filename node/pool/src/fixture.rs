@@ -84,7 +84,7 @@ pub struct Accounts(pub BTreeMap<Address, AccountState>);
 
 impl Accounts {
     /// Returns a table in which senders 0 to 31 have a balance of `u128::MAX` and nonce 0.
-    pub fn rich() -> Self {
+    pub fn funded() -> Self {
         let state = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
         Self((0..32).map(|sender| (address(sender), state)).collect())
     }

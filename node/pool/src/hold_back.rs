@@ -102,7 +102,7 @@ impl Pool {
         queue: &'a Queue,
         offers: &'a Offers,
     ) -> impl Iterator<Item = &'a Entry> + use<'a> {
-        let in_flight = offers.count_of(&queue.sender);
+        let in_flight = offers.transaction_count_of(&queue.sender);
         let front_in_flight = queue.executable().take(in_flight).filter(|entry| offers.has(entry.id)).count();
         let limit = if front_in_flight < in_flight && !is_mutant("hold-no-broken-queue") {
             0
@@ -114,7 +114,7 @@ impl Pool {
         let height = self.next_height().0.saturating_add(offers.payload_count());
         let stays_valid = move |entry: &&Entry| {
             let expires = entry.last_height < height && !is_mutant("hold-no-deadline");
-            !expires && !offers.authorizes(queue.sender, entry.nonce)
+            !expires && !offers.authorization_uses_nonce(queue.sender, entry.nonce)
         };
         queue.executable().take(limit).filter(|entry| !offers.has(entry.id)).take_while(stays_valid)
     }

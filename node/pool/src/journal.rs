@@ -124,7 +124,7 @@ impl PoolLog {
         if self.length + frames.len() as u64 > self.longest {
             return Err(JournalError::Full);
         }
-        let written = full_disk::room_to_grow().and_then(|()| self.file.write_all(&frames));
+        let written = full_disk::fail_if_simulated().and_then(|()| self.file.write_all(&frames));
         let written = written.and_then(|()| self.sync_file());
         self.failed = written.is_err();
         written?;

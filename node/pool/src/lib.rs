@@ -229,7 +229,7 @@ impl Pool {
     /// Unconditionally removes a transaction from the mempool, and returns it.
     pub fn remove(&mut self, id: TransactionId) -> Option<VerifiedTransaction> {
         let (sender, nonce) = *self.ids.get(&id)?;
-        let entry = self.take(sender, nonce)?;
+        let entry = self.remove_entry(sender, nonce)?;
         self.reindex_sender(sender);
         Some(entry.transaction)
     }
@@ -250,8 +250,8 @@ impl Pool {
         if let Some(height) = entry.transaction.body().valid_until {
             self.expiries.insert((height, sender, nonce));
         }
-        self.update_incoming(&entry, U256::wrapping_add);
-        self.nonce_setters += usize::from(entry.sets_other_nonces());
+        self.update_incoming_value(&entry, U256::wrapping_add);
+        self.nonce_setters += usize::from(entry.may_change_other_nonces());
         self.bytes += entry.bytes;
         self.local_bytes += entry.local_bytes();
         if let Some(queue) = self.queues.get_mut(&sender) {
@@ -264,21 +264,21 @@ impl Pool {
 
     /// Removes a transaction from its sender's queue and from every index except the eviction index
     /// (`tails`). The caller must then call [`Self::reindex_sender`], which updates the eviction index.
-    fn take(&mut self, sender: Address, nonce: u64) -> Option<Entry> {
+    fn remove_entry(&mut self, sender: Address, nonce: u64) -> Option<Entry> {
         let entry = self.queues.get_mut(&sender)?.remove(nonce)?;
         self.ids.remove(&entry.id);
         self.arrivals.remove(&entry.ticket);
         if let Some(height) = entry.transaction.body().valid_until {
             self.expiries.remove(&(height, sender, nonce));
         }
-        self.update_incoming(&entry, U256::wrapping_sub);
-        self.nonce_setters -= usize::from(entry.sets_other_nonces());
+        self.update_incoming_value(&entry, U256::wrapping_sub);
+        self.nonce_setters -= usize::from(entry.may_change_other_nonces());
         self.bytes -= entry.bytes;
         self.local_bytes -= entry.local_bytes();
         Some(entry)
     }
 
-    fn update_incoming(&mut self, entry: &Entry, change: fn(U256, U256) -> U256) {
+    fn update_incoming_value(&mut self, entry: &Entry, change: fn(U256, U256) -> U256) {
         let body = entry.transaction.body();
         let Some(to) = body.to else { return };
         if body.value.is_zero() {
@@ -297,7 +297,7 @@ impl Pool {
     /// eviction index, and its count of consecutive nonces. Removes the queue if it is empty.
     fn reindex_sender(&mut self, sender: Address) {
         let Some(queue) = self.queues.get_mut(&sender) else { return };
-        let unbroken = queue.unbroken();
+        let unbroken = queue.consecutive_count();
         self.unbroken = self.unbroken + unbroken - queue.counted;
         queue.counted = unbroken;
         let head =
@@ -330,7 +330,7 @@ impl Pool {
 
     /// Returns the latest known base fee of the next block, in wei per gas.
     pub fn base_fee(&self) -> u128 {
-        self.base_fee.now()
+        self.base_fee.current()
     }
 
     /// Updates the base fee as of `now`. The base fee falls over time even when no blocks are produced.

@@ -92,7 +92,7 @@ impl Pool {
 
     /// Returns the ID of the transaction that replaced `id`, or `None` if no replacement is known.
     pub fn replaced_by(&self, id: TransactionId) -> Option<TransactionId> {
-        self.replaced.by(id)
+        self.replaced.latest_replacement(id)
     }
 
     /// Returns all pending transactions, sorted by sender and nonce.

@@ -99,7 +99,7 @@ mod tests {
     /// `included` a minute later.
     fn pool_after_inclusion(included: u64) -> Pool {
         let mut pool = pool(PoolLimits::default());
-        let mut accounts = Accounts::rich();
+        let mut accounts = Accounts::funded();
         for nonce in 0..200 {
             let transaction = verified(&Terms { nonce, ..Terms::default() });
             pool.insert(transaction, Origin::Network, NOW, &accounts).expect("all are held");

@@ -148,12 +148,12 @@ impl Offers {
     }
 
     /// Returns the number of the sender's transactions that have been proposed but not yet executed.
-    pub(super) fn count_of(&self, sender: &Address) -> usize {
+    pub(super) fn transaction_count_of(&self, sender: &Address) -> usize {
         self.senders.get(sender).copied().unwrap_or(0)
     }
 
     /// Returns true if an EIP-7702 authorization in a proposed payload consumes this nonce of the account.
-    pub(super) fn authorizes(&self, account: Address, nonce: u64) -> bool {
+    pub(super) fn authorization_uses_nonce(&self, account: Address, nonce: u64) -> bool {
         self.authorized.values().any(|authorized| authorized.contains(&(account, nonce)))
     }
 

@@ -109,11 +109,11 @@ impl Pool {
         for queue in self.queues_in_turn_order() {
             let entries = self.proposable(queue, offers);
             let payable = entries.take_while(|entry| {
-                if let Some(ends_at) = self.pickup_at(entry, waits, now) {
+                if let Some(ends_at) = self.delayed_until(entry, waits, now) {
                     due.next_at = Some(due.next_at.map_or(ends_at, |known| known.min(ends_at)));
                     return false;
                 }
-                entry.max_fee >= self.base_fee.now()
+                entry.max_fee >= self.base_fee.current()
             });
             due.bytes += payable.map(|entry| entry.bytes).sum::<usize>();
             if due.bytes >= most {
@@ -124,7 +124,7 @@ impl Pool {
     }
 
     /// Returns the time at which this node may propose the transaction, or `None` if it may do so now.
-    pub(super) fn pickup_at(&self, entry: &Entry, waits: Waits, now: UnixMillis) -> Option<UnixMillis> {
+    pub(super) fn delayed_until(&self, entry: &Entry, waits: Waits, now: UnixMillis) -> Option<UnixMillis> {
         if !waits.is_over(entry, now) {
             return Some(waits.ends_at(entry));
         }
@@ -158,11 +158,11 @@ mod tests {
         UnixMillis(NOW.0 + ms)
     }
 
-    fn filled(terms: &[(Terms, Origin)]) -> (Pool, Vec<TransactionId>) {
+    fn pool_with(terms: &[(Terms, Origin)]) -> (Pool, Vec<TransactionId>) {
         let mut pool = pool(PoolLimits::default());
         let insert = |(terms, origin): &(Terms, Origin)| {
             let transaction = verified(terms);
-            let inserted = pool.insert(transaction.clone(), *origin, NOW, &Accounts::rich()).unwrap();
+            let inserted = pool.insert(transaction.clone(), *origin, NOW, &Accounts::funded()).unwrap();
             assert!(matches!(inserted, Insertion::Added { .. }));
             transaction.id()
         };
@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn a_member_proposes_its_own_clients_transactions_first_and_the_leader_takes_up_the_others() {
         let of = |sender| Terms { sender, ..Terms::default() };
-        let (pool, ids) = filled(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
+        let (pool, ids) = pool_with(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
         for salt in 0..200 {
             let waits = |pickup| Waits { pickup, salt, round_trip_ms: 0 };
             assert_eq!(selected(&pool, waits(Pickup::AtOnce), NOW).len(), 2);
@@ -199,7 +199,7 @@ mod tests {
     #[test]
     fn a_proposal_by_another_member_restarts_the_pickup_delay_of_a_peers_transaction() {
         let of = |sender| Terms { sender, ..Terms::default() };
-        let (mut pool, ids) = filled(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
+        let (mut pool, ids) = pool_with(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
         let waits = Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 };
         pool.offered_elsewhere([ids[0], TransactionId::default()], later(200));
         assert_eq!(selected(&pool, waits, later(200 + LATE.0 - 1)), [ids[1]]);
@@ -213,7 +213,7 @@ mod tests {
         let mut pool = pool(PoolLimits::default());
         let transaction = verified(&Terms::default());
         pool.offered_elsewhere([transaction.id()], NOW);
-        pool.insert(transaction, Origin::Network, NOW, &Accounts::rich()).unwrap();
+        pool.insert(transaction, Origin::Network, NOW, &Accounts::funded()).unwrap();
         let waits = Waits { pickup: Pickup::Soon, salt: 3, round_trip_ms: 150 };
         assert_eq!([999, 1_050].map(|ms| selected(&pool, waits, later(ms)).len()), [0, 1]);
     }
@@ -223,7 +223,7 @@ mod tests {
     #[test]
     fn a_transaction_is_not_due_while_an_earlier_nonce_of_its_sender_is_delayed() {
         let of = |nonce| Terms { nonce, ..Terms::default() };
-        let (pool, _) = filled(&[(of(0), Origin::Network), (of(1), Origin::Local)]);
+        let (pool, _) = pool_with(&[(of(0), Origin::Network), (of(1), Origin::Local)]);
         let waits = Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 };
         let due = pool.due(&Offers::default(), waits, NOW, MOST);
         assert_eq!((due.bytes, due.next_at.is_some()), (0, true));
@@ -232,7 +232,7 @@ mod tests {
 
     #[test]
     fn setting_the_clock_back_does_not_delay_proposals_for_long() {
-        let (pool, ids) = filled(&[(Terms::default(), Origin::Network)]);
+        let (pool, ids) = pool_with(&[(Terms::default(), Origin::Network)]);
         let before = UnixMillis(NOW.0 - 3_600_000);
         assert_eq!(selected(&pool, Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 }, before), ids);
     }
@@ -240,7 +240,7 @@ mod tests {
     #[test]
     fn a_delegated_transaction_is_proposed_at_once_unless_another_member_has_proposed_it() {
         let of = |sender| (Terms { sender, ..Terms::default() }, Origin::Network);
-        let (mut pool, ids) = filled(&[of(1), of(2), of(3)]);
+        let (mut pool, ids) = pool_with(&[of(1), of(2), of(3)]);
         pool.offered_elsewhere([ids[1]], NOW);
         pool.note_delegated([ids[0], ids[1]]);
         let waits = Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 };

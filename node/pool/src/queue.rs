@@ -38,7 +38,7 @@ impl Entry {
             id: transaction.id(),
             nonce: transaction.body().nonce,
             max_fee: transaction.body().max_fee,
-            last_height: last_height(&transaction),
+            last_height: last_valid_height(&transaction),
             bytes: transaction.transaction().encoded_length(),
             transaction,
             cost,
@@ -58,7 +58,7 @@ impl Entry {
 
     /// Returns true if the transaction creates a contract or carries EIP-7702 authorizations, and may
     /// therefore change a nonce other than its own.
-    pub(super) fn sets_other_nonces(&self) -> bool {
+    pub(super) fn may_change_other_nonces(&self) -> bool {
         let body = self.transaction.body();
         body.to.is_none() || !body.authorizations.is_empty()
     }
@@ -69,13 +69,13 @@ impl Entry {
 }
 
 /// Returns the maximum cost of a transaction, or `None` if the cost overflows 256 bits.
-pub(super) fn cost(transaction: &VerifiedTransaction, is_free: bool) -> Option<U256> {
+pub(super) fn max_cost(transaction: &VerifiedTransaction, is_free: bool) -> Option<U256> {
     let cost = synod_vm::inclusion::highest_cost(&transaction.body(), is_free);
     U256::checked_from_limbs_slice(cost.as_limbs())
 }
 
 /// Returns the last block height at which a transaction is valid.
-pub(super) fn last_height(transaction: &VerifiedTransaction) -> u64 {
+pub(super) fn last_valid_height(transaction: &VerifiedTransaction) -> u64 {
     transaction.body().valid_until.map_or(u64::MAX, |height| height.0)
 }
 
@@ -149,7 +149,7 @@ impl Queue {
     /// Recomputes the transactions' costs after fees have been enabled or disabled.
     pub(super) fn reprice(&mut self, is_free: bool) {
         for entry in &mut self.entries {
-            entry.cost = cost(&entry.transaction, is_free).unwrap_or(U256::MAX);
+            entry.cost = max_cost(&entry.transaction, is_free).unwrap_or(U256::MAX);
         }
     }
 
@@ -174,13 +174,13 @@ impl Queue {
     }
 
     /// Returns the number of entries that follow the account's nonce without a gap.
-    pub(super) fn unbroken(&self) -> usize {
+    pub(super) fn consecutive_count(&self) -> usize {
         self.entries.iter().zip(self.account.nonce..).take_while(|(held, next)| held.nonce == *next).count()
     }
 
     /// Returns the first nonce that neither the account nor a pending transaction has used.
     pub(super) fn next_nonce(&self) -> u64 {
-        self.account.nonce.saturating_add(self.unbroken() as u64)
+        self.account.nonce.saturating_add(self.consecutive_count() as u64)
     }
 
     /// Returns the maximum total cost of the entries below `nonce`.

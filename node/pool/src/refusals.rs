@@ -7,7 +7,7 @@ use crate::{Rejection, verify};
 
 impl From<&Rejection> for Refusal {
     fn from(rejection: &Rejection) -> Self {
-        let (code, hint, details) = explain(rejection);
+        let (code, hint, details) = rpc_error_parts(rejection);
         let hint = match rejection {
             Rejection::MayNotSend(sender) => format!("{hint}: synod validator allow account {sender}"),
             Rejection::MayNotDeploy(sender) => {
@@ -27,7 +27,7 @@ impl From<verify::Busy> for Refusal {
 }
 
 /// Returns the RPC error code, hint and details for a rejection. Amounts are decimal strings in wei.
-fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value) {
+fn rpc_error_parts(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value) {
     match rejection {
         Rejection::NonceTooLow { expected, .. } => (
             ErrorCode::NonceTooLow,

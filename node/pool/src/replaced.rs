@@ -37,7 +37,7 @@ impl Replaced {
     }
 
     /// Follows the chain of replacements from `id`, and returns the latest replacement.
-    pub(super) fn by(&self, id: TransactionId) -> Option<TransactionId> {
+    pub(super) fn latest_replacement(&self, id: TransactionId) -> Option<TransactionId> {
         let first = *self.by.get(&id)?;
         let next = |last: &TransactionId| self.by.get(last).copied();
         std::iter::successors(Some(first), next).take(STEPS).last()
@@ -75,15 +75,19 @@ mod tests {
         let id = |number: usize| TransactionId(B256::from(U256::from(number)));
         let mut replaced = Replaced::default();
         (0..REMEMBERED + 1).for_each(|number| replaced.note(id(2 * number), id(2 * number + 1)));
-        assert_eq!((replaced.by(id(0)), replaced.by(id(2))), (None, Some(id(3))), "the oldest is forgotten");
+        assert_eq!(
+            (replaced.latest_replacement(id(0)), replaced.latest_replacement(id(2))),
+            (None, Some(id(3))),
+            "the oldest is forgotten"
+        );
         assert_eq!((replaced.by.len(), replaced.order.len()), (REMEMBERED, REMEMBERED));
         let mut replaced = Replaced::default();
         for (old, new) in [(2, 3), (3, 5), (3, 7)] {
             replaced.note(id(old), id(new));
         }
-        assert_eq!((replaced.by(id(2)), replaced.order.len()), (Some(id(7)), 2));
+        assert_eq!((replaced.latest_replacement(id(2)), replaced.order.len()), (Some(id(7)), 2));
         // A reorganisation may undo a replacement. The search must not run in a circle then.
         replaced.note(id(7), id(3));
-        assert!(replaced.by(id(2)).is_some());
+        assert!(replaced.latest_replacement(id(2)).is_some());
     }
 }

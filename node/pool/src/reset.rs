@@ -66,7 +66,7 @@ impl Pool {
         let included: HashSet<TransactionId> = new.included.iter().map(|(_, id)| *id).collect();
         let mut rivals = Rivals::of(new.included);
         self.remove_expired(&mut report);
-        for sender in self.senders_of(new.changed) {
+        for sender in self.affected_senders(new.changed) {
             let account = new.view.account(&sender);
             let before = self.queues.get(&sender).map_or(account.nonce, |queue| queue.account.nonce);
             self.requeue_entries_entering_window(sender, account.nonce, new.now);
@@ -102,14 +102,14 @@ impl Pool {
                 Some((entry.nonce, verdict.err()?))
             });
             for (nonce, rejection) in refused.collect::<Vec<_>>() {
-                left.extend(self.take(sender, nonce).map(|entry| (entry.id, rejection)));
+                left.extend(self.remove_entry(sender, nonce).map(|entry| (entry.id, rejection)));
             }
             self.reindex_sender(sender);
         }
         left
     }
 
-    fn senders_of(&self, changed: Changed<'_>) -> Vec<Address> {
+    fn affected_senders(&self, changed: Changed<'_>) -> Vec<Address> {
         match changed {
             Changed::Unknown => self.sorted_senders(),
             Changed::Accounts(accounts) => {
@@ -124,7 +124,7 @@ impl Pool {
             if height >= next {
                 break;
             }
-            if let Some(entry) = self.take(sender, nonce) {
+            if let Some(entry) = self.remove_entry(sender, nonce) {
                 report.expired.push(entry.id);
             }
             self.reindex_sender(sender);

@@ -35,7 +35,9 @@ impl Pool {
     /// If a sender's next transaction does not fit or does not pay the base fee, the sender is skipped for
     /// this block, because its later nonces cannot run first.
     pub fn select(&self, room: BlockCapacity, base_fee: u128) -> Vec<VerifiedTransaction> {
-        self.select_numbered(self.height.0, &Offers::default(), room, |entry| entry.max_fee >= base_fee)
+        self.select_by_alternating_policy(self.height.0, &Offers::default(), room, |entry| {
+            entry.max_fee >= base_fee
+        })
     }
 
     /// Selects transactions like [`Pool::select`], but skips those already proposed in `offers`. The skipped
@@ -75,13 +77,13 @@ impl Pool {
         });
         let may_enter = |entry: &Entry| {
             entry.max_fee >= base_fee
-                && self.pickup_at(entry, waits, now).is_none()
+                && self.delayed_until(entry, waits, now).is_none()
                 && (entry.transaction.body().gas_limit <= HEAVY_GAS
                     || *takes_heavy
                     || exempt.contains(&entry.id))
         };
         // Several payloads are built on the same tip, so the height cannot be used to alternate between them.
-        self.select_numbered(offers.begun, offers, room, may_enter)
+        self.select_by_alternating_policy(offers.begun, offers, room, may_enter)
     }
 
     /// Returns the total gas limit of the proposed but unexecuted transactions that exceed `HEAVY_GAS`.
@@ -95,7 +97,7 @@ impl Pool {
     /// Selects the transactions of one block or proposal. If not all transactions fit, two policies alternate
     /// according to `number`, the block's or proposal's sequence number. Odd numbers favour low gas limits,
     /// and even numbers favour the senders that have waited longest.
-    fn select_numbered(
+    fn select_by_alternating_policy(
         &self,
         number: u64,
         offers: &Offers,
@@ -134,7 +136,7 @@ fn select_round_robin<'a>(
     while !senders.is_empty() {
         senders.retain_mut(|entries| {
             let Some(entry) = entries.next() else { return false };
-            let fits = room.take(entry);
+            let fits = room.try_reserve(entry);
             if fits {
                 selected.push(entry);
             }
@@ -165,7 +167,7 @@ fn select_by_gas_share<'a>(
     while room.transactions > 0
         && let Some(Reverse((weight, place))) = turns.pop()
     {
-        let Some(entry) = senders[place].next().filter(|entry| room.take(entry)) else { continue };
+        let Some(entry) = senders[place].next().filter(|entry| room.try_reserve(entry)) else { continue };
         selected.push(entry);
         turns.extend(senders[place].peek().map(|next| Reverse((weight.saturating_add(gas(next)), place))));
     }
@@ -174,7 +176,7 @@ fn select_by_gas_share<'a>(
 
 impl BlockCapacity {
     /// Reserves block capacity for the entry. Returns false if the entry does not fit.
-    fn take(&mut self, entry: &Entry) -> bool {
+    fn try_reserve(&mut self, entry: &Entry) -> bool {
         let gas = entry.transaction.body().gas_limit;
         let fits = self.transactions > 0 && gas <= self.gas && entry.bytes <= self.bytes;
         if fits {

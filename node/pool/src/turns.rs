@@ -16,7 +16,7 @@
 use synod_types::{Address, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::fees::BaseFee;
-use super::queue::{Entry, Queue, last_height};
+use super::queue::{Entry, Queue, last_valid_height};
 use super::{AccountView, Origin, Pool, Rejection};
 
 /// Records how long a sender's first pending transaction has been waiting for a block. The record exists only
@@ -87,7 +87,7 @@ impl Pool {
 
     /// Returns the sender whose executable transaction has waited longest, with the start of the wait and the
     /// sender's queue.
-    fn first_in_line(&self) -> Option<(UnixMillis, &Address, &Queue)> {
+    fn longest_waiting_sender(&self) -> Option<(UnixMillis, &Address, &Queue)> {
         let waiting = self.queues.iter().filter_map(|(sender, queue)| {
             let head = queue.head?;
             Some((head.payable_since(head.first_since, &self.base_fee)?, sender, queue))
@@ -99,13 +99,13 @@ impl Pool {
     /// longest-waiting sender. Blocks that include only other senders do not reset this time, so a long wait
     /// indicates censorship.
     pub fn turn_since(&self) -> Option<UnixMillis> {
-        self.first_in_line().map(|(since, ..)| since.max(self.turns.served_at))
+        self.longest_waiting_sender().map(|(since, ..)| since.max(self.turns.served_at))
     }
 
     /// Returns the longest-waiting sender's next transaction, so that this member can ask the leader to
     /// prioritise it.
     pub fn urge_with(&mut self) -> Option<VerifiedTransaction> {
-        let (_, sender, queue) = self.first_in_line()?;
+        let (_, sender, queue) = self.longest_waiting_sender()?;
         let sender = *sender;
         let transaction = queue.entries().first()?.transaction.clone();
         self.turns.urging = Some(sender);
@@ -127,7 +127,7 @@ impl Pool {
         let is_served =
             |watched: &Address| has_expired(watched) || included.iter().any(|(sender, _)| sender == watched);
         let was_urging = self.turns.urging.take_if(|sender| is_served(sender)).is_some();
-        let is_first = self.first_in_line().is_some_and(|(_, first, _)| is_served(first));
+        let is_first = self.longest_waiting_sender().is_some_and(|(_, first, _)| is_served(first));
         if was_urging || is_first || is_mutant("pbft-18-any-block-serves") {
             self.turns.served_at = now;
         }
@@ -149,7 +149,7 @@ impl Pool {
     ) -> Result<(), Rejection> {
         let sender = transaction.sender();
         let is_runnable = transaction.body().nonce == view.account(&sender).nonce
-            && transaction.body().max_fee >= self.base_fee.now()
+            && transaction.body().max_fee >= self.base_fee.current()
             && !is_mutant("gen-16-rival-stays");
         while !self.has_proposable_alternative(transaction) {
             let blocking = match self.insert(transaction.clone(), Origin::Network, now, view) {
@@ -179,7 +179,7 @@ impl Pool {
     fn has_proposable_alternative(&self, urged: &VerifiedTransaction) -> bool {
         let first = self.queues.get(&urged.sender()).and_then(|queue| queue.executable().next());
         first.is_some_and(|first| {
-            first.max_fee >= self.base_fee.now() && !self.risks_expiring_before(&first.transaction, urged)
+            first.max_fee >= self.base_fee.current() && !self.risks_expiring_before(&first.transaction, urged)
         })
     }
 
@@ -191,8 +191,10 @@ impl Pool {
         rival: &VerifiedTransaction,
         urged: &VerifiedTransaction,
     ) -> bool {
-        let deadline = last_height(rival);
-        deadline < last_height(urged) && self.is_near_deadline(deadline) && !is_mutant("held-rival-stays")
+        let deadline = last_valid_height(rival);
+        deadline < last_valid_height(urged)
+            && self.is_near_deadline(deadline)
+            && !is_mutant("held-rival-stays")
     }
 
     fn cheapest_id(&self) -> Option<TransactionId> {

@@ -123,7 +123,7 @@ impl Verifier {
     pub fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
         let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
         let unknown =
-            self.shared.remembered().fill_cached_verdicts(transactions.iter().enumerate(), &mut verdicts);
+            self.shared.lock_cache().fill_cached_verdicts(transactions.iter().enumerate(), &mut verdicts);
         if unknown.is_empty() {
             return verdicts;
         }
@@ -131,7 +131,7 @@ impl Verifier {
             self.threads.len().clamp(unknown.len().div_ceil(LARGEST_CHUNK), unknown.len().div_ceil(CHUNK));
         let (first, rest) = unknown.split_at(unknown.len().div_ceil(chunks));
         let pending: Vec<_> = rest.chunks(first.len()).map(|chunk| self.queue_for_workers(chunk)).collect();
-        self.shared.check(first.iter().copied(), &mut verdicts, &mut self.randomness());
+        self.shared.verify_using_cache(first.iter().copied(), &mut verdicts, &mut self.new_rng());
         let later = pending.into_iter().flat_map(|receiver| receiver.recv().expect("each job replies"));
         for ((at, _), verdict) in rest.iter().zip(later) {
             verdicts[*at] = verdict;
@@ -149,7 +149,11 @@ impl Verifier {
         });
         if self.jobs().len() >= CONGESTED_JOBS {
             let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
-            self.shared.check(transactions.iter().enumerate(), &mut verdicts, &mut self.randomness());
+            self.shared.verify_using_cache(
+                transactions.iter().enumerate(),
+                &mut verdicts,
+                &mut self.new_rng(),
+            );
             reply(verdicts);
             return receiver;
         }
@@ -157,7 +161,7 @@ impl Verifier {
         receiver
     }
 
-    fn randomness(&self) -> ChaCha20Rng {
+    fn new_rng(&self) -> ChaCha20Rng {
         ChaCha20Rng::from_rng(&mut *self.seeds.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -204,7 +208,7 @@ fn run_worker(shared: &Shared, queue: &Receiver<Job>, merge_limit: usize, mut ra
         }
         let mut verdicts = vec![Err(TransactionError::BadSignature); count];
         let all = jobs.iter().flat_map(|job| &job.transactions).enumerate();
-        shared.check(all, &mut verdicts, &mut randomness);
+        shared.verify_using_cache(all, &mut verdicts, &mut randomness);
         let mut verdicts = verdicts.into_iter();
         for Job { transactions, reply } in jobs {
             reply(verdicts.by_ref().take(transactions.len()).collect());
@@ -215,16 +219,17 @@ fn run_worker(shared: &Shared, queue: &Receiver<Job>, merge_limit: usize, mut ra
 impl Shared {
     /// Verifies transactions, using the cache where possible, and stores each result at the transaction's
     /// index in `verdicts`.
-    fn check<'a>(
+    fn verify_using_cache<'a>(
         &self,
         placed: impl Iterator<Item = Placed<'a>>,
         verdicts: &mut Verdicts,
         randomness: &mut ChaCha20Rng,
     ) {
-        let mut remembered = self.remembered();
+        let mut remembered = self.lock_cache();
         let unknown = remembered.fill_cached_verdicts(placed, verdicts);
-        let (own, others): (Vec<_>, Vec<_>) =
-            unknown.into_iter().partition(|(_, transaction)| remembered.running.insert(key(transaction)));
+        let (own, others): (Vec<_>, Vec<_>) = unknown
+            .into_iter()
+            .partition(|(_, transaction)| remembered.running.insert(cache_key(transaction)));
         drop(remembered);
         self.verify_and_cache(&own, verdicts, randomness);
         if others.is_empty() {
@@ -232,10 +237,10 @@ impl Shared {
         }
         // This thread's own checks have ended, so two threads never wait for each other.
         let is_running = |all: &mut Remembered| {
-            others.iter().any(|(_, transaction)| all.running.contains(&key(transaction)))
+            others.iter().any(|(_, transaction)| all.running.contains(&cache_key(transaction)))
         };
         let time_limit = if others.len() <= FEW { Duration::ZERO } else { TIMEOUT };
-        let waited = self.ended.wait_timeout_while(self.remembered(), time_limit, is_running);
+        let waited = self.ended.wait_timeout_while(self.lock_cache(), time_limit, is_running);
         let left = waited.unwrap_or_else(PoisonError::into_inner).0.fill_cached_verdicts(others, verdicts);
         self.verify_and_cache(&left, verdicts, randomness);
     }
@@ -248,9 +253,9 @@ impl Shared {
         }
         let transactions: Vec<&Transaction> = placed.iter().map(|(_, transaction)| *transaction).collect();
         let fresh = verify_transactions(&transactions, &self.chain, &self.keys, randomness);
-        let mut remembered = self.remembered();
+        let mut remembered = self.lock_cache();
         for (&(at, transaction), verdict) in placed.iter().zip(fresh) {
-            let key = key(transaction);
+            let key = cache_key(transaction);
             remembered.running.remove(&key);
             if let Ok(valid) = &verdict {
                 remembered.insert(key, valid.clone(), valid.transaction().encoded_length());
@@ -260,7 +265,7 @@ impl Shared {
         self.ended.notify_all();
     }
 
-    fn remembered(&self) -> MutexGuard<'_, Remembered> {
+    fn lock_cache(&self) -> MutexGuard<'_, Remembered> {
         self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -270,7 +275,7 @@ type Placed<'a> = (usize, &'a Transaction);
 
 /// Returns the cache key of a transaction: eight bytes of its signature. A collision only costs an extra
 /// verification.
-fn key(transaction: &Transaction) -> u64 {
+fn cache_key(transaction: &Transaction) -> u64 {
     let half = match transaction {
         Transaction::Native(signed) => B256::from_slice(&signed.signature.0[32..]),
         Transaction::Ethereum(signed) => signed.signature().s,
@@ -311,7 +316,7 @@ impl Remembered {
     ) -> Vec<Placed<'a>> {
         let mut unknown = Vec::new();
         for (at, transaction) in placed {
-            match self.find(key(transaction), transaction) {
+            match self.find(cache_key(transaction), transaction) {
                 Some(valid) => verdicts[at] = Ok(valid),
                 None => unknown.push((at, transaction)),
             }
@@ -343,7 +348,7 @@ mod tests {
         (0..count).map(|nonce| signed(&Terms { nonce, ..Terms::default() })).collect()
     }
 
-    fn spoiled(transaction: &Transaction) -> Transaction {
+    fn with_corrupt_signature(transaction: &Transaction) -> Transaction {
         let Transaction::Native(mut native) = transaction.clone() else { panic!("native") };
         native.signature.0[3] ^= 1;
         Transaction::Native(native)
@@ -354,7 +359,7 @@ mod tests {
         let verifier = Verifier::start(2, CHAIN).unwrap();
         let mut transactions = batch(600);
         for index in [0, 7, 299, 300, 599] {
-            transactions[index] = spoiled(&transactions[index]);
+            transactions[index] = with_corrupt_signature(&transactions[index]);
         }
         let single: Verdicts =
             transactions.iter().map(|transaction| transaction.clone().verify(&CHAIN)).collect();
@@ -368,7 +373,10 @@ mod tests {
         let verifier = Verifier::start(1, CHAIN).unwrap();
         let good = batch(1);
         assert!(verifier.verify(good.clone())[0].is_ok());
-        assert_eq!(verifier.verify(vec![spoiled(&good[0])]), [Err(TransactionError::BadSignature)]);
+        assert_eq!(
+            verifier.verify(vec![with_corrupt_signature(&good[0])]),
+            [Err(TransactionError::BadSignature)]
+        );
     }
 
     #[test]
@@ -398,7 +406,7 @@ mod tests {
             let verifier = Verifier::start(1, CHAIN).unwrap();
             let transactions = batch(count as u64);
             // Simulate another thread whose verification never finishes.
-            verifier.shared.remembered().running.extend(transactions.iter().map(key));
+            verifier.shared.lock_cache().running.extend(transactions.iter().map(cache_key));
             let begun = std::time::Instant::now();
             assert!(verifier.verify(transactions).iter().all(Result::is_ok));
             begun.elapsed() >= TIMEOUT
@@ -447,7 +455,7 @@ mod tests {
         }
 
         let mut transactions = batch(2);
-        transactions[1] = spoiled(&transactions[1]);
+        transactions[1] = with_corrupt_signature(&transactions[1]);
         let verdicts = verifier.queue(transactions).try_recv().unwrap();
         assert_eq!(verdicts.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, false]);
     }

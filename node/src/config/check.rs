@@ -39,14 +39,14 @@ impl Config {
         demand(self.sync.snapshot_beyond > 0, "sync.snapshot_beyond", "must be at least 1 block")?;
         demand(self.mining.threads <= 1024, "mining.threads", "at most 1024")?;
         if let Some((host, problem)) =
-            self.rpc.hosts.iter().find_map(|host| Some((host, hosts::problem(host)?)))
+            self.rpc.hosts.iter().find_map(|host| Some((host, hosts::invalid_host_reason(host)?)))
         {
             return Err(ConfigError::Value { key: "rpc.hosts", problem: format!("{host:?} {problem}") });
         }
         for origin in &self.rpc.cors {
             let refused =
                 |problem| ConfigError::Value { key: "rpc.cors", problem: format!("{origin:?} {problem}") };
-            hosts::origin(origin).map_err(refused)?;
+            hosts::normalize_origin(origin).map_err(refused)?;
         }
         TrustedProxies::parse(&self.rpc.trusted_proxies)
             .map_err(|error| ConfigError::Value { key: "rpc.trusted_proxies", problem: error.to_string() })?;
@@ -90,7 +90,7 @@ impl Config {
     /// Fails with [`ConfigError::Value`] for the first address that cannot be bound.
     pub fn check_addresses(&self) -> Result<(), ConfigError> {
         let mut taken: Vec<(&str, TcpListener)> = Vec::new();
-        let peer_listeners = listen::of_present_families(&self.p2p.listen).map_err(|first| {
+        let peer_listeners = listen::filter_supported_families(&self.p2p.listen).map_err(|first| {
             let problem =
                 format!("cannot listen on {first}: this machine has no {}", listen::family_name(first));
             ConfigError::Value { key: "p2p.listen", problem }
@@ -100,7 +100,8 @@ impl Config {
                 continue;
             }
             // Peers have separate listeners for IPv4 and IPv6.
-            let bound = if key == "p2p.listen" { listen::bind_alone(address) } else { listen::bind(address) };
+            let bound =
+                if key == "p2p.listen" { listen::bind_single_family(address) } else { listen::bind(address) };
             let listener = bound.map_err(|error| {
                 let has_port = |(_, other): &&(&str, TcpListener)| {
                     other.local_addr().is_ok_and(|other| other.port() == address.port())

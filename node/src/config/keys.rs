@@ -21,7 +21,7 @@ impl Key {
     /// Returns the key's default value in TOML syntax, or `None` if the key has no default.
     pub fn default_value(&self) -> Option<String> {
         // TOML cannot represent an absent value, so serialisation fails for a key without a default.
-        (self.value)(&Config::with_usual_limits()).ok().map(|value| value.to_string())
+        (self.value)(&Config::with_explicit_default_limits()).ok().map(|value| value.to_string())
     }
 }
 

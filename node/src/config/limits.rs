@@ -81,14 +81,14 @@ impl RpcConfig {
 
 impl Config {
     /// Returns the listeners' connection limits, reduced to fit this process's limit on open files.
-    pub(crate) fn connection_shares(&self) -> Shares {
+    pub(crate) fn connection_limits(&self) -> Shares {
         let rpc = self.rpc.limits();
         Shares::for_this_process(rpc.connections, rpc.queued_connections, self.getwork.enabled)
     }
 
     /// Returns the default configuration with every optional limit set to its effective default, for
     /// generating the manual.
-    pub(super) fn with_usual_limits() -> Self {
+    pub(super) fn with_explicit_default_limits() -> Self {
         let mut config = Self::default();
         let rpc = RpcLimits::default();
         config.storage.cache = Some(super::Size(config.storage.cache_bytes() as u64));

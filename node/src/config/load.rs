@@ -69,17 +69,20 @@ impl Config {
     /// is for callers that still have to apply command-line flags ([`super::Settings`]).
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         // A value that is not UTF-8 is refused as a wrong value instead of being ignored.
-        Self::read_with(path, |name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))
+        Self::read_with_env(path, |name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))
     }
 
     /// Reads the configuration file without validating it, and applies the environment variables that the
     /// function `variable` returns.
     #[doc(hidden)]
-    pub fn read_with(path: &Path, variable: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
+    pub fn read_with_env(
+        path: &Path,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Self, ConfigError> {
         Self::read_file(path, &variable)
     }
 
-    /// Implements [`Self::read_with`] without generics, so that only this crate compiles the TOML decoder.
+    /// Implements [`Self::read_with_env`] without generics, so that only this crate compiles the TOML decoder.
     fn read_file(path: &Path, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;
         // Text copied from a web page or a word processor may have unusual spaces.
@@ -104,7 +107,7 @@ impl Config {
     /// # Errors
     /// Fails if the file already has that key, or defines `rpc` other than as a `[rpc]` section.
     #[doc(hidden)]
-    pub fn with_tokens_file(path: &Path, tokens_file: &str) -> Result<String, ConfigError> {
+    pub fn text_with_tokens_file(path: &Path, tokens_file: &str) -> Result<String, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;
         let setting = format!("tokens_file = {}", toml::Value::from(tokens_file));
         let text = with_setting(&text, "[rpc]", &setting);
@@ -136,7 +139,7 @@ impl Config {
     pub fn exposes_password(path: &Path) -> bool {
         use std::os::unix::fs::MetadataExt;
         path.metadata().is_ok_and(|file| file.mode() & 0o004 != 0)
-            && Self::read_with(path, |_| None)
+            && Self::read_with_env(path, |_| None)
                 .is_ok_and(|config| !config.getwork.password.as_str().is_empty())
     }
 

@@ -10,12 +10,13 @@ impl Config {
     pub(super) fn normalise(&mut self) {
         self.name = self.name.trim().to_owned();
         self.getwork.user = self.getwork.user.trim().to_owned();
-        self.rpc.cors =
-            entries(&self.rpc.cors, |origin| hosts::origin(origin).unwrap_or_else(|_| origin.to_owned()));
+        self.rpc.cors = normalise_list(&self.rpc.cors, |origin| {
+            hosts::normalize_origin(origin).unwrap_or_else(|_| origin.to_owned())
+        });
         for list in
             [&mut self.rpc.hosts, &mut self.rpc.trusted_proxies, &mut self.p2p.peers, &mut self.p2p.announce]
         {
-            *list = entries(list, str::to_owned);
+            *list = normalise_list(list, str::to_owned);
         }
         let mut seen = std::collections::BTreeSet::new();
         // Keep duplicates with port 0, because each binds a different port.
@@ -24,7 +25,7 @@ impl Config {
 }
 
 /// Splits list entries at commas and whitespace, normalises each value, and removes duplicates.
-fn entries(list: &[String], normal: impl Fn(&str) -> String) -> Vec<String> {
+fn normalise_list(list: &[String], normal: impl Fn(&str) -> String) -> Vec<String> {
     let values = list
         .iter()
         .flat_map(|entry| entry.split(|character: char| character == ',' || character.is_whitespace()));

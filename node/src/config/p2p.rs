@@ -51,7 +51,7 @@ fn is_usual_per_subnet(value: &usize) -> bool {
     *value == NetworkLimits::default().per_subnet
 }
 
-fn announced(text: &str) -> Result<Endpoint, ConfigError> {
+fn parse_announced_endpoint(text: &str) -> Result<Endpoint, ConfigError> {
     let refused = |problem: String| ConfigError::Value { key: "p2p.announce", problem };
     let place: Endpoint = text.parse().map_err(|error: AddressError| refused(error.to_string()))?;
     let is_nowhere =
@@ -110,11 +110,11 @@ impl P2pConfig {
         if let Some((_, key, problem)) = lists.into_iter().find(|(holds, ..)| !holds) {
             return Err(ConfigError::Value { key, problem: problem.to_owned() });
         }
-        self.announce.iter().try_for_each(|text| announced(text).map(drop))
+        self.announce.iter().try_for_each(|text| parse_announced_endpoint(text).map(drop))
     }
 
     /// Returns the parsed endpoints of `p2p.announce`.
     pub(crate) fn announced(&self) -> Vec<Endpoint> {
-        self.announce.iter().filter_map(|text| announced(text).ok()).collect()
+        self.announce.iter().filter_map(|text| parse_announced_endpoint(text).ok()).collect()
     }
 }

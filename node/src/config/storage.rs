@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_number_without_a_unit_gets_a_warning() {
+    fn a_small_retention_without_a_unit_warns_that_it_means_blocks() {
         let warnings = |text| toml::from_str::<StorageConfig>(text).unwrap().warnings().count();
         let written = ["keep = 30", "keep = '30'\nkeep_state = 7", "keep = '30 blocks'", "keep = 100000"];
         assert_eq!(written.map(warnings), [1, 2, 0, 0]);

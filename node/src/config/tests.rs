@@ -15,7 +15,7 @@ fn load(text: &str, variables: &[(&str, &str)]) -> Result<Config, String> {
     std::fs::write(&path, text).expect("written");
     let find =
         |name: &str| variables.iter().find(|(key, _)| *key == name).map(|(_, value)| (*value).to_owned());
-    let config = Config::read_with(&path, find).map_err(|error| error.to_string())?;
+    let config = Config::read_with_env(&path, find).map_err(|error| error.to_string())?;
     config.check().map_err(|error| error.to_string())?;
     Ok(config)
 }
@@ -173,7 +173,7 @@ fn the_key_table_lists_every_environment_variable_and_default() {
         None
     };
     let file = tempfile::NamedTempFile::new().expect("a file");
-    Config::read_with(file.path(), find).expect("valid");
+    Config::read_with_env(file.path(), find).expect("valid");
     let variables = KEYS.iter().map(|key| key.variable.to_owned()).filter(|variable| !variable.is_empty());
     assert_eq!(variables.collect::<BTreeSet<_>>(), asked.into_inner());
     let default = |name: &str| KEYS.iter().find(|key| key.name == name).and_then(Key::default_value);
@@ -284,7 +284,7 @@ fn a_file_with_a_bom_crlf_or_utf_16_is_read() {
     let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in [text.as_bytes(), &utf16] {
         std::fs::write(&path, bytes).expect("written");
-        let config = Config::read_with(&path, |_| None).expect("read");
+        let config = Config::read_with_env(&path, |_| None).expect("read");
         assert_eq!((config.name.as_str(), &config.rpc.hosts[..]), ("Zürich", &["node1".to_owned()][..]));
     }
 }
@@ -298,7 +298,7 @@ fn non_breaking_and_zero_width_spaces_are_accepted_as_whitespace() {
 #[test]
 fn a_huge_or_garbled_file_is_rejected_with_a_short_escaped_error() {
     // `/dev/zero` never ends.
-    let refused = Config::read_with(std::path::Path::new("/dev/zero"), |_| None).expect_err("no text");
+    let refused = Config::read_with_env(std::path::Path::new("/dev/zero"), |_| None).expect_err("no text");
     assert!(refused.to_string().contains("larger than"), "{refused}");
     let one_line = format!("a = 1\n{}\u{1b}[2J = =", "x".repeat(500_000));
     let refused = load(&one_line, &[]).expect_err("no settings");
@@ -366,7 +366,7 @@ fn a_password_from_the_environment_keeps_its_spaces() {
 fn peers_host_names_and_mining_come_from_the_environment() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let read = |set: &str, value: &str| {
-        Config::read_with(file.path(), |name| (name == set).then(|| value.to_owned()))
+        Config::read_with_env(file.path(), |name| (name == set).then(|| value.to_owned()))
     };
     assert_eq!(read("SYNOD_PEERS", "one, two").unwrap().p2p.peers, ["one", "two"]);
     assert_eq!(read("SYNOD_P2P_ANNOUNCE", "paris:1").unwrap().p2p.announce, ["paris:1"]);

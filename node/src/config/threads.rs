@@ -46,7 +46,7 @@ impl Config {
     pub(super) fn check_threads(&self) -> Result<(), ConfigError> {
         match self.threads {
             None | Some(1..=MAX_THREADS) => Ok(()),
-            Some(_) => Err(ConfigError::Value { key: "threads", problem: accepted_values() }),
+            Some(_) => Err(ConfigError::Value { key: "threads", problem: valid_range_message() }),
         }
     }
 }
@@ -58,7 +58,7 @@ impl Config {
 pub fn parse_threads(text: &str) -> Result<usize, String> {
     match text.trim().parse::<usize>() {
         Ok(threads @ 1..=MAX_THREADS) => Ok(threads),
-        _ => Err(accepted_values()),
+        _ => Err(valid_range_message()),
     }
 }
 
@@ -81,6 +81,6 @@ pub(super) fn parse_variable(value: &str) -> Result<Option<usize>, ConfigError> 
     parse_threads(value).map(Some).map_err(invalid)
 }
 
-fn accepted_values() -> String {
+fn valid_range_message() -> String {
     format!("must be from 1 to {MAX_THREADS}; leave it unset to use the available cores")
 }

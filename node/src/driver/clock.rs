@@ -30,7 +30,9 @@ impl Clock {
     pub(super) fn wall(&self) -> UnixMillis {
         let now = system_time();
         UnixMillis(
-            now.0.saturating_add(test_time::view(now).ahead_ms).saturating_add_signed(faults::clock_ms()),
+            now.0
+                .saturating_add(test_time::view(now).ahead_ms)
+                .saturating_add_signed(faults::clock_offset_ms()),
         )
     }
 

@@ -116,7 +116,7 @@ pub enum NodeError {
 
 impl NodeError {
     /// Returns true if a full disk could have caused this error.
-    pub(crate) fn is_of_a_disk(&self) -> bool {
+    pub(crate) fn may_be_disk_full(&self) -> bool {
         if let Self::Home(HomeError::File { source, .. })
         | Self::Identity(IdentityError::File { source, .. }) = self
         {

@@ -169,10 +169,10 @@ where
 
     fn run(mut self) {
         while let Some(command) = self.next_command() {
-            let committed = stall::during(Activity::Execution, || {
+            let committed = stall::run_as_activity(Activity::Execution, || {
                 let commit_at = Instant::now() + LONGEST_GROUP;
                 self.carry_out(command)?;
-                self.drain(commit_at)?;
+                self.run_queued_commands(commit_at)?;
                 self.context.commit()
             });
             self.context.intake.execution.stop(Instant::now());
@@ -199,7 +199,7 @@ where
     }
 
     /// Performs the commands that are already queued until `commit_at`, so that they share one commit.
-    fn drain(&mut self, commit_at: Instant) -> Result<(), ExecutionError> {
+    fn run_queued_commands(&mut self, commit_at: Instant) -> Result<(), ExecutionError> {
         while Instant::now() < commit_at
             && let Ok(command) = self.commands.try_recv()
         {

@@ -109,12 +109,12 @@ impl FutureBlocks {
     }
 
     /// Returns the number of blocks that would be dropped.
-    pub fn blocks(&self) -> u64 {
+    pub fn block_count(&self) -> u64 {
         self.stores.ledger.head().height().0 - self.fork_height.0
     }
 
     /// Returns how many of those blocks the node has reported as settled.
-    pub fn settled_blocks(&self) -> u64 {
+    pub fn settled_block_count(&self) -> u64 {
         self.chain.settled_height().0.saturating_sub(self.fork_height.0)
     }
 
@@ -130,7 +130,7 @@ impl FutureBlocks {
     }
 
     /// Returns true if the node has never had a peer, whose clock could have confirmed this machine's.
-    pub fn is_alone(&self) -> bool {
+    pub fn has_never_had_peers(&self) -> bool {
         let folder = self.home.folder();
         !folder.join(PEERS_SEEN_FILE).exists() && peer_clocks::stored_time(folder).is_none()
     }
@@ -141,7 +141,7 @@ impl FutureBlocks {
     /// Fails if the data directory cannot be read or written.
     pub fn set_aside(mut self) -> Result<ReorganisationView, SetAsideError> {
         let settled = self.chain.settled_height();
-        self.keep_transactions()?;
+        self.save_transactions_to_pool_log()?;
         set_aside::add(self.home.folder(), self.fork_height, self.first_future_blocks())?;
         let rewound = self.stores.ledger.rewind(&self.fork).map_err(|error| match error {
             RewindError::BelowKept => SetAsideError::Pruned,
@@ -160,7 +160,7 @@ impl FutureBlocks {
     }
 
     /// Appends the blocks' transactions to `pool.log`, from which the node fills its mempool at startup.
-    fn keep_transactions(&self) -> Result<(), SetAsideError> {
+    fn save_transactions_to_pool_log(&self) -> Result<(), SetAsideError> {
         let path = self.home.folder().join("pool.log");
         let (mut log, _) = PoolLog::open(&path, self.home.genesis().hash(), self.config.storage.sync)
             .map_err(NodeError::from)?;

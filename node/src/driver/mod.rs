@@ -69,7 +69,8 @@ pub use self::committee::seat::commands::begin_member;
 pub use self::committee::seat::commands::{MemberMemory, begin_seat, member_memory};
 #[doc(hidden)]
 pub use self::committee::seat::commands::{
-    RejoinError, begin_seat_in, has_votes, journal_fits_genesis, note_next_key, prepare_rejoin,
+    RejoinError, create_journal_for_new_key, has_vote_journal, journal_fits_genesis, note_next_key,
+    prepare_rejoin,
 };
 pub use self::committee::seat::quarantine::{has_lied, is_lying, void_votes};
 pub use self::committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
@@ -101,7 +102,7 @@ pub mod fuzzing {
     pub use crate::driver::committee::fuzzing::*;
     pub use crate::driver::intake::fuzzing::*;
     pub use crate::driver::storage::archive_file::{
-        BLOCK as ARCHIVE_BLOCK, CERTIFICATE as ARCHIVE_CERTIFICATE, beginning as archive_header,
-        entry as archive_entry,
+        BLOCK as ARCHIVE_BLOCK, CERTIFICATE as ARCHIVE_CERTIFICATE, encode_entry as archive_entry,
+        encode_header as archive_header,
     };
 }

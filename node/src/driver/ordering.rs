@@ -210,7 +210,7 @@ where
     ) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name(stall::ORDERING_THREAD.to_owned()).spawn(move || {
             if may_begin() {
-                stall::during(Activity::Step, || self.run());
+                stall::run_as_activity(Activity::Step, || self.run());
             }
         })
     }
@@ -240,7 +240,9 @@ where
                 continue;
             }
             let status_at = self.publish_status(&mut paced);
-            let Some(input) = stall::during(Activity::Idle, || self.next_input(status_at)) else { return };
+            let Some(input) = stall::run_as_activity(Activity::Idle, || self.next_input(status_at)) else {
+                return;
+            };
             self.step(input);
             // Process the inputs that are already queued too, so that they share one journal frame and one
             // sync.

@@ -42,7 +42,7 @@ impl PeerTable {
 
     /// Registers `takes` to intercept direct messages before they reach the consensus protocol, until the
     /// returned handle is dropped.
-    pub(super) fn await_reply(
+    pub(super) fn register_interceptor(
         &self,
         takes: impl Fn(PeerName, &[u8]) -> bool + Send + Sync + 'static,
     ) -> Arc<ReplyInterceptor> {
@@ -60,7 +60,7 @@ impl PeerTable {
 
     /// Assigns a number to a new connection. Also returns the number of the peer's previous connection, if
     /// any.
-    pub(super) fn connected(&self, name: PeerName) -> (Peer, Option<Peer>) {
+    pub(super) fn add_connection(&self, name: PeerName) -> (Peer, Option<Peer>) {
         let mut table = self.table();
         table.last += 1;
         let peer = Peer(table.last);
@@ -73,7 +73,7 @@ impl PeerTable {
     }
 
     /// Removes a peer's connection, and returns its connection number.
-    pub(super) fn disconnected(&self, name: PeerName) -> Option<Peer> {
+    pub(super) fn remove_connection(&self, name: PeerName) -> Option<Peer> {
         let mut table = self.table();
         table.heights.remove(&name);
         let peer = table.numbers.remove(&name)?;
@@ -151,10 +151,10 @@ mod tests {
     fn a_peers_height_is_forgotten_when_it_disconnects() {
         let table = PeerTable::default();
         let name = PeerName::from_bytes([1; 32]);
-        table.connected(name);
+        table.add_connection(name);
         table.record_height(name, Height(7));
         assert_eq!(table.height(name), Some(Height(7)));
-        table.disconnected(name);
+        table.remove_connection(name);
         // A network task may still be handling the connection's last message.
         table.record_height(name, Height(8));
         assert!(table.table().heights.is_empty());
@@ -164,7 +164,7 @@ mod tests {
     fn a_certificate_does_not_show_that_its_sender_has_the_block() {
         let table = PeerTable::default();
         let name = PeerName::from_bytes([1; 32]);
-        table.connected(name);
+        table.add_connection(name);
         table.record_certified(name, Height(9));
         assert_eq!((table.height(name), table.tip_height(name)), (Some(Height(9)), None));
         table.record_height(name, Height(7));
@@ -176,12 +176,12 @@ mod tests {
     fn a_reconnecting_peer_gets_a_new_connection_number() {
         let table = PeerTable::default();
         let name = PeerName::from_bytes([1; 32]);
-        let (first, replaced) = table.connected(name);
+        let (first, replaced) = table.add_connection(name);
         assert_eq!(replaced, None);
-        let (second, replaced) = table.connected(name);
+        let (second, replaced) = table.add_connection(name);
         assert_eq!(replaced, Some(first));
         assert_eq!((table.name(first), table.name(second)), (None, Some(name)));
-        assert_eq!(table.disconnected(name), Some(second));
+        assert_eq!(table.remove_connection(name), Some(second));
         assert_eq!((table.connection_number(name), table.name(second)), (None, None));
     }
 }

@@ -42,7 +42,7 @@ impl RecentChanges {
     }
 
     /// Returns the number of leader changes for each reason.
-    pub(super) fn changes(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
+    pub(super) fn leader_change_counts(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
         COUNTED.into_iter().map(|(_, label)| label).zip(self.lock().changes)
     }
 
@@ -146,7 +146,11 @@ mod tests {
         assert_eq!(seen, [(NoProgress, 0), (Disconnected, 0), (Lied, 1), (Renewed, 3), (NewEpoch, 0)]);
         (10..200).for_each(led);
         assert_eq!((recent.view().leaders.len(), recent.view().leaders[0].round), (KEPT, 199));
-        assert_eq!(recent.changes().map(|(_, count)| count).sum::<u64>(), 195, "forgotten ones still count");
+        assert_eq!(
+            recent.leader_change_counts().map(|(_, count)| count).sum::<u64>(),
+            195,
+            "forgotten ones still count"
+        );
     }
 
     #[test]

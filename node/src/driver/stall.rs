@@ -42,7 +42,7 @@ impl Activity {
 }
 
 /// Runs `work` as the calling thread's `activity`, and then returns to the previous activity.
-pub(super) fn during<T>(activity: Activity, work: impl FnOnce() -> T) -> T {
+pub(super) fn run_as_activity<T>(activity: Activity, work: impl FnOnce() -> T) -> T {
     let previous = OWN_MARK.with(|mark| mark.switch_to(activity));
     let result = work();
     OWN_MARK.with(|mark| mark.switch_to(previous));
@@ -50,10 +50,10 @@ pub(super) fn during<T>(activity: Activity, work: impl FnOnce() -> T) -> T {
 }
 
 /// Runs one disk operation. The operation is watched only if it is part of a watched activity.
-pub(super) fn on_disk<T>(operation: impl FnOnce() -> T) -> T {
+pub(super) fn watch_disk_operation<T>(operation: impl FnOnce() -> T) -> T {
     match OWN_MARK.with(|mark| mark.state().activity) {
         Activity::Idle => operation(),
-        _ => during(Activity::Disk, operation),
+        _ => run_as_activity(Activity::Disk, operation),
     }
 }
 
@@ -174,29 +174,29 @@ mod tests {
 
     #[test]
     fn one_long_disk_operation_is_a_stall_until_it_ends() {
-        during(Activity::Execution, || {
-            on_disk(|| assert_eq!([10, 10].map(stall_after), [None, Some(true)]));
+        run_as_activity(Activity::Execution, || {
+            watch_disk_operation(|| assert_eq!([10, 10].map(stall_after), [None, Some(true)]));
             assert_eq!(stall_after(10), None);
         });
     }
 
     #[test]
     fn a_long_step_is_a_stall_without_any_disk_operation() {
-        during(Activity::Step, || assert_eq!([20, 20].map(stall_after), [None, Some(false)]));
+        run_as_activity(Activity::Step, || assert_eq!([20, 20].map(stall_after), [None, Some(false)]));
     }
 
     #[test]
     fn any_number_of_slow_syncs_is_no_stall() {
-        during(Activity::Step, || {
+        run_as_activity(Activity::Step, || {
             for _ in 0..100 {
-                on_disk(|| assert_eq!(stall_after(10), None));
+                watch_disk_operation(|| assert_eq!(stall_after(10), None));
             }
         });
     }
 
     #[test]
     fn any_number_of_slow_blocks_is_no_stall_but_an_endless_one_is() {
-        during(Activity::Execution, || {
+        run_as_activity(Activity::Execution, || {
             for _ in 0..100 {
                 assert_eq!(stall_after(300), None);
                 note_progress();
@@ -207,14 +207,16 @@ mod tests {
 
     #[test]
     fn neither_waiting_for_work_nor_a_background_job_is_a_stall() {
-        during(Activity::Step, || during(Activity::Idle, || assert_eq!(stall_after(3_600), None)));
-        on_disk(|| assert_eq!(stall_after(3_600), None));
+        run_as_activity(Activity::Step, || {
+            run_as_activity(Activity::Idle, || assert_eq!(stall_after(3_600), None));
+        });
+        watch_disk_operation(|| assert_eq!(stall_after(3_600), None));
     }
 
     /// Runs `check` while a thread with this name is stuck in `activity`.
     fn with_stuck_thread(name: &str, activity: Activity, check: impl FnOnce(&Thread)) {
         let (sender, receiver) = crossbeam_channel::bounded::<()>(0);
-        let wait = move || during(activity, || receiver.iter().count());
+        let wait = move || run_as_activity(activity, || receiver.iter().count());
         let stuck = thread::Builder::new().name(name.to_owned()).spawn(wait).expect("a thread");
         sender.send(()).expect("the thread has begun its activity");
         check(stuck.thread());
@@ -250,7 +252,7 @@ mod tests {
     #[test]
     fn the_threads_of_another_node_in_the_process_are_ignored() {
         let detector = StallDetector::default();
-        during(Activity::Disk, || detector.sample(&[], Duration::from_secs(3_600)));
+        run_as_activity(Activity::Disk, || detector.sample(&[], Duration::from_secs(3_600)));
         assert_eq!(detector.current(), None);
     }
 }

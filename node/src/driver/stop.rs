@@ -58,7 +58,7 @@ impl StopHandle {
     }
 
     /// Stops the node because its chain differs from the committee's.
-    pub(super) fn forked(&self, reason: String) {
+    pub(super) fn fail_on_fork(&self, reason: String) {
         tracing::error!(%reason, "the node stops");
         self.end(Reason::Forked(reason));
     }
@@ -150,7 +150,7 @@ mod tests {
     fn a_stop_is_clean_only_if_nothing_but_a_request_caused_it() {
         let other_causes: [fn(&StopHandle); 4] = [
             |stop| stop.fail("the disk".to_owned()),
-            |stop| stop.forked("another block".to_owned()),
+            |stop| stop.fail_on_fork("another block".to_owned()),
             StopHandle::restart,
             StopHandle::abandon_startup,
         ];

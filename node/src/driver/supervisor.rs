@@ -124,7 +124,7 @@ mod tests {
         std::thread::Builder::new().name(name.to_owned()).spawn(run).unwrap()
     }
 
-    fn waits(stop: &StopHandle) -> impl FnOnce() + Send + 'static {
+    fn wait_until_stopped(stop: &StopHandle) -> impl FnOnce() + Send + 'static {
         let stop = stop.clone();
         move || assert!(stop.signal().recv().is_err())
     }
@@ -134,7 +134,7 @@ mod tests {
         let stop = StopHandle::new();
         let mut supervisor = Supervisor::default();
         supervisor.add_threads([
-            thread("whole", waits(&stop)),
+            thread("whole", wait_until_stopped(&stop)),
             thread("ordering", || panic!("a slot without a payload")),
         ]);
         let supervisor = supervisor.start(stop.clone()).unwrap();
@@ -162,12 +162,12 @@ mod tests {
     async fn a_panic_during_shutdown_is_reported() {
         let stop = StopHandle::new();
         let mut supervisor = Supervisor::default();
-        let waiting = waits(&stop);
+        let waiting = wait_until_stopped(&stop);
         let panics = move || {
             waiting();
             panic!("the last group is not written");
         };
-        supervisor.add_threads([thread("whole", waits(&stop)), thread("execution", panics)]);
+        supervisor.add_threads([thread("whole", wait_until_stopped(&stop)), thread("execution", panics)]);
         let supervisor = supervisor.start(stop.clone()).unwrap();
         stop.request();
         let panicked = supervisor.join().unwrap();

@@ -13,7 +13,7 @@ pub(super) fn summary(block: &Block) -> BlockSummary {
         height: block.height(),
         parent: block.header.parent,
         time: block.time(),
-        transactions: count(block.transactions.len()),
+        transactions: saturating_u32(block.transactions.len()),
         gas_used: block.commitment.gas_used,
         fee_recipient: block.commitment.fee_recipient,
     }
@@ -26,7 +26,7 @@ pub(super) fn executed_summary(block: &Executed) -> BlockSummary {
         height: block.height(),
         parent: block.header.parent,
         time: block.time(),
-        transactions: count(block.transaction_count()),
+        transactions: saturating_u32(block.transaction_count()),
         gas_used: block.commitment.gas_used,
         fee_recipient: block.commitment.fee_recipient,
     }
@@ -51,7 +51,7 @@ pub(super) fn outcomes(
 ) -> Vec<TransactionOutcome> {
     let outcome = |(index, (transaction, id)): (usize, (&Transaction, TransactionId))| TransactionOutcome {
         id,
-        index: count(index),
+        index: saturating_u32(index),
         sender: transaction.sender(),
         to: transaction.body().to,
         value: transaction.body().value,
@@ -100,13 +100,13 @@ pub(super) fn pool_entry(listed: &Listed<'_>, now: UnixMillis) -> PoolEntry {
         max_fee: body.max_fee,
         max_tip: body.max_tip,
         gas_limit: body.gas_limit.0,
-        size: count(listed.bytes),
+        size: saturating_u32(listed.bytes),
         waiting_ms: now.0.saturating_sub(listed.received.0),
         local: listed.origin == Origin::Local,
         reason: None,
     }
 }
 
-fn count(number: usize) -> u32 {
+fn saturating_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }

@@ -42,17 +42,18 @@ struct Request {
 }
 
 /// Parses a request body. Returns the request's id, and the call or the error to respond with.
-pub(super) fn read(body: &[u8]) -> (Value, Result<Call, Fault>) {
+pub(super) fn parse_request(body: &[u8]) -> (Value, Result<Call, Fault>) {
     let request: Request = match serde_json::from_slice(body) {
         Ok(request) => request,
         Err(error) if error.is_data() => return (Value::Null, Err(INVALID_REQUEST)),
         Err(_) => return (Value::Null, Err(PARSE_ERROR)),
     };
-    let call = if request.method == "getwork" { getwork(&request.params) } else { Ok(Call::Unknown) };
+    let call =
+        if request.method == "getwork" { parse_getwork_params(&request.params) } else { Ok(Call::Unknown) };
     (request.id, call)
 }
 
-fn getwork(params: &Value) -> Result<Call, Fault> {
+fn parse_getwork_params(params: &Value) -> Result<Call, Fault> {
     let none = Vec::new();
     let params = match params {
         Value::Null => &none,
@@ -74,12 +75,12 @@ pub(super) fn success_response(id: &Value, result: &Value) -> String {
 }
 
 /// Encodes a JSON-RPC error response.
-pub(super) fn error(id: &Value, code: &Value, message: &str) -> String {
+pub(super) fn error_response(id: &Value, code: &Value, message: &str) -> String {
     json!({ "result": null, "error": { "code": code, "message": message }, "id": id }).to_string()
 }
 
 /// Encodes a unit of work as the result of `getwork`.
-pub(super) fn work(unit: &Unit) -> Value {
+pub(super) fn encode_work(unit: &Unit) -> Value {
     json!({
         "midstate": layout::midstate(&unit.header),
         "data": layout::data(&unit.header),
@@ -95,23 +96,23 @@ mod tests {
     #[test]
     fn requests_in_the_formats_of_real_miners_are_parsed() {
         let ask = b"{\"method\": \"getwork\", \"params\": [], \"id\":0}\r\n";
-        assert_eq!(read(ask), (json!(0), Ok(Call::Work)));
-        assert_eq!(read(b"{\"method\":\"getwork\"}"), (Value::Null, Ok(Call::Work)));
+        assert_eq!(parse_request(ask), (json!(0), Ok(Call::Work)));
+        assert_eq!(parse_request(b"{\"method\":\"getwork\"}"), (Value::Null, Ok(Call::Work)));
         let header = [9; HEADER_LENGTH];
         let submit = format!(
             "{{\"method\": \"getwork\", \"params\": [ \"{}\" ], \"id\":1}}\r\n",
             layout::data(&header)
         );
-        assert_eq!(read(submit.as_bytes()), (json!(1), Ok(Call::Solution(Some(Box::new(header))))));
+        assert_eq!(parse_request(submit.as_bytes()), (json!(1), Ok(Call::Solution(Some(Box::new(header))))));
         let template = b"{\"method\": \"getblocktemplate\", \"params\": [{\"capabilities\": [\"longpoll\"]}], \"id\":0}\r\n";
-        assert_eq!(read(template), (json!(0), Ok(Call::Unknown)));
+        assert_eq!(parse_request(template), (json!(0), Ok(Call::Unknown)));
         let nonsense = b"{\"method\": \"getwork\", \"params\": [\"zz\"], \"id\":\"x\"}";
-        assert_eq!(read(nonsense), (json!("x"), Ok(Call::Solution(None))));
+        assert_eq!(parse_request(nonsense), (json!("x"), Ok(Call::Solution(None))));
     }
 
     #[test]
     fn each_kind_of_malformed_request_gets_its_json_rpc_error_code() {
-        let fault = |body: &[u8]| read(body).1.expect_err("a fault");
+        let fault = |body: &[u8]| parse_request(body).1.expect_err("a fault");
         for body in [&b""[..], b"{", b"\xff\xfe", b"{\"method\": \"getwork\"} x", b"GET / HTTP/1.1"] {
             assert_eq!(fault(body), PARSE_ERROR);
         }

@@ -12,7 +12,7 @@ use synod_types::hash::sha256;
 use synod_types::{Address, B256};
 
 use super::config::GetworkConfig;
-use crate::serving::authorization::{basic, constant_time_eq};
+use crate::serving::authorization::{constant_time_eq, parse_basic_credentials};
 
 /// The server's credentials, as hashes.
 #[derive(Debug)]
@@ -42,8 +42,8 @@ impl Credentials {
     }
 
     /// Checks an `Authorization` header, and returns the account that the request mines for.
-    pub(super) fn account(&self, authorization: Option<&[u8]>) -> Result<Address, Denied> {
-        let given = authorization.and_then(basic);
+    pub(super) fn authenticate(&self, authorization: Option<&[u8]>) -> Result<Address, Denied> {
+        let given = authorization.and_then(parse_basic_credentials);
         // Compare even if the header is missing or malformed, so that all rejections take the same time.
         let (user, password) = given.unwrap_or_default();
         let is_password = constant_time_eq(&digest(&password), &self.password);
@@ -85,12 +85,12 @@ mod tests {
         let reward = Address::repeat_byte(7);
         let credentials = credentials(Some(reward));
         // miner:a:b
-        assert_eq!(credentials.account(Some(b"Basic bWluZXI6YTpi")), Ok(reward));
-        assert_eq!(credentials.account(Some(b"basic  bWluZXI6YTpi ")), Ok(reward));
+        assert_eq!(credentials.authenticate(Some(b"Basic bWluZXI6YTpi")), Ok(reward));
+        assert_eq!(credentials.authenticate(Some(b"basic  bWluZXI6YTpi ")), Ok(reward));
         // 0x0000000000000000000000000000000000000001:a:b
         let address = b"Basic MHgwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAxOmE6Yg==";
         let one: Address = "0x0000000000000000000000000000000000000001".parse().unwrap();
-        assert_eq!(credentials.account(Some(address)), Ok(one));
+        assert_eq!(credentials.authenticate(Some(address)), Ok(one));
     }
 
     #[test]
@@ -98,13 +98,13 @@ mod tests {
         let reward = Address::repeat_byte(7);
         let credentials = credentials(Some(reward));
         // miner.rig1:a:b
-        assert_eq!(credentials.account(Some(b"Basic bWluZXIucmlnMTphOmI=")), Ok(reward));
+        assert_eq!(credentials.authenticate(Some(b"Basic bWluZXIucmlnMTphOmI=")), Ok(reward));
         // 0x0000000000000000000000000000000000000001.rig1:a:b
         let worker = b"Basic MHgwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAxLnJpZzE6YTpi";
         let one: Address = "0x0000000000000000000000000000000000000001".parse().unwrap();
-        assert_eq!(credentials.account(Some(worker)), Ok(one));
+        assert_eq!(credentials.authenticate(Some(worker)), Ok(one));
         // .rig1:a:b
-        assert_eq!(credentials.account(Some(b"Basic LnJpZzE6YTpi")), Err(Denied::Unknown));
+        assert_eq!(credentials.authenticate(Some(b"Basic LnJpZzE6YTpi")), Err(Denied::Unknown));
     }
 
     #[test]
@@ -121,9 +121,9 @@ mod tests {
             Some(&[b'B'; 4096]),
         ];
         for value in wrong {
-            assert_eq!(credentials.account(value), Err(Denied::Unknown), "{value:?}");
+            assert_eq!(credentials.authenticate(value), Err(Denied::Unknown), "{value:?}");
         }
         let nobody = super::tests::credentials(None);
-        assert_eq!(nobody.account(Some(b"Basic bWluZXI6YTpi")), Err(Denied::NoReward));
+        assert_eq!(nobody.authenticate(Some(b"Basic bWluZXI6YTpi")), Err(Denied::NoReward));
     }
 }

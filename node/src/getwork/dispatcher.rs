@@ -152,7 +152,7 @@ impl<B: Backend> Dispatcher<B> {
     ///
     /// # Errors
     /// Fails with the error of [`Backend::template`] if the node has no work until the timeout.
-    pub(super) async fn better_work(&self, miner: Miner) -> Result<Unit, Refusal> {
+    pub(super) async fn wait_for_new_work(&self, miner: Miner) -> Result<Unit, Refusal> {
         let begun = Instant::now();
         let mut base = self.base.clone();
         let mut given = self.last_job_of(miner);
@@ -187,7 +187,7 @@ impl<B: Backend> Dispatcher<B> {
     pub(super) async fn submit(&self, header: &[u8; HEADER_LENGTH]) -> Result<Verdict, Refusal> {
         let found = self.units().find(header);
         let verdict = match found {
-            Ok(solution) => self.solve(header, solution).await?,
+            Ok(solution) => self.submit_solution(header, solution).await?,
             Err(SolutionError::Unknown) => Verdict::Unknown,
             Err(SolutionError::Duplicate) => Verdict::Duplicate,
             Err(SolutionError::Altered) => Verdict::Wrong("altered header"),
@@ -196,7 +196,11 @@ impl<B: Backend> Dispatcher<B> {
         Ok(verdict)
     }
 
-    async fn solve(&self, header: &[u8; HEADER_LENGTH], solution: Solution) -> Result<Verdict, Refusal> {
+    async fn submit_solution(
+        &self,
+        header: &[u8; HEADER_LENGTH],
+        solution: Solution,
+    ) -> Result<Verdict, Refusal> {
         let Solution { template_id, extra_nonce, time, nonce } = solution;
         let view = self.backend.solve(template_id, extra_nonce, time, nonce).await?;
         Ok(match view.outcome {

@@ -148,7 +148,7 @@ impl GetworkServer {
     }
 
     /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
-    pub(crate) fn accepting(&self) -> AbortHandle {
+    pub(crate) fn accept_task(&self) -> AbortHandle {
         self.accepting.clone()
     }
 
@@ -198,11 +198,11 @@ async fn serve<B: Backend>(
         let server_state = &server_state;
         let slot = &slot;
         async move {
-            let _under_way = slot.request();
+            let _under_way = slot.busy_guard();
             let mut response = server_state.respond(request, address, slot).await;
             // A miner keeps its connection, because third parties may be filling the queue.
-            if !slot.is_trusted() {
-                slot.close_if_awaited(&mut response);
+            if !slot.is_authenticated() {
+                slot.close_if_contended(&mut response);
             }
             Ok::<_, Infallible>(response)
         }
@@ -278,15 +278,15 @@ impl<B: Backend> ServerState<B> {
                 );
             }
         };
-        let (id, call) = call::read(&body);
+        let (id, call) = call::parse_request(&body);
         match call {
             Ok(Call::Work) if is_long_poll => {
-                work(&id, self.dispatcher.better_work((address, account)).await)
+                work_response(&id, self.dispatcher.wait_for_new_work((address, account)).await)
             }
-            Ok(Call::Work) => work(&id, self.dispatcher.work((address, account)).await),
+            Ok(Call::Work) => work_response(&id, self.dispatcher.work((address, account)).await),
             Ok(Call::Solution(Some(solved))) => verdict_response(&id, self.dispatcher.submit(&solved).await),
             Ok(Call::Solution(None)) => verdict_response(&id, Ok(Verdict::Wrong("no header"))),
-            Ok(Call::Unknown) => not_found(&id, takes_codes),
+            Ok(Call::Unknown) => method_not_found_response(&id, takes_codes),
             Err(fault) => fault_answer(StatusCode::BAD_REQUEST, &id, fault),
         }
     }
@@ -304,11 +304,13 @@ impl<B: Backend> ServerState<B> {
                 "too many requests from this address\n",
             ))
         };
-        if !self.requests.take(address) || !(slot.is_trusted() || self.wrong_passwords.has_token(address)) {
+        if !self.requests.try_take_token(address)
+            || !(slot.is_authenticated() || self.wrong_passwords.has_token(address))
+        {
             return Err(too_fast());
         }
         let authorization = request.headers().get(header::AUTHORIZATION).map(HeaderValue::as_bytes);
-        match self.credentials.account(authorization) {
+        match self.credentials.authenticate(authorization) {
             Ok(account) => {
                 slot.mark_authenticated();
                 Ok(account)
@@ -319,7 +321,7 @@ impl<B: Backend> ServerState<B> {
                  as the user name\n",
             ))),
             Err(Denied::Unknown) => {
-                self.wrong_passwords.take(address);
+                self.wrong_passwords.try_take_token(address);
                 let mut answer =
                     plain_text_response(StatusCode::UNAUTHORIZED, "wrong user name or password\n");
                 let challenge = HeaderValue::from_static("Basic realm=\"synod getwork\"");
@@ -343,9 +345,9 @@ impl<B: Backend> ServerState<B> {
     }
 }
 
-fn work(id: &Value, work: Result<super::units::Unit, Refusal>) -> Response<Full<Bytes>> {
+fn work_response(id: &Value, work: Result<super::units::Unit, Refusal>) -> Response<Full<Bytes>> {
     match work {
-        Ok(unit) => json_answer(StatusCode::OK, call::success_response(id, &call::work(&unit))),
+        Ok(unit) => json_answer(StatusCode::OK, call::success_response(id, &call::encode_work(&unit))),
         Err(refusal) => unavailable_response(id, &refusal),
     }
 }
@@ -365,7 +367,7 @@ fn verdict_response(id: &Value, verdict: Result<Verdict, Refusal>) -> Response<F
 
 /// Builds the HTTP 503 response for a node that has no work or is too busy. Miners retry after a pause.
 fn unavailable_response(id: &Value, refusal: &Refusal) -> Response<Full<Bytes>> {
-    let body = call::error(id, &json!(refusal.code.number()), &refusal.message);
+    let body = call::error_response(id, &json!(refusal.code.number()), &refusal.message);
     json_answer(StatusCode::SERVICE_UNAVAILABLE, body)
 }
 
@@ -375,14 +377,14 @@ fn unavailable_response(id: &Value, refusal: &Refusal) -> Response<Full<Bytes>> 
 /// an integer code for a failed connection and retries forever, but ignores a float, which other miners read
 /// as the same number. The caller recognises cpuminer-opt and its relatives by their `X-Mining-Extensions`
 /// header.
-fn not_found(id: &Value, takes_codes: bool) -> Response<Full<Bytes>> {
+fn method_not_found_response(id: &Value, takes_codes: bool) -> Response<Full<Bytes>> {
     let (code, message) = call::METHOD_NOT_FOUND;
     let code = if takes_codes { json!(code) } else { json!(f64::from(code)) };
-    json_answer(StatusCode::NOT_FOUND, call::error(id, &code, message))
+    json_answer(StatusCode::NOT_FOUND, call::error_response(id, &code, message))
 }
 
 fn fault_answer(status: StatusCode, id: &Value, (code, message): Fault) -> Response<Full<Bytes>> {
-    json_answer(status, call::error(id, &json!(code), message))
+    json_answer(status, call::error_response(id, &json!(code), message))
 }
 
 fn json_answer(status: StatusCode, body: String) -> Response<Full<Bytes>> {

@@ -138,8 +138,8 @@ impl Units {
     /// the nonce was already submitted.
     pub(super) fn find(&self, header: &[u8; HEADER_LENGTH]) -> Result<Solution, SolutionError> {
         let issued = self.issued.get(&commitment(header)).ok_or(SolutionError::Unknown)?;
-        let time = little_endian(header, 68);
-        let nonce = little_endian(header, 76);
+        let time = read_u32_le(header, 68);
+        let nonce = read_u32_le(header, 76);
         // Version, parent, time and bits.
         if header[..36] != issued.work_template.header[..36]
             || header[68..76] != issued.work_template.header[68..76]
@@ -159,7 +159,7 @@ impl Units {
         if let Some(issued) = self.issued.get_mut(&commitment(header))
             && issued.solved.len() < SOLUTIONS
         {
-            issued.solved.push(little_endian(header, 76));
+            issued.solved.push(read_u32_le(header, 76));
         }
     }
 }
@@ -168,7 +168,7 @@ fn commitment(header: &[u8; HEADER_LENGTH]) -> B256 {
     B256::from_slice(&header[36..68])
 }
 
-fn little_endian(header: &[u8; HEADER_LENGTH], at: usize) -> u32 {
+fn read_u32_le(header: &[u8; HEADER_LENGTH], at: usize) -> u32 {
     u32::from_le_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]])
 }
 

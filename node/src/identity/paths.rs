@@ -28,7 +28,7 @@ impl KeyPaths {
     /// Returns the locations for a data directory: those in its `node.toml`, or else those with which its
     /// node was last started.
     pub fn of_folder(folder: &Path) -> Self {
-        let configured = match Config::read_with(&folder.join("node.toml"), |_| None) {
+        let configured = match Config::read_with_env(&folder.join("node.toml"), |_| None) {
             Ok(config) if !config.keys.is_default() => config.keys,
             _ => {
                 let mut recorded: KeysConfig =
@@ -44,7 +44,7 @@ impl KeyPaths {
     }
 
     /// Returns the path of the identity key.
-    pub fn node(&self) -> PathBuf {
+    pub fn identity_key(&self) -> PathBuf {
         self.configured.node.clone().unwrap_or_else(|| self.folder.join(NODE_KEY_FILE))
     }
 
@@ -62,11 +62,11 @@ impl KeyPaths {
 
     /// Returns every path at which the node looks for a key.
     pub fn all(&self) -> Vec<PathBuf> {
-        [self.node(), self.validator()].into_iter().chain(self.replacements()).collect()
+        [self.identity_key(), self.validator()].into_iter().chain(self.replacements()).collect()
     }
 
     /// Returns the unused path in the data directory at which to put a new replacement key.
-    pub fn new_replacement(&self) -> PathBuf {
+    pub fn next_replacement_path(&self) -> PathBuf {
         self.generated_key_path(self.generated_numbers().last().map_or(1, |last| last.saturating_add(1)))
     }
 

@@ -84,7 +84,7 @@ impl ValidatorFiles {
     ///
     /// # Errors
     /// Fails if a replacement file cannot be read, because it may hold that key.
-    pub fn into_next(mut self) -> Result<Option<ValidatorFile>, IdentityError> {
+    pub fn into_newest_replacement(mut self) -> Result<Option<ValidatorFile>, IdentityError> {
         match self.unreadable.pop() {
             Some(error) => Err(error),
             None => Ok(self.pending.into_iter().next()),
@@ -99,7 +99,7 @@ impl KeyPaths {
     /// Fails if the main validator key exists and cannot be read.
     pub fn validator_files(&self) -> Result<ValidatorFiles, IdentityError> {
         let main = ValidatorFile::at(self.validator())?;
-        let rotation = self.rotation();
+        let rotation = self.read_rotation();
         let mut files = ValidatorFiles::default();
         let mut found = Vec::from_iter(main.clone());
         for path in self.replacements() {
@@ -132,7 +132,7 @@ impl KeyPaths {
         };
         let next = self.folder.join(NEXT_VALIDATOR_KEY_FILE);
         let is_ordinary = self.configured.validator.is_none()
-            && self.rotation().is_none()
+            && self.read_rotation().is_none()
             && self.replacements() == std::slice::from_ref(&next)
             && !is_managed(&self.validator())
             && !is_managed(&next)
@@ -147,7 +147,7 @@ impl KeyPaths {
         replaced: &[Address],
         epoch: Epoch,
     ) -> Result<(), IdentityError> {
-        let mut retired = self.rotation().map(|last| last.retired).unwrap_or_default();
+        let mut retired = self.read_rotation().map(|last| last.retired).unwrap_or_default();
         retired.extend(replaced);
         retired.remove(&current);
         let text =
@@ -156,7 +156,7 @@ impl KeyPaths {
         synod_files::write::replace(&path, &text).map_err(|source| IdentityError::File { path, source })
     }
 
-    fn rotation(&self) -> Option<Rotation> {
+    fn read_rotation(&self) -> Option<Rotation> {
         files::read_json(&self.folder.join(ROTATION_FILE), ROTATION_LIMIT).ok()
     }
 }

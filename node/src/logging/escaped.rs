@@ -4,7 +4,7 @@
 use std::fmt;
 use std::io::{self, Write};
 
-use synod_files::escape::{shown, shown_json};
+use synod_files::escape::{escape_json, escape_line};
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
@@ -17,7 +17,7 @@ impl<'writer> FormatFields<'writer> for Fields {
     fn format_fields<R: RecordFields>(&self, mut writer: Writer<'writer>, fields: R) -> fmt::Result {
         let mut text = String::new();
         DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
-        writer.write_str(&shown(&text))
+        writer.write_str(&escape_line(&text))
     }
 }
 
@@ -27,7 +27,7 @@ pub(super) struct Json<W>(pub(super) W);
 
 impl<W: Write> Write for Json<W> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.0.write_all(shown_json(&String::from_utf8_lossy(line)).as_bytes())?;
+        self.0.write_all(escape_json(&String::from_utf8_lossy(line)).as_bytes())?;
         Ok(line.len())
     }
 

@@ -57,7 +57,7 @@ const MOVED_IN_DRIVER: &[(&str, &str)] = &[
     ("storage::space", "start::waiting"),
 ];
 
-fn moved() -> impl Iterator<Item = (String, String)> {
+fn moved_modules() -> impl Iterator<Item = (String, String)> {
     let tables = [("", MOVED), ("synod_node::driver::", MOVED_IN_DRIVER)].into_iter();
     tables.flat_map(|(above, table)| {
         table.iter().map(move |(old, new)| (format!("{above}{old}"), format!("{above}{new}")))
@@ -70,7 +70,7 @@ pub(super) fn directives(written: &str) -> Vec<String> {
     let written = written.split(',').map(|part| part.split_once('=').unwrap_or((part, "trace")));
     let written: Vec<(&str, &str)> = written.filter(|(target, _)| !target.contains('[')).collect();
     let mut added = Vec::new();
-    for (old, new) in moved() {
+    for (old, new) in moved_modules() {
         // As in tracing, a target names every path that begins with it, and the longest target decides.
         let above = written.iter().filter(|(target, _)| old.starts_with(target));
         let deciding =
@@ -91,7 +91,7 @@ mod tests {
     use tracing::Level;
     use tracing_subscriber::layer::SubscriberExt;
 
-    use super::moved;
+    use super::moved_modules;
 
     /// Returns whether `level` enables debug lines for four moved modules: the network's `gate` and `peers`,
     /// `liar`, and `pool_sync`.
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn every_new_path_in_the_table_is_an_existing_module() {
-        for (_, new) in moved() {
+        for (_, new) in moved_modules() {
             let (package, module) = new.split_once("::").unwrap_or((&new, "lib"));
             let folder = package.strip_prefix("synod_").filter(|name| *name != "node").unwrap_or(".");
             let path = Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -45,7 +45,7 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Infers from the routing table whether a node with these listen addresses is behind NAT. No packets are
 /// sent.
-pub fn observe(listening: &[SocketAddr]) -> Option<NatView> {
+pub fn detect_nat(listening: &[SocketAddr]) -> Option<NatView> {
     if listening.iter().all(|socket| socket.ip().is_loopback()) {
         return None;
     }
@@ -136,7 +136,7 @@ impl Mapper {
                 self.recheck().await
             } else {
                 let listening = self.network.listening().to_vec();
-                blocking::run(move || observe(&listening)).await
+                blocking::run(move || detect_nat(&listening)).await
             };
             self.publish(view).await;
         }

@@ -71,7 +71,7 @@ impl fmt::Display for Form {
 }
 
 /// A parser for the parameters of one call. A method handler reads each declared parameter in order, and then
-/// calls [`Arguments::end`].
+/// calls [`Arguments::ensure_no_more`].
 pub(super) struct Arguments<'a> {
     /// The parameter values that the caller sent, or `None` if there are none.
     given: Option<ParamsSequence<'a>>,
@@ -80,7 +80,7 @@ pub(super) struct Arguments<'a> {
 }
 
 impl<'a> Arguments<'a> {
-    pub(super) fn of(params: &'a Params<'_>, expected: &'static [Parameter]) -> Result<Self, Refusal> {
+    pub(super) fn parse(params: &'a Params<'_>, expected: &'static [Parameter]) -> Result<Self, Refusal> {
         if params.is_object() {
             return Err(Refusal::new(ErrorCode::Malformed, "parameters are given by position, in an array"));
         }
@@ -109,7 +109,7 @@ impl<'a> Arguments<'a> {
     }
 
     /// Reads the next parameter, which must be declared as a [`Form::Count`], and checks its range.
-    pub(super) fn count(&mut self) -> Result<u32, Refusal> {
+    pub(super) fn next_count(&mut self) -> Result<u32, Refusal> {
         let parameter = self.next_expected();
         let Form::Count { most, default } = parameter.form else {
             panic!("{} is not a count", parameter.name);
@@ -124,7 +124,7 @@ impl<'a> Arguments<'a> {
     }
 
     /// Fails if the caller sent more parameters than the method takes.
-    pub(super) fn end(mut self) -> Result<(), Refusal> {
+    pub(super) fn ensure_no_more(mut self) -> Result<(), Refusal> {
         match self.given.as_mut().map_or(Ok(None), ParamsSequence::optional_next::<IgnoredAny>) {
             Ok(None) => Ok(()),
             _ => Err(Refusal::new(ErrorCode::Malformed, "more parameters than this method takes")),
@@ -189,32 +189,32 @@ mod tests {
     #[test]
     fn parameters_are_read_by_position_and_surplus_ones_are_rejected() {
         let params = Params::new(Some("[5, null, \"0x5aaeb6053f3e94c9b9a09f33669435e7ef1beaed\"]"));
-        let mut arguments = Arguments::of(&params, FOUR).unwrap();
+        let mut arguments = Arguments::parse(&params, FOUR).unwrap();
         assert_eq!(arguments.exact_number().unwrap(), 5);
         assert_eq!(arguments.optional::<u64>().unwrap(), None);
         arguments.address().unwrap();
         assert_eq!(arguments.optional::<u64>().unwrap(), None);
-        arguments.end().unwrap();
+        arguments.ensure_no_more().unwrap();
         let params = Params::new(Some("[5, 6]"));
-        let mut arguments = Arguments::of(&params, FOUR).unwrap();
+        let mut arguments = Arguments::parse(&params, FOUR).unwrap();
         arguments.exact_number().unwrap();
-        assert!(arguments.end().is_err());
+        assert!(arguments.ensure_no_more().is_err());
     }
 
     #[test]
     fn whitespace_in_a_parameter_list_is_ignored() {
         for text in [None, Some("[]"), Some("[ ]"), Some(" [\n\t] ")] {
             let params = Params::new(text);
-            let arguments = || Arguments::of(&params, FOUR).unwrap();
-            arguments().end().unwrap();
+            let arguments = || Arguments::parse(&params, FOUR).unwrap();
+            arguments().ensure_no_more().unwrap();
             assert_eq!(arguments().optional::<u64>().unwrap(), None);
             assert!(arguments().exact_number().is_err());
         }
         for text in ["[ 5 ]", "[5 ]", "[\n5\n]"] {
             let params = Params::new(Some(text));
-            let mut arguments = Arguments::of(&params, FOUR).unwrap();
+            let mut arguments = Arguments::parse(&params, FOUR).unwrap();
             assert_eq!(arguments.exact_number().unwrap(), 5, "{text:?}");
-            arguments.end().unwrap();
+            arguments.ensure_no_more().unwrap();
         }
     }
 
@@ -222,7 +222,8 @@ mod tests {
     fn a_count_outside_its_range_is_rejected() {
         const OPTIONAL: &[Parameter] = &[Parameter::count("limit", 1_000, Some(50))];
         const REQUIRED: &[Parameter] = &[Parameter::count("count", 2_000, None)];
-        let count = |text, parameters| Arguments::of(&Params::new(Some(text)), parameters).unwrap().count();
+        let count =
+            |text, parameters| Arguments::parse(&Params::new(Some(text)), parameters).unwrap().next_count();
         assert_eq!((count("[]", OPTIONAL), count("[null]", OPTIONAL)), (Ok(50), Ok(50)));
         assert_eq!((count("[1]", REQUIRED), count("[2000]", REQUIRED)), (Ok(1), Ok(2_000)));
         for (text, code) in [
@@ -243,7 +244,7 @@ mod tests {
         for text in ["[\"hunter2\"]", "[{\"hunter2\": 1}]", "{\"a\": \"hunter2\"}", "[]", "[[\"hunter2\"", ""]
         {
             let params = Params::new(Some(text));
-            let refused = Arguments::of(&params, FOUR).and_then(|mut arguments| arguments.address());
+            let refused = Arguments::parse(&params, FOUR).and_then(|mut arguments| arguments.address());
             let refusal = refused.unwrap_err();
             assert_eq!(refusal.code, ErrorCode::Malformed);
             assert!(!format!("{refusal:?}").contains("hunter2"), "{refusal:?}");

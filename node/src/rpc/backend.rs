@@ -116,7 +116,7 @@ pub struct Trial {
 
 impl Trial {
     /// Converts the simulated call into the VM's transaction type.
-    pub(crate) fn for_machine(&self, gas_limit: u64) -> synod_vm::Transaction {
+    pub(crate) fn to_vm_transaction(&self, gas_limit: u64) -> synod_vm::Transaction {
         let call = &self.call;
         let access = |declared: &AccessView| {
             (declared.address, declared.slots.iter().map(|slot| (*slot).into()).collect())
@@ -173,7 +173,7 @@ pub struct Pending {
 
 /// Returns the height of the lowest block that a node stores. `base` is the height of the last block that the
 /// node has pruned or never downloaded, or 0 if it has all blocks.
-pub(crate) fn lowest_above(base: Height) -> Height {
+pub(crate) fn lowest_stored_height(base: Height) -> Height {
     if base == Height(0) { base } else { Height(base.0.saturating_add(1)) }
 }
 
@@ -216,7 +216,7 @@ pub trait Backend: Send + Sync + 'static {
     /// Returns the heights of the lowest and the highest block that this node has.
     fn heights(&self) -> (Height, Height) {
         let status = self.status();
-        (lowest_above(status.base_height), status.head.height)
+        (lowest_stored_height(status.base_height), status.head.height)
     }
 
     /// Fails if the node cannot serve `method` at the moment, for example while it waits for disk space.

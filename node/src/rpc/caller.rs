@@ -90,11 +90,11 @@ impl Caller {
     }
 
     /// Returns true if the caller's memory budget has capacity for another response.
-    pub(super) fn has_room(&self) -> bool {
-        if !self.expects_large && self.outbox.has_room_for_small() {
+    pub(super) fn has_response_capacity(&self) -> bool {
+        if !self.expects_large && self.outbox.can_queue_small_response() {
             return true;
         }
-        if self.is_in_batch { self.outbox.has_room_for_batch() } else { self.outbox.has_room() }
+        if self.is_in_batch { self.outbox.can_run_batch_call() } else { self.outbox.can_queue_response() }
     }
 
     /// Ensures that the caller's memory budget for unread responses has capacity for another response.
@@ -106,7 +106,7 @@ impl Caller {
         let time_limit =
             if self.is_in_batch { None } else { self.socket.as_ref().map(|socket| socket.time_limit) };
         let begun = Instant::now();
-        while !self.has_room() {
+        while !self.has_response_capacity() {
             if time_limit.is_none_or(|time_limit| begun.elapsed() >= time_limit) {
                 return Err(response_budget_error());
             }

@@ -60,7 +60,7 @@ pub(super) type Admission = Result<(), Refusal>;
 impl Calls {
     /// Waits until the caller's rate allows another call.
     pub(super) async fn wait_for_rate_limit(&self, caller: &Caller) -> Admission {
-        if self.rates.wait(&caller.pass.client).await { Ok(()) } else { Err(rate_limit_error()) }
+        if self.rates.wait_for_token(&caller.pass.client).await { Ok(()) } else { Err(rate_limit_error()) }
     }
 
     /// Handles a message that has passed through the rate limiter, and returns the response, or `None` for
@@ -72,10 +72,10 @@ impl Calls {
         paced: Admission,
         ticket: Ticket,
     ) -> Option<String> {
-        let answered = large_messages::run(message.len(), async move {
-            ticket.run(Box::pin(self.answer_on_this_thread(&message, &caller, paced))).await
+        let answered = large_messages::offload_if_large(message.len(), async move {
+            ticket.run_in_order(Box::pin(self.answer_on_this_thread(&message, &caller, paced))).await
         });
-        answered.await.unwrap_or_else(|| Some(message::error(Id::Null, Refusal::internal())))
+        answered.await.unwrap_or_else(|| Some(message::serialize_error(Id::Null, Refusal::internal())))
     }
 
     async fn answer_on_this_thread(
@@ -85,20 +85,23 @@ impl Calls {
         paced: Admission,
     ) -> Option<String> {
         let most = self.limits.batch;
-        let answer = match Message::read(message, most as usize) {
-            Message::Batch(entries) => return self.batch(entries, caller).await,
+        let answer = match Message::parse(message, most as usize) {
+            Message::Batch(entries) => return self.answer_batch(entries, caller).await,
             Message::One(entry) => self.answer_entry(entry, caller, paced).await?,
             Message::TooMany => {
                 let refusal =
                     Refusal::new(ErrorCode::LimitExceeded, format!("a batch has at most {most} calls"));
-                message::error(Id::Null, refusal.hint("split it, or raise rpc.max_batch in node.toml"))
+                message::serialize_error(
+                    Id::Null,
+                    refusal.hint("split it, or raise rpc.max_batch in node.toml"),
+                )
             }
         };
         caller.outbox.add_unread(answer.len());
         Some(answer)
     }
 
-    async fn batch(&self, entries: Vec<Entry<'_>>, caller: &Caller) -> Option<String> {
+    async fn answer_batch(&self, entries: Vec<Entry<'_>>, caller: &Caller) -> Option<String> {
         let _alone = match &caller.socket {
             Some(socket) => socket.batch.acquire().await.ok(),
             None => None,
@@ -139,7 +142,7 @@ impl Calls {
             }
             let begun = Instant::now();
             let before = batch.text.len();
-            start(&mut calls).await;
+            poll_each_once(&mut calls).await;
             for (id, call) in calls {
                 batch.add(id, call.answer().await, self.response_bytes);
             }
@@ -163,14 +166,14 @@ impl Calls {
         let request = match entry {
             Entry::Call(request) => request,
             Entry::Notification => return None,
-            Entry::Invalid(id, code) => return Some(message::error(id, code)),
+            Entry::Invalid(id, code) => return Some(message::serialize_error(id, code)),
         };
         let id = request.id.clone();
         let called = async {
             admission?;
             self.call(request, caller).await
         };
-        called.await.unwrap_or_else(|refusal| Some(message::error(id, refusal)))
+        called.await.unwrap_or_else(|refusal| Some(message::serialize_error(id, refusal)))
     }
 
     /// Runs one RPC call and returns its response. Returns `None` for a subscription request whose handler
@@ -182,22 +185,22 @@ impl Calls {
             return Err(no_method(&method));
         }
         let callback = self.methods.method(&method).ok_or_else(|| no_method(&method))?;
-        let _permit = self.admit(params.unwrap_or_default(), caller).await?;
+        let _permit = self.admit_params(params.unwrap_or_default(), caller).await?;
         // A response's size is known only afterwards, so run the call if a small response would fit. If the
         // response is large and exceeds the caller's budget, drop it and repeat the call once there is
         // capacity.
-        let response = self.run(callback, id.clone(), params, caller).await?;
-        let fits = response.as_ref().is_none_or(|response| is_small(response, &id))
+        let response = self.run_method(callback, id.clone(), params, caller).await?;
+        let fits = response.as_ref().is_none_or(|response| is_small_response(response, &id))
             || caller.outbox.is_below_share();
         if fits || UNREPEATABLE.contains(&method.as_str()) {
             return Ok(response);
         }
         let caller = Arc::new(Caller { expects_large: true, ..Caller::clone(caller) });
-        self.run(callback, id, params, &caller).await
+        self.run_method(callback, id, params, &caller).await
     }
 
     /// Runs a method once the caller's memory budget has capacity for the response.
-    async fn run(
+    async fn run_method(
         &self,
         callback: &MethodCallback,
         id: Id<'static>,
@@ -229,11 +232,11 @@ impl Calls {
             }
         };
         let is_sent = response.is_subscription() && !caller.is_in_batch;
-        Ok((!is_sent).then(|| message::with_own_id(response.into_json())))
+        Ok((!is_sent).then(|| message::restore_client_id(response.into_json())))
     }
 
     /// Checks the size and nesting of a call's parameters, and waits until there is memory to parse them.
-    async fn admit<'a>(
+    async fn admit_params<'a>(
         &self,
         params: &str,
         caller: &'a Caller,
@@ -288,7 +291,7 @@ impl Batch {
             && answer.len() > REFUSAL_BYTES
         {
             let refusal = batch_limit_error("response too large");
-            answer = message::error(id, refusal.clone());
+            answer = message::serialize_error(id, refusal.clone());
             self.admission = Err(refusal);
         }
         self.text.push(if self.text.is_empty() { '[' } else { ',' });
@@ -299,9 +302,9 @@ impl Batch {
 /// Returns true if a response is at most `SMALL_RESPONSE_BYTES` long, not counting the request id that it
 /// echoes. Rejecting a response because of a long id would save nothing, since the error would contain the id
 /// too.
-fn is_small(response: &str, id: &Id<'static>) -> bool {
+fn is_small_response(response: &str, id: &Id<'static>) -> bool {
     let excess = response.len().saturating_sub(SMALL_RESPONSE_BYTES);
-    excess == 0 || excess <= message::error(id.clone(), batch_limit_error("")).len()
+    excess == 0 || excess <= message::serialize_error(id.clone(), batch_limit_error("")).len()
 }
 
 fn batch_limit_error(reason: &str) -> Refusal {
@@ -344,7 +347,7 @@ impl Started<'_> {
 }
 
 /// Polls each call once, so that all of them have started before any is awaited.
-async fn start<T>(calls: &mut [(T, Started<'_>)]) {
+async fn poll_each_once<T>(calls: &mut [(T, Started<'_>)]) {
     poll_fn(|context| {
         for (_, started) in calls.iter_mut() {
             if let Started::Waiting(call) = started

@@ -20,8 +20,11 @@ pub(super) async fn contract<B: Backend>(mut call: Call<'_, B>) -> Answer {
         return Err(Refusal::new(ErrorCode::Malformed, sentence));
     }
     call.execute(move |backend| {
-        let mut view =
-            backend.catalogue().identify_via(address, &implementations, &StateAt { backend, at })?;
+        let mut view = backend.catalogue().identify_with_implementations(
+            address,
+            &implementations,
+            &StateAt { backend, at },
+        )?;
         view.precompile = precompile_at(address, backend.fees().fork);
         Ok(view)
     })

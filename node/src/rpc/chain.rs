@@ -12,11 +12,11 @@ use super::context::{Answer, Call, json, json_within, response_too_large_error};
 use super::types::{ErrorCode, InclusionView, Refusal};
 
 pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&call.context()?.backend.status()))
+    Ok(json(&call.into_context()?.backend.status()))
 }
 
 pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
-    let steps = call.steps()?;
+    let steps = call.into_steps()?;
     let kept = Arc::clone(&steps.context.genesis);
     let most = steps.context.limits.response_bytes as usize;
     let read = move |backend: &B| {
@@ -30,11 +30,11 @@ pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn fees<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&call.context()?.backend.fees()))
+    Ok(json(&call.into_context()?.backend.fees()))
 }
 
 pub(super) async fn peers<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&call.context()?.backend.peers()))
+    Ok(json(&call.into_context()?.backend.peers()))
 }
 
 pub(super) async fn account<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -46,7 +46,7 @@ pub(super) async fn account<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address = call.arguments.address()?;
     let cursor: Option<String> = call.arguments.optional()?;
-    let limit = call.arguments.count()?;
+    let limit = call.arguments.next_count()?;
     let kinds = call.arguments.optional()?.unwrap_or_default();
     if cursor.as_ref().is_some_and(|cursor| cursor.len() > 256) {
         return Err(Refusal::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
@@ -67,7 +67,7 @@ pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 pub(super) async fn headers<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let from = Height(call.arguments.required()?);
-    let count = call.arguments.count()?;
+    let count = call.arguments.next_count()?;
     call.read(move |backend| {
         let headers = backend.headers(from, count)?;
         Ok(headers.iter().map(encode_prefixed).collect::<Vec<_>>())
@@ -76,7 +76,7 @@ pub(super) async fn headers<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn active_blocks<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let count = call.arguments.count()?;
+    let count = call.arguments.next_count()?;
     let below = call.arguments.optional()?.map(Height);
     call.read(move |backend| backend.active_blocks(count, below)).await
 }
@@ -113,7 +113,7 @@ pub(super) async fn pool<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 pub(super) async fn submit<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let bytes = call.arguments.bytes()?;
-    let steps = call.steps()?;
+    let steps = call.into_steps()?;
     if bytes.len() > TRANSACTION_LIMIT {
         let sentence = format!("a transaction is at most {TRANSACTION_LIMIT} bytes");
         return Err(Refusal::new(ErrorCode::TooLarge, sentence));

@@ -70,14 +70,14 @@ pub(crate) fn steps_to(
     let mut block = tip;
     while tree.best_at(block.height) != Some(block.hash) {
         if blocks.len() == max_depth {
-            return Err(too_old());
+            return Err(cursor_too_old_error());
         }
         blocks.insert(block.height, block.hash);
         block = step_down(tree, block)?;
     }
     let steps = steps(&SideBranch { tree, blocks }, after, tip.height, limit)?;
     if tree.best_at(block.height) != Some(block.hash) {
-        return Err(chain_changed());
+        return Err(chain_changed_error());
     }
     Ok(steps)
 }
@@ -99,18 +99,20 @@ impl<T: BlockTree> BlockTree for SideBranch<'_, T> {
 }
 
 fn step_down(tree: &impl BlockTree, view: Cursor) -> Result<Cursor, Refusal> {
-    let (height, parent) =
-        tree.parent(view.hash).filter(|(height, _)| *height == view.height).ok_or_else(too_old)?;
-    let below = height.0.checked_sub(1).ok_or_else(too_old)?;
+    let (height, parent) = tree
+        .parent(view.hash)
+        .filter(|(height, _)| *height == view.height)
+        .ok_or_else(cursor_too_old_error)?;
+    let below = height.0.checked_sub(1).ok_or_else(cursor_too_old_error)?;
     Ok(Cursor { height: Height(below), hash: parent })
 }
 
 /// Returns the error for a request that a concurrent reorganisation has invalidated.
-pub(crate) fn chain_changed() -> Refusal {
+pub(crate) fn chain_changed_error() -> Refusal {
     Refusal::new(ErrorCode::Busy, "the chain changed during the request").hint("try again")
 }
 
-fn too_old() -> Refusal {
+fn cursor_too_old_error() -> Refusal {
     Refusal::new(ErrorCode::CursorTooOld, "this node does not know the cursor's block, or no longer keeps it")
         .hint("subscribe without a cursor, and read the blocks between by height")
 }

@@ -6,7 +6,7 @@ use super::backend::Backend;
 use super::context::{Answer, Call, json};
 
 pub(super) async fn validators<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.context()?.backend.validators().map(|view| json(&view))
+    call.into_context()?.backend.validators().map(|view| json(&view))
 }
 
 pub(super) async fn rules<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -22,7 +22,7 @@ pub(super) async fn certificate<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 pub(super) async fn epochs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let first: u64 = call.arguments.required()?;
-    let end = first.saturating_add(call.arguments.count()?.into());
+    let end = first.saturating_add(call.arguments.next_count()?.into());
     call.read(move |backend| backend.epoch_ends(Epoch(first)..Epoch(end))).await
 }
 
@@ -35,9 +35,9 @@ pub(super) async fn recent<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn readiness<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.context()?.backend.readiness().await.map(|view| json(&view))
+    call.into_context()?.backend.readiness().await.map(|view| json(&view))
 }
 
 pub(super) async fn read_index<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.context()?.backend.read_index().await.map(|view| json(&view))
+    call.into_context()?.backend.read_index().await.map(|view| json(&view))
 }

@@ -62,7 +62,7 @@ impl<B: Backend> Context<B> {
     }
 
     /// Returns the thread pool for a kind of work.
-    pub(super) fn pool(&self, lane: Lane) -> &Readers {
+    pub(super) fn thread_pool(&self, lane: Lane) -> &Readers {
         match lane {
             Lane::LookUps => &self.quick_readers,
             Lane::Reads | Lane::Subscriptions => &self.readers,
@@ -145,7 +145,7 @@ impl<'a, B: Backend> Call<'a, B> {
         extensions: &'a Extensions,
     ) -> Result<Self, Refusal> {
         context.backend.check_available(method.name)?;
-        let arguments = Arguments::of(params, method.parameters)?;
+        let arguments = Arguments::parse(params, method.parameters)?;
         Ok(Self { arguments, context, caller: extensions.get().ok_or_else(Refusal::internal)? })
     }
 
@@ -170,7 +170,7 @@ impl<'a, B: Backend> Call<'a, B> {
 
     /// Returns the maximum response size for the caller's transport.
     pub(super) fn max_response_bytes(&self) -> usize {
-        Steps { context: self.context, caller: self.caller }.answer_bytes()
+        Steps { context: self.context, caller: self.caller }.max_response_bytes()
     }
 
     pub(super) fn limits(&self) -> &'a RpcLimits {
@@ -179,8 +179,8 @@ impl<'a, B: Backend> Call<'a, B> {
 
     /// Fails if the call has surplus parameters, and otherwise returns the RPC server's shared state. Used by
     /// RPC methods that need no worker thread.
-    pub(super) fn context(self) -> Result<&'a Context<B>, Refusal> {
-        self.arguments.end().map(|()| self.context)
+    pub(super) fn into_context(self) -> Result<&'a Context<B>, Refusal> {
+        self.arguments.ensure_no_more().map(|()| self.context)
     }
 
     /// Runs `execute` on the thread pool for contract execution, and serialises the result.
@@ -212,16 +212,16 @@ impl<'a, B: Backend> Call<'a, B> {
 
     /// Runs a read and serialises its result, both on the thread pool for `lane`.
     async fn respond_on_lane(self, lane: Lane, read: Reading<B>) -> Answer {
-        let steps = self.steps()?;
-        let most = steps.answer_bytes();
+        let steps = self.into_steps()?;
+        let most = steps.max_response_bytes();
         steps.run_on(lane, move |backend| read(backend, most)).await
     }
 
     /// Fails if the call has surplus parameters, and otherwise returns a handle with which an RPC method can
     /// run several backend reads on the worker threads.
-    pub(super) fn steps(self) -> Result<Steps<'a, B>, Refusal> {
+    pub(super) fn into_steps(self) -> Result<Steps<'a, B>, Refusal> {
         let Self { arguments, context, caller } = self;
-        arguments.end().map(|()| Steps { context, caller })
+        arguments.ensure_no_more().map(|()| Steps { context, caller })
     }
 }
 
@@ -233,16 +233,16 @@ pub(super) struct Steps<'a, B> {
 
 impl<B: Backend> Steps<'_, B> {
     /// Returns the maximum response size for the caller's transport (HTTP or WebSocket).
-    pub(super) fn answer_bytes(&self) -> usize {
+    pub(super) fn max_response_bytes(&self) -> usize {
         let limits = &self.context.limits;
         (if self.caller.socket.is_some() { limits.message_response_bytes } else { limits.response_bytes })
             as usize
     }
 
     /// Returns a function that reports the largest response that the caller's memory budget currently allows.
-    pub(super) fn available_bytes(&self) -> impl Fn() -> usize + Send + use<B> {
+    pub(super) fn response_capacity_fn(&self) -> impl Fn() -> usize + Send + use<B> {
         let outbox = Arc::clone(&self.caller.outbox);
-        let most = self.answer_bytes();
+        let most = self.max_response_bytes();
         move || if outbox.is_below_share() { most } else { most.min(SMALL_RESPONSE_BYTES) }
     }
 
@@ -281,8 +281,8 @@ impl<B: Backend> Steps<'_, B> {
         let turn = caller.acquire_call_permit(lane).await;
         loop {
             caller.ensure_response_capacity().await?;
-            let seat = context.pool(lane).acquire_thread(&caller.pass.client, turn.is_some()).await?;
-            if caller.has_room() {
+            let seat = context.thread_pool(lane).acquire_thread(&caller.pass.client, turn.is_some()).await?;
+            if caller.has_response_capacity() {
                 let backend = Arc::clone(&context.backend);
                 return seat.run(move || read(&backend)).await;
             }

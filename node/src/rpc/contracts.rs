@@ -56,7 +56,7 @@ pub(super) async fn authorizations<B: Backend>(mut call: Call<'_, B>) -> Answer 
 
 pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: LogsRequest = call.arguments.required()?;
-    check_filter(&request.filter, call.limits().filter_values)?;
+    check_filter_limits(&request.filter, call.limits().filter_values)?;
     if request.cursor.as_ref().is_some_and(|cursor| cursor.len() > 64) {
         return Err(Refusal::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
     }
@@ -77,20 +77,20 @@ pub(super) async fn storage<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Rejects a log filter with too many topics, or with more than `most` addresses or values for one topic.
-pub(super) fn check_filter(filter: &LogsFilter, most: usize) -> Result<(), Refusal> {
+pub(super) fn check_filter_limits(filter: &LogsFilter, most: usize) -> Result<(), Refusal> {
     if filter.topics.len() > TOPICS {
         return Err(Refusal::new(ErrorCode::Malformed, "an event has at most 4 topics"));
     }
     let longest = filter.topics.iter().map(Vec::len).chain([filter.addresses.len()]).max().unwrap_or(0);
     if longest > most {
-        return Err(too_many_values(format!(
+        return Err(too_many_values_error(format!(
             "a filter names at most {most} contracts, and as many values of a topic"
         )));
     }
     Ok(())
 }
 
-pub(super) fn too_many_values(sentence: String) -> Refusal {
+pub(super) fn too_many_values_error(sentence: String) -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, sentence)
         .hint("split it, or raise rpc.max_filter_values in node.toml")
 }

@@ -10,12 +10,12 @@ use super::ethereum;
 use super::methods::{self, Method};
 
 pub(super) async fn document<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.context()?;
+    call.into_context()?;
     Ok(answer(&openrpc()))
 }
 
 fn openrpc() -> Value {
-    let methods: Vec<Value> = methods::all().chain(ethereum::methods()).map(method).collect();
+    let methods: Vec<Value> = methods::all().chain(ethereum::methods()).map(describe_method).collect();
     json!({
         "openrpc": "1.3.2",
         "info": { "title": "Synod", "version": env!("CARGO_PKG_VERSION") },
@@ -23,17 +23,17 @@ fn openrpc() -> Value {
     })
 }
 
-fn method(method: &Method) -> Value {
+fn describe_method(method: &Method) -> Value {
     json!({
         "name": method.name,
         "summary": method.returns,
         "paramStructure": "by-position",
-        "params": method.parameters.iter().map(parameter).collect::<Vec<_>>(),
+        "params": method.parameters.iter().map(describe_parameter).collect::<Vec<_>>(),
         "result": { "name": "result", "schema": { "description": method.returns } },
     })
 }
 
-fn parameter(parameter: &Parameter) -> Value {
+fn describe_parameter(parameter: &Parameter) -> Value {
     let schema = match parameter.form {
         Form::Phrase(phrase) => json!({ "description": phrase }),
         Form::Count { most, default } => {

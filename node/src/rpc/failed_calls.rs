@@ -72,20 +72,20 @@ impl FailedCalls {
 
     /// Returns true if a client has polled recently.
     pub(super) fn is_recording(&self) -> bool {
-        self.log().is_recording(Instant::now())
+        self.lock_log().is_recording(Instant::now())
     }
 
     /// Records that `method` has failed with `refusal`, if a client polls. This may execute the call again.
     pub(super) fn record(&self, method: &str, backend: &impl Backend, trial: &Trial, refusal: &Refusal) {
         if self.is_recording() {
             let call = describe_failure(method, backend, trial, refusal);
-            self.log().push(call);
+            self.lock_log().push(call);
         }
     }
 
     /// Returns the requests after `cursor`, the number of those that were not kept, and the next cursor.
     fn since(&self, cursor: Option<&str>, now: Instant) -> (Vec<FailedCallView>, u64, String) {
-        let mut log = self.log();
+        let mut log = self.lock_log();
         log.polled_at = Some(now);
         let seen = match cursor {
             None => log.total,
@@ -100,7 +100,7 @@ impl FailedCalls {
         (calls, unseen - kept as u64, format!("{}{}", self.cursor_prefix, log.total))
     }
 
-    fn log(&self) -> MutexGuard<'_, Log> {
+    fn lock_log(&self) -> MutexGuard<'_, Log> {
         self.log.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -112,12 +112,12 @@ impl Log {
 
     fn push(&mut self, call: FailedCallView) {
         self.total += 1;
-        self.bytes += size(&call);
+        self.bytes += heap_bytes(&call);
         self.calls.push_back(call);
         while (self.calls.len() > MAX_CALLS || self.bytes > MAX_BYTES)
             && let Some(oldest) = self.calls.pop_front()
         {
-            self.bytes -= size(&oldest);
+            self.bytes -= heap_bytes(&oldest);
         }
     }
 }
@@ -162,7 +162,7 @@ fn describe_failure(
 }
 
 /// Returns the memory that a request's fields of variable length use, in bytes.
-fn size(call: &FailedCallView) -> usize {
+fn heap_bytes(call: &FailedCallView) -> usize {
     let messages = call.console.console_logs.iter().map(|logged| size_of_val(logged) + logged.message.len());
     let texts = [&call.rejection, &call.reason].into_iter().flatten().map(String::len);
     call.data.len()
@@ -196,29 +196,29 @@ mod tests {
     fn recording_begins_with_a_poll_and_ends_soon_after_the_last_one() {
         let failed_calls = FailedCalls::new();
         let now = Instant::now();
-        assert!(!failed_calls.log().is_recording(now));
+        assert!(!failed_calls.lock_log().is_recording(now));
         failed_calls.since(None, now);
-        assert!(failed_calls.log().is_recording(now + RECORDING_TIME / 2));
-        assert!(!failed_calls.log().is_recording(now + RECORDING_TIME));
+        assert!(failed_calls.lock_log().is_recording(now + RECORDING_TIME / 2));
+        assert!(!failed_calls.lock_log().is_recording(now + RECORDING_TIME));
     }
 
     #[test]
     fn a_cursor_gets_each_later_call_once_and_the_number_of_those_beyond_the_limits() {
         let failed_calls = FailedCalls::new();
         let now = Instant::now();
-        failed_calls.log().push(with_data(1));
+        failed_calls.lock_log().push(with_data(1));
         let (earlier, _, cursor) = failed_calls.since(None, now);
         assert_eq!(earlier, []);
 
         for length in 0..MAX_CALLS + 3 {
-            failed_calls.log().push(with_data(length));
+            failed_calls.lock_log().push(with_data(length));
         }
         let (calls, omitted, cursor) = failed_calls.since(Some(&cursor), now);
         assert_eq!((calls.len(), calls[0].data.len(), omitted), (MAX_CALLS, 3, 3));
         assert_eq!(failed_calls.since(Some("from another start"), now).0, calls);
 
-        failed_calls.log().push(with_data(MAX_BYTES + 1));
+        failed_calls.lock_log().push(with_data(MAX_BYTES + 1));
         let (calls, omitted, _) = failed_calls.since(Some(&cursor), now);
-        assert_eq!((calls.len(), omitted, failed_calls.log().bytes), (0, 1, 0));
+        assert_eq!((calls.len(), omitted, failed_calls.lock_log().bytes), (0, 1, 0));
     }
 }

@@ -17,14 +17,14 @@ use crate::serving::authorization;
 /// server that knows no method, or `None` if the batch is too long.
 #[inline]
 pub fn responses(bytes: &[u8], batch_limit: usize) -> Option<Vec<String>> {
-    let entries = match Message::read(bytes, batch_limit) {
+    let entries = match Message::parse(bytes, batch_limit) {
         Message::One(entry) => vec![entry],
         Message::Batch(entries) => entries,
         Message::TooMany => return None,
     };
     let response = |entry: Entry<'_>| match entry {
-        Entry::Call(request) => Some(message::error(request.id, ErrorCode::MethodNotFound)),
-        Entry::Invalid(id, code) => Some(message::error(id, code)),
+        Entry::Call(request) => Some(message::serialize_error(request.id, ErrorCode::MethodNotFound)),
+        Entry::Invalid(id, code) => Some(message::serialize_error(id, code)),
         Entry::Notification => None,
     };
     Some(entries.into_iter().filter_map(response).collect())
@@ -43,14 +43,14 @@ pub fn native_parameters(json: &str) -> Result<(), Refusal> {
     const ANY: Parameter = Parameter::new("parameter", "valid");
     const EXPECTED: &[Parameter] = &[ANY, ANY, ANY, ANY, ANY, Parameter::count("count", 1_000, Some(50))];
     let params = Params::new(Some(json));
-    let mut arguments = Arguments::of(&params, EXPECTED)?;
+    let mut arguments = Arguments::parse(&params, EXPECTED)?;
     arguments.address()?;
     arguments.transaction_id()?;
     arguments.exact_number()?;
     arguments.bytes()?;
     arguments.optional::<BlockReference>()?;
-    arguments.count()?;
-    arguments.end()
+    arguments.next_count()?;
+    arguments.ensure_no_more()
 }
 
 /// Extracts the access token from an `Authorization` header.
@@ -62,6 +62,6 @@ pub fn access_token(header: &[u8]) -> Option<Vec<u8>> {
 /// Reads a text as a `Host` header and as an `Origin` header. Returns the normalised origin.
 #[inline]
 pub fn origin(text: &str) -> Option<String> {
-    black_box((hosts::is_ours(text, &[]), hosts::is_origin_of(text.as_bytes(), "localhost:8545")));
-    hosts::origin(text).ok()
+    black_box((hosts::is_accepted_host(text, &[]), hosts::is_origin_of(text.as_bytes(), "localhost:8545")));
+    hosts::normalize_origin(text).ok()
 }

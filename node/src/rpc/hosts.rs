@@ -10,8 +10,8 @@ use super::limits::RpcConfig;
 
 impl RpcConfig {
     /// Returns true if this server accepts the given `Host` header.
-    pub(super) fn is_our_host(&self, host: &str) -> bool {
-        is_ours(host, &self.hosts)
+    pub(super) fn is_allowed_host(&self, host: &str) -> bool {
+        is_accepted_host(host, &self.hosts)
     }
 
     /// Returns true if browser pages from `origin` may call the RPC. An origin is allowed in three cases:
@@ -23,29 +23,29 @@ impl RpcConfig {
     pub(super) fn is_allowed_origin(&self, origin: &[u8], host: &str) -> bool {
         let is_named = |allowed: &String| allowed == "*" || allowed.as_bytes().eq_ignore_ascii_case(origin);
         self.cors.iter().any(is_named)
-            || (is_listed(name_of(host), &self.hosts) && is_origin_of(origin, host))
-            || (self.listen.ip().is_loopback() && is_extension(origin))
+            || (is_listed(host_without_port(host), &self.hosts) && is_origin_of(origin, host))
+            || (self.listen.ip().is_loopback() && is_browser_extension(origin))
     }
 }
 
 /// Returns true if a `Host` header is one of the `listed` names, `localhost`, or an IP address.
-pub fn is_ours(host: &str, listed: &[String]) -> bool {
-    let name = name_of(host);
+pub fn is_accepted_host(host: &str, listed: &[String]) -> bool {
+    let name = host_without_port(host);
     name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok() || is_listed(name, listed)
 }
 
 /// Returns true if a `Host` header is `localhost` or a loopback address.
 pub(crate) fn is_loopback(host: &str) -> bool {
-    let name = name_of(host);
+    let name = host_without_port(host);
     name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 fn is_listed(name: &str, listed: &[String]) -> bool {
-    !name.is_empty() && listed.iter().any(|ours| name_of(ours).eq_ignore_ascii_case(name))
+    !name.is_empty() && listed.iter().any(|ours| host_without_port(ours).eq_ignore_ascii_case(name))
 }
 
 /// Returns the host name or IP address in a `Host` value, without the port and without a trailing dot.
-fn name_of(host: &str) -> &str {
+fn host_without_port(host: &str) -> &str {
     let host = host.trim();
     let name = match host.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),
@@ -56,7 +56,7 @@ fn name_of(host: &str) -> &str {
 
 /// Returns true if the origin is a browser extension, such as MetaMask. The user installed the extension, so
 /// on loopback it is trusted like any other local program.
-fn is_extension(origin: &[u8]) -> bool {
+fn is_browser_extension(origin: &[u8]) -> bool {
     let schemes = ["chrome-extension://", "moz-extension://", "safari-web-extension://"];
     schemes.iter().any(|scheme| origin.starts_with(scheme.as_bytes()))
 }
@@ -75,7 +75,7 @@ pub fn is_origin_of(origin: &[u8], host: &str) -> bool {
 ///
 /// # Errors
 /// Fails if no browser would send this origin. The error is a phrase to append to the origin.
-pub(crate) fn origin(text: &str) -> Result<String, String> {
+pub(crate) fn normalize_origin(text: &str) -> Result<String, String> {
     let text = text.to_ascii_lowercase();
     // Browsers send `null` for a page from a file.
     if ["*", "null"].contains(&text.as_str()) {
@@ -92,7 +92,7 @@ pub(crate) fn origin(text: &str) -> Result<String, String> {
     if !is_scheme || ["", "ws", "wss", "file"].contains(&scheme) {
         return Err("must be the address of the page that calls, such as http://localhost:3000".to_owned());
     }
-    if let Some(problem) = problem(host) {
+    if let Some(problem) = invalid_host_reason(host) {
         return Err(problem.to_owned());
     }
     let (name, port) =
@@ -117,8 +117,8 @@ pub(crate) fn origin(text: &str) -> Result<String, String> {
 }
 
 /// Returns the reason why a configured host name is invalid, or `None` if it is valid.
-pub(crate) fn problem(host: &str) -> Option<&'static str> {
-    let name = name_of(host);
+pub(crate) fn invalid_host_reason(host: &str) -> Option<&'static str> {
+    let name = host_without_port(host);
     if host.contains("://") || host.contains('/') {
         return Some("must be a host name alone, such as node.example, without http:// and without a path");
     }
@@ -149,15 +149,15 @@ mod tests {
     fn listed_hosts_are_accepted_regardless_of_case_port_and_trailing_dot() {
         let config = config(&["node1", "Node.Example:8545", "rpc.example."]);
         for host in ["node1", "NODE1:8545", "node1.", "node.example", "node.example.:80", "rpc.example"] {
-            assert!(config.is_our_host(host), "{host}");
+            assert!(config.is_allowed_host(host), "{host}");
         }
         for host in ["localhost", "localhost.:1", "10.0.0.7:8545", "[::1]:8545", "[fe80::1]"] {
-            assert!(config.is_our_host(host), "{host}");
+            assert!(config.is_allowed_host(host), "{host}");
         }
         for host in
             ["", ":8545", ".", "node2", "node1.attacker.example", "xnode.example", "example", "[node2]"]
         {
-            assert!(!config.is_our_host(host), "{host}");
+            assert!(!config.is_allowed_host(host), "{host}");
         }
     }
 
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn an_invalid_host_name_is_rejected_with_an_explanation() {
         for host in ["node1", "node.example:8545", "my_node", "2001:db8::1", "[::1]"] {
-            assert_eq!(problem(host), None, "{host}");
+            assert_eq!(invalid_host_reason(host), None, "{host}");
         }
         for (host, word) in [
             ("http://node1", "http://"),
@@ -199,7 +199,7 @@ mod tests {
             ("", "node.example"),
             ("a b", "name"),
         ] {
-            assert!(problem(host).is_some_and(|problem| problem.contains(word)), "{host}");
+            assert!(invalid_host_reason(host).is_some_and(|problem| problem.contains(word)), "{host}");
         }
     }
 }

@@ -7,7 +7,7 @@ use super::large_messages::LARGE_BYTES;
 
 /// Estimates the memory that a JSON-RPC message's parameters need once parsed. The estimate is capped at 256
 /// KiB, because a separate limit allows only a few calls with larger parameters at once.
-pub(super) fn parsed_bytes(message: &[u8]) -> usize {
+pub(super) fn estimate_parsed_bytes(message: &[u8]) -> usize {
     const MOST: usize = 256 * 1024;
     let shape = (message.len() < LARGE_BYTES).then(|| Shape::of(message));
     shape.map_or(MOST, |shape| (768 * shape.containers + 32 * shape.values).min(MOST))

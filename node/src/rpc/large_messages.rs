@@ -29,7 +29,7 @@ pub(super) fn reserve_threads(threads: usize) {
 
 /// Runs `work` for a message of `bytes` bytes, on a dedicated thread if the message is large. Dropping the
 /// future cancels the work. Returns `None` if the work panicked or the thread could not be started.
-pub(super) async fn run<T: Send + 'static>(
+pub(super) async fn offload_if_large<T: Send + 'static>(
     bytes: usize,
     work: impl Future<Output = T> + Send + 'static,
 ) -> Option<T> {
@@ -49,6 +49,9 @@ mod tests {
     async fn only_a_large_message_is_handled_on_another_thread() {
         let here = std::thread::current().id();
         let is_here = move || async move { std::thread::current().id() == here };
-        assert_eq!((run(100, is_here()).await, run(LARGE_BYTES, is_here()).await), (Some(true), Some(false)));
+        assert_eq!(
+            (offload_if_large(100, is_here()).await, offload_if_large(LARGE_BYTES, is_here()).await),
+            (Some(true), Some(false))
+        );
     }
 }

@@ -247,7 +247,7 @@ impl Default for RpcLimits {
 
 /// Returns descriptions of the fixed, method-specific limits, for the manual.
 #[doc(hidden)]
-pub fn of_methods() -> Vec<(&'static str, String)> {
+pub fn method_limit_descriptions() -> Vec<(&'static str, String)> {
     let of_all = vec![
         (
             "the memory of one call",
@@ -273,5 +273,5 @@ pub fn of_methods() -> Vec<(&'static str, String)> {
             ),
         ),
     ];
-    [of_all, super::query_limits::descriptions(), super::ethereum::limits()].concat()
+    [of_all, super::query_limits::descriptions(), super::ethereum::limit_descriptions()].concat()
 }

@@ -1,7 +1,7 @@
 //! Parses JSON-RPC 2.0 messages (a call or a batch), and preserves their ids in the responses.
 //!
 //! An id may be any JSON number, but jsonrpsee, which writes the responses, supports only 0 to 2^64 - 1. Any
-//! other id is therefore passed to jsonrpsee as a string that holds its JSON text, and [`with_own_id`]
+//! other id is therefore passed to jsonrpsee as a string that holds its JSON text, and [`restore_client_id`]
 //! restores that text.
 
 use std::fmt;
@@ -55,12 +55,12 @@ fn deserialize_some<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option
 
 impl<'a> Message<'a> {
     /// Parses a JSON-RPC message. A batch may have at most `most` calls.
-    pub(super) fn read(bytes: &'a [u8], most: usize) -> Self {
+    pub(super) fn parse(bytes: &'a [u8], most: usize) -> Self {
         let read = if bytes.trim_ascii_start().starts_with(b"[") {
             let mut json = serde_json::Deserializer::from_slice(bytes);
             json.deserialize_seq(Entries { most }).and_then(|message| json.end().map(|()| message))
         } else {
-            serde_json::from_slice(bytes).map(|json| Self::One(Entry::read(json)))
+            serde_json::from_slice(bytes).map(|json| Self::One(Entry::parse(json)))
         };
         read.unwrap_or(Self::One(Entry::Invalid(Id::Null, ErrorCode::ParseError)))
     }
@@ -85,7 +85,7 @@ impl<'de> Visitor<'de> for Entries {
                 while list.next_element::<IgnoredAny>()?.is_some() {}
                 return Ok(Message::TooMany);
             }
-            entries.push(Entry::read(entry));
+            entries.push(Entry::parse(entry));
         }
         let empty = Message::One(Entry::Invalid(Id::Null, ErrorCode::InvalidRequest));
         Ok(if entries.is_empty() { empty } else { Message::Batch(entries) })
@@ -93,7 +93,7 @@ impl<'de> Visitor<'de> for Entries {
 }
 
 impl<'a> Entry<'a> {
-    fn read(json: &'a RawValue) -> Self {
+    fn parse(json: &'a RawValue) -> Self {
         let invalid = |id| Self::Invalid(id, ErrorCode::InvalidRequest);
         // Require an object, because serde would also deserialise the struct from an array.
         let object = Some(json.get()).filter(|json| json.starts_with('{'));
@@ -118,12 +118,12 @@ impl<'a> Entry<'a> {
 }
 
 /// Serialises an error response for the [`Entry`] with the given id.
-pub(super) fn error<'a>(id: Id<'_>, error: impl Into<ErrorObject<'a>>) -> String {
-    with_own_id(MethodResponse::error(id, error).into_json())
+pub(super) fn serialize_error<'a>(id: Id<'_>, error: impl Into<ErrorObject<'a>>) -> String {
+    restore_client_id(MethodResponse::error(id, error).into_json())
 }
 
 /// Restores the client's original id in a response that jsonrpsee has serialised.
-pub(super) fn with_own_id(message: Box<RawValue>) -> String {
+pub(super) fn restore_client_id(message: Box<RawValue>) -> String {
     const BEFORE_ID: &str = r#"{"jsonrpc":"2.0","id":"#;
     let mut text = String::from(Box::<str>::from(message));
     if let Some(rest) = text.strip_prefix(BEFORE_ID).filter(|rest| rest.starts_with('"')) {

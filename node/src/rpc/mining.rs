@@ -14,7 +14,7 @@ pub(super) async fn template<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let reward_to = call.arguments.address()?;
     let wait_for_change_of: Option<String> = call.arguments.optional()?;
     let client = call.client();
-    let context = call.context()?;
+    let context = call.into_context()?;
     check_template_id(wait_for_change_of.as_deref().unwrap_or_default())?;
     let _place = match wait_for_change_of {
         Some(_) => Some(
@@ -35,7 +35,7 @@ pub(super) async fn solve<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let extra_nonce = call.arguments.exact_number()?;
     let time = call.arguments.required()?;
     let nonce = call.arguments.required()?;
-    let context = call.context()?;
+    let context = call.into_context()?;
     check_template_id(&template_id)?;
     context.backend.solve(template_id, extra_nonce, time, nonce).await.map(|view| json(&view))
 }

@@ -61,21 +61,21 @@ pub struct OrderView {
 pub(super) fn register<O: Orders>(orders: Arc<O>) -> Result<RpcModule<O>, RegisterMethodError> {
     let mut module = RpcModule::from_arc(orders);
     module.register_async_method("synod_order", |params, orders, _| async move {
-        let bytes = payloads(&params, orders.payload_bytes())?;
+        let bytes = parse_payloads(&params, orders.payload_bytes())?;
         orders.order(bytes).await.map(|height| json(&OrderView { height }))
     })?;
     module.register_method("synod_ordered", |params, orders, _| -> Answer {
-        Arguments::of(&params, &[])?.end()?;
+        Arguments::parse(&params, &[])?.ensure_no_more()?;
         Ok(json(&orders.figures()))
     })?;
     Ok(module)
 }
 
-fn payloads(params: &Params<'_>, length: usize) -> Result<Bytes, Refusal> {
+fn parse_payloads(params: &Params<'_>, length: usize) -> Result<Bytes, Refusal> {
     const PAYLOADS: Parameter = Parameter::new("payloads", "bytes: 0x and hex digits");
-    let mut arguments = Arguments::of(params, &[PAYLOADS])?;
+    let mut arguments = Arguments::parse(params, &[PAYLOADS])?;
     let bytes = arguments.bytes()?;
-    arguments.end()?;
+    arguments.ensure_no_more()?;
     if bytes.is_empty() || !bytes.len().is_multiple_of(length) {
         let sentence = format!("the data must be one or more payloads of {length} bytes each");
         return Err(Refusal::new(ErrorCode::Malformed, sentence));

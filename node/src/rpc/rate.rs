@@ -36,13 +36,13 @@ impl Rates {
     }
 
     /// Takes a token from the address's bucket. Returns false if the bucket is empty.
-    pub(crate) fn take(&self, address: IpAddr) -> bool {
-        self.take_at(address, Instant::now())
+    pub(crate) fn try_take_token(&self, address: IpAddr) -> bool {
+        self.try_take_token_at(address, Instant::now())
     }
 
     /// Waits for a token from the client's bucket, in order of arrival. Returns false if the wait would
     /// exceed `LONGEST_WAIT`.
-    pub(crate) async fn wait(&self, client: &Client) -> bool {
+    pub(crate) async fn wait_for_token(&self, client: &Client) -> bool {
         let Some(wait) = self.reserve(client, Instant::now(), LONGEST_WAIT) else { return false };
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
@@ -59,10 +59,10 @@ impl Rates {
         } else {
             key
         };
-        buckets.get_mut(&key).is_none_or(|bucket| bucket.has(Instant::now().into_std()))
+        buckets.get_mut(&key).is_none_or(|bucket| bucket.has_token(Instant::now().into_std()))
     }
 
-    fn take_at(&self, address: IpAddr, now: Instant) -> bool {
+    fn try_take_token_at(&self, address: IpAddr, now: Instant) -> bool {
         self.reserve(&address.into(), now, Duration::ZERO).is_some()
     }
 
@@ -107,10 +107,11 @@ mod tests {
     fn rpc_1_an_address_gets_its_burst_and_then_its_rate() {
         let rates = rates();
         let start = Instant::now();
-        let taken = |millis: u64| rates.take_at(remote_address(1), start + Duration::from_millis(millis));
+        let taken =
+            |millis: u64| rates.try_take_token_at(remote_address(1), start + Duration::from_millis(millis));
         assert_eq!([taken(0), taken(0), taken(0), taken(0)], [true, true, true, false]);
         assert_eq!([taken(499), taken(500), taken(501)], [false, true, false]);
-        assert!(rates.take_at(remote_address(2), start), "another address has a bucket of its own");
+        assert!(rates.try_take_token_at(remote_address(2), start), "another address has a bucket of its own");
     }
 
     #[test]
@@ -129,7 +130,7 @@ mod tests {
         let never_refilled = Rate { per_second: 0, burst: 3 };
         let rates = Rates::new(never_refilled, never_refilled);
         assert!((0..10).all(|_| rates.has_token(remote_address(1))));
-        assert!((0..3).all(|_| rates.take(remote_address(1))));
+        assert!((0..3).all(|_| rates.try_take_token(remote_address(1))));
         assert!(!rates.has_token(remote_address(1)) && rates.has_token(remote_address(2)));
     }
 
@@ -138,7 +139,7 @@ mod tests {
         let rates = rates();
         let now = Instant::now();
         let home: IpAddr = "127.0.0.1".parse().unwrap();
-        assert_eq!((0..5000).filter(|_| rates.take_at(home, now)).count(), 1000);
+        assert_eq!((0..5000).filter(|_| rates.try_take_token_at(home, now)).count(), 1000);
     }
 
     #[test]
@@ -156,14 +157,18 @@ mod tests {
         let rates = rates();
         let now = Instant::now();
         for number in 0..ADDRESSES as u32 {
-            assert!(rates.take_at(remote_address(number), now));
+            assert!(rates.try_take_token_at(remote_address(number), now));
         }
-        let beyond = (0..100).filter(|number| rates.take_at(remote_address(1 << 20 | number), now)).count();
+        let beyond =
+            (0..100).filter(|number| rates.try_take_token_at(remote_address(1 << 20 | number), now)).count();
         assert_eq!(beyond, 3);
         assert!(rates.buckets.lock().unwrap().len() <= ADDRESSES + 1);
-        assert!(rates.take_at("127.0.0.1".parse().unwrap(), now), "strangers use up nothing of this machine");
+        assert!(
+            rates.try_take_token_at("127.0.0.1".parse().unwrap(), now),
+            "strangers use up nothing of this machine"
+        );
         let later = now + Duration::from_secs(60);
-        assert!(rates.take_at(remote_address(1 << 21), later));
+        assert!(rates.try_take_token_at(remote_address(1 << 21), later));
         assert_eq!(rates.buckets.lock().unwrap().len(), 1);
     }
 }

@@ -64,7 +64,12 @@ impl RequestChecks {
     }
 
     /// Checks a request and receives its body.
-    pub(super) async fn check<B>(&self, request: Request<B>, address: IpAddr, connection: &Slot) -> Checked
+    pub(super) async fn check_and_read_body<B>(
+        &self,
+        request: Request<B>,
+        address: IpAddr,
+        connection: &Slot,
+    ) -> Checked
     where
         B: Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<jsonrpsee::core::BoxError> + Send,
@@ -72,15 +77,15 @@ impl RequestChecks {
         if let Err(answer) = self.check_head(&request) {
             return Checked::Answer(*answer);
         }
-        let pass = match self.admit(request.headers(), address, connection).await {
+        let pass = match self.authenticate_and_claim_slot(request.headers(), address, connection).await {
             Ok(pass) => pass,
             Err(answer) => {
                 let (parts, body) = request.into_parts();
-                self.drain(&parts.headers, body);
+                self.discard_body_in_background(&parts.headers, body);
                 return Checked::Answer(*answer);
             }
         };
-        if !self.rates.wait(&pass.client).await {
+        if !self.rates.wait_for_token(&pass.client).await {
             return Checked::Answer(error_response(StatusCode::TOO_MANY_REQUESTS, &rate_limit_error()));
         }
         if is_upgrade(request.headers()) {
@@ -93,13 +98,13 @@ impl RequestChecks {
         }
         let is_json = content_type_is_json(&request);
         let (parts, mut body) = request.into_parts();
-        let receiving = self.receive(&pass.client, &parts.headers, &mut body);
+        let receiving = self.read_body(&pass.client, &parts.headers, &mut body);
         let received = tokio::time::timeout(self.config.limits.body_timeout, receiving).await;
         match received {
             Ok(Ok((body, slot))) if is_json => Checked::Calls(pass, body, slot),
             Ok(Ok(_)) => Checked::Answer(response::unsupported_content_type()),
             Ok(Err(answer)) => {
-                self.drain(&parts.headers, body);
+                self.discard_body_in_background(&parts.headers, body);
                 Checked::Answer(*answer)
             }
             Err(_) => {
@@ -110,14 +115,16 @@ impl RequestChecks {
     }
 
     /// Authenticates a request, and counts the connection against its caller's limit.
-    async fn admit(
+    async fn authenticate_and_claim_slot(
         &self,
         headers: &HeaderMap,
         address: IpAddr,
         connection: &Slot,
     ) -> Result<Pass, Box<HttpResponse>> {
-        let address = connection.proxies().caller(address, headers);
-        let pass = Pass::of(self.config.tokens.as_ref(), headers, address).await.ok_or_else(unauthorized)?;
+        let address = connection.proxies().resolve_client_ip(address, headers);
+        let pass = Pass::authenticate(self.config.tokens.as_ref(), headers, address)
+            .await
+            .ok_or_else(unauthorized)?;
         if connection.claim_or_wait(&pass.client).await {
             return Ok(pass);
         }
@@ -129,7 +136,7 @@ impl RequestChecks {
     /// Discards the rest of a rejected body in the background, within limits. Closing a socket with unread
     /// data resets it, so a client that finishes writing before it reads would see the reset instead of the
     /// error.
-    fn drain<B>(&self, headers: &HeaderMap, mut body: B)
+    fn discard_body_in_background<B>(&self, headers: &HeaderMap, mut body: B)
     where
         B: Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Send,
@@ -159,7 +166,7 @@ impl RequestChecks {
     }
 
     /// Adds the CORS headers for an allowed origin to a response.
-    pub(super) fn cors_headers(&self, origin: Option<HeaderValue>, response: &mut HttpResponse) {
+    pub(super) fn add_cors_headers(&self, origin: Option<HeaderValue>, response: &mut HttpResponse) {
         let Some(origin) = origin else { return };
         let headers = response.headers_mut();
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
@@ -169,7 +176,7 @@ impl RequestChecks {
     fn check_head<B>(&self, request: &Request<B>) -> Result<(), Box<HttpResponse>> {
         let headers = request.headers();
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-        if !self.config.is_our_host(host) {
+        if !self.config.is_allowed_host(host) {
             let refusal = Refusal::new(
                 ErrorCode::Unavailable,
                 "the request's Host is not a name of this server",
@@ -194,7 +201,7 @@ impl RequestChecks {
         Ok(())
     }
 
-    async fn receive<B>(
+    async fn read_body<B>(
         &self,
         client: &Client,
         headers: &HeaderMap,
@@ -206,15 +213,15 @@ impl RequestChecks {
         let limits = &self.config.limits;
         let limit = limits.body_bytes as usize;
         if declared_length(headers).is_some_and(|length| length > limit as u64) {
-            return Err(too_large(limit));
+            return Err(too_large_response(limit));
         }
-        let mut slot = self.bodies.claim(client);
+        let mut slot = self.bodies.empty_claim(client);
         let mut received = Vec::new();
         while let Some(frame) = body.frame().await {
             let Ok(frame) = frame else { return Err(bad_request_response("the request's body broke off")) };
             let Ok(data) = frame.into_data() else { continue };
             if received.len() + data.len() > limit {
-                return Err(too_large(limit));
+                return Err(too_large_response(limit));
             }
             let more = (received.len() + data.len()).saturating_sub(UNCOUNTED) - slot.amount();
             if !slot.try_grow(more) {
@@ -224,7 +231,7 @@ impl RequestChecks {
         }
         let received = Bytes::from(received);
         let json = received.clone();
-        let depth = large_messages::run(json.len(), async move { Shape::of(&json).depth })
+        let depth = large_messages::offload_if_large(json.len(), async move { Shape::of(&json).depth })
             .await
             .ok_or_else(busy_response)?;
         if depth > limits.json_depth {
@@ -251,7 +258,7 @@ fn is_upgrade(headers: &HeaderMap) -> bool {
     upgrade.is_some_and(|value| value.eq_ignore_ascii_case("websocket"))
 }
 
-fn too_large(limit: usize) -> Box<HttpResponse> {
+fn too_large_response(limit: usize) -> Box<HttpResponse> {
     let refusal =
         Refusal::new(ErrorCode::LimitExceeded, format!("a request's body is at most {limit} bytes"));
     Box::new(error_response(StatusCode::PAYLOAD_TOO_LARGE, &refusal))

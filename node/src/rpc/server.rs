@@ -87,7 +87,7 @@ impl RpcServer {
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::start`].
-    pub(crate) async fn start_ordering<O: Orders>(
+    pub(crate) async fn start_for_consensus_benchmark<O: Orders>(
         config: RpcConfig,
         orders: Arc<O>,
     ) -> Result<Self, ServerError> {
@@ -119,7 +119,7 @@ impl RpcServer {
     }
 
     /// Returns the RPC endpoint for the block explorer, which the web server uses.
-    pub(crate) fn page(&self) -> PageCalls {
+    pub(crate) fn explorer_endpoint(&self) -> PageCalls {
         self.page.clone()
     }
 
@@ -130,12 +130,12 @@ impl RpcServer {
 
     /// Returns the number of connections that have no request in progress.
     #[cfg(test)]
-    pub(super) fn idle(&self) -> usize {
-        self.slots.idle()
+    pub(super) fn idle_connection_count(&self) -> usize {
+        self.slots.idle_count()
     }
 
     /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
-    pub(crate) fn accepting(&self) -> AbortHandle {
+    pub(crate) fn accept_task_handle(&self) -> AbortHandle {
         self.accepting.abort_handle()
     }
 
@@ -223,7 +223,7 @@ struct Connection {
 
 impl Connection {
     fn caller(&self, pass: Pass) -> Caller {
-        self.outbox.assign(&pass.client);
+        self.outbox.attribute_to_client(&pass.client);
         Caller {
             pass,
             outbox: Arc::clone(&self.outbox),
@@ -254,14 +254,14 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
         return;
     }
     let outbox = Arc::new(Outbox::new(&shared.output, &address.into(), limits.output_of_one));
-    slot.count_unsent(outbox.unread_counter());
+    slot.set_unsent_counter(outbox.unread_counter());
     let stream = GuardedStream::new(socket, Arc::clone(&outbox), limits.stall_timeout);
     let connection =
         Arc::new(Connection { shared: Arc::clone(&shared), slot: Arc::new(slot), outbox, address });
     let service = hyper::service::service_fn(|request| {
         let connection = Arc::clone(&connection);
         async move {
-            let _under_way = connection.slot.request();
+            let _under_way = connection.slot.busy_guard();
             Ok::<_, Infallible>(respond(request, &connection).await)
         }
     });
@@ -300,31 +300,32 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
 async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> HttpResponse {
     let shared = &connection.shared;
     let origin = request.headers().get(header::ORIGIN).cloned();
-    let mut response = match shared.requests.check(request, connection.address, &connection.slot).await {
-        Checked::Calls(pass, body, _counted) => {
-            let answer = Arc::clone(&shared.http_calls)
-                .answer(body, Arc::new(connection.caller(pass)), Ok(()), Ticket::default())
-                .await;
-            response::ok_response(answer.unwrap_or_else(|| "null".to_owned()))
-        }
-        Checked::Upgrade(pass, request) => match shared.websockets.take_one(&pass.client) {
-            Some(permit) => socket::open(
-                *request,
-                pass,
-                Arc::clone(connection),
-                Arc::clone(&shared.websocket_calls),
-                permit,
-            ),
-            None => too_many_websockets(shared.websockets.limit()),
-        },
-        Checked::Answer(response) => response,
-    };
+    let mut response =
+        match shared.requests.check_and_read_body(request, connection.address, &connection.slot).await {
+            Checked::Calls(pass, body, _counted) => {
+                let answer = Arc::clone(&shared.http_calls)
+                    .answer(body, Arc::new(connection.caller(pass)), Ok(()), Ticket::default())
+                    .await;
+                response::ok_response(answer.unwrap_or_else(|| "null".to_owned()))
+            }
+            Checked::Upgrade(pass, request) => match shared.websockets.take_one(&pass.client) {
+                Some(permit) => socket::accept_upgrade(
+                    *request,
+                    pass,
+                    Arc::clone(connection),
+                    Arc::clone(&shared.websocket_calls),
+                    permit,
+                ),
+                None => too_many_websockets(shared.websockets.limit()),
+            },
+            Checked::Answer(response) => response,
+        };
     // Add CORS headers to errors too, so that a web page can read them, unless its origin or host is
     // forbidden.
     if response.status() != StatusCode::FORBIDDEN {
-        shared.requests.cors_headers(origin, &mut response);
+        shared.requests.add_cors_headers(origin, &mut response);
     }
-    connection.slot.close_if_awaited(&mut response);
+    connection.slot.close_if_contended(&mut response);
     response
 }
 

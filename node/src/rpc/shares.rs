@@ -65,7 +65,7 @@ impl Shares {
         let number = state.counter;
         let new = || Share { held: 0, last_turn: number, waiting: BTreeMap::new() };
         state.clients.entry(client.clone()).or_insert_with(new).waiting.insert(number, grant);
-        state.grant();
+        state.grant_waiting_permits();
         (Permit { shares: self.clone(), client: client.clone(), number }, granted)
     }
 
@@ -75,7 +75,7 @@ impl Shares {
 }
 
 impl State {
-    fn grant(&mut self) {
+    fn grant_waiting_permits(&mut self) {
         loop {
             let waiting = self.clients.values_mut().filter(|share| !share.waiting.is_empty());
             let Some(next) = waiting.min_by_key(|share| (share.held, share.last_turn)) else { return };
@@ -104,7 +104,7 @@ impl Drop for Permit {
         if share.held == 0 && share.waiting.is_empty() {
             state.clients.remove(&self.client);
         }
-        state.grant();
+        state.grant_waiting_permits();
     }
 }
 

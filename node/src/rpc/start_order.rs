@@ -41,7 +41,7 @@ impl StartOrder {
 
 impl Ticket {
     /// Runs `work` after the work of the previous ticket has been polled once, which queues its transaction.
-    pub(super) async fn run<T>(self, work: impl Future<Output = T>) -> T {
+    pub(super) async fn run_in_order<T>(self, work: impl Future<Output = T>) -> T {
         let Self { previous, mut started } = self;
         if let Some(previous) = previous {
             let _closed = previous.await;

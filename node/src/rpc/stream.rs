@@ -33,36 +33,41 @@ pub(crate) struct Outbox {
 
 impl Outbox {
     pub(crate) fn new(all: &Budget, client: &Client, own_limit: usize) -> Self {
-        Self { claim: Mutex::new(all.claim(client)), own: Arc::default(), own_limit, all_limit: all.limit() }
+        Self {
+            claim: Mutex::new(all.empty_claim(client)),
+            own: Arc::default(),
+            own_limit,
+            all_limit: all.limit(),
+        }
     }
 
     /// Attributes the connection's unread bytes to `client`, once the caller has been authenticated.
-    pub(super) fn assign(&self, client: &Client) {
-        self.claim().transfer(client);
+    pub(super) fn attribute_to_client(&self, client: &Client) {
+        self.lock_claim().transfer(client);
     }
 
     /// Returns true if a response of any size may be queued. That requires the unread response bytes of both
     /// this connection and its caller to be below their limits.
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn can_queue_response(&self) -> bool {
         self.own.load(Ordering::Relaxed) < self.own_limit && self.is_below_share()
     }
 
     /// Returns true if the unread responses on all of the caller's connections take less than the caller's
     /// fair share of the server's response memory.
     pub(super) fn is_below_share(&self) -> bool {
-        self.claim().is_below_share(self.all_limit)
+        self.lock_claim().is_below_share(self.all_limit)
     }
 
     /// Returns true if the caller has enough response memory left to run another call of a batch. Batches may
     /// use only three quarters of the server's response memory, which leaves the rest for single calls. The
     /// per-connection limit does not apply, because a batch has its own size limit.
-    pub(super) fn has_room_for_batch(&self) -> bool {
-        self.claim().is_below_share(self.all_limit - self.all_limit / 4)
+    pub(super) fn can_run_batch_call(&self) -> bool {
+        self.lock_claim().is_below_share(self.all_limit - self.all_limit / 4)
     }
 
     /// Returns true if this connection has few enough unread bytes to queue a small response. The result does
     /// not depend on other connections, so they cannot block small responses.
-    pub(super) fn has_room_for_small(&self) -> bool {
+    pub(super) fn can_queue_small_response(&self) -> bool {
         self.own.load(Ordering::Relaxed) < SMALL_RESPONSE_BYTES.min(self.own_limit)
     }
 
@@ -84,13 +89,13 @@ impl Outbox {
     }
 
     fn update(&self, change: impl FnOnce(usize) -> usize) {
-        let mut claim = self.claim();
+        let mut claim = self.lock_claim();
         let unread = change(claim.amount());
         claim.resize(unread);
         self.own.store(unread, Ordering::Relaxed);
     }
 
-    fn claim(&self) -> MutexGuard<'_, Claim> {
+    fn lock_claim(&self) -> MutexGuard<'_, Claim> {
         self.claim.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -199,20 +204,23 @@ mod tests {
     fn responses_count_for_their_connection_and_caller_until_they_are_read() {
         let all = Budget::new(320);
         let [one, other, foreign] = [(); 3].map(|()| outbox(&all));
-        foreign.assign(&Client::Named("second".into()));
+        foreign.attribute_to_client(&Client::Named("second".into()));
         one.add_unread(99);
-        assert!(one.has_room());
+        assert!(one.can_queue_response());
         one.add_unread(1);
-        assert!(!one.has_room() && other.has_room() && one.has_room_for_batch());
+        assert!(!one.can_queue_response() && other.can_queue_response() && one.can_run_batch_call());
         other.add_unread(20);
-        assert!(!one.has_room_for_batch() && other.has_room(), "batches leave capacity for single calls");
+        assert!(
+            !one.can_run_batch_call() && other.can_queue_response(),
+            "batches leave capacity for single calls"
+        );
         other.add_unread(40);
-        assert!(!other.has_room() && foreign.has_room(), "a caller gets half");
+        assert!(!other.can_queue_response() && foreign.can_queue_response(), "a caller gets half");
         one.subtract_written(500);
-        assert!(other.has_room());
+        assert!(other.can_queue_response());
         one.add_unread(100);
         drop(one);
-        assert!(other.has_room());
+        assert!(other.can_queue_response());
     }
 
     #[tokio::test]

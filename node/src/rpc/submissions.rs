@@ -75,7 +75,7 @@ impl RecoveryPool {
         bytes: usize,
         prepare: Preparation,
     ) -> Response {
-        let mut memory = self.queued_bytes.claim(client);
+        let mut memory = self.queued_bytes.empty_claim(client);
         if !memory.try_grow(bytes + ENTRY_OVERHEAD_BYTES) {
             let sentence = "too many transactions are waiting for their signatures to be checked";
             return Err(Refusal::new(ErrorCode::Busy, sentence).hint("submit the transaction again later"));
@@ -155,12 +155,12 @@ fn submit_chunk(chunk: Vec<Entry>) {
     }
     for (submission, reply) in prepared {
         // The client may have disconnected.
-        let _ = reply.send(submission.map(start));
+        let _ = reply.send(submission.map(poll_once));
     }
 }
 
 /// Polls a submission once. No wake-up is lost, because the handler polls it again with its own waker.
-fn start(mut submission: Submission) -> Submission {
+fn poll_once(mut submission: Submission) -> Submission {
     match submission.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(response) => Box::pin(std::future::ready(response)),
         Poll::Pending => submission,

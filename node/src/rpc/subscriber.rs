@@ -63,7 +63,7 @@ impl<B: Backend> Subscriber<B> {
 
     /// Sends notifications for each chain change after `cursor`, until the subscriber disconnects or an error
     /// occurs.
-    pub(super) async fn follow<T: Serialize + Send + Sync + 'static>(
+    pub(super) async fn stream_chain_changes<T: Serialize + Send + Sync + 'static>(
         &self,
         boundary: Boundary,
         mut cursor: Cursor,
@@ -108,8 +108,11 @@ impl<B: Backend> Subscriber<B> {
             return Ok(None);
         }
         let backend = Arc::clone(&self.context.backend);
-        let seat =
-            self.context.pool(Lane::Subscriptions).acquire_thread(&self.caller.pass.client, true).await?;
+        let seat = self
+            .context
+            .thread_pool(Lane::Subscriptions)
+            .acquire_thread(&self.caller.pass.client, true)
+            .await?;
         let Some((value, messages)) = seat.run(move || read(&backend)).await? else { return Ok(None) };
         for message in &messages {
             self.send(message).await;
@@ -138,7 +141,10 @@ impl<B: Backend> Subscriber<B> {
         let Ok(message) = to_raw_value(message) else { return };
         let outbox = &self.caller.outbox;
         let bytes = message.get().len();
-        let fits = || (bytes <= SMALL_RESPONSE_BYTES && outbox.has_room_for_small()) || outbox.has_room();
+        let fits = || {
+            (bytes <= SMALL_RESPONSE_BYTES && outbox.can_queue_small_response())
+                || outbox.can_queue_response()
+        };
         while !self.sink.is_closed() && !fits() {
             tokio::time::sleep(PAUSE).await;
         }

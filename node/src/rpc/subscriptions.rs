@@ -13,7 +13,7 @@ use super::arguments::Arguments;
 use super::backend::{Backend, Boundary, ChangesQuery};
 use super::caller::{Caller, Lane};
 use super::context::Context;
-use super::contracts::{check_filter, filter_bytes, too_many_values};
+use super::contracts::{check_filter_limits, filter_bytes, too_many_values_error};
 use super::methods::{SUBSCRIBE, UNSUBSCRIBE};
 use super::subscriber::{Steps, Subscriber};
 use super::types::{Cursor, Event, EventKind, LogsFilter, Refusal, SubscribeOptions, Topic};
@@ -36,12 +36,15 @@ async fn serve<B: Backend>(
     extensions: Extensions,
 ) {
     let opened = Subscription::open(params, &context, extensions.get()).await;
-    let bytes = opened.as_ref().map(|(subscription, _)| subscription.bytes()).map_err(Refusal::clone);
+    let bytes = opened.as_ref().map(|(subscription, _)| subscription.memory_bytes()).map_err(Refusal::clone);
     let accepted = Subscriber::accept(pending, context, &extensions, bytes).await;
     let (Some(subscriber), Ok((subscription, cursor))) = (accepted, opened) else { return };
     let boundary = subscription.boundary();
-    let followed =
-        subscriber.follow(boundary, cursor, move |backend, after| subscription.steps(backend, after)).await;
+    let followed = subscriber
+        .stream_chain_changes(boundary, cursor, move |backend, after| {
+            subscription.events_after(backend, after)
+        })
+        .await;
     if let Err(refusal) = followed {
         let end = serde_json::json!({ "kind": "ended", "code": refusal.code, "message": refusal.message });
         subscriber.send(&end).await;
@@ -63,16 +66,16 @@ impl Subscription {
         context: &Context<B>,
         caller: Option<&Arc<Caller>>,
     ) -> Result<(Self, Cursor), Refusal> {
-        let mut arguments = Arguments::of(&params, SUBSCRIBE.parameters)?;
+        let mut arguments = Arguments::parse(&params, SUBSCRIBE.parameters)?;
         let topic = arguments.required()?;
         let options: SubscribeOptions = arguments.optional()?.unwrap_or_default();
-        arguments.end()?;
+        arguments.ensure_no_more()?;
         let most = context.limits.filter_values;
         if options.accounts.len() > most {
-            return Err(too_many_values(format!("a subscription names at most {most} accounts")));
+            return Err(too_many_values_error(format!("a subscription names at most {most} accounts")));
         }
         let filter = (topic == Topic::Logs).then(|| options.filter.unwrap_or_default());
-        filter.as_ref().map_or(Ok(()), |filter| check_filter(filter, most))?;
+        filter.as_ref().map_or(Ok(()), |filter| check_filter_limits(filter, most))?;
         let subscription = Self { topic, accounts: options.accounts.into_iter().collect(), filter };
         let tips = *context.backend.tips().borrow();
         let boundary = subscription.boundary();
@@ -83,7 +86,7 @@ impl Subscription {
         let _turn = caller.acquire_call_permit(Lane::Reads).await;
         let backend = Arc::clone(&context.backend);
         context
-            .pool(Lane::Reads)
+            .thread_pool(Lane::Reads)
             .acquire_thread(&caller.pass.client, true)
             .await?
             .run(move || backend.changes(query))
@@ -95,11 +98,11 @@ impl Subscription {
         if self.topic == Topic::Settled { Boundary::Settled } else { Boundary::Head }
     }
 
-    fn bytes(&self) -> usize {
+    fn memory_bytes(&self) -> usize {
         self.accounts.len() * size_of::<Address>() + self.filter.as_ref().map_or(0, filter_bytes)
     }
 
-    fn steps(&self, backend: &impl Backend, after: Cursor) -> Steps<Event> {
+    fn events_after(&self, backend: &impl Backend, after: Cursor) -> Steps<Event> {
         let limit = match self.topic {
             Topic::Transactions | Topic::Logs => STEPS_WITH_TRANSACTIONS,
             Topic::Blocks | Topic::Settled => STEPS,

@@ -78,7 +78,7 @@ impl Admission {
         self.slots.set_queued(self.queues.keys().cloned().collect());
         let mut queues: Vec<_> = self.queues.iter_mut().collect();
         if queues.len() > 1 {
-            let held = self.slots.by_client();
+            let held = self.slots.count_by_client();
             queues.sort_by_cached_key(|(client, queue)| (held.get(*client).copied(), queue[0].since));
         }
         for (_, queue) in queues {
@@ -175,7 +175,7 @@ mod tests {
         busy.mark_busy();
         let _clients = [arrive(&mut admission, 1, b"POST").await, arrive(&mut admission, 2, b"POST").await];
         assert_eq!(admission.accept().await.1, host(2));
-        assert!(admission.admit_one().is_none() && busy.is_awaited());
+        assert!(admission.admit_one().is_none() && busy.is_contended());
         drop(busy);
         assert_eq!(admission.accept().await.1, host(1));
     }

@@ -14,7 +14,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 /// Extracts the user name and the password from a `Basic` authorization header.
-pub(crate) fn basic(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
+pub(crate) fn parse_basic_credentials(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     let mut user = BASE64.decode(strip_scheme(b"basic ", value)?).ok()?;
     let colon = user.iter().position(|byte| *byte == b':')?;
     let password = user.split_off(colon + 1);
@@ -25,7 +25,10 @@ pub(crate) fn basic(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
 /// Extracts the access token from a `Bearer` or `Basic` header. With `Basic`, the token is the password, or
 /// the user name if the password is empty, as clients send for `https://TOKEN@HOST`.
 pub(crate) fn token(value: &[u8]) -> Option<Vec<u8>> {
-    let of_basic = || basic(value).map(|(user, password)| if password.is_empty() { user } else { password });
+    let of_basic = || {
+        parse_basic_credentials(value)
+            .map(|(user, password)| if password.is_empty() { user } else { password })
+    };
     strip_scheme(b"bearer ", value).map(<[u8]>::to_vec).or_else(of_basic).filter(|token| !token.is_empty())
 }
 

@@ -47,13 +47,13 @@ impl Budget {
     }
 
     /// Creates an empty reservation of the shared resource for `client`, which can grow later.
-    pub(crate) fn claim(&self, client: &Client) -> Claim {
+    pub(crate) fn empty_claim(&self, client: &Client) -> Claim {
         Claim { budget: self.clone(), client: client.clone(), amount: 0 }
     }
 
     /// Claims one unit of the budget. Returns `None` if the limit or the caller's fair share is reached.
     pub(crate) fn take_one(&self, client: &Client) -> Option<Claim> {
-        let mut claim = self.claim(client);
+        let mut claim = self.empty_claim(client);
         claim.try_grow(1).then_some(claim)
     }
 
@@ -80,7 +80,7 @@ impl Claim {
         if !fits || !has_share {
             return false;
         }
-        usage.replace(&self.client, 0, more);
+        usage.update_amount(&self.client, 0, more);
         self.amount += more;
         true
     }
@@ -95,7 +95,7 @@ impl Claim {
     /// allocated.
     pub(crate) fn resize(&mut self, amount: usize) {
         if amount != self.amount {
-            self.budget.usage().replace(&self.client, self.amount, amount);
+            self.budget.usage().update_amount(&self.client, self.amount, amount);
             self.amount = amount;
         }
     }
@@ -121,7 +121,7 @@ impl Usage {
         held < limit.saturating_sub(self.total)
     }
 
-    fn replace(&mut self, client: &Client, before: usize, after: usize) {
+    fn update_amount(&mut self, client: &Client, before: usize, after: usize) {
         self.total = self.total - before + after;
         let held = self.by_client.entry(client.clone()).or_default();
         *held = *held - before + after;

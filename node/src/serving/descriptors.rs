@@ -7,7 +7,7 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::slots::{LEAVING, default_queue};
+use super::slots::{LEAVING, default_queue_capacity};
 use crate::network::NetworkLimits;
 
 /// The soft limit on open files that the node requests at startup. The node never needs more, and a higher
@@ -22,7 +22,7 @@ const FEW_PENDING: u32 = 8;
 const FEWEST: usize = 8;
 
 /// Raises this process's soft limit on open files, as far as the hard limit allows.
-pub(crate) fn raise() {
+pub(crate) fn raise_open_file_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.map_or(ENOUGH, |maximum| maximum.min(ENOUGH));
     if current.is_some_and(|current| current < wanted)
@@ -79,11 +79,12 @@ impl Shares {
     /// Reduces these limits to fit `limit` open files. The queues shrink first.
     fn reduced_to_fit(self, limit: u64) -> Self {
         let short = Self {
-            rpc_queue: self.rpc_queue.min(default_queue(self.rpc)),
-            web_queue: default_queue(self.web),
+            rpc_queue: self.rpc_queue.min(default_queue_capacity(self.rpc)),
+            web_queue: default_queue_capacity(self.web),
             ..self
         };
-        if let Some(spare) = limit.min(self.descriptors()).checked_sub(short.descriptors()) {
+        if let Some(spare) = limit.min(self.required_descriptors()).checked_sub(short.required_descriptors())
+        {
             let for_rpc = (self.rpc_queue - short.rpc_queue).min(spare as usize);
             let for_web = spare as usize - for_rpc;
             return Self {
@@ -95,22 +96,22 @@ impl Shares {
         // The web port needs few connections. The other listeners shrink in proportion.
         let scaled = |rpc: usize| Self {
             rpc,
-            rpc_queue: self.rpc_queue.min(default_queue(rpc)),
+            rpc_queue: self.rpc_queue.min(default_queue_capacity(rpc)),
             web: FEWEST,
-            web_queue: default_queue(FEWEST),
+            web_queue: default_queue_capacity(FEWEST),
             getwork: (self.getwork * rpc / self.rpc).max(FEWEST).min(self.getwork),
             pending: FEW_PENDING,
         };
-        let fitting = (FEWEST..=self.rpc).rev().find(|rpc| scaled(*rpc).descriptors() <= limit);
+        let fitting = (FEWEST..=self.rpc).rev().find(|rpc| scaled(*rpc).required_descriptors() <= limit);
         scaled(fitting.unwrap_or(FEWEST))
     }
 
     /// Returns the number of file descriptors that the node needs under these limits.
-    fn descriptors(self) -> u64 {
+    fn required_descriptors(self) -> u64 {
         let peers = NetworkLimits::default();
         let listeners = [self.rpc, self.web, self.getwork].into_iter().filter(|most| *most > 0);
         let open: usize = listeners.map(|most| most + LEAVING).sum();
-        let queued = self.rpc_queue + self.web_queue + default_queue(self.getwork);
+        let queued = self.rpc_queue + self.web_queue + default_queue_capacity(self.getwork);
         OF_THE_LEDGER + u64::from(peers.inbound + peers.outbound + 2 * self.pending) + (open + queued) as u64
     }
 }

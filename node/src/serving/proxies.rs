@@ -44,7 +44,7 @@ impl TrustedProxies {
     }
 
     /// Returns the address of the caller whose request arrived on a connection from `peer`.
-    pub(crate) fn caller(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
+    pub(crate) fn resolve_client_ip(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let lines = headers.get_all("x-forwarded-for").iter().rev();
         let mut hops = lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b','));
         let mut caller = peer;
@@ -129,7 +129,11 @@ mod tests {
             for line in lines {
                 headers.append("x-forwarded-for", line.parse().unwrap());
             }
-            assert_eq!(proxies.caller(peer.parse().unwrap(), &headers).to_string(), caller, "{lines:?}");
+            assert_eq!(
+                proxies.resolve_client_ip(peer.parse().unwrap(), &headers).to_string(),
+                caller,
+                "{lines:?}"
+            );
         }
     }
 }

@@ -57,7 +57,7 @@ impl ConnectionLimits {
 }
 
 /// Returns the capacity of the queue for a listener without a setting for it.
-pub(crate) fn default_queue(connections: usize) -> usize {
+pub(crate) fn default_queue_capacity(connections: usize) -> usize {
     connections / 4
 }
 
@@ -129,7 +129,7 @@ impl Slots {
     /// Creates a connection table with the limits `most` in total and `most_of_one` per client. Loopback is
     /// exempt from the per-client limit.
     pub(crate) fn new(listener: &'static str, most: usize, most_of_one: usize) -> Arc<Self> {
-        let limits = ConnectionLimits::new(most, most_of_one, default_queue(most));
+        let limits = ConnectionLimits::new(most, most_of_one, default_queue_capacity(most));
         Self::with_limits(listener, limits, TrustedProxies::default())
     }
 
@@ -155,7 +155,7 @@ impl Slots {
         let client = Client::from(address);
         let mut connections = self.connections();
         let limited_client = if self.proxies.contains(address) { None } else { Some(&client) };
-        self.make_room(&mut connections, limited_client)?;
+        self.evict_if_full(&mut connections, limited_client)?;
         let number = connections.next;
         let leave = Arc::new(Notify::new());
         connections.next += 1;
@@ -179,7 +179,7 @@ impl Slots {
         let parked: Vec<_> = connections.parked().map(|(number, client)| (number, client.clone())).collect();
         let mut blocked = BTreeSet::new();
         for (number, client) in parked {
-            if blocked.contains(&client) || self.make_room(&mut connections, Some(&client)).is_err() {
+            if blocked.contains(&client) || self.evict_if_full(&mut connections, Some(&client)).is_err() {
                 blocked.insert(client);
             } else if let Some(resume) = connections.open.get_mut(&number).and_then(|open| open.parked.take())
             {
@@ -196,8 +196,8 @@ impl Slots {
     }
 
     /// Returns the number of slots that each client holds.
-    pub(super) fn by_client(&self) -> HashMap<Client, usize> {
-        self.connections().by_client()
+    pub(super) fn count_by_client(&self) -> HashMap<Client, usize> {
+        self.connections().count_by_client()
     }
 
     pub(super) fn count_refusal(&self) {
@@ -207,12 +207,12 @@ impl Slots {
     }
 
     /// Frees a slot if necessary. `client` is `None` if only the total limit applies.
-    fn make_room(&self, connections: &mut Connections, client: Option<&Client>) -> Result<(), Full> {
+    fn evict_if_full(&self, connections: &mut Connections, client: Option<&Client>) -> Result<(), Full> {
         if connections.open.len() - connections.parked().count() >= self.limits.total + LEAVING {
             return Err(Full::Listener);
         }
         if let Some(client) = client {
-            self.make_room_for_one(connections, client).ok_or(Full::Client)?;
+            self.evict_if_client_at_limit(connections, client).ok_or(Full::Client)?;
         }
         if connections.holding_slots().count() >= self.limits.total {
             connections.evict(self.limits.idle_grace, |_| true).ok_or(Full::Listener)?;
@@ -223,7 +223,7 @@ impl Slots {
 
     /// Evicts one of the client's idle connections if the client is at its limit. Returns `None` if none of
     /// them is idle.
-    fn make_room_for_one(&self, connections: &mut Connections, client: &Client) -> Option<()> {
+    fn evict_if_client_at_limit(&self, connections: &mut Connections, client: &Client) -> Option<()> {
         let of_one = connections.holding_slots().filter(|connection| connection.client == *client).count();
         if of_one >= self.limits.per_client && !client.is_local() {
             connections.evict(self.limits.idle_grace, |connection| connection.client == *client)?;
@@ -253,7 +253,7 @@ impl Slots {
 
     /// Returns the number of connections that have no request in progress.
     #[cfg(test)]
-    pub(crate) fn idle(&self) -> usize {
+    pub(crate) fn idle_count(&self) -> usize {
         self.connections().open.values().filter(|connection| !connection.is_busy()).count()
     }
 
@@ -282,21 +282,21 @@ impl Connections {
         parked.map(|(number, connection)| (*number, &connection.client))
     }
 
-    fn by_client(&self) -> HashMap<Client, usize> {
+    fn count_by_client(&self) -> HashMap<Client, usize> {
         let mut held = HashMap::new();
         self.holding_slots().for_each(|connection| *held.entry(connection.client.clone()).or_insert(0) += 1);
         held
     }
 
     fn busiest_client(&self) -> (Client, usize) {
-        let held = self.by_client().into_iter().max_by_key(|(client, held)| (*held, client.clone()));
+        let held = self.count_by_client().into_iter().max_by_key(|(client, held)| (*held, client.clone()));
         held.unwrap_or((IpAddr::from([0; 4]).into(), 0))
     }
 
     /// Tells one idle connection that satisfies `among` to close. Returns `None` if there is no such
     /// connection, or if the first choice has been idle for less than `grace`.
     fn evict(&mut self, grace: Duration, among: impl Fn(&Connection) -> bool) -> Option<()> {
-        let held = self.by_client();
+        let held = self.count_by_client();
         let idle = self
             .open
             .values_mut()
@@ -325,7 +325,7 @@ impl Slot {
 
     /// Marks the connection as authenticated, so that it is evicted last.
     pub(crate) fn mark_authenticated(&self) {
-        self.change(|connection| connection.trusted = true);
+        self.update_connection(|connection| connection.trusted = true);
     }
 
     /// Counts the connection against `client`, such as the holder of the access token in its request. Returns
@@ -335,7 +335,7 @@ impl Slot {
         if connections.open.get(&self.number).is_some_and(|connection| connection.client == *client) {
             return true;
         }
-        let has_room = self.slots.make_room_for_one(&mut connections, client).is_some();
+        let has_room = self.slots.evict_if_client_at_limit(&mut connections, client).is_some();
         if has_room && let Some(connection) = connections.open.get_mut(&self.number) {
             connection.client = client.clone();
             connection.trusted = matches!(client, Client::Named(_));
@@ -377,14 +377,14 @@ impl Slot {
 
     /// Makes `response` the connection's last if another connection waits for its slot. Unlike an eviction,
     /// this cannot lose a request that the client is about to send.
-    pub(crate) fn close_if_awaited<B>(&self, response: &mut Response<B>) {
-        if response.status() != StatusCode::SWITCHING_PROTOCOLS && self.is_awaited() {
+    pub(crate) fn close_if_contended<B>(&self, response: &mut Response<B>) {
+        if response.status() != StatusCode::SWITCHING_PROTOCOLS && self.is_contended() {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
     }
 
     /// Returns true if a waiting connection could use this connection's slot.
-    pub(super) fn is_awaited(&self) -> bool {
+    pub(super) fn is_contended(&self) -> bool {
         let connections = self.slots.connections();
         let Some(own) = connections.open.get(&self.number) else { return false };
         let is_full = connections.holding_slots().count() >= self.slots.limits.total;
@@ -393,31 +393,31 @@ impl Slot {
     }
 
     /// Returns true if the connection has authenticated.
-    pub(crate) fn is_trusted(&self) -> bool {
+    pub(crate) fn is_authenticated(&self) -> bool {
         self.slots.connections().open.get(&self.number).is_some_and(|connection| connection.trusted)
     }
 
     /// Sets the counter of unsent response bytes. The connection counts as busy while that counter is above
     /// zero.
-    pub(crate) fn count_unsent(&self, unsent: Arc<AtomicUsize>) {
-        self.change(|connection| connection.unsent = unsent);
+    pub(crate) fn set_unsent_counter(&self, unsent: Arc<AtomicUsize>) {
+        self.update_connection(|connection| connection.unsent = unsent);
     }
 
     /// Marks the connection as busy until the returned guard is dropped.
-    pub(crate) fn request(&self) -> UnderWay<'_> {
+    pub(crate) fn busy_guard(&self) -> UnderWay<'_> {
         self.mark_busy();
         UnderWay(self)
     }
 
-    /// Marks the connection as busy until [`Self::release`], as for the lifetime of a WebSocket.
+    /// Marks the connection as busy until [`Self::unmark_busy`], as for the lifetime of a WebSocket.
     pub(crate) fn mark_busy(&self) {
-        self.change(|connection| connection.requests += 1);
+        self.update_connection(|connection| connection.requests += 1);
     }
 
     /// Records that a request has finished or a WebSocket has closed, which undoes one call of `mark_busy`. With
     /// nothing else in progress, the connection becomes idle and may be evicted.
-    pub(crate) fn release(&self) {
-        self.change(|connection| {
+    pub(crate) fn unmark_busy(&self) {
+        self.update_connection(|connection| {
             connection.requests -= 1;
             connection.idle_since = Instant::now();
         });
@@ -433,7 +433,7 @@ impl Slot {
         self.leave.notified().await;
     }
 
-    fn change(&self, change: impl FnOnce(&mut Connection)) {
+    fn update_connection(&self, change: impl FnOnce(&mut Connection)) {
         if let Some(connection) = self.slots.connections().open.get_mut(&self.number) {
             change(connection);
         }
@@ -442,7 +442,7 @@ impl Slot {
 
 impl Drop for UnderWay<'_> {
     fn drop(&mut self) {
-        self.0.release();
+        self.0.unmark_busy();
     }
 }
 

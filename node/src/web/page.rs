@@ -168,7 +168,7 @@ impl Page {
         let sends = testnet && (config.web.listen.ip().is_loopback() || config.rpc.unlock_test_accounts);
         let hosts = config.rpc.hosts.clone().into();
         // Offer no RPC URL if tokens are required, because the explorer cannot pass its token to a wallet.
-        let rpc = if config.rpc.tokens_file.is_none() { local_rpc(config.rpc.listen) } else { None };
+        let rpc = if config.rpc.tokens_file.is_none() { local_rpc_url(config.rpc.listen) } else { None };
         let names = config.folder.join("..").join(NAMES_FILE);
         let page =
             Self { hosts, sends, rpc, names, names_reader: ThreadLimit::new(1), calls: Arc::default() };
@@ -194,8 +194,8 @@ impl Page {
         let others = [
             ("/page/common.js", get(standard_declarations)),
             ("/page/settings.json", get(settings)),
-            ("/page/names.json", get(names)),
-            ("/page/rpc", get(calls)),
+            ("/page/names.json", get(account_names)),
+            ("/page/rpc", get(open_websocket)),
         ];
         files.chain(views).chain(others)
     }
@@ -210,14 +210,14 @@ impl Page {
     /// Returns true if the requesting browser may send transactions from the explorer, which requires a test
     /// network and a browser on the node's machine. The check uses the `Host` header rather than the source
     /// address, because remote visitors behind a proxy also connect from loopback.
-    fn may_send(&self, headers: &HeaderMap) -> bool {
+    fn may_send_transactions(&self, headers: &HeaderMap) -> bool {
         self.sends && hosts::is_loopback(host(headers))
     }
 }
 
 /// Returns the RPC URL for browser wallets on the node's own machine. Wallets allow plain HTTP only to
 /// `127.0.0.1` and `localhost`, and the RPC accepts their calls only if it listens on loopback.
-fn local_rpc(listen: SocketAddr) -> Option<String> {
+fn local_rpc_url(listen: SocketAddr) -> Option<String> {
     let host = match listen.ip() {
         IpAddr::V4(Ipv4Addr::LOCALHOST) => "127.0.0.1",
         IpAddr::V6(Ipv6Addr::LOCALHOST) => "localhost",
@@ -251,7 +251,7 @@ fn host(headers: &HeaderMap) -> &str {
 async fn check_access(State(page): State<Page>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let is_own = |origin: &HeaderValue| hosts::is_origin_of(origin.as_bytes(), host(headers));
-    let mut response = if !hosts::is_ours(host(headers), &page.hosts) {
+    let mut response = if !hosts::is_accepted_host(host(headers), &page.hosts) {
         let advice = "the request's Host is not a name of this node: call it by its address or by localhost, or add \
                       the name to rpc.hosts in node.toml\n";
         (StatusCode::FORBIDDEN, advice).into_response()
@@ -276,14 +276,14 @@ async fn standard_declarations() -> impl IntoResponse {
 
 async fn settings(State(page): State<Page>, headers: HeaderMap) -> impl IntoResponse {
     let rpc = if hosts::is_loopback(host(&headers)) { page.rpc.as_ref() } else { None };
-    let text = serde_json::json!({ "sends": page.may_send(&headers), "rpc": rpc }).to_string();
+    let text = serde_json::json!({ "sends": page.may_send_transactions(&headers), "rpc": rpc }).to_string();
     ([(header::CONTENT_TYPE, "application/json")], text)
 }
 
 /// Serves the names of the local wallet's accounts to the explorer, but only on a test network and to a
 /// browser on the node's machine. If the file with the names is malformed, the response lists none.
-async fn names(State(page): State<Page>, headers: HeaderMap) -> Response {
-    if !page.may_send(&headers) {
+async fn account_names(State(page): State<Page>, headers: HeaderMap) -> Response {
+    if !page.may_send_transactions(&headers) {
         return StatusCode::NOT_FOUND.into_response();
     }
     let read = move || synod_files::read::read_json::<BTreeMap<String, Address>>(&page.names, NAMES_LIMIT);
@@ -295,7 +295,7 @@ async fn names(State(page): State<Page>, headers: HeaderMap) -> Response {
 
 /// Opens the explorer's WebSocket. An `Origin` header is required, because browsers always send one for
 /// WebSockets.
-async fn calls(
+async fn open_websocket(
     State(page): State<Page>,
     Extension(visitor): Extension<Arc<Visitor>>,
     Extension(pass): Extension<Pass>,
@@ -313,9 +313,9 @@ async fn calls(
         )
             .into_response();
     }
-    let may_send = page.may_send(headers);
+    let may_send = page.may_send_transactions(headers);
     let opened = match page.calls.get() {
-        Some(calls) => calls.open(request.map(HttpBody::new), &visitor, pass, may_send).await,
+        Some(calls) => calls.upgrade_to_websocket(request.map(HttpBody::new), &visitor, pass, may_send).await,
         None => None,
     };
     match opened {

@@ -33,7 +33,7 @@ pub(crate) fn genesis() -> Genesis {
 pub(crate) struct Tool(pub(crate) HttpClient);
 
 impl Tool {
-    pub(crate) async fn ask(&self, method: &str, parameters: Value) -> Value {
+    pub(crate) async fn request(&self, method: &str, parameters: Value) -> Value {
         self.try_request(method, parameters).await.unwrap_or_else(|error| panic!("{method}: {error:?}"))
     }
 
@@ -41,7 +41,7 @@ impl Tool {
         self.0.request(method, parameters.as_array().unwrap().clone()).await
     }
 
-    pub(crate) async fn refusal(&self, method: &str, parameters: Value) -> String {
+    pub(crate) async fn expect_error_message(&self, method: &str, parameters: Value) -> String {
         match self.try_request(method, parameters).await {
             Err(Error::Call(error)) => error.message().to_owned(),
             other => panic!("{method}: {other:?}"),
@@ -52,9 +52,9 @@ impl Tool {
     async fn send(&self, to: Option<Address>, value: u64, data: Bytes) -> Value {
         let from = key().address();
         let request = json!({ "from": from, "to": to, "value": format!("{value:#x}"), "data": data });
-        let gas = number(&self.ask("eth_estimateGas", json!([request])).await);
+        let gas = number(&self.request("eth_estimateGas", json!([request])).await);
         assert!(!data.is_empty() || gas == 21_000, "{gas}: wallets know a payment by this number");
-        let nonce = number(&self.ask("eth_getTransactionCount", json!([from, "pending"])).await);
+        let nonce = number(&self.request("eth_getTransactionCount", json!([from, "pending"])).await);
         let request = EthereumRequest {
             kind: EthereumKind::DynamicFee,
             chain_id: Some(77),
@@ -69,18 +69,22 @@ impl Tool {
             authorizations: Vec::new(),
         };
         let raw = alloy_primitives::hex::encode_prefixed(request.sign(&key()).raw());
-        let hash = self.ask("eth_sendRawTransaction", json!([raw])).await;
+        let hash = self.request("eth_sendRawTransaction", json!([raw])).await;
         let receipt = self.receipt(&hash).await;
         assert_eq!(receipt["transactionHash"], hash);
         // ethers reuses a nonce for 250 ms, and so signs the same bytes for an equal payment.
-        assert!(self.refusal("eth_sendRawTransaction", json!([raw])).await.starts_with("nonce too low"));
+        assert!(
+            self.expect_error_message("eth_sendRawTransaction", json!([raw]))
+                .await
+                .starts_with("nonce too low")
+        );
         receipt
     }
 
     /// Waits for the receipt of a transaction.
     pub(crate) async fn receipt(&self, hash: &Value) -> Value {
         poll("a receipt", async || {
-            let receipt = self.ask("eth_getTransactionReceipt", json!([hash])).await;
+            let receipt = self.request("eth_getTransactionReceipt", json!([hash])).await;
             Some(receipt).filter(|receipt| !receipt.is_null())
         })
         .await
@@ -101,28 +105,28 @@ async fn ethereum_tools_can_pay_simulate_calls_and_use_contracts_over_rpc() {
     pay_as_metamask_does(&tool).await;
     use_a_contract(&tool).await;
     call_with_money_that_was_spent_since(&tool).await;
-    try_calls_out(&tool).await;
+    simulate_calls(&tool).await;
     node.stop().await;
 }
 
 async fn pay_as_metamask_does(tool: &Tool) {
     let from = key().address();
     let to = Address::repeat_byte(0x42);
-    assert_eq!(tool.ask("eth_chainId", json!([])).await, "0x4d");
-    assert_eq!(tool.ask("net_version", json!([])).await, "77");
-    number(&tool.ask("eth_blockNumber", json!([])).await);
-    let block = tool.ask("eth_getBlockByNumber", json!(["latest", false])).await;
+    assert_eq!(tool.request("eth_chainId", json!([])).await, "0x4d");
+    assert_eq!(tool.request("net_version", json!([])).await, "77");
+    number(&tool.request("eth_blockNumber", json!([])).await);
+    let block = tool.request("eth_getBlockByNumber", json!(["latest", false])).await;
     assert!(number(&block["baseFeePerGas"]) > 0 && block["transactions"].is_array(), "{block}");
-    assert_eq!(tool.ask("eth_getBalance", json!([from, "latest"])).await, format!("{SYN:#x}"));
-    assert_eq!(tool.ask("eth_getCode", json!([to, "latest"])).await, "0x");
-    assert!(u128::from(number(&tool.ask("eth_gasPrice", json!([])).await)) > GWEI);
-    let history = tool.ask("eth_feeHistory", json!(["0x5", "latest", [10, 20.5, 30]])).await;
+    assert_eq!(tool.request("eth_getBalance", json!([from, "latest"])).await, format!("{SYN:#x}"));
+    assert_eq!(tool.request("eth_getCode", json!([to, "latest"])).await, "0x");
+    assert!(u128::from(number(&tool.request("eth_gasPrice", json!([])).await)) > GWEI);
+    let history = tool.request("eth_feeHistory", json!(["0x5", "latest", [10, 20.5, 30]])).await;
     let blocks = history["gasUsedRatio"].as_array().unwrap().len();
     assert_eq!(history["baseFeePerGas"].as_array().unwrap().len(), blocks + 1);
     assert!(history["reward"].as_array().unwrap().iter().all(|tips| tips.as_array().unwrap().len() == 3));
     let receipt = tool.send(Some(to), 12_500, Bytes::new()).await;
     assert_eq!((&receipt["status"], &receipt["gasUsed"]), (&json!("0x1"), &json!("0x5208")));
-    let sent = tool.ask("eth_getTransactionByHash", json!([receipt["transactionHash"]])).await;
+    let sent = tool.request("eth_getTransactionByHash", json!([receipt["transactionHash"]])).await;
     assert_eq!(
         (&sent["from"], &sent["type"], &sent["value"]),
         (&json!(from), &json!("0x2"), &json!("0x30d4"))
@@ -131,19 +135,19 @@ async fn pay_as_metamask_does(tool: &Tool) {
         (&sent["blockHash"], &sent["gasPrice"]),
         (&receipt["blockHash"], &receipt["effectiveGasPrice"])
     );
-    assert_eq!(tool.ask("eth_getBalance", json!([to, "latest"])).await, "0x30d4");
-    let block = tool.ask("eth_getBlockByHash", json!([receipt["blockHash"], true])).await;
+    assert_eq!(tool.request("eth_getBalance", json!([to, "latest"])).await, "0x30d4");
+    let block = tool.request("eth_getBlockByHash", json!([receipt["blockHash"], true])).await;
     assert_eq!(block["transactions"][0], sent);
     assert_eq!(sent["blockTimestamp"], block["timestamp"]);
     // The commands of synod take a hash in this byte order, too.
-    let same = tool.ask("synod_block", json!([receipt["blockHash"]])).await;
+    let same = tool.request("synod_block", json!([receipt["blockHash"]])).await;
     assert_eq!(same["height"].as_u64(), Some(number(&block["number"])));
-    let next = tool.ask("eth_getBlockByNumber", json!(["pending", false])).await;
+    let next = tool.request("eth_getBlockByNumber", json!(["pending", false])).await;
     assert!(next["hash"].is_null() && number(&next["number"]) > number(&block["number"]), "{next}");
     let code = json!({ to.to_string(): { "code": HASH_BELOW } });
     let above = json!([{ "to": to }, format!("{:#x}", number(&block["number"]) + 1), code]);
     until("the next block", async || tool.try_request("eth_call", above.clone()).await.is_ok()).await;
-    assert_eq!(tool.ask("eth_call", above).await, block["hash"], "contracts see the same hash");
+    assert_eq!(tool.request("eth_call", above).await, block["hash"], "contracts see the same hash");
 }
 
 /// At the genesis block the account had twice as much as now. Now it cannot pay for any transaction at this price.
@@ -152,23 +156,23 @@ async fn call_with_money_that_was_spent_since(tool: &Tool) {
     tool.send(Some(heir), SYN as u64 / 2, Bytes::new()).await;
     let price = format!("{:#x}", SYN / 30_000);
     let call = json!({ "from": key().address(), "to": heir, "gasPrice": price });
-    assert_eq!(tool.ask("eth_call", json!([call, "earliest"])).await, "0x");
+    assert_eq!(tool.request("eth_call", json!([call, "earliest"])).await, "0x");
     assert!(tool.try_request("eth_call", json!([call, "latest"])).await.is_err());
 }
 
 /// Each call is a creation, whose data is the code that runs.
-async fn try_calls_out(tool: &Tool) {
+async fn simulate_calls(tool: &Tool) {
     // Reverts with GASPRICE and BASEFEE.
     let fees = "0x3a5f524860205260405ffd";
     let seen = |output: &Value| {
         [2..66, 66..130].map(|word| u128::from_str_radix(&output.as_str().unwrap()[word], 16).unwrap())
     };
-    let traced = tool.ask("debug_traceCall", json!([{ "data": fees }])).await;
+    let traced = tool.request("debug_traceCall", json!([{ "data": fees }])).await;
     assert_eq!(seen(&traced["returnValue"]), [0, 0], "as in geth");
-    let [price, base_fee] = seen(&tool.ask("synod_call", json!([{ "data": fees }])).await["output"]);
+    let [price, base_fee] = seen(&tool.request("synod_call", json!([{ "data": fees }])).await["output"]);
     assert!(price == base_fee && base_fee >= GWEI, "the wallet's trial sees what a block could: {price}");
     let payment = json!([{ "to": Address::repeat_byte(0x42), "gas": "0x0" }]);
-    assert_eq!(tool.ask("eth_estimateGas", payment).await, "0x5208");
+    assert_eq!(tool.request("eth_estimateGas", payment).await, "0x5208");
     for (code, words) in [
         ("0xfe", "invalid opcode"),
         ("0x0c", "invalid opcode"),
@@ -178,13 +182,14 @@ async fn try_calls_out(tool: &Tool) {
         ("0x5b5f56", "out of gas"),
     ] {
         let call = json!({ "data": code, "gas": "0x30d40" });
-        assert!(tool.refusal("eth_call", json!([call])).await.starts_with(words), "{code}");
-        let tree = tool.ask("debug_traceCall", json!([call, "latest", { "tracer": "callTracer" }])).await;
+        assert!(tool.expect_error_message("eth_call", json!([call])).await.starts_with(words), "{code}");
+        let tree = tool.request("debug_traceCall", json!([call, "latest", { "tracer": "callTracer" }])).await;
         assert!(tree["error"].as_str().unwrap().starts_with(words), "{code}");
     }
-    let endless = tool.refusal("eth_estimateGas", json!([{ "data": "0x5b5f56", "gas": "0x30d40" }])).await;
+    let endless =
+        tool.expect_error_message("eth_estimateGas", json!([{ "data": "0x5b5f56", "gas": "0x30d40" }])).await;
     assert!(endless.starts_with("gas required exceeds allowance (200000)"), "{endless}");
-    let ahead = tool.refusal("eth_getBalance", json!([Address::ZERO, "0xffffff"])).await;
+    let ahead = tool.expect_error_message("eth_getBalance", json!([Address::ZERO, "0xffffff"])).await;
     assert!(ahead.starts_with("header not found"), "{ahead}");
 }
 
@@ -193,12 +198,12 @@ async fn use_a_contract(tool: &Tool) {
     let created = tool.send(None, 0, deploying(&STORAGE_CODE)).await;
     let contract: Address = serde_json::from_value(created["contractAddress"].clone()).unwrap();
     let code = alloy_primitives::hex::encode_prefixed(STORAGE_CODE);
-    assert_eq!(tool.ask("eth_getCode", json!([contract, "latest"])).await, code);
+    assert_eq!(tool.request("eth_getCode", json!([contract, "latest"])).await, code);
     let creation = json!({ "hash": created["transactionHash"], "creator": key().address() });
-    assert_eq!(tool.ask("ots_getContractCreator", json!([contract])).await, creation);
-    assert!(tool.ask("ots_getContractCreator", json!([key().address()])).await.is_null());
+    assert_eq!(tool.request("ots_getContractCreator", json!([contract])).await, creation);
+    assert!(tool.request("ots_getContractCreator", json!([key().address()])).await.is_null());
     let question = json!({ "to": contract, "data": word(5) });
-    assert_eq!(tool.ask("eth_call", json!([question, "latest"])).await, word(5));
+    assert_eq!(tool.request("eth_call", json!([question, "latest"])).await, word(5));
     let Err(Error::Call(error)) = tool.try_request("eth_call", json!([{ "to": contract }, "latest"])).await
     else {
         panic!("it reverts without call data");
@@ -207,28 +212,29 @@ async fn use_a_contract(tool: &Tool) {
     // Other code, for this call alone: it returns the block's number.
     let state = json!({ contract.to_string(): { "code": "0x435f5260205ff3" } });
     let block = json!({ "number": "0x2a" });
-    assert_eq!(tool.ask("eth_call", json!([question, "latest", state, block])).await, word(42));
+    assert_eq!(tool.request("eth_call", json!([question, "latest", state, block])).await, word(42));
 
     let receipt = tool.send(Some(contract), 0, B256::with_last_byte(9).to_vec().into()).await;
-    assert_eq!(tool.ask("eth_getStorageAt", json!([contract, "0x0", "latest"])).await, word(9));
+    assert_eq!(tool.request("eth_getStorageAt", json!([contract, "0x0", "latest"])).await, word(9));
     let filter = json!({ "address": contract, "topics": [word(7)], "fromBlock": "earliest" });
-    let logs = tool.ask("eth_getLogs", json!([filter])).await;
+    let logs = tool.request("eth_getLogs", json!([filter])).await;
     assert_eq!((&logs, &logs[0]["data"]), (&receipt["logs"], &json!(word(9))));
     let other = json!({ "topics": [word(8)], "blockHash": receipt["blockHash"] });
-    assert_eq!(tool.ask("eth_getLogs", json!([other])).await, json!([]));
+    assert_eq!(tool.request("eth_getLogs", json!([other])).await, json!([]));
 
     let hash = &receipt["transactionHash"];
     let with_log = json!({ "tracer": "callTracer", "tracerConfig": { "withLog": true } });
-    let tree = tool.ask("debug_traceTransaction", json!([hash, with_log])).await;
+    let tree = tool.request("debug_traceTransaction", json!([hash, with_log])).await;
     assert_eq!(
         (&tree["type"], &tree["gasUsed"], &tree["output"]),
         (&json!("CALL"), &receipt["gasUsed"], &json!(word(9)))
     );
     assert_eq!(tree["logs"][0]["data"], word(9));
-    let steps = tool.ask("debug_traceTransaction", json!([hash])).await;
+    let steps = tool.request("debug_traceTransaction", json!([hash])).await;
     assert_eq!(steps["gas"].as_u64(), Some(number(&receipt["gasUsed"])));
     let ops: Vec<_> = steps["structLogs"].as_array().unwrap().iter().map(|step| &step["op"]).collect();
     assert_eq!((ops[0], ops.len()), (&json!("CALLDATASIZE"), 18));
-    let tried = tool.ask("debug_traceCall", json!([question, "latest", { "tracer": "callTracer" }])).await;
+    let tried =
+        tool.request("debug_traceCall", json!([question, "latest", { "tracer": "callTracer" }])).await;
     assert_eq!(tried["output"], word(5));
 }

@@ -71,7 +71,7 @@ impl Scene {
     }
 
     /// A random client's next transaction. Accounts 0 to 8 have money, 10 to 15 have none.
-    fn attempt(&mut self) -> VerifiedTransaction {
+    fn random_transaction(&mut self) -> VerifiedTransaction {
         if self.mutator.below(8) == 0 && !self.before.is_empty() {
             return self.mutator.pick(&self.before).clone();
         }
@@ -140,7 +140,7 @@ impl Scene {
     }
 
     /// Builds a block from the pool. Sometimes a few blocks are undone first.
-    fn block(&mut self) {
+    fn build_block(&mut self) {
         let mut reverted = Vec::new();
         if self.hashes.len() > 4 && self.mutator.below(6) == 0 {
             let kept = self.hashes.len() - 1 - self.mutator.below(3);
@@ -174,12 +174,12 @@ impl Scene {
             reverted,
             now: UnixMillis(0),
         });
-        self.check_money(&view.0);
+        self.check_supply_conserved(&view.0);
         assert!(self.pool.bytes() <= POOL_BYTES);
     }
 
     /// Checks that no money is made or lost, counted account by account.
-    fn check_money(&self, view: &View) {
+    fn check_supply_conserved(&self, view: &View) {
         let system = view.system();
         let held = view.entries().accounts.iter().fold(U256::ZERO, |sum, (_, account)| sum + account.balance);
         let issued = self.genesis.supply() + system.issued;
@@ -214,11 +214,11 @@ fn hostile_clients() {
     while tried < total {
         let mut scene = Scene::new(seed().wrapping_mul(1_000_000).wrapping_add(tried));
         for number in 1..=ROUND.min(total - tried) {
-            let attempt = scene.attempt();
+            let attempt = scene.random_transaction();
             scene.accepted += u64::from(scene.submit(attempt));
             if number % BETWEEN == 0 {
                 scene.pay_honestly();
-                scene.block();
+                scene.build_block();
             }
         }
         scene.check_chain();

@@ -6,7 +6,7 @@ use synod_types::address::address_of;
 use synod_types::genesis::{Ordering, ProofOfWork};
 use synod_types::{Address, Gas, NativeTransaction};
 
-use crate::support::{RunningNode, dialling, folder_with, follower, genesis, key, miner, signed, transfer};
+use crate::support::{RunningNode, folder_with, follower, genesis, key, miner, signed, transfer, with_peer};
 
 /// 4 MB in all: several pieces.
 const PAYMENTS: u64 = 40;
@@ -20,7 +20,7 @@ async fn a_peer_that_connects_late_receives_all_pending_transactions() {
     let shop_folder = folder_with(&genesis);
     let miner_folder = folder_with(&genesis);
     let shop = follower(shop_folder.path());
-    let miner = dialling(miner(miner_folder.path()), &shop);
+    let miner = with_peer(miner(miner_folder.path()), &shop);
     let shop = RunningNode::start(&shop).await;
     for nonce in 0..PAYMENTS {
         let gas_limit = Gas(2_000_000);

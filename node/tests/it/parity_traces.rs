@@ -33,7 +33,7 @@ fn genesis() -> Genesis {
 async fn send(tool: &Tool, mut transaction: Value) -> Value {
     transaction["from"] = json!(ME);
     transaction["gas"] = json!("0x200000");
-    tool.ask("eth_sendTransaction", json!([transaction])).await
+    tool.request("eth_sendTransaction", json!([transaction])).await
 }
 
 /// Sends a transaction to [`CALLER`], and waits for its receipt.
@@ -50,7 +50,7 @@ fn column(list: &Value, field: &str) -> Value {
 async fn a_transaction_is_traced_depth_first_with_its_location() {
     let story = async |tool: &Tool| {
         let receipt = mine_call(tool).await;
-        let traces = tool.ask("trace_transaction", json!([receipt["transactionHash"]])).await;
+        let traces = tool.request("trace_transaction", json!([receipt["transactionHash"]])).await;
         assert_eq!(column(&traces, "traceAddress"), json!([[], [0], [1], [1, 0], [2]]));
         assert_eq!(column(&traces, "subtraces"), json!([3, 0, 1, 0, 0]));
         assert_eq!(column(&traces, "error"), json!([null, null, null, null, "Reverted"]));
@@ -68,7 +68,7 @@ async fn a_transaction_is_traced_depth_first_with_its_location() {
         assert_eq!(traces[3], self_destruct);
         assert_eq!(traces[4]["action"]["from"], json!(CALLER));
         assert_eq!(traces[4]["action"]["to"], json!(KEPT));
-        assert_eq!(tool.ask("trace_block", json!([receipt["blockNumber"]])).await, traces);
+        assert_eq!(tool.request("trace_block", json!([receipt["blockNumber"]])).await, traces);
     };
     with_node(genesis(), |config| config.mining.enabled = true, story).await;
 }
@@ -90,7 +90,7 @@ async fn a_filter_selects_by_address_and_pages_across_blocks() {
         ] {
             filter["fromBlock"] = first["blockNumber"].clone();
             filter["toBlock"] = last["blockNumber"].clone();
-            let traces = tool.ask("trace_filter", json!([filter])).await;
+            let traces = tool.request("trace_filter", json!([filter])).await;
             assert_eq!(column(&traces, "traceAddress"), expected, "{filter}");
         }
     };
@@ -108,7 +108,7 @@ async fn each_replayed_transaction_starts_from_the_state_after_the_previous_one(
             send(tool, json!({ "to": CALLER, "value": "0x5" })).await,
         ];
         let replays =
-            tool.ask("trace_replayBlockTransactions", json!(["pending", ["trace", "stateDiff"]])).await;
+            tool.request("trace_replayBlockTransactions", json!(["pending", ["trace", "stateDiff"]])).await;
         assert_eq!(column(&replays, "transactionHash"), json!(hashes));
         let created = replays[0]["trace"][0]["result"]["address"].as_str().unwrap();
         assert_eq!(
@@ -122,7 +122,7 @@ async fn each_replayed_transaction_starts_from_the_state_after_the_previous_one(
         );
         // A replay omits the call to the precompile.
         assert_eq!(column(&replays[3]["trace"], "traceAddress"), json!([[], [0], [0, 0], [1]]));
-        let traces = tool.ask("trace_block", json!(["pending"])).await;
+        let traces = tool.request("trace_block", json!(["pending"])).await;
         assert_eq!(column(&traces, "transactionPosition"), json!([0, 1, 2, 3, 3, 3, 3, 3]));
     };
     with_node(genesis(), |_| (), story).await;
@@ -132,8 +132,8 @@ async fn each_replayed_transaction_starts_from_the_state_after_the_previous_one(
 async fn an_incomplete_result_is_never_returned_as_a_list() {
     let story = async |tool: &Tool| {
         let pending = send(tool, json!({ "to": ENDLESS })).await;
-        assert_eq!(tool.ask("trace_transaction", json!([pending])).await, Value::Null);
-        assert_eq!(tool.ask("trace_block", json!(["0x9"])).await, Value::Null);
+        assert_eq!(tool.request("trace_transaction", json!([pending])).await, Value::Null);
+        assert_eq!(tool.request("trace_block", json!(["0x9"])).await, Value::Null);
         for (method, parameters, reason) in [
             ("trace_block", json!(["pending"]), "rpc.max_response_size"),
             ("trace_filter", json!([{ "toBlock": "0x3e7" }]), "beyond current head"),
@@ -141,10 +141,10 @@ async fn an_incomplete_result_is_never_returned_as_a_list() {
             ("trace_filter", json!([{ "toAdress": [KEPT] }]), "toAddress"),
             ("trace_replayBlockTransactions", json!(["latest", ["vmTrace"]]), "vmTrace is not supported"),
         ] {
-            let message = tool.refusal(method, parameters).await;
+            let message = tool.expect_error_message(method, parameters).await;
             assert!(message.contains(reason), "{method}: {message}");
         }
-        let replays = tool.ask("trace_replayBlockTransactions", json!(["pending", ["stateDiff"]])).await;
+        let replays = tool.request("trace_replayBlockTransactions", json!(["pending", ["stateDiff"]])).await;
         assert!(replays[0]["stateDiff"].is_object(), "the limit for calls does not apply to state diffs");
     };
     with_node(genesis(), |_| (), story).await;
@@ -155,9 +155,9 @@ async fn a_transaction_that_exceeds_the_limit_can_be_filtered_and_paged() {
     let story = async |tool: &Tool| {
         send(tool, json!({ "to": ENDLESS })).await;
         mine_call(tool).await;
-        let found = tool.ask("trace_filter", json!([{ "toAddress": [HEIR] }])).await;
+        let found = tool.request("trace_filter", json!([{ "toAddress": [HEIR] }])).await;
         assert_eq!(column(&found, "traceAddress"), json!([[1, 0]]));
-        let page = tool.ask("trace_filter", json!([{ "after": 12_000, "count": 2 }])).await;
+        let page = tool.request("trace_filter", json!([{ "after": 12_000, "count": 2 }])).await;
         assert_eq!(column(&page, "traceAddress"), json!([[11_999], [12_000]]));
     };
     with_node(genesis(), |config| config.mining.enabled = true, story).await;
@@ -171,7 +171,7 @@ async fn a_halted_creation_does_not_count_towards_a_page_filtered_by_its_address
         tool.receipt(&hash).await;
         for (after, expected) in [(0, json!([[0]])), (1, json!([[1]])), (2, json!([]))] {
             let filter = json!([{ "toAddress": [ME.create(0)], "after": after, "count": 1 }]);
-            assert_eq!(column(&tool.ask("trace_filter", filter).await, "traceAddress"), expected);
+            assert_eq!(column(&tool.request("trace_filter", filter).await, "traceAddress"), expected);
         }
     };
     with_node(genesis(), |config| config.mining.enabled = true, story).await;

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use synod_types::Address;
 
-use crate::support::{RunningNode, dialling, folder_with, follower, genesis, miner, until};
+use crate::support::{RunningNode, folder_with, follower, genesis, miner, until, with_peer};
 
 const SEGMENT: &str = "blocks/0000000000.seg";
 /// The first frame's place in a segment.
@@ -20,13 +20,13 @@ fn height(status: &Value) -> u64 {
 }
 
 /// How many frames begin after [`DAMAGE`].
-fn later_frames(folder: &Path) -> usize {
+fn count_frames_after_damage(folder: &Path) -> usize {
     let bytes = std::fs::read(folder.join(SEGMENT)).unwrap();
     bytes.chunks(512).skip(DAMAGE.div_ceil(512)).filter(|sector| sector.starts_with(b"SYNF")).count()
 }
 
 /// Flips a bit in one of the first ten blocks.
-fn flip_a_byte(folder: &Path) {
+fn flip_a_bit(folder: &Path) {
     let segment = folder.join(SEGMENT);
     let mut bytes = std::fs::read(&segment).unwrap();
     let at = (DAMAGE..).find(|at| bytes[*at] != 0).unwrap();
@@ -40,16 +40,16 @@ async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
     let miner_folder = folder_with(&genesis);
     let folder = folder_with(&genesis);
     let miner_config = miner(miner_folder.path());
-    let follower_config = dialling(follower(folder.path()), &miner_config);
+    let follower_config = with_peer(follower(folder.path()), &miner_config);
 
     let follower = RunningNode::start(&follower_config).await;
     let first_miner = RunningNode::start(&miner_config).await;
     let before = follower.status_until(|status| status["ready"] == true && height(status) >= 14).await;
     // Many blocks may share a frame, and damage in the last frame counts as a torn tail.
-    until("two frames after the damage", async || later_frames(folder.path()) >= 2).await;
+    until("two frames after the damage", async || count_frames_after_damage(folder.path()) >= 2).await;
     follower.stop().await;
     first_miner.stop().await;
-    flip_a_byte(folder.path());
+    flip_a_bit(folder.path());
 
     let follower = RunningNode::start(&follower_config).await;
     let damaged = follower.status_until(|_| true).await;
@@ -78,7 +78,7 @@ async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
     follower.stop().await;
 
     // Without the two folders the node syncs again, and keeps everything else.
-    flip_a_byte(folder.path());
+    flip_a_bit(folder.path());
     for lost in ["blocks", "index"] {
         std::fs::remove_dir_all(folder.path().join(lost)).unwrap();
     }

@@ -176,12 +176,15 @@ async fn a_subscriber_receives_contract_events() {
 
 /// A WebSocket that is subscribed to a contract's events.
 async fn subscribed(address: SocketAddr, contract: &str) -> WebSocket {
-    let call =
-        client::request(1, "synod_subscribe", json!(["logs", { "filter": { "addresses": [contract] } }]));
+    let call = client::encode_request(
+        1,
+        "synod_subscribe",
+        json!(["logs", { "filter": { "addresses": [contract] } }]),
+    );
     let subscribe = move || {
         let mut socket = WebSocket::open(&Url::at(address, "/"), request_timeout()).unwrap();
         socket.send(&call).unwrap();
-        client::answer::<Value>(&socket.message(request_timeout()).unwrap()).unwrap().unwrap();
+        client::decode_response::<Value>(&socket.receive(request_timeout()).unwrap()).unwrap().unwrap();
         socket
     };
     spawn_blocking(subscribe).await.unwrap()
@@ -189,6 +192,6 @@ async fn subscribed(address: SocketAddr, contract: &str) -> WebSocket {
 
 /// The next text message.
 async fn message(mut socket: WebSocket) -> Value {
-    let text = spawn_blocking(move || socket.message(request_timeout())).await.unwrap();
+    let text = spawn_blocking(move || socket.receive(request_timeout())).await.unwrap();
     serde_json::from_slice(&text.unwrap()).unwrap()
 }

@@ -131,7 +131,7 @@ pub(crate) fn miner(folder: &Path) -> Config {
 }
 
 /// Makes `node` dial `peer`, which gets a known key and must not have run yet.
-pub(crate) fn dialling(mut node: Config, peer: &Config) -> Config {
+pub(crate) fn with_peer(mut node: Config, peer: &Config) -> Config {
     write_plain(&peer.folder.join("node.key"), &[6; 32]).unwrap();
     let name = NetworkKey::from_bytes([6; 32]).name();
     node.p2p.peers.push(PeerAddress::new(name, peer.p2p.listen[0]).to_string());

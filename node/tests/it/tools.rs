@@ -69,9 +69,12 @@ async fn only_a_test_network_on_loopback_signs_with_unlocked_accounts() {
         ("eth_signTypedData_v4", json!([ME, typed])),
     ];
     let has_none = async |tool: &Tool| {
-        assert_eq!(tool.ask("eth_accounts", json!([])).await, json!([]));
+        assert_eq!(tool.request("eth_accounts", json!([])).await, json!([]));
         for (method, parameters) in &signing {
-            assert!(tool.refusal(method, parameters.clone()).await.contains("holds no keys"), "{method}");
+            assert!(
+                tool.expect_error_message(method, parameters.clone()).await.contains("holds no keys"),
+                "{method}"
+            );
         }
     };
     let everywhere = |config: &mut Config| {
@@ -79,17 +82,17 @@ async fn only_a_test_network_on_loopback_signs_with_unlocked_accounts() {
     };
     with_node(genesis(), everywhere, has_none).await;
     with_node(genesis(), |_| (), async |tool| {
-        let accounts = tool.ask("eth_accounts", json!([])).await;
+        let accounts = tool.request("eth_accounts", json!([])).await;
         assert_eq!((accounts.as_array().unwrap().len(), &accounts[1]), (10, &json!(YOU)));
         let mut answers = Vec::new();
         for (method, parameters) in &signing {
-            answers.push(tool.ask(method, parameters.clone()).await);
+            answers.push(tool.request(method, parameters.clone()).await);
         }
         // As ethers signs "hi".
         assert_eq!((&answers[2], &answers[3]), (&json!("0x391170eff11e409daa3255919c45e25593a40a52475d2a84c8dca1ff5ff1d38d51079619191ba2d5503d0caa32049acbfce5771dca9932197e91f517884b1db11c"), &answers[2]));
-        assert!(tool.refusal("eth_sign", json!([NOBODY, "0x"])).await.starts_with("unknown account"));
-        let metadata = tool.ask("hardhat_metadata", json!([])).await;
-        assert_eq!(metadata["instanceId"], tool.ask("synod_status", json!([])).await["genesis_hash"]);
+        assert!(tool.expect_error_message("eth_sign", json!([NOBODY, "0x"])).await.starts_with("unknown account"));
+        let metadata = tool.request("hardhat_metadata", json!([])).await;
+        assert_eq!(metadata["instanceId"], tool.request("synod_status", json!([])).await["genesis_hash"]);
         assert!(metadata["clientVersion"].as_str().unwrap().starts_with("synod/"));
     })
     .await;
@@ -98,7 +101,7 @@ async fn only_a_test_network_on_loopback_signs_with_unlocked_accounts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_pending_tag_means_the_same_block_in_every_method() {
     with_node(genesis(), |_| (), async |tool| {
-        let send = async |call: Value| tool.ask("eth_sendTransaction", json!([call])).await;
+        let send = async |call: Value| tool.request("eth_sendTransaction", json!([call])).await;
         let owner = third_party_key().address();
         let created = YOU.create(0);
         let authorization = Authorization::signed(77, KEPT, 0, &third_party_key());
@@ -121,34 +124,34 @@ async fn the_pending_tag_means_the_same_block_in_every_method() {
         ] {
             for (tag, expected) in [("latest", latest), ("pending", pending)] {
                 parameters.as_array_mut().unwrap().push(json!(tag));
-                assert_eq!(tool.ask(method, parameters.clone()).await, expected, "{method} {parameters}");
+                assert_eq!(tool.request(method, parameters.clone()).await, expected, "{method} {parameters}");
                 parameters.as_array_mut().unwrap().pop();
             }
         }
-        let block = tool.ask("eth_getBlockByNumber", json!(["pending", true])).await;
+        let block = tool.request("eth_getBlockByNumber", json!(["pending", true])).await;
         let each = |list: &Value, name: &str| -> Value { list.as_array().unwrap().iter().map(|item| item[name].clone()).collect() };
         assert_eq!((each(&block["transactions"], "hash"), &block["hash"]), (json!(sent), &Value::Null));
         assert_eq!(each(&block["transactions"], "type"), json!(["0x2", "0x2", "0x4", "0x0"]));
         assert_eq!(block["transactions"][2]["authorizationList"], json!([authorization]));
-        assert_eq!(each(&tool.ask("eth_getBlockReceipts", json!(["pending"])).await, "transactionHash"), json!(sent));
-        assert_eq!(each(&tool.ask("debug_traceBlockByNumber", json!(["pending"])).await, "txHash"), json!(sent));
-        let logs = tool.ask("eth_getLogs", json!([{ "toBlock": "pending" }])).await;
+        assert_eq!(each(&tool.request("eth_getBlockReceipts", json!(["pending"])).await, "transactionHash"), json!(sent));
+        assert_eq!(each(&tool.request("debug_traceBlockByNumber", json!(["pending"])).await, "txHash"), json!(sent));
+        let logs = tool.request("eth_getLogs", json!([{ "toBlock": "pending" }])).await;
         assert_eq!(each(&logs, "data"), json!([word(9), word(7)]));
-        let fees = tool.ask("eth_feeHistory", json!(["0x1", "pending", [50]])).await;
+        let fees = tool.request("eth_feeHistory", json!(["0x1", "pending", [50]])).await;
         assert_eq!((&fees["oldestBlock"], &fees["reward"]), (&block["number"], &json!([[format!("{GWEI:#x}")]])));
-        let simulated = tool.ask("eth_simulateV1", json!([{ "blockStateCalls": [{ "calls": [balance] }] }, "pending"])).await;
+        let simulated = tool.request("eth_simulateV1", json!([{ "blockStateCalls": [{ "calls": [balance] }] }, "pending"])).await;
         assert_eq!(simulated[0]["calls"][0]["returnData"], json!(word(5)));
 
         // An account pays for gas with money that it gets in the same block.
         send(json!({ "from": ME, "to": Address::repeat_byte(0x43), "value": format!("{:#x}", SYN / 100) })).await;
         let priced = json!({ "from": Address::repeat_byte(0x43), "to": YOU, "gasPrice": format!("{:#x}", 2 * GWEI) });
-        assert_eq!(tool.ask("eth_estimateGas", json!([priced, "pending"])).await, "0x5208");
+        assert_eq!(tool.request("eth_estimateGas", json!([priced, "pending"])).await, "0x5208");
 
-        let raw = tool.ask("eth_signTransaction", json!([{ "from": ME, "to": YOU }])).await;
+        let raw = tool.request("eth_signTransaction", json!([{ "from": ME, "to": YOU }])).await;
         let Err(Error::Call(late)) = tool.try_request("eth_sendRawTransactionSync", json!([raw, 20])).await else { panic!("no block comes") };
         let hash = keccak256(hex::decode(raw.as_str().unwrap()).unwrap());
         assert_eq!((late.code(), late.data().unwrap().get()), (4, json!(hash).to_string().as_str()));
-        assert_eq!(tool.ask("eth_getRawTransactionByHash", json!([hash])).await, raw);
+        assert_eq!(tool.request("eth_getRawTransactionByHash", json!([hash])).await, raw);
     })
     .await;
 }
@@ -177,7 +180,7 @@ async fn a_simulation_builds_blocks_on_each_other_and_an_access_list_saves_gas()
         assert_eq!((&reverted["status"], &reverted["error"]["data"], &reverted["logs"]), (&json!("0x0"), &json!("0x00"), &json!([])));
         assert_eq!((&blocks[1]["calls"], &blocks[2]["parentHash"]), (&json!([]), &blocks[1]["hash"]));
         assert_eq!((&blocks[2]["transactions"][0]["nonce"], &blocks[2]["calls"][1]["returnData"]), (&json!("0x2"), &blocks[0]["hash"]));
-        assert_eq!(tool.ask("eth_getStorageAt", json!([KEPT, "0x0"])).await, json!(word(1)));
+        assert_eq!(tool.request("eth_getStorageAt", json!([KEPT, "0x0"])).await, json!(word(1)));
         for (blocks, validation, words) in [
             (json!([first, { "calls": [{ "from": NOBODY, "to": YOU, "value": "0x6" }] }]), false, "insufficient funds"),
             (json!([{}, { "blockOverrides": { "number": "0x1" } }]), false, "block numbers must be in order"),
@@ -194,13 +197,13 @@ async fn a_simulation_builds_blocks_on_each_other_and_an_access_list_saves_gas()
         // It calls `KEPT` with a word, which writes a slot there, and then the first precompiled contract.
         let code = format!("0x5f5f60205f5f73{}5af15f5f5f5f60015afa00", hex::encode(KEPT));
         let mut call = json!({ "from": ME, "data": code });
-        let listed = tool.ask("eth_createAccessList", json!([call])).await;
+        let listed = tool.request("eth_createAccessList", json!([call])).await;
         assert_eq!(listed["accessList"], json!([{ "address": KEPT, "storageKeys": [word(0)] }]));
-        let gas = async |call: &Value| tool.ask("debug_traceCall", json!([call, "latest", { "tracer": "callTracer" }])).await["gasUsed"].clone();
+        let gas = async |call: &Value| tool.request("debug_traceCall", json!([call, "latest", { "tracer": "callTracer" }])).await["gasUsed"].clone();
         assert_eq!(number(&gas(&call).await), number(&listed["gasUsed"]) + 300);
         call["accessList"] = listed["accessList"].clone();
         assert_eq!(gas(&call).await, listed["gasUsed"]);
-        assert_eq!(tool.ask("eth_createAccessList", json!([{ "to": KEPT }])).await["error"], "execution reverted");
+        assert_eq!(tool.request("eth_createAccessList", json!([{ "to": KEPT }])).await["error"], "execution reverted");
     })
     .await;
 }
@@ -211,7 +214,7 @@ async fn a_block_is_traced_whole_and_shows_transactions_of_every_kind() {
     let native = transfer(&(&genesis).into(), &key(1), 0, key(2).public(), 5);
     let mining = |config: &mut Config| (config.mining.enabled, config.rpc.native_as_type_2) = (true, true);
     with_node(genesis, mining, async |tool| {
-        tool.ask("synod_submit", json!([Bytes::from(native.transaction().to_bytes())])).await;
+        tool.request("synod_submit", json!([Bytes::from(native.transaction().to_bytes())])).await;
         let unprotected = EthereumRequest {
             kind: EthereumKind::Legacy,
             chain_id: None,
@@ -226,31 +229,31 @@ async fn a_block_is_traced_whole_and_shows_transactions_of_every_kind() {
             authorizations: Vec::new(),
         };
         let raw = unprotected.sign(&third_party_key()).raw().clone();
-        let receipt = tool.ask("eth_sendRawTransactionSync", json!([raw, "0xea60"])).await;
+        let receipt = tool.request("eth_sendRawTransactionSync", json!([raw, "0xea60"])).await;
         let hash = &receipt["transactionHash"];
         let index = &receipt["transactionIndex"];
-        let shown = tool.ask("eth_getTransactionByHash", json!([hash])).await;
+        let shown = tool.request("eth_getTransactionByHash", json!([hash])).await;
         assert!([27, 28].contains(&number(&shown["v"])) && shown.get("chainId").is_none(), "{shown}");
-        assert_eq!(tool.ask("eth_getRawTransactionByBlockHashAndIndex", json!([receipt["blockHash"], index])).await, json!(raw));
+        assert_eq!(tool.request("eth_getRawTransactionByBlockHashAndIndex", json!([receipt["blockHash"], index])).await, json!(raw));
 
-        let shown = tool.ask("eth_getTransactionByHash", json!([native.id()])).await;
+        let shown = tool.request("eth_getTransactionByHash", json!([native.id()])).await;
         assert_eq!((&shown["type"], &shown["r"], &shown["native"]), (&json!("0x2"), &json!("0x0"), &json!(true)));
-        assert_eq!(tool.ask("eth_getTransactionReceipt", json!([native.id()])).await["type"], "0x2");
+        assert_eq!(tool.request("eth_getTransactionReceipt", json!([native.id()])).await["type"], "0x2");
 
         let prestate = |config: Value| json!({ "tracer": "prestateTracer", "tracerConfig": config });
         for options in [json!({}), json!({ "tracer": "callTracer" }), prestate(json!({}))] {
-            let all = tool.ask("debug_traceBlockByHash", json!([receipt["blockHash"], options])).await;
-            let one = tool.ask("debug_traceTransaction", json!([hash, options])).await;
+            let all = tool.request("debug_traceBlockByHash", json!([receipt["blockHash"], options])).await;
+            let one = tool.request("debug_traceTransaction", json!([hash, options])).await;
             assert_eq!(all[number(index) as usize], json!({ "txHash": hash, "result": one }));
         }
         let [kept, sender] = [KEPT, third_party_key().address()].map(|address| format!("{address:#x}"));
         let was = json!({ "balance": "0x0", "nonce": 1, "code": Bytes::from(STORAGE_CODE), "storage": { word(0).to_string(): word(1) } });
-        let before = tool.ask("debug_traceTransaction", json!([hash, prestate(json!({}))])).await;
+        let before = tool.request("debug_traceTransaction", json!([hash, prestate(json!({}))])).await;
         assert_eq!((&before[&kept], &before[&sender]), (&was, &json!({ "balance": format!("{SYN:#x}") })));
-        let diff = tool.ask("debug_traceTransaction", json!([hash, prestate(json!({ "diffMode": true }))])).await;
+        let diff = tool.request("debug_traceTransaction", json!([hash, prestate(json!({ "diffMode": true }))])).await;
         assert_eq!((&diff["pre"][&kept], &diff["post"][&kept]), (&was, &json!({ "storage": { word(0).to_string(): word(6) } })));
         assert_eq!(diff["post"][&sender]["nonce"], 1);
-        assert_eq!(tool.ask("debug_traceBlockByNumber", json!(["0x0"])).await, json!([]));
+        assert_eq!(tool.request("debug_traceBlockByNumber", json!(["0x0"])).await, json!([]));
     })
     .await;
 }
@@ -289,10 +292,10 @@ async fn a_standard_request_field_is_honoured_or_rejected_with_an_error_that_nam
                 "not equal",
             ),
         ] {
-            let refusal = tool.refusal(method, parameters).await;
+            let refusal = tool.expect_error_message(method, parameters).await;
             assert!(refusal.contains(name), "{method}: {refusal}");
         }
-        tool.ask(
+        tool.request(
             "eth_simulateV1",
             simulation(json!({ "blockOverrides": { "withdrawals": [] }, "other": 1 })),
         )

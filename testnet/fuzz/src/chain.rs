@@ -44,11 +44,11 @@ impl Consortium {
 
     /// Returns a certificate for `block` that three members have signed.
     pub(crate) fn certify(&self, block: &Block) -> Certificate {
-        self.attest(block, QUORUM)
+        self.certify_with_signers(block, QUORUM)
     }
 
     /// Returns a certificate for `block` with `signer_count` genuine signatures, which may be too few.
-    pub(crate) fn attest(&self, block: &Block, signer_count: usize) -> Certificate {
+    pub(crate) fn certify_with_signers(&self, block: &Block, signer_count: usize) -> Certificate {
         let statement = Attested {
             position: block.commitment.position,
             height: block.height(),
@@ -62,7 +62,7 @@ impl Consortium {
     }
 
     /// Returns an approved change that keeps the members, and amends two chain rules.
-    pub(crate) fn change(&self) -> SignedChange {
+    pub(crate) fn signed_change(&self) -> SignedChange {
         let record = self.committee.record();
         let ordering = format!("{}; block_gas=60000000; code_bytes=49152", record.ordering);
         let mut change =
@@ -73,13 +73,18 @@ impl Consortium {
         change
     }
 
-    /// Returns two linked blocks. The second block ends the epoch with [`Self::change`].
-    pub(crate) fn epoch(&self) -> Vec<Block> {
+    /// Returns two linked blocks. The second block ends the epoch with [`Self::signed_change`].
+    pub(crate) fn epoch_blocks(&self) -> Vec<Block> {
         let mut blocks = blocks(&self.genesis);
         let rules = Rules::from(&self.genesis);
         let key = testing::key(0);
-        let call =
-            testing::running(&rules, key.public(), 1, Some(COMMITTEE_ADDRESS), self.change().to_bytes());
+        let call = testing::running(
+            &rules,
+            key.public(),
+            1,
+            Some(COMMITTEE_ADDRESS),
+            self.signed_change().to_bytes(),
+        );
         blocks[1].transactions = vec![Transaction::Native(call.sign(rules.genesis, &key))];
         link(&self.genesis, &mut blocks);
         blocks

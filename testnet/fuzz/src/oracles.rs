@@ -30,7 +30,7 @@ pub(crate) fn text_parser(
 }
 
 /// Wraps a text format that is read through `FromStr` and written through `Display`.
-pub(crate) fn displayed<T: FromStr + Display>(name: &'static str, samples: &[&str]) -> Decoder {
+pub(crate) fn text_round_trip<T: FromStr + Display>(name: &'static str, samples: &[&str]) -> Decoder {
     Decoder::text(name, samples, |text| text.parse::<T>().ok().map(|value| value.to_string()))
 }
 
@@ -50,7 +50,10 @@ pub(crate) fn to_json(value: &impl Serialize) -> String {
 }
 
 /// Wraps a type whose JSON must not change when it is read and written a second time.
-pub(crate) fn json<T: Serialize + DeserializeOwned>(name: &'static str, samples: &[Value]) -> Decoder {
+pub(crate) fn json_round_trip<T: Serialize + DeserializeOwned>(
+    name: &'static str,
+    samples: &[Value],
+) -> Decoder {
     let samples: Vec<String> = samples.iter().map(Value::to_string).collect();
     let samples: Vec<&str> = samples.iter().map(String::as_str).collect();
     Decoder::text(name, &samples, |text| serde_json::from_str::<T>(text).ok().map(|value| to_json(&value)))

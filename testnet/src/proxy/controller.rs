@@ -51,7 +51,7 @@ pub async fn serve(
     listening(control.local_addr()?);
     let mut controller = Controller { table: Table::default(), links: links_sender, nodes };
     loop {
-        let next_end = controller.table.next_end();
+        let next_end = controller.table.next_expiry();
         let over = async {
             match next_end {
                 Some(end) => sleep_until(end).await,
@@ -67,7 +67,7 @@ pub async fn serve(
                 }
             }
             () = sleep(FOLDER_PAUSE), if controller.nodes.is_some() => {
-                if controller.nodes.as_ref().is_some_and(Nodes::release_if_gone) {
+                if controller.nodes.as_ref().is_some_and(Nodes::resume_if_directory_gone) {
                     return Ok(());
                 }
             }
@@ -101,15 +101,15 @@ impl Controller {
 
     /// Removes the pause and crash faults of nodes that the user has meanwhile killed or restarted.
     fn drop_ended_node_faults(&mut self) {
-        for (effect, node) in self.nodes.as_mut().map(Nodes::take_ended).unwrap_or_default() {
-            self.table.release(effect, node);
+        for (effect, node) in self.nodes.as_mut().map(Nodes::take_ended_faults).unwrap_or_default() {
+            self.table.remove_node_from_faults(effect, node);
         }
     }
 
     async fn execute_order(&mut self, order: Order) -> Answer {
         self.drop_ended_node_faults();
         let begun = match order {
-            Order::Begin(fault) => self.table.begin(fault, Instant::now()),
+            Order::Begin(fault) => self.table.add_fault(fault, Instant::now()),
             Order::Heal { names } => {
                 self.table.heal(&names);
                 Ok(())
@@ -117,22 +117,22 @@ impl Controller {
             // Do not restart killed nodes, because the whole network is being stopped.
             Order::Stop => {
                 if let Some(nodes) = self.nodes.take() {
-                    nodes.forget();
+                    nodes.clear_faults();
                 }
                 Ok(())
             }
             Order::Ping | Order::Show => Ok(()),
         };
         let settled = self.apply_faults().await;
-        self.table.answer(Instant::now(), begun.and(settled).err())
+        self.table.status_response(Instant::now(), begun.and(settled).err())
     }
 
     /// Removes expired faults, and applies the remaining faults to the links and nodes.
     async fn apply_faults(&mut self) -> Result<(), String> {
         self.table.expire(Instant::now());
-        self.links.send_replace(self.table.links());
+        self.links.send_replace(self.table.link_conditions());
         let Some(mut nodes) = self.nodes.take() else { return Ok(()) };
-        let wanted = self.table.nodes();
+        let wanted = self.table.node_states();
         // Killing a node blocks for a moment, and the links must keep forwarding meanwhile.
         let settled = tokio::task::spawn_blocking(move || {
             let settled = nodes.apply_faults(&wanted).map_err(|error| error.to_string());

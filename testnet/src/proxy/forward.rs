@@ -158,7 +158,7 @@ async fn forward_one_direction(
                 // Pausing the reads puts back-pressure on the sender, as a slow link does.
                 tokio::time::sleep(Duration::from_secs_f64(read as f64 / speed.get() as f64)).await;
             }
-            let late = now.delay + rng.retransmissions(now.loss, read);
+            let late = now.delay + rng.retransmission_delay(now.loss, read);
             if queue.send((Instant::now() + late, bytes)).await.is_err() {
                 return;
             }
@@ -216,7 +216,7 @@ impl Rng {
     }
 
     /// Draws the delay that retransmissions add to `bytes` of data when `loss` percent of packets are lost.
-    pub(super) fn retransmissions(&mut self, loss: u8, bytes: usize) -> Duration {
+    pub(super) fn retransmission_delay(&mut self, loss: u8, bytes: usize) -> Duration {
         if loss == 0 {
             return Duration::ZERO;
         }

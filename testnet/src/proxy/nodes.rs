@@ -50,7 +50,7 @@ impl Nodes {
 
     /// Returns true if the test network's directory was deleted or moved. Nodes exit when their directory
     /// disappears, so any paused nodes are then resumed to let them do so.
-    pub(super) fn release_if_gone(&self) -> bool {
+    pub(super) fn resume_if_directory_gone(&self) -> bool {
         let is_gone = self.lock.as_ref().is_some_and(|lock| home::is_gone(&self.root, lock));
         for pid in self.paused.values().filter(|pid| is_gone && process::is_paused(**pid)) {
             process::signal(*pid, Signal::CONT);
@@ -59,13 +59,13 @@ impl Nodes {
     }
 
     /// Ends all node faults, but does not restart killed nodes.
-    pub(super) fn forget(self) {
+    pub(super) fn clear_faults(self) {
         forget(&self.root);
     }
 
     /// Removes and returns the pause and crash faults that no longer apply, because the user killed or
     /// restarted the node.
-    pub(super) fn take_ended(&mut self) -> Vec<(Effect, usize)> {
+    pub(super) fn take_ended_faults(&mut self) -> Vec<(Effect, usize)> {
         let Ok(endpoints) = read_endpoints(&self.root) else { return Vec::new() };
         let pid = |node: usize| endpoints.nodes.get(node).and_then(process::running_pid);
         let paused = self.paused.extract_if(.., |node, stopped| pid(*node) != Some(*stopped));

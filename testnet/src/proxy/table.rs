@@ -55,7 +55,7 @@ pub(super) struct NodeState {
 impl Active {
     /// Returns true if `newer` supersedes this fault: it is of the same kind, covers all of its links and
     /// nodes, and lasts at least as long. A partition always supersedes an earlier partition.
-    fn is_covered_by(&self, newer: &Self) -> bool {
+    fn is_superseded_by(&self, newer: &Self) -> bool {
         let lasts = match (self.ends, newer.ends) {
             (_, None) => true,
             (None, Some(_)) => false,
@@ -76,10 +76,10 @@ impl Table {
     ///
     /// # Errors
     /// Fails if too many faults are active.
-    pub(super) fn begin(&mut self, fault: Fault, now: Instant) -> Result<(), String> {
+    pub(super) fn add_fault(&mut self, fault: Fault, now: Instant) -> Result<(), String> {
         let ends = fault.ends_in_ms.and_then(|ms| now.checked_add(Duration::from_millis(ms)));
         let newer = Active { fault, ends };
-        self.0.retain(|active| !active.is_covered_by(&newer));
+        self.0.retain(|active| !active.is_superseded_by(&newer));
         if self.0.len() >= MOST {
             return Err(format!("{MOST} faults are active: heal some first"));
         }
@@ -98,13 +98,13 @@ impl Table {
     }
 
     /// Returns the time at which the next fault expires.
-    pub(super) fn next_end(&self) -> Option<Instant> {
+    pub(super) fn next_expiry(&self) -> Option<Instant> {
         self.0.iter().filter_map(|active| active.ends).min()
     }
 
     /// Removes `node` from all faults with this effect. Called when a crashed node was restarted by the user,
     /// or a paused node has exited.
-    pub(super) fn release(&mut self, effect: Effect, node: usize) {
+    pub(super) fn remove_node_from_faults(&mut self, effect: Effect, node: usize) {
         for active in self.0.iter_mut().filter(|active| active.fault.effect == effect) {
             active.fault.nodes.retain(|affected| *affected != node);
         }
@@ -113,7 +113,7 @@ impl Table {
 
     /// Computes the conditions of each link that has a fault. Of two active faults of the same kind, the
     /// newer takes precedence.
-    pub(super) fn links(&self) -> Links {
+    pub(super) fn link_conditions(&self) -> Links {
         let mut links = Links::new();
         for Active { fault, .. } in &self.0 {
             for link in &fault.links {
@@ -135,7 +135,7 @@ impl Table {
     }
 
     /// Computes the state of each node that has a fault.
-    pub(super) fn nodes(&self) -> BTreeMap<usize, NodeState> {
+    pub(super) fn node_states(&self) -> BTreeMap<usize, NodeState> {
         let mut nodes = BTreeMap::<usize, NodeState>::new();
         for Active { fault, .. } in &self.0 {
             for node in &fault.nodes {
@@ -155,7 +155,7 @@ impl Table {
     }
 
     /// Builds the proxy's response, which lists the active faults.
-    pub(super) fn answer(&self, now: Instant, refused: Option<String>) -> Answer {
+    pub(super) fn status_response(&self, now: Instant, refused: Option<String>) -> Answer {
         let left = |ends: Instant| u64::try_from((ends - now).as_millis()).unwrap_or(u64::MAX);
         let fault = |active: &Active| Fault { ends_in_ms: active.ends.map(left), ..active.fault.clone() };
         let delayed = self.0.iter().filter(|active| matches!(active.fault.effect, Effect::Delay(_)));
@@ -172,7 +172,7 @@ impl Table {
             };
             Some((link.0, link.1, rule))
         };
-        let rules = self.links().iter().filter_map(rule).collect();
+        let rules = self.link_conditions().iter().filter_map(rule).collect();
         Answer { rules, faults: self.0.iter().map(fault).collect(), refused }
     }
 }

@@ -145,16 +145,16 @@ async fn malformed_input_on_the_control_port_is_ignored() {
 #[test]
 fn retransmission_delay_grows_with_packet_loss_and_data_size() {
     let mut rng = Rng::default();
-    assert_eq!(rng.retransmissions(0, 1_000_000), Duration::ZERO);
+    assert_eq!(rng.retransmission_delay(0, 1_000_000), Duration::ZERO);
     let mut mean =
-        |loss, bytes| (0..2_000).map(|_| rng.retransmissions(loss, bytes)).sum::<Duration>() / 2_000;
+        |loss, bytes| (0..2_000).map(|_| rng.retransmission_delay(loss, bytes)).sum::<Duration>() / 2_000;
     // A tenth of the packets waits 200 ms, a hundredth 600 ms.
     let few = mean(10, 100);
     let many = mean(40, 100);
     let long = mean(10, 14_480);
     assert!((15..40).contains(&few.as_millis()), "{few:?}");
     assert!(many > few * 3 && long > few * 4, "{few:?} {many:?} {long:?}");
-    assert!(rng.retransmissions(99, 1) <= Duration::from_secs(60));
+    assert!(rng.retransmission_delay(99, 1) <= Duration::from_secs(60));
 }
 
 #[test]
@@ -162,23 +162,24 @@ fn the_newer_of_two_overlapping_faults_applies_until_it_expires() {
     let mut table = Table::default();
     let now = Instant::now();
     let after = |seconds| now + Duration::from_secs(seconds);
-    let delay = |table: &Table| table.links().get(&(0, 1)).copied().unwrap_or_default().delay.as_millis();
-    table.begin(on_links("delay", Effect::Delay(50), &BOTH), now).unwrap();
+    let delay =
+        |table: &Table| table.link_conditions().get(&(0, 1)).copied().unwrap_or_default().delay.as_millis();
+    table.add_fault(on_links("delay", Effect::Delay(50), &BOTH), now).unwrap();
     let burst = Fault { ends_in_ms: Some(10_000), ..on_links("delay", Effect::Delay(500), &[(0, 1)]) };
-    table.begin(burst, now).unwrap();
-    assert_eq!((delay(&table), table.next_end()), (500, Some(after(10))));
+    table.add_fault(burst, now).unwrap();
+    assert_eq!((delay(&table), table.next_expiry()), (500, Some(after(10))));
     table.expire(after(9));
     assert_eq!(delay(&table), 500);
     table.expire(after(10));
-    assert_eq!((delay(&table), table.next_end()), (50, None));
-    table.begin(on_links("delay", Effect::Delay(70), &BOTH), now).unwrap();
-    assert_eq!(table.answer(now, None).faults.len(), 1, "it replaces the one that it covers");
+    assert_eq!((delay(&table), table.next_expiry()), (50, None));
+    table.add_fault(on_links("delay", Effect::Delay(70), &BOTH), now).unwrap();
+    assert_eq!(table.status_response(now, None).faults.len(), 1, "it replaces the one that it covers");
 
-    table.begin(on_links("partition", Effect::Cut, &[(0, 2)]), now).unwrap();
-    table.begin(on_links("partition", Effect::Cut, &[(1, 2)]), now).unwrap();
-    assert_eq!(table.answer(now, None).rules.len(), 3, "a network has one partition");
+    table.add_fault(on_links("partition", Effect::Cut, &[(0, 2)]), now).unwrap();
+    table.add_fault(on_links("partition", Effect::Cut, &[(1, 2)]), now).unwrap();
+    assert_eq!(table.status_response(now, None).rules.len(), 3, "a network has one partition");
     for other in 3.. {
-        if table.begin(on_links("cut", Effect::Cut, &[(0, other)]), now).is_err() {
+        if table.add_fault(on_links("cut", Effect::Cut, &[(0, other)]), now).is_err() {
             break;
         }
         assert!(other < 1_000, "the table has no bound");
@@ -189,15 +190,15 @@ fn the_newer_of_two_overlapping_faults_applies_until_it_expires() {
 fn node_faults_combine_and_a_released_fault_is_removed() {
     let mut table = Table::default();
     let now = Instant::now();
-    table.begin(on_nodes("clock", Effect::Clock(-5_000), &[1, 2]), now).unwrap();
-    table.begin(on_nodes("disk", Effect::Disk, &[2]), now).unwrap();
-    table.begin(on_nodes("crash", Effect::Crash, &[2]), now).unwrap();
+    table.add_fault(on_nodes("clock", Effect::Clock(-5_000), &[1, 2]), now).unwrap();
+    table.add_fault(on_nodes("disk", Effect::Disk, &[2]), now).unwrap();
+    table.add_fault(on_nodes("crash", Effect::Crash, &[2]), now).unwrap();
     let switches = Switches { clock_ms: -5_000, full_disk: true, ..Switches::default() };
-    assert_eq!(table.nodes()[&2], NodeState { is_down: true, is_paused: false, switches });
-    table.release(Effect::Crash, 2);
-    assert_eq!(table.nodes()[&2], NodeState { is_down: false, is_paused: false, switches });
+    assert_eq!(table.node_states()[&2], NodeState { is_down: true, is_paused: false, switches });
+    table.remove_node_from_faults(Effect::Crash, 2);
+    assert_eq!(table.node_states()[&2], NodeState { is_down: false, is_paused: false, switches });
     table.heal(&["clock".to_owned(), "disk".to_owned()]);
-    assert!(table.nodes().is_empty() && table.answer(now, None).faults.is_empty());
+    assert!(table.node_states().is_empty() && table.status_response(now, None).faults.is_empty());
 }
 
 #[test]

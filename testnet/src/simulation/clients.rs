@@ -90,7 +90,7 @@ impl Clients {
     }
 
     /// Records a transaction that the simulated operator has signed.
-    pub(super) fn note(&mut self, id: TransactionId) {
+    pub(super) fn record_operator_transaction(&mut self, id: TransactionId) {
         self.signed.insert(id);
     }
 
@@ -100,7 +100,7 @@ impl Clients {
     }
 
     /// Returns the creation time of the oldest transfer whose nonce is still unused according to `nonce_of`.
-    pub(super) fn waits_since(&self, nonce_of: impl Fn(Address) -> u64) -> Option<Time> {
+    pub(super) fn oldest_pending_time(&self, nonce_of: impl Fn(Address) -> u64) -> Option<Time> {
         let waiting = self.wishes.iter().filter(|((address, nonce), _)| nonce_of(*address) <= *nonce);
         waiting.map(|(_, wish)| wish.since).min()
     }

@@ -137,7 +137,7 @@ where
     }
 
     fn open(&self, seed: u64) -> Self::Node {
-        MemberNode::on(Storage::new(seed), Rc::clone(&self.0), seed)
+        MemberNode::from_storage(Storage::new(seed), Rc::clone(&self.0), seed)
     }
 
     fn wish(&mut self, running: &[&Self::Node], now: Time, random: &mut Random) -> Option<Transfer> {
@@ -145,7 +145,7 @@ where
         let nonce_of = |address: Address| view.account(&address).nonce;
         let mut clients = self.0.clients.borrow_mut();
         if let Some(change) = self.1.maybe_propose_change(&self.0.rules, &view, random) {
-            clients.note(change.id());
+            clients.record_operator_transaction(change.id());
             return Some(Transfer(change));
         }
         let client = Clients::pick_next_client(nonce_of, &clients, random);
@@ -196,7 +196,7 @@ pub(super) struct MemberNode<R> {
 }
 
 impl<R: Kept> MemberNode<R> {
-    fn on(storage: Storage, common: Rc<Common>, seed: u64) -> Self {
+    fn from_storage(storage: Storage, common: Rc<Common>, seed: u64) -> Self {
         Self::boot(storage, common, seed, 0, None)
     }
 
@@ -209,7 +209,7 @@ impl<R: Kept> MemberNode<R> {
         synced_certificate: Option<Certificate>,
     ) -> Self {
         let mut node = Self {
-            below: NodeLedger::on(storage, common, seed),
+            below: NodeLedger::from_storage(storage, common, seed),
             seed,
             journal,
             votes: None,
@@ -222,18 +222,20 @@ impl<R: Kept> MemberNode<R> {
             certificate: None,
             synced_certificate,
         };
-        node.read_disk();
+        node.reload_from_disk();
         node
     }
 
     /// Reloads the vote journal and the blocks from disk, as a node does at startup.
-    fn read_disk(&mut self) {
+    fn reload_from_disk(&mut self) {
         let name = format!("votes-{}", self.journal);
-        match self.below.storage.open_votes(&name) {
+        match self.below.storage.open_vote_journal(&name) {
             Ok((votes, records)) => (self.votes, self.records) = (Some(votes), records),
             Err(refused) => {
-                self.below
-                    .complain(violation("A5", format!("the votes cannot be read again: {}", refused.0)));
+                self.below.report_violation(violation(
+                    "A5",
+                    format!("the votes cannot be read again: {}", refused.0),
+                ));
                 self.forget_votes();
             }
         }
@@ -282,7 +284,10 @@ impl<R: Kept> Node for MemberNode<R> {
         if let Some(frame) = self.pending.take()
             && let Err(reason) = votes.write(&frame)
         {
-            self.below.complain(violation("A8", format!("writing votes failed on a healthy disk: {reason}")));
+            self.below.report_violation(violation(
+                "A8",
+                format!("writing votes failed on a healthy disk: {reason}"),
+            ));
         }
         self.proof()
     }
@@ -353,8 +358,10 @@ impl<R: Kept> Node for MemberNode<R> {
 
     fn sync_blocks(&mut self) {
         if let Err(error) = self.below.commit() {
-            self.below
-                .complain(violation("A8", format!("writing blocks failed on a healthy disk: {error:?}")));
+            self.below.report_violation(violation(
+                "A8",
+                format!("writing blocks failed on a healthy disk: {error:?}"),
+            ));
         }
         self.synced = self.hashes.len();
         self.synced_certificate.clone_from(&self.certificate);
@@ -390,7 +397,10 @@ impl<R: Kept> Node for MemberNode<R> {
             match self.below.append_block(block) {
                 Ok(included) => included.into_iter().for_each(|id| self.offers.included(id)),
                 Err(reason) => {
-                    self.below.complain(violation("A2", format!("a certified block was rejected: {reason}")));
+                    self.below.report_violation(violation(
+                        "A2",
+                        format!("a certified block was rejected: {reason}"),
+                    ));
                     return true;
                 }
             }
@@ -412,9 +422,9 @@ impl<R: Kept> Node for MemberNode<R> {
             self.below.lose_power(random);
         }
         self.votes = None;
-        self.below.storage.power_cut(random);
+        self.below.storage.simulate_crash(random);
         self.below.restart_after_power_cut();
-        self.read_disk();
+        self.reload_from_disk();
     }
 
     fn after_power_cut(&self, random: &mut Random) -> Self {
@@ -426,14 +436,14 @@ impl<R: Kept> Node for MemberNode<R> {
     fn forget_votes(&mut self) {
         self.votes = None;
         self.journal += 1;
-        self.read_disk();
+        self.reload_from_disk();
     }
 
     fn wipe(&mut self) {
         self.votes = None;
         self.synced_certificate = None;
         self.below.lose_disk();
-        self.read_disk();
+        self.reload_from_disk();
     }
 
     fn hear(&mut self, transfer: &Transfer, now: Time) {
@@ -506,7 +516,7 @@ impl<R: Kept> Node for MemberNode<R> {
     }
 
     fn complaint(&mut self) -> Option<Complaint> {
-        self.below.take_complaint()
+        self.below.take_violation()
     }
 
     fn happened(&mut self) -> Vec<&'static str> {

@@ -89,7 +89,7 @@ impl Storage {
     }
 
     /// Opens the block log, as a node does at startup.
-    pub(super) fn open(&mut self, genesis: &Genesis) -> Result<Blocks, Refused> {
+    pub(super) fn open_block_log(&mut self, genesis: &Genesis) -> Result<Blocks, Refused> {
         self.boots += 1;
         let salt = self.salt();
         let options =
@@ -102,7 +102,7 @@ impl Storage {
     }
 
     /// Opens the vote journal, as a node does at startup.
-    pub(super) fn open_votes<R>(&mut self, name: &str) -> Result<(Votes<R>, Vec<R>), Refused>
+    pub(super) fn open_vote_journal<R>(&mut self, name: &str) -> Result<(Votes<R>, Vec<R>), Refused>
     where
         R: Serialize + DeserializeOwned,
     {
@@ -140,7 +140,7 @@ impl Storage {
     /// Records the result of committing the block log to disk. After an I/O error other than a full disk, the
     /// log must refuse all further commits. This is checked by retrying with `again`, and a successful retry
     /// is reported as a violation.
-    pub(super) fn committed(
+    pub(super) fn record_commit_result(
         &mut self,
         result: Result<(), HistoryError>,
         again: impl FnOnce() -> Result<(), HistoryError>,
@@ -193,7 +193,7 @@ impl Storage {
     }
 
     /// Simulates either a power cut or a killed process. A killed process loses no writes.
-    pub(super) fn power_cut(&mut self, random: &mut Random) {
+    pub(super) fn simulate_crash(&mut self, random: &mut Random) {
         match random.below(6) {
             0 => self.disk.kill(),
             1 => self.disk.power_cut(PowerCut::LoseUnsynced, &mut self.choices),
@@ -206,7 +206,7 @@ impl Storage {
 
     /// Checks after a simulated restart that every block that was committed to disk is still present.
     /// Uncommitted blocks are allowed to survive too.
-    pub(super) fn check(&mut self, blocks: &Blocks) -> Result<(), Complaint> {
+    pub(super) fn check_committed_blocks_survive(&mut self, blocks: &Blocks) -> Result<(), Complaint> {
         self.check_commits(blocks, u64::MAX)?;
         let commit = self.committed.commits + 1;
         self.has_staged = false;
@@ -231,7 +231,7 @@ impl Storage {
         Ok(())
     }
 
-    pub(super) fn keep_image(&mut self) {
+    pub(super) fn save_image(&mut self) {
         self.image = Some((self.disk.image(), self.committed.clone()));
     }
 
@@ -274,7 +274,7 @@ impl Storage {
     /// Checks the contents of a block log that opened successfully although one of its bits was flipped. Only
     /// the last commit may be missing, because the log cannot tell damage there from a torn write, and
     /// discards it. Returns true if that commit was lost.
-    pub(super) fn check_flipped(&mut self, blocks: &Blocks) -> Result<bool, Complaint> {
+    pub(super) fn check_after_bit_flip(&mut self, blocks: &Blocks) -> Result<bool, Complaint> {
         self.check_commits(blocks, self.committed.commits)?;
         let last = self.committed.commits;
         let newest = self.committed.blocks.iter().filter(|(_, (commit, _))| *commit == last);

@@ -62,11 +62,11 @@ impl AccountView for Accounts<'_> {
 
 impl NodeLedger {
     pub(super) fn new(common: Rc<Common>, seed: u64) -> Self {
-        Self::on(Storage::new(seed), common, seed)
+        Self::from_storage(Storage::new(seed), common, seed)
     }
 
     /// Boots a node from existing storage.
-    pub(super) fn on(storage: Storage, common: Rc<Common>, seed: u64) -> Self {
+    pub(super) fn from_storage(storage: Storage, common: Rc<Common>, seed: u64) -> Self {
         let pool = empty_pool(&common);
         let mut node = Self {
             storage,
@@ -87,13 +87,13 @@ impl NodeLedger {
     /// mempool.
     fn boot(&mut self) {
         if let Err(refused) = self.try_to_boot() {
-            self.complain(violation("A5", format!("the node does not start again: {}", refused.0)));
+            self.report_violation(violation("A5", format!("the node does not start again: {}", refused.0)));
             self.replace_disk();
         }
     }
 
     fn try_to_boot(&mut self) -> Result<(), super::disk::Refused> {
-        let blocks = self.storage.open(&self.common.genesis)?;
+        let blocks = self.storage.open_block_log(&self.common.genesis)?;
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&self.seed.to_be_bytes());
         // Half of the nodes have their accounts on a disk, behind a cache that holds only some of them.
@@ -137,17 +137,17 @@ impl NodeLedger {
         self.running().ledger.view()
     }
 
-    pub(super) fn complain(&mut self, complaint: Complaint) {
+    pub(super) fn report_violation(&mut self, complaint: Complaint) {
         self.complaint.get_or_insert(complaint);
     }
 
-    pub(super) fn take_complaint(&mut self) -> Option<Complaint> {
+    pub(super) fn take_violation(&mut self) -> Option<Complaint> {
         self.complaint.take()
     }
 
-    fn record_violation(&mut self, result: Result<(), Complaint>) {
+    fn report_if_violated(&mut self, result: Result<(), Complaint>) {
         if let Err(complaint) = result {
-            self.complain(complaint);
+            self.report_violation(complaint);
         }
     }
 
@@ -156,11 +156,11 @@ impl NodeLedger {
     fn check_state(&mut self) {
         let head = self.running().ledger.head();
         let verdict = self.common.books.borrow().compare(head.hash, &head.view);
-        self.record_violation(verdict);
+        self.report_if_violated(verdict);
         if self.running().ledger.recount_root() != head.commitment.state_root {
             let message =
                 format!("the state after {} does not have the root that its header binds", head.hash);
-            self.complain(violation("A14", message));
+            self.report_violation(violation("A14", message));
         }
     }
 
@@ -220,9 +220,9 @@ impl NodeLedger {
     pub(super) fn restart_after_power_cut(&mut self) {
         self.boot();
         let running = self.running.take().expect("it has just started");
-        let verdict = self.storage.check(&running.blocks);
+        let verdict = self.storage.check_committed_blocks_survive(&running.blocks);
         self.running = Some(running);
-        self.record_violation(verdict);
+        self.report_if_violated(verdict);
     }
 
     /// Replaces the disk with an empty one, and restarts the node.
@@ -237,10 +237,10 @@ impl NodeLedger {
     pub(super) fn commit(&mut self) -> Result<(), SyncError> {
         let running = self.running.as_mut().expect("the node is not used during a restart");
         let result = running.ledger.commit().map(drop);
-        match self.storage.committed(result, || running.ledger.commit().map(drop)) {
+        match self.storage.record_commit_result(result, || running.ledger.commit().map(drop)) {
             Ok(outcome) => outcome,
             Err(complaint) => {
-                self.complain(complaint);
+                self.report_violation(complaint);
                 Err(SyncError::Failed)
             }
         }
@@ -254,7 +254,10 @@ impl NodeLedger {
             Ok(executed) => executed,
             Err(AppendError::Refused(refusal)) => return Err(refusal.to_string()),
             Err(AppendError::History(error)) => {
-                self.complain(violation("A8", format!("a block does not fit into the open group: {error}")));
+                self.report_violation(violation(
+                    "A8",
+                    format!("a block does not fit into the open group: {error}"),
+                ));
                 return Err(error.to_string());
             }
         };
@@ -267,26 +270,26 @@ impl NodeLedger {
     pub(super) fn record_new_tip(&mut self, block: &Block, executed: &Executed) {
         let included: Vec<_> =
             executed.transactions.iter().map(|transaction| (transaction.sender, transaction.id)).collect();
-        self.executed(block, &included);
+        self.check_executed_block(block, &included);
         let verdict = self.common.books.borrow().compare(executed.hash, &executed.view);
-        self.record_violation(verdict);
+        self.report_if_violated(verdict);
         self.reset_pool(&included, Vec::new());
     }
 
     /// Checks that clients signed all of an executed block's transactions, and applies the block to the
     /// reference ledger.
-    fn executed(&mut self, block: &Block, included: &[(Address, TransactionId)]) {
+    fn check_executed_block(&mut self, block: &Block, included: &[(Address, TransactionId)]) {
         let clients = self.common.clients.borrow();
         let stranger = included.iter().map(|(_, id)| *id).find(|id| !clients.has_signed(*id));
         drop(clients);
         if let Some(id) = stranger {
-            self.complain(violation(
+            self.report_violation(violation(
                 "A2",
                 format!("transaction {id} was executed, although no client signed it"),
             ));
         }
         let kept = self.common.books.borrow_mut().execute_once(block);
-        self.record_violation(kept);
+        self.report_if_violated(kept);
         if !block.transactions.is_empty() {
             self.happened.push("block with transfers");
         }
@@ -373,7 +376,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
 
     fn power_cut(&mut self, random: &mut Random) {
         self.lose_power(random);
-        self.storage.power_cut(random);
+        self.storage.simulate_crash(random);
         self.restart_after_power_cut();
     }
 
@@ -386,7 +389,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
     }
 
     fn keep_image(&mut self) {
-        self.storage.keep_image();
+        self.storage.save_image();
     }
 
     fn restore_image(&mut self) {
@@ -411,7 +414,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
             return false;
         }
         let running = self.running.take().expect("it has just started");
-        let verdict = self.storage.check_flipped(&running.blocks);
+        let verdict = self.storage.check_after_bit_flip(&running.blocks);
         self.running = Some(running);
         match verdict {
             Ok(is_shorter) => {
@@ -423,7 +426,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
                 is_shorter
             }
             Err(complaint) => {
-                self.complain(complaint);
+                self.report_violation(complaint);
                 true
             }
         }
@@ -441,11 +444,11 @@ impl synod_consensus::sim::Ledger for NodeLedger {
 
     fn waits_since(&self) -> Option<Time> {
         let view = self.view();
-        self.common.clients.borrow().waits_since(|address| view.account(&address).nonce)
+        self.common.clients.borrow().oldest_pending_time(|address| view.account(&address).nonce)
     }
 
     fn complaint(&mut self) -> Option<Complaint> {
-        self.take_complaint()
+        self.take_violation()
     }
 
     fn happened(&mut self) -> Vec<&'static str> {

@@ -9,7 +9,7 @@ fn first_seed(default: u64) -> u64 {
     default + std::env::var("SYNOD_SIM_FIRST").map_or(0, |text| text.parse::<u64>().unwrap())
 }
 
-fn seeds(default: u64) -> u64 {
+fn seed_count(default: u64) -> u64 {
     std::env::var("SYNOD_SIM_REAL_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(default)
 }
 
@@ -19,7 +19,7 @@ fn seeds(default: u64) -> u64 {
 fn a1_to_a15_whole_nodes_keep_every_rule_over_some_seeds() {
     let first = first_seed(0);
     let mut range = RangeReport::starting_at(first);
-    run_range(&mut range, &Options::real(0), &run, first + seeds(18), 1, |_| true);
+    run_range(&mut range, &Options::real(0), &run, first + seed_count(18), 1, |_| true);
     let broken: Vec<_> = range.violations.iter().map(|report| (&report.violation, &report.command)).collect();
     assert!(broken.is_empty(), "{broken:#?}");
     assert!(range.short_runs <= range.runs / 50, "{} runs were too short", range.short_runs);
@@ -47,7 +47,7 @@ fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
     let first = first_seed(32);
     let mut range = RangeReport::starting_at(first);
     let template = Options { real: true, ..Options::pbft(first) };
-    run_range(&mut range, &template, &run, first + seeds(16), 1, |_| true);
+    run_range(&mut range, &template, &run, first + seed_count(16), 1, |_| true);
     println!("{} events, {:?}", range.events, range.coverage);
     let broken: Vec<_> = range.violations.iter().map(|report| (&report.violation, &report.command)).collect();
     assert!(broken.is_empty(), "{broken:#?}");
@@ -101,7 +101,7 @@ fn whole_members_keep_every_rule(subject: Subject, first: u64, count: u64) {
     let first = first_seed(first);
     let mut range = RangeReport::starting_at(first);
     let template = Options { real: true, ..Options::of(subject, 0) };
-    run_range(&mut range, &template, &run, first + seeds(count), 1, |_| true);
+    run_range(&mut range, &template, &run, first + seed_count(count), 1, |_| true);
     println!("{} events, {:?}", range.events, range.coverage);
     let broken: Vec<_> = range.violations.iter().map(|report| (&report.violation, &report.command)).collect();
     assert!(broken.is_empty(), "{broken:#?}");
@@ -119,7 +119,7 @@ fn whole_members_keep_every_rule(subject: Subject, first: u64, count: u64) {
 
 #[test]
 fn a11_two_full_node_runs_with_the_same_seed_give_the_same_trace() {
-    for seed in 0..seeds(1).min(2) {
+    for seed in 0..seed_count(1).min(2) {
         assert_eq!(run(&Options::real(seed)), run(&Options::real(seed)));
         let member = Options { real: true, ..Options::pbft(seed) };
         assert_eq!(run(&member), run(&member));

@@ -17,7 +17,7 @@ use crate::load::transfer;
 pub(super) struct Pulse(watch::Receiver<Duration>);
 
 impl Pulse {
-    pub(super) fn of(client: &Client) -> Self {
+    pub(super) fn start(client: &Client) -> Self {
         let (longest, pulse) = watch::channel(Duration::ZERO);
         let client = client.clone();
         let mut since = Instant::now();
@@ -27,7 +27,7 @@ impl Pulse {
         tokio::spawn(async move {
             tokio::select! {
                 // Errors are ignored, because a failed node shows up as a long interval.
-                _ = keep_paying(&payer) => {}
+                _ = keep_one_payment_pending(&payer) => {}
                 () = watched.closed() => {}
             }
         });
@@ -46,7 +46,7 @@ impl Pulse {
         Self(pulse)
     }
 
-    pub(super) fn longest_pause_ms(self) -> u64 {
+    pub(super) fn longest_block_gap_ms(self) -> u64 {
         milliseconds(*self.0.borrow())
     }
 }
@@ -55,7 +55,7 @@ impl Pulse {
 /// The main load generator pauses while it fetches receipts, and the resulting gap between blocks would
 /// otherwise look like a consensus stall. The payments come from the one dev account that the generator does
 /// not use.
-async fn keep_paying(client: &Client) -> Result<(), TestnetError> {
+async fn keep_one_payment_pending(client: &Client) -> Result<(), TestnetError> {
     let key = dev_key(DEV_ACCOUNTS - 1);
     let status = client.status().await?;
     let fees = client.fees().await?;

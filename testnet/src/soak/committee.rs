@@ -95,11 +95,11 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             self.save_committee_report(report, &found)?;
         }
         if found.paused_behind.is_none() && report.violations.is_empty() {
-            self.pause(options.pause, report, &mut found).await?;
+            self.pause_one_member(options.pause, report, &mut found).await?;
             self.save_committee_report(report, &found)?;
         }
         if found.after_outage_ms.is_none() && report.violations.is_empty() {
-            self.outage(options.outage, report, &mut found).await?;
+            self.run_quorum_outage(options.outage, report, &mut found).await?;
             self.save_committee_report(report, &found)?;
         }
         if found.disk_regained.is_none() && report.violations.is_empty() {
@@ -141,10 +141,10 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         // The load goes to a random node, perhaps the one that is killed.
         let busy = self.rng.below(self.clients.len() as u64) as usize;
         let before = fetch_settled_height(&self.clients[busy]).await?;
-        if !self.load_until(busy, moment, before, report).await {
+        if !self.load_until_certified(busy, moment, before, report).await {
             return Ok(());
         }
-        let Some((term, primary)) = self.primary().await? else {
+        let Some((term, primary)) = self.current_leader().await? else {
             report.violations.push("the primary is not a node of this network".to_owned());
             return Ok(());
         };
@@ -152,16 +152,17 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         let alive = (primary + 1) % self.nodes.len();
         self.load.submit(&self.clients[alive]).await;
         let killed = Instant::now();
-        let pulse = term.is_none().then(|| Pulse::of(&self.clients[alive]));
+        let pulse = term.is_none().then(|| Pulse::start(&self.clients[alive]));
         // Only send the signal here, so that the load continues while the process exits.
         process::running_pid(&self.nodes[primary]).into_iter().for_each(|pid| process::end(pid, true));
         report.kills += 1;
         let before = fetch_settled_height(&self.clients[alive]).await?;
         let gap = match pulse {
-            Some(pulse) => {
-                self.load_until(alive, AFTER_A_KILL, before, report).await.then(|| pulse.longest_pause_ms())
-            }
-            None => self.next_block_after(term, alive, before, killed, report).await?,
+            Some(pulse) => self
+                .load_until_certified(alive, AFTER_A_KILL, before, report)
+                .await
+                .then(|| pulse.longest_block_gap_ms()),
+            None => self.time_next_block_after_term(term, alive, before, killed, report).await?,
         };
         self.testnet.stop(&name, true)?;
         let Some(gap) = gap else { return Ok(()) };
@@ -177,7 +178,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         found: &mut CommitteeReport,
     ) -> Result<(), TestnetError> {
         let before = fetch_settled_height(&self.clients[0]).await?;
-        if !self.load_until(0, LEAST_LOAD, before, report).await {
+        if !self.load_until_certified(0, LEAST_LOAD, before, report).await {
             return Ok(());
         }
         self.testnet.down(true)?;
@@ -194,7 +195,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     }
 
     /// Suspends one member, as when its machine swaps or migrates, while the other members continue.
-    async fn pause(
+    async fn pause_one_member(
         &mut self,
         length: Duration,
         report: &mut SoakReport,
@@ -211,9 +212,9 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.load.observe(&self.clients[paused]).await;
         self.load.submit(&self.clients[paused]).await;
         process::signal(pid, Signal::STOP);
-        let pulse = Pulse::of(&self.clients[alive]);
-        let went_on = self.load_until(alive, length, before, report).await;
-        found.paused_gap_ms = Some(pulse.longest_pause_ms());
+        let pulse = Pulse::start(&self.clients[alive]);
+        let went_on = self.load_until_certified(alive, length, before, report).await;
+        found.paused_gap_ms = Some(pulse.longest_block_gap_ms());
         let height = fetch_settled_height(&self.clients[alive]).await;
         // Resume the member before anything else can fail.
         process::signal(pid, Signal::CONT);
@@ -231,7 +232,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     }
 
     /// Stops more members than the committee tolerates, and checks that nothing is decided. Then starts them again.
-    async fn outage(
+    async fn run_quorum_outage(
         &mut self,
         length: Duration,
         report: &mut SoakReport,
@@ -315,7 +316,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
 
     /// Submits transfers through `node` for at least `length`, and until a block above height `before` is
     /// certified. On timeout, records a violation and returns false.
-    async fn load_until(
+    async fn load_until_certified(
         &mut self,
         node: usize,
         length: Duration,
@@ -347,12 +348,12 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         begun: Instant,
         report: &mut SoakReport,
     ) -> Result<Option<u64>, TestnetError> {
-        self.next_block_after(None, node, before, begun, report).await
+        self.time_next_block_after_term(None, node, before, begun, report).await
     }
 
     /// Returns the milliseconds from `begun` until `node` has a final block above height `before`. If `term`
     /// (a view or ballot number) is given, only blocks that become final in a later term count.
-    async fn next_block_after(
+    async fn time_next_block_after_term(
         &mut self,
         term: Option<u64>,
         node: usize,
@@ -390,7 +391,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
 
     /// Returns the latest leader term and the index of the leader's node. EPaxos has neither, so a random
     /// node is returned without a term.
-    async fn primary(&mut self) -> Result<Option<(Option<u64>, usize)>, TestnetError> {
+    async fn current_leader(&mut self) -> Result<Option<(Option<u64>, usize)>, TestnetError> {
         if self.clients[0].status().await?.ordering == Ordering::EPaxos.name() {
             return Ok(Some((None, self.rng.below(self.nodes.len() as u64) as usize)));
         }

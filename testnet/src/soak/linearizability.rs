@@ -79,11 +79,11 @@ impl Readers {
 
     /// Stops the readers, and returns their completed reads.
     pub(super) fn finish(mut self) -> Vec<Read> {
-        self.end();
+        self.stop_and_join();
         std::mem::take(&mut lock(&self.reads))
     }
 
-    fn end(&mut self) {
+    fn stop_and_join(&mut self) {
         self.over.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
             // If the thread panicked, its message has been printed.
@@ -94,7 +94,7 @@ impl Readers {
 
 impl Drop for Readers {
     fn drop(&mut self) {
-        self.end();
+        self.stop_and_join();
     }
 }
 

@@ -90,7 +90,7 @@ pub async fn soak(
     progress: impl FnMut(&SoakReport),
 ) -> Result<SoakReport, TestnetError> {
     let state = testnet.root().join("soak.json");
-    let mut report = resume(&state, options);
+    let mut report = load_or_new_report(&state, options);
     let nodes = testnet.endpoints()?.nodes;
     let clients = nodes.iter().map(Client::of).collect::<Result<Vec<_>, _>>()?;
     let status = clients[0].status().await?;
@@ -190,7 +190,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             report.violations.extend(check.violations(&self.nodes).await?);
         }
         for client in &self.clients {
-            if !self.reaches_acknowledged_height(client, report).await? {
+            if !self.wait_for_acknowledged_height(client, report).await? {
                 continue;
             }
             for id in self.load.denied(client, count).await? {
@@ -204,7 +204,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
 
     /// Waits until a node has the highest block with an acknowledged transfer, so that a lagging node is not
     /// mistaken for one that lost data. On timeout, records a violation and returns false.
-    async fn reaches_acknowledged_height(
+    async fn wait_for_acknowledged_height(
         &self,
         client: &Client,
         report: &mut SoakReport,
@@ -256,7 +256,7 @@ async fn all_agree_at_height(clients: &[Client], height: u64) -> Result<bool, Te
     Ok(seen.windows(2).all(|pair| pair[0] == pair[1]))
 }
 
-fn resume(state: &Path, options: &SoakOptions) -> SoakReport {
+fn load_or_new_report(state: &Path, options: &SoakOptions) -> SoakReport {
     let fresh = SoakReport { seed: options.seed, ..SoakReport::default() };
     let Ok(text) = std::fs::read_to_string(state) else { return fresh };
     serde_json::from_str(&text)

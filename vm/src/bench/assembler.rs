@@ -27,7 +27,7 @@ pub fn assemble(source: &str) -> Bytes {
         } else if word.starts_with(|first: char| first.is_ascii_digit()) {
             push(&mut code, word.parse().unwrap());
         } else {
-            code.push(byte(word));
+            code.push(opcode_by_name(word));
         }
     }
     for (label, at) in uses {
@@ -44,7 +44,7 @@ pub fn push(code: &mut Vec<u8>, value: U256) {
     code.extend_from_slice(&bytes);
 }
 
-fn byte(name: &str) -> u8 {
+fn opcode_by_name(name: &str) -> u8 {
     let found = (0..=255).find(|&byte| opcode::OSAKA[byte as usize].is_some_and(|row| row.name == name));
     found.unwrap_or_else(|| panic!("no instruction {name}"))
 }

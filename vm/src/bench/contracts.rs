@@ -23,12 +23,12 @@ pub fn token_data(supply: u64) -> Bytes {
     // string.
     let text = |text: &str| [word(text.len() as u64).to_vec(), padded(text)].concat();
     let head = [word(96), word(160), word(supply)].concat();
-    [creation(TOKEN), head, text("Gold"), text("GLD")].concat().into()
+    [creation_bytecode(TOKEN), head, text("Gold"), text("GLD")].concat().into()
 }
 
 /// Returns the call data of an ERC-20 `transfer`.
 pub fn transfer_data(to: Address, value: u64) -> Bytes {
-    method("transfer(address,uint256)", &[address(to), word(value)])
+    encode_call("transfer(address,uint256)", &[address(to), word(value)])
 }
 
 fn transfer() -> Program {
@@ -45,7 +45,8 @@ fn proxied_transfer() -> Program {
     let mut stage = Stage { world, vm: Vm::new() };
     let token = transaction.to.unwrap();
     let admin = Address::with_last_byte(0xad);
-    let proxy = stage.create([&creation(PROXY)[..], &address(token), &address(admin)].concat().into());
+    let proxy =
+        stage.create([&creation_bytecode(PROXY)[..], &address(token), &address(admin)].concat().into());
     // The token has a constructor and no initializer, so its storage is moved to the proxy by hand.
     let slots = stage.world.storage.remove(&token).unwrap();
     stage.world.storage.entry(proxy).or_default().extend(slots);
@@ -56,15 +57,15 @@ fn swap() -> Program {
     let mut stage = Stage::default();
     let gold = stage.create(token_data(1_000_000));
     let silver = stage.create(token_data(1_000_000));
-    let init = [creation(EXCHANGE), address(gold).to_vec(), address(silver).to_vec()].concat();
+    let init = [creation_bytecode(EXCHANGE), address(gold).to_vec(), address(silver).to_vec()].concat();
     let exchange = stage.create(init.into());
     for token in [gold, silver] {
         let everything = U256::MAX.to_be_bytes::<32>();
-        stage.run(Some(token), method("approve(address,uint256)", &[address(exchange), everything]));
+        stage.run(Some(token), encode_call("approve(address,uint256)", &[address(exchange), everything]));
     }
-    let provide = method("provide(uint256,uint256,uint256)", &[word(1 << 40), word(1 << 42), word(1)]);
+    let provide = encode_call("provide(uint256,uint256,uint256)", &[word(1 << 40), word(1 << 42), word(1)]);
     stage.run(Some(exchange), provide);
-    let swap = method("swap(address,uint256,uint256)", &[address(gold), word(1_000_000), word(1)]);
+    let swap = encode_call("swap(address,uint256,uint256)", &[address(gold), word(1_000_000), word(1)]);
     stage.program("swap of two tokens", exchange, swap)
 }
 
@@ -75,11 +76,11 @@ fn pair_swap() -> Program {
     let silver = stage.create(token_data(1_000_000));
     // The pair reads its reserves when it is created, after these two transfers.
     let pair = crate::create_address(&CALLER, stage.world.accounts[&CALLER].nonce + 2);
-    stage.run(Some(gold), method("transfer(address,uint256)", &[address(pair), whole(7_000)]));
-    stage.run(Some(silver), method("transfer(address,uint256)", &[address(pair), whole(590_000)]));
-    stage.create([&creation(PAIR)[..], &address(gold), &address(silver)].concat().into());
-    stage.run(Some(gold), method("approve(address,uint256)", &[address(pair), whole(100)]));
-    let swap = method("swap(uint256,uint256,uint256)", &[word(0), whole(25), whole(2_000)]);
+    stage.run(Some(gold), encode_call("transfer(address,uint256)", &[address(pair), whole(7_000)]));
+    stage.run(Some(silver), encode_call("transfer(address,uint256)", &[address(pair), whole(590_000)]));
+    stage.create([&creation_bytecode(PAIR)[..], &address(gold), &address(silver)].concat().into());
+    stage.run(Some(gold), encode_call("approve(address,uint256)", &[address(pair), whole(100)]));
+    let swap = encode_call("swap(uint256,uint256,uint256)", &[word(0), whole(25), whole(2_000)]);
     let mut program = stage.program("swap on a pair", pair, swap);
     // The cumulative prices change only when time has passed.
     program.block.time_seconds += 12;
@@ -100,7 +101,7 @@ impl Default for Stage {
 
 impl Stage {
     fn run(&mut self, to: Option<Address>, data: Bytes) -> Option<Address> {
-        let transaction = Transaction { to, gas_limit: 30_000_000, ..self.calling(CALLER, data) };
+        let transaction = Transaction { to, gas_limit: 30_000_000, ..self.call_transaction(CALLER, data) };
         let execution = self.vm.execute(&self.world, &block(), &transaction).unwrap();
         assert_eq!(execution.status, Status::Success, "{}", execution.output);
         self.world.apply(&execution.diff);
@@ -111,22 +112,22 @@ impl Stage {
         self.run(None, data).unwrap()
     }
 
-    fn calling(&self, to: Address, data: Bytes) -> Transaction {
+    fn call_transaction(&self, to: Address, data: Bytes) -> Transaction {
         Transaction { nonce: self.world.accounts[&CALLER].nonce, ..call(to, data) }
     }
 
     fn program(self, name: &str, to: Address, data: Bytes) -> Program {
-        let transaction = self.calling(to, data);
+        let transaction = self.call_transaction(to, data);
         Program { name: name.to_owned(), world: self.world, block: block(), transaction }
     }
 }
 
-fn creation(artifact: &str) -> Vec<u8> {
+fn creation_bytecode(artifact: &str) -> Vec<u8> {
     let json: serde_json::Value = serde_json::from_str(artifact).unwrap();
     alloy_primitives::hex::decode(json["bytecode"]["object"].as_str().unwrap()).unwrap()
 }
 
-fn method(signature: &str, arguments: &[[u8; 32]]) -> Bytes {
+fn encode_call(signature: &str, arguments: &[[u8; 32]]) -> Bytes {
     [&keccak256(signature)[..4], &arguments.concat()].concat().into()
 }
 

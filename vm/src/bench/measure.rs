@@ -21,7 +21,7 @@ pub struct Measured {
 
 impl Measured {
     /// Returns this VM's speed relative to revm. A value above 1 means that this VM is faster.
-    pub fn ratio(&self) -> Option<f64> {
+    pub fn speedup_over_revm(&self) -> Option<f64> {
         Some(self.theirs? / self.ours)
     }
 }
@@ -77,14 +77,18 @@ fn measure_with(
     #[cfg_attr(not(feature = "beside-revm"), allow(unused_mut))]
     let mut theirs = Vec::new();
     for _ in 0..ROUNDS {
-        ours.push(time(round, clock, || drop(std::hint::black_box(execute()))));
+        ours.push(time_repeated_runs(round, clock, || drop(std::hint::black_box(execute()))));
         #[cfg(feature = "beside-revm")]
-        theirs.push(time(round, clock, || {
+        theirs.push(time_repeated_runs(round, clock, || {
             use ::revm::ExecuteEvm;
             drop(std::hint::black_box(revm.transact(envelope.clone())));
         }));
     }
-    Measured { gas, ours: seconds(&ours).unwrap_or(f64::NAN), theirs: seconds(&theirs) }
+    Measured {
+        gas,
+        ours: median_seconds_per_run(&ours).unwrap_or(f64::NAN),
+        theirs: median_seconds_per_run(&theirs),
+    }
 }
 
 /// Returns the geometric mean of speed ratios, or `None` if there are none. Unlike an arithmetic mean, it
@@ -95,7 +99,11 @@ pub fn geometric_mean(ratios: &[f64]) -> Option<f64> {
 }
 
 /// Calls `run` repeatedly for at least `round`, and returns the elapsed time and the number of calls.
-pub(super) fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl FnMut()) -> (Duration, u32) {
+pub(super) fn time_repeated_runs(
+    round: Duration,
+    clock: &dyn Fn() -> Duration,
+    mut run: impl FnMut(),
+) -> (Duration, u32) {
     let begin = clock();
     let mut count = 0u32;
     loop {
@@ -109,7 +117,7 @@ pub(super) fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl 
 }
 
 /// Returns the median time per run across all rounds, in seconds.
-pub(super) fn seconds(rounds: &[(Duration, u32)]) -> Option<f64> {
+pub(super) fn median_seconds_per_run(rounds: &[(Duration, u32)]) -> Option<f64> {
     let picoseconds = rounds.iter().map(|(spent, runs)| spent.as_nanos() * 1_000 / u128::from(*runs));
     synod_types::median(&picoseconds.collect::<Vec<_>>()).map(|picoseconds| picoseconds as f64 / 1e12)
 }
@@ -128,9 +136,9 @@ mod tests {
             Duration::from_millis(ticks.get())
         };
         let runs = Cell::new(0);
-        let round = time(Duration::from_millis(10), &clock, || runs.set(runs.get() + 1));
+        let round = time_repeated_runs(Duration::from_millis(10), &clock, || runs.set(runs.get() + 1));
         assert_eq!(runs.get(), 10);
-        assert!((seconds(&[round]).unwrap() - 0.001).abs() < 1e-9);
+        assert!((median_seconds_per_run(&[round]).unwrap() - 0.001).abs() < 1e-9);
     }
 
     #[test]

@@ -56,7 +56,7 @@ pub fn contract_programs() -> Vec<Program> {
 ///
 /// # Errors
 /// Fails with a [`FixtureError`] if `text` is not a state test.
-pub fn official(stem: &str, text: &str) -> Result<Vec<Program>, FixtureError> {
+pub fn programs_from_state_tests(stem: &str, text: &str) -> Result<Vec<Program>, FixtureError> {
     let mut json: Value = serde_json::from_str(text).unwrap_or_default();
     for test in json.as_object_mut().into_iter().flat_map(|tests| tests.values_mut()) {
         let Some(posts) = test["post"].as_object_mut() else { continue };
@@ -64,7 +64,7 @@ pub fn official(stem: &str, text: &str) -> Result<Vec<Program>, FixtureError> {
             posts.insert(CANCUN.name.to_owned(), cases);
         }
     }
-    let cases = state_test::cases(&json.to_string())?;
+    let cases = state_test::cancun_cases(&json.to_string())?;
     let program = |case: state_test::Case| {
         let block = Block { blob_base_fee: U256::ONE, fork: ForkName::NEWEST, ..case.block };
         let name = format!("{stem} {}", case.index);

@@ -1,7 +1,7 @@
 //! Benchmarks the precompiles on the inputs that take the most time per gas, which bound the execution time
 //! of a worst-case block.
 
-use super::measure::{seconds, time};
+use super::measure::{median_seconds_per_run, time_repeated_runs};
 use crate::precompile::{CANCUN, OSAKA, P256_VERIFY, Precompile};
 use alloy_primitives::{U256, keccak256};
 use ark_ec::AffineRepr;
@@ -29,8 +29,8 @@ impl SlowCalls {
     pub fn gas_per_second(&self, round: Duration, clock: &dyn Fn() -> Duration) -> f64 {
         let speed = |input: &Vec<u8>| {
             let call = || drop(std::hint::black_box(run(self.contract, input)));
-            let rounds = [(); ROUNDS].map(|()| time(round, clock, call));
-            (run(self.contract, input).0 + CALL_GAS) as f64 / seconds(&rounds).unwrap()
+            let rounds = [(); ROUNDS].map(|()| time_repeated_runs(round, clock, call));
+            (run(self.contract, input).0 + CALL_GAS) as f64 / median_seconds_per_run(&rounds).unwrap()
         };
         self.inputs.iter().map(speed).fold(f64::INFINITY, f64::min)
     }

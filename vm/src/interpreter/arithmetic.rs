@@ -22,7 +22,7 @@ fn from_limb(value: u64) -> U256 {
 
 /// Converts a boolean to the word 1 or 0.
 #[inline(always)]
-pub(super) fn truth(value: bool) -> U256 {
+pub(super) fn from_bool(value: bool) -> U256 {
     from_limb(u64::from(value))
 }
 
@@ -38,7 +38,7 @@ pub(super) fn div(a: &U256, b: &U256) -> U256 {
 
 #[inline(never)]
 fn wide_div(a: &U256, b: &U256) -> U256 {
-    match exponent_of_two(b) {
+    match exact_log2(b) {
         Some(exponent) => shr(&from_limb(exponent), a),
         None => a.wrapping_div(*b),
     }
@@ -47,7 +47,7 @@ fn wide_div(a: &U256, b: &U256) -> U256 {
 /// Returns the base-2 logarithm of a non-zero `value` if it is a power of two. Contracts often divide by
 /// powers of two, and such a division can be done as a faster shift.
 #[inline(always)]
-fn exponent_of_two(value: &U256) -> Option<u64> {
+fn exact_log2(value: &U256) -> Option<u64> {
     let is_power = (*value & value.wrapping_sub(U256::ONE)).is_zero();
     is_power.then(|| value.trailing_zeros() as u64)
 }
@@ -64,7 +64,7 @@ pub(super) fn rem(a: &U256, b: &U256) -> U256 {
 
 #[inline(never)]
 fn wide_rem(a: &U256, b: &U256) -> U256 {
-    match exponent_of_two(b) {
+    match exact_log2(b) {
         Some(_) => *a & b.wrapping_sub(U256::ONE),
         None => a.wrapping_rem(*b),
     }

@@ -5,7 +5,7 @@
 //! delegation target (EIP-7702), a value transfer, a new account, and finally the forwarded gas. At most all
 //! but one 64th of the remaining gas is forwarded (EIP-150, EVM-2).
 
-use super::data::range;
+use super::data::expand_for_range;
 use super::environment::address;
 use crate::frame::{Frame, Input, Scope, Source};
 use crate::gas;
@@ -147,8 +147,8 @@ fn charge_call_gas<T>(
     operands: &Operands<'_>,
 ) -> Prepared {
     let [input_offset, input_len, output_offset, output_len] = operands.ranges;
-    let (gas, input_offset, input_len) = range(scope.memory, gas, input_offset, input_len)?;
-    let (gas, output_offset, output_len) = range(scope.memory, gas, output_offset, output_len)?;
+    let (gas, input_offset, input_len) = expand_for_range(scope.memory, gas, input_offset, input_len)?;
+    let (gas, output_offset, output_len) = expand_for_range(scope.memory, gas, output_offset, output_len)?;
     let (account, was_cold) = scope.journal.access(&operands.address);
     let gas = if was_cold { gas::charge(gas, gas::COLD_ACCOUNT)? } else { gas };
     let (gas, code_account) = match scope.journal.access_delegate(account) {

@@ -1,6 +1,6 @@
 //! Implements `CREATE`, `CREATE2` and `SELFDESTRUCT`.
 
-use super::data::range;
+use super::data::expand_for_range;
 use super::environment::address;
 use crate::frame::{Frame, Input, Scope, Source};
 use crate::gas;
@@ -32,7 +32,7 @@ pub(super) fn create<T>(
     operands: [U256; 3],
 ) -> Prepared {
     let [value, offset, len] = operands;
-    let (gas, init_code) = init_code(scope, gas, &offset, &len)?;
+    let (gas, init_code) = charge_init_code(scope, gas, &offset, &len)?;
     let address = create_address(&frame.address, scope.journal.account(frame.account).nonce);
     Ok(forward_gas(gas, CreateRequest { kind: CallKind::Create, address, value, gas: 0, init_code }))
 }
@@ -47,9 +47,9 @@ pub(super) fn create2<T>(
     operands: [U256; 4],
 ) -> Prepared {
     let [value, offset, len, salt] = operands;
-    let (gas, init_code) = init_code(scope, gas, &offset, &len)?;
+    let (gas, init_code) = charge_init_code(scope, gas, &offset, &len)?;
     let gas = gas::charge(gas, gas::per_word(init_code.len, gas::KECCAK_WORD))?;
-    let hash = keccak256(scope.memory.absolute(init_code.start, init_code.len));
+    let hash = keccak256(scope.memory.absolute_slice(init_code.start, init_code.len));
     let address = frame.address.create2(B256::from(salt), hash);
     Ok(forward_gas(gas, CreateRequest { kind: CallKind::Create2, address, value, gas: 0, init_code }))
 }
@@ -75,13 +75,13 @@ pub fn create_address(creator: &Address, nonce: u64) -> Address {
 
 /// Charges the gas for a contract creation's init code: memory expansion, plus a cost per 32-byte word. Also
 /// checks the init code's length limit (EIP-3860).
-fn init_code<T>(
+fn charge_init_code<T>(
     scope: &mut Scope<'_, '_, T>,
     gas: u64,
     offset: &U256,
     len: &U256,
 ) -> Result<(u64, Input), Halt> {
-    let (gas, offset, len) = range(scope.memory, gas, offset, len)?;
+    let (gas, offset, len) = expand_for_range(scope.memory, gas, offset, len)?;
     let limit = scope.journal.fork().init_code_limit(scope.environment.block.code_bytes);
     if len > limit && !synod_types::mutant!("evm-init-code-limit-off") {
         return Err(Halt::InitCodeTooLong);

@@ -7,13 +7,13 @@
 use crate::frame::{Frame, Scope, Source};
 use crate::gas;
 use crate::halt::Halt;
-use crate::memory::{Memory, saturated, small};
+use crate::memory::{Memory, checked_usize, saturating_usize};
 use crate::tracer::Tracer;
 use alloy_primitives::{Log, LogData, U256, keccak256 as keccak};
 
 /// Returns the `length` bytes of push data at `pc` as a word.
 #[inline(always)]
-pub(super) fn push_data(code: &[u8], pc: usize, length: usize) -> U256 {
+pub(super) fn read_push_data(code: &[u8], pc: usize, length: usize) -> U256 {
     let window = code[pc..].first_chunk::<32>().expect("the code is padded");
     super::arithmetic::shr(&U256::from(256 - 8 * length), &U256::from_be_bytes(*window))
 }
@@ -21,29 +21,29 @@ pub(super) fn push_data(code: &[u8], pc: usize, length: usize) -> U256 {
 /// Expands memory to cover the range given by two stack items, and returns (remaining gas, offset, length).
 /// An empty range is free at any offset (EVM-1).
 #[inline(always)]
-pub(super) fn range(
+pub(super) fn expand_for_range(
     memory: &mut Memory,
     gas: u64,
     offset: &U256,
     len: &U256,
 ) -> Result<(u64, usize, usize), Halt> {
-    let len = small(len).ok_or(Halt::OutOfGas)?;
+    let len = checked_usize(len).ok_or(Halt::OutOfGas)?;
     if len == 0 {
         return Ok((gas, 0, 0));
     }
-    let offset = saturated(offset);
+    let offset = saturating_usize(offset);
     Ok((memory.expand(gas, offset, len)?, offset, len))
 }
 
 /// Charges for expanding memory and copying `len` bytes into it. Returns (remaining gas, offset, length).
 #[inline(always)]
-fn copy_target(
+fn charge_copy(
     memory: &mut Memory,
     gas: u64,
     offset: &U256,
     len: &U256,
 ) -> Result<(u64, usize, usize), Halt> {
-    let (gas, offset, len) = range(memory, gas, offset, len)?;
+    let (gas, offset, len) = expand_for_range(memory, gas, offset, len)?;
     Ok((gas::charge(gas, gas::per_word(len, gas::COPY_WORD))?, offset, len))
 }
 
@@ -52,8 +52,8 @@ fn copy_target(
 #[inline(never)]
 pub(super) fn copy(memory: &mut Memory, gas: u64, operands: [&U256; 3], source: &[u8]) -> Result<u64, Halt> {
     let [offset, from, len] = operands;
-    let (gas, offset, len) = copy_target(memory, gas, offset, len)?;
-    memory.copy_padded(offset, len, source, saturated(from));
+    let (gas, offset, len) = charge_copy(memory, gas, offset, len)?;
+    memory.copy_padded(offset, len, source, saturating_usize(from));
     Ok(gas)
 }
 
@@ -65,7 +65,7 @@ pub(super) fn keccak256(
     offset: &U256,
     len: &U256,
 ) -> Result<(u64, U256), Halt> {
-    let (gas, offset, len) = range(memory, gas, offset, len)?;
+    let (gas, offset, len) = expand_for_range(memory, gas, offset, len)?;
     let gas = gas::charge(gas, gas::per_word(len, gas::KECCAK_WORD))?;
     Ok((gas, keccak(memory.slice(offset, len)).into()))
 }
@@ -73,7 +73,7 @@ pub(super) fn keccak256(
 /// Implements `CALLDATALOAD`: returns the call data word at offset `at`, padded with zeros past the end.
 #[inline(always)]
 pub(super) fn call_data_word<T>(scope: &Scope<'_, '_, T>, frame: &Frame, at: &U256) -> U256 {
-    let Some(rest) = small(at).and_then(|at| scope.input(frame).get(at..)) else { return U256::ZERO };
+    let Some(rest) = checked_usize(at).and_then(|at| scope.input(frame).get(at..)) else { return U256::ZERO };
     match rest.first_chunk::<32>() {
         Some(whole) => U256::from_be_bytes(*whole),
         None => {
@@ -98,8 +98,8 @@ pub(super) fn call_data_copy<T>(
         return copy(scope.memory, gas, operands, data);
     }
     let [offset, from, len] = operands;
-    let (gas, offset, len) = copy_target(scope.memory, gas, offset, len)?;
-    scope.memory.copy_from_callers(offset, len, (input.start, input.len), saturated(from));
+    let (gas, offset, len) = charge_copy(scope.memory, gas, offset, len)?;
+    scope.memory.copy_from_callers(offset, len, (input.start, input.len), saturating_usize(from));
     Ok(gas)
 }
 
@@ -111,7 +111,7 @@ pub(super) fn return_data_copy<T>(
     operands: [&U256; 3],
 ) -> Result<u64, Halt> {
     let [offset, from, len] = operands;
-    let end = small(from).zip(small(len)).and_then(|(from, len)| from.checked_add(len));
+    let end = checked_usize(from).zip(checked_usize(len)).and_then(|(from, len)| from.checked_add(len));
     if end.is_none_or(|end| end > scope.return_data.len()) {
         return Err(Halt::ReturnDataOutOfBounds);
     }
@@ -123,10 +123,10 @@ pub(super) fn return_data_copy<T>(
 #[inline(never)]
 pub(super) fn mcopy(memory: &mut Memory, gas: u64, operands: [&U256; 3]) -> Result<u64, Halt> {
     let [to, from, len] = operands;
-    let (gas, _, _) = range(memory, gas, to.max(from), len)?;
-    let len = small(len).ok_or(Halt::OutOfGas)?;
+    let (gas, _, _) = expand_for_range(memory, gas, to.max(from), len)?;
+    let len = checked_usize(len).ok_or(Halt::OutOfGas)?;
     let gas = gas::charge(gas, gas::per_word(len, gas::COPY_WORD))?;
-    memory.copy_within(saturated(to), saturated(from), len);
+    memory.copy_within(saturating_usize(to), saturating_usize(from), len);
     Ok(gas)
 }
 
@@ -140,7 +140,7 @@ pub(super) fn log<T: Tracer>(
     len: &U256,
     topics: &[U256],
 ) -> Result<u64, Halt> {
-    let (gas, offset, len) = range(scope.memory, gas, offset, len)?;
+    let (gas, offset, len) = expand_for_range(scope.memory, gas, offset, len)?;
     let gas = gas::charge(gas, (len as u64).saturating_mul(gas::LOG_BYTE))?;
     let topics = topics.iter().map(|topic| (*topic).into()).collect();
     let data = scope.memory.slice(offset, len).to_vec().into();
@@ -163,7 +163,7 @@ mod tests {
         for length in 1..=32 {
             for at in 0..=bytes.len() {
                 let read: Vec<u8> = (at..at + length).map(|i| bytes.get(i).copied().unwrap_or(0)).collect();
-                assert_eq!(push_data(code.padded(), at, length), U256::from_be_slice(&read), "{at}");
+                assert_eq!(read_push_data(code.padded(), at, length), U256::from_be_slice(&read), "{at}");
             }
         }
     }

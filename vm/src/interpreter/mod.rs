@@ -25,11 +25,11 @@ pub(crate) use segment::SegmentCache;
 use crate::frame::{Frame, Scope};
 use crate::gas;
 use crate::halt::Halt;
-use crate::memory::saturated;
+use crate::memory::saturating_usize;
 use crate::opcode::{self as op, Opcode};
 use crate::tracer::{Step, Tracer};
 use alloy_primitives::{Address, U256};
-use arithmetic::truth;
+use arithmetic::from_bool;
 use segment::Segments;
 
 /// The maximum number of items on a frame's stack.
@@ -97,7 +97,7 @@ pub(crate) fn run<T: Tracer>(
         // Applies the opcode table's stack limits, static-call check and base gas.
         macro_rules! begin {
             ($name:ident) => {
-                const ROW: Opcode = op::row(op::$name);
+                const ROW: Opcode = op::properties(op::$name);
                 const INPUTS: usize = ROW.inputs as usize;
                 const OUTPUTS: usize = ROW.outputs as usize;
                 if height < INPUTS {
@@ -145,7 +145,7 @@ pub(crate) fn run<T: Tracer>(
         macro_rules! push_data {
             ($length:expr) => {
                 instruction!(PUSH1, {
-                    item!(0) = data::push_data(code, pc, $length);
+                    item!(0) = data::read_push_data(code, pc, $length);
                     pc = pc.wrapping_add($length);
                 })
             };
@@ -154,12 +154,12 @@ pub(crate) fn run<T: Tracer>(
         // there.
         macro_rules! jump {
             () => {
-                if T::STOPS && scope.tracer.stop(scope.memory.total()) {
+                if T::STOPS && scope.tracer.stop(scope.memory.total_len()) {
                     halt!(Halt::Stopped);
                 }
-                pc = attempt!(analysed.destination(&item!(1)).ok_or(Halt::BadJump));
+                pc = attempt!(analysed.jump_destination(&item!(1)).ok_or(Halt::BadJump));
                 if !T::STEPS {
-                    gas = attempt!(gas::charge(gas, op::row(op::JUMPDEST).gas as u64));
+                    gas = attempt!(gas::charge(gas, op::properties(op::JUMPDEST).gas as u64));
                     pc = pc.wrapping_add(1);
                 }
             };
@@ -167,7 +167,7 @@ pub(crate) fn run<T: Tracer>(
         macro_rules! log {
             ($name:ident) => {
                 instruction!($name, {
-                    const TOPICS: usize = op::row(op::$name).inputs as usize - 2;
+                    const TOPICS: usize = op::properties(op::$name).inputs as usize - 2;
                     let topics: [U256; TOPICS] = std::array::from_fn(|n| item!(n + 3));
                     gas = attempt!(data::log(scope, frame, gas, &item!(1), &item!(2), &topics));
                 })
@@ -177,7 +177,8 @@ pub(crate) fn run<T: Tracer>(
         macro_rules! finish {
             ($name:ident, $exit:ident) => {{
                 begin!($name);
-                let (left, offset, len) = attempt!(data::range(scope.memory, gas, &item!(1), &item!(2)));
+                let (left, offset, len) =
+                    attempt!(data::expand_for_range(scope.memory, gas, &item!(1), &item!(2)));
                 gas = left;
                 break 'run Exit::$exit { offset, len };
             }};
@@ -196,7 +197,7 @@ pub(crate) fn run<T: Tracer>(
 
         // A translated segment can start wherever a frame resumes, after a jump, or after an untranslatable
         // instruction.
-        if uses_segments && segments.find(&analysed, pc).is_some() {
+        if uses_segments && segments.get_or_translate(&analysed, pc).is_some() {
             frame.pc = pc;
             frame.gas = gas;
             frame.stack_height = height;
@@ -209,7 +210,7 @@ pub(crate) fn run<T: Tracer>(
             let Some(&opcode) = code.get(pc) else { break 'run Exit::Return { offset: 0, len: 0 } };
             if T::STEPS {
                 let stack = &stack[..height];
-                let memory = scope.memory.window();
+                let memory = scope.memory.frame_bytes();
                 let depth = scope.depth;
                 let return_data = &scope.return_data[..];
                 let refund = scope.journal.refund();
@@ -248,17 +249,17 @@ pub(crate) fn run<T: Tracer>(
                     instruction!(MULMOD, item!(3) = arithmetic::mulmod(&item!(1), &item!(2), &item!(3)));
                 }
                 op::EXP => instruction!(EXP, {
-                    gas = attempt!(gas::charge(gas, gas::exponent(&item!(2))));
+                    gas = attempt!(gas::charge(gas, gas::exp_cost(&item!(2))));
                     item!(2) = arithmetic::exp(&item!(1), &item!(2));
                 }),
                 op::SIGNEXTEND => binary!(SIGNEXTEND, arithmetic::signextend),
 
-                op::LT => binary!(LT, |a: &U256, b: &U256| truth(a < b)),
-                op::GT => binary!(GT, |a: &U256, b: &U256| truth(a > b)),
-                op::SLT => binary!(SLT, |a, b| truth(arithmetic::signed_cmp(a, b).is_lt())),
-                op::SGT => binary!(SGT, |a, b| truth(arithmetic::signed_cmp(a, b).is_gt())),
-                op::EQ => binary!(EQ, |a: &U256, b: &U256| truth(a == b)),
-                op::ISZERO => unary!(ISZERO, |a: &U256| truth(a.is_zero())),
+                op::LT => binary!(LT, |a: &U256, b: &U256| from_bool(a < b)),
+                op::GT => binary!(GT, |a: &U256, b: &U256| from_bool(a > b)),
+                op::SLT => binary!(SLT, |a, b| from_bool(arithmetic::signed_cmp(a, b).is_lt())),
+                op::SGT => binary!(SGT, |a, b| from_bool(arithmetic::signed_cmp(a, b).is_gt())),
+                op::EQ => binary!(EQ, |a: &U256, b: &U256| from_bool(a == b)),
+                op::ISZERO => unary!(ISZERO, |a: &U256| from_bool(a.is_zero())),
                 op::AND => binary!(AND, |a: &U256, b: &U256| *a & *b),
                 op::OR => binary!(OR, |a: &U256, b: &U256| *a | *b),
                 op::XOR => binary!(XOR, |a: &U256, b: &U256| *a ^ *b),
@@ -325,17 +326,17 @@ pub(crate) fn run<T: Tracer>(
 
                 op::POP => instruction!(POP, {}),
                 op::MLOAD => instruction!(MLOAD, {
-                    let offset = saturated(&item!(1));
+                    let offset = saturating_usize(&item!(1));
                     gas = attempt!(scope.memory.expand(gas, offset, 32));
                     item!(1) = scope.memory.word(offset);
                 }),
                 op::MSTORE => instruction!(MSTORE, {
-                    let offset = saturated(&item!(1));
+                    let offset = saturating_usize(&item!(1));
                     gas = attempt!(scope.memory.expand(gas, offset, 32));
                     scope.memory.set_word(offset, &item!(2));
                 }),
                 op::MSTORE8 => instruction!(MSTORE8, {
-                    let offset = saturated(&item!(1));
+                    let offset = saturating_usize(&item!(1));
                     gas = attempt!(scope.memory.expand(gas, offset, 1));
                     scope.memory.set_byte(offset, item!(2).byte(0));
                 }),

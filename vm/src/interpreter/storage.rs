@@ -33,7 +33,7 @@ pub(super) fn sstore<T>(
     if gas <= gas::SSTORE_SENTRY {
         return Err(Halt::OutOfGas);
     }
-    let slot = scope.journal.slot(frame.account, *key);
+    let slot = scope.journal.read_and_warm_slot(frame.account, *key);
     let cold = if slot.was_cold { gas::COLD_SLOT } else { 0 };
     let (cost, refund) = gas::sstore(&slot.original, &slot.current, value);
     let gas = gas::charge(gas, cold + cost)?;

@@ -116,21 +116,21 @@ impl Journal<'_> {
 
     /// Returns true if a contract may be created at this account, which requires a zero nonce, no code and no
     /// storage (EVM-9).
-    pub(crate) fn is_free(&self, id: AccountId) -> bool {
+    pub(crate) fn can_create_contract_at(&self, id: AccountId) -> bool {
         let entry = self.entry(id);
         let used = entry.current.nonce != 0 || entry.current.has_code();
         !used && (entry.original.is_none() || !self.host.has_storage(&entry.address))
     }
 
     /// Marks an unused account as a newly created contract, and sets its nonce to 1 (EIP-161).
-    pub(crate) fn create(&mut self, id: AccountId) {
+    pub(crate) fn mark_created(&mut self, id: AccountId) {
         self.entry_mut(id).created = true;
         self.tables.undo.push(Undo::Created(id));
         self.set_nonce(id, 1);
     }
 
     /// Returns whether this transaction created the contract.
-    pub(super) fn is_created(&self, id: AccountId) -> bool {
+    pub(super) fn is_newly_created(&self, id: AccountId) -> bool {
         self.entry(id).created
     }
 
@@ -153,7 +153,7 @@ impl Journal<'_> {
     /// deleted only if this transaction created it. In that case, a balance sent to the contract itself is
     /// burnt.
     pub(crate) fn self_destruct(&mut self, id: AccountId, beneficiary: AccountId) {
-        let goes = self.is_created(id) || synod_types::mutant!("evm-selfdestruct-always-deletes");
+        let goes = self.is_newly_created(id) || synod_types::mutant!("evm-selfdestruct-always-deletes");
         let balance = self.account(id).balance;
         self.transfer(id, beneficiary, balance);
         if !goes {

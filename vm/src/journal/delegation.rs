@@ -17,7 +17,7 @@ const NOWHERE: Address = COMMITTEE_ADDRESS;
 impl Journal<'_> {
     /// Applies an EIP-7702 authorization, or skips it if it is invalid. Authorizations are applied before the
     /// transaction's call starts, so they stay in effect even if the call reverts.
-    pub(crate) fn authorize(&mut self, authorization: &Authorization, chain_id: u64) {
+    pub(crate) fn apply_authorization(&mut self, authorization: &Authorization, chain_id: u64) {
         let is_for_this_chain = [U256::ZERO, U256::from(chain_id)].contains(&authorization.chain_id);
         if !is_for_this_chain || authorization.nonce == u64::MAX {
             return;
@@ -45,20 +45,20 @@ impl Journal<'_> {
     /// Returns true if the account has code other than an EIP-7702 delegation. Such an account cannot send
     /// transactions (EIP-3607).
     pub(crate) fn is_contract(&mut self, id: AccountId) -> bool {
-        self.account(id).has_code() && self.delegate(id).is_none()
+        self.account(id).has_code() && self.delegation_target(id).is_none()
     }
 
     /// Loads and warms the delegation target of account `id`, if it has one. Returns the target's index and
     /// whether it was cold. Only one level of delegation is followed.
     #[inline]
     pub(crate) fn access_delegate(&mut self, id: AccountId) -> Option<(AccountId, bool)> {
-        let delegate = self.delegate(id)?;
+        let delegate = self.delegation_target(id)?;
         let may_act = self.host.may_send(&self.address(id));
         Some(self.access(if may_act { &delegate } else { &NOWHERE }))
     }
 
     #[inline]
-    fn delegate(&mut self, id: AccountId) -> Option<Address> {
+    fn delegation_target(&mut self, id: AccountId) -> Option<Address> {
         let fork = self.fork;
         if !fork.has_delegation || !self.account(id).has_code() {
             return None;

@@ -16,7 +16,7 @@ pub(crate) struct SlotView {
 
 impl Journal<'_> {
     /// Reads and warms a slot (EIP-2929).
-    pub(crate) fn slot(&mut self, account: AccountId, key: U256) -> SlotView {
+    pub(crate) fn read_and_warm_slot(&mut self, account: AccountId, key: U256) -> SlotView {
         let (id, was_cold) = self.access_slot(account, key);
         let slot = self.slot_mut(id);
         SlotView { original: slot.original, current: slot.current, was_cold }
@@ -53,12 +53,12 @@ impl Journal<'_> {
         let line = usize::from(key.byte(0));
         let guess = self.tables.slots.get(self.tables.recent_slots[line].0 as usize);
         if guess.is_none_or(|slot| slot.account != account || slot.key != key) {
-            self.tables.recent_slots[line] = self.search_slot(account, key);
+            self.tables.recent_slots[line] = self.find_or_insert_slot(account, key);
         }
         self.tables.recent_slots[line]
     }
 
-    fn search_slot(&mut self, account: AccountId, key: U256) -> SlotId {
+    fn find_or_insert_slot(&mut self, account: AccountId, key: U256) -> SlotId {
         if let Some(&id) = self.tables.slot_index.get(&(account, key)) {
             return id;
         }

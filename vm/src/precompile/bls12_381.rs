@@ -82,10 +82,10 @@ macro_rules! instantiate {
 instantiate! {
     add_g1 = add::<G1>;
     add_g2 = add::<G2>;
-    map_g1 = map::<G1>;
-    map_g2 = map::<G2>;
-    sum_of_multiples_g1 = sum_of_multiples::<G1>;
-    sum_of_multiples_g2 = sum_of_multiples::<G2>;
+    map_g1 = map_to_curve::<G1>;
+    map_g2 = map_to_curve::<G2>;
+    sum_of_multiples_g1 = multi_scalar_mul::<G1>;
+    sum_of_multiples_g2 = multi_scalar_mul::<G2>;
 }
 
 /// Runs the point addition precompile. The points must be on the curve, but need not be in the subgroup.
@@ -95,12 +95,12 @@ fn add<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Ha
         return Err(Halt::PrecompileFailed);
     }
     let (a, b) = input.split_at(G::POINT_BYTES);
-    write::<G>((on_curve::<G>(a)? + on_curve::<G>(b)?).into_affine(), output);
+    encode_point::<G>((decode_curve_point::<G>(a)? + decode_curve_point::<G>(b)?).into_affine(), output);
     Ok(left)
 }
 
 /// Runs the multi-scalar multiplication precompile. The scalars may exceed the group order.
-fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+fn multi_scalar_mul<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let terms = exact_chunks(input, G::POINT_BYTES + SCALAR_BYTES)?;
     let discount = u64::from(G::DISCOUNTS[terms.len().min(G::DISCOUNTS.len()) - 1]);
     let left = charge(gas, (terms.len() as u64).saturating_mul(G::MULTIPLY_GAS * discount) / 1_000)?;
@@ -108,14 +108,14 @@ fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> R
     let mut factors = Vec::new();
     for term in terms {
         let (point, factor) = term.split_at(G::POINT_BYTES);
-        points.push(in_subgroup::<G>(point)?);
+        points.push(decode_subgroup_point::<G>(point)?);
         factors.push(Fr::from_be_bytes_mod_order(factor));
     }
     let sum = match (&points[..], &factors[..]) {
         ([point], [factor]) => *point * factor,
         _ => Projective::<G>::msm_unchecked(&points, &factors),
     };
-    write::<G>(sum.into_affine(), output);
+    encode_point::<G>(sum.into_affine(), output);
     Ok(left)
 }
 
@@ -127,8 +127,8 @@ pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
     let mut right_points = Vec::new();
     for pair in pairs {
         let (a, b) = pair.split_at(G1::POINT_BYTES);
-        let a = in_subgroup::<G1>(a)?;
-        let b = in_subgroup::<G2>(b)?;
+        let a = decode_subgroup_point::<G1>(a)?;
+        let b = decode_subgroup_point::<G2>(b)?;
         // Infinity on either side contributes a factor of one.
         if !a.is_zero() && !b.is_zero() {
             left_points.push(a);
@@ -142,13 +142,13 @@ pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
 }
 
 /// Maps an element of the field to a point of the subgroup (RFC 9380).
-fn map<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+fn map_to_curve<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, G::MAP_GAS)?;
     if input.len() != G::COORDINATE_BYTES {
         return Err(Halt::PrecompileFailed);
     }
     let point = WBMap::<G>::map_to_curve(coordinate::<G>(input)?).map_err(|_| Halt::PrecompileFailed)?;
-    write::<G>(point.clear_cofactor(), output);
+    encode_point::<G>(point.clear_cofactor(), output);
     Ok(left)
 }
 
@@ -159,13 +159,13 @@ fn exact_chunks(input: &[u8], length: usize) -> Result<std::slice::ChunksExact<'
     if fits { Ok(input.chunks_exact(length)) } else { Err(Halt::PrecompileFailed) }
 }
 
-fn in_subgroup<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
-    let point = on_curve::<G>(bytes)?;
+fn decode_subgroup_point<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
+    let point = decode_curve_point::<G>(bytes)?;
     let is_in = point.is_zero() || point.is_in_correct_subgroup_assuming_on_curve();
     if is_in { Ok(point) } else { Err(Halt::PrecompileFailed) }
 }
 
-fn on_curve<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
+fn decode_curve_point<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
     let (x, y) = bytes.split_at(G::COORDINATE_BYTES);
     let x = coordinate::<G>(x)?;
     let y = coordinate::<G>(y)?;
@@ -190,7 +190,7 @@ fn element(bytes: &[u8]) -> Option<Fq> {
     Fq::from_bigint(BigInt(limbs))
 }
 
-fn write<G: Group>(point: Affine<G>, output: &mut Vec<u8>) {
+fn encode_point<G: Group>(point: Affine<G>, output: &mut Vec<u8>) {
     let Some((x, y)) = point.xy() else { return output.resize(G::POINT_BYTES, 0) };
     for element in x.to_base_prime_field_elements().chain(y.to_base_prime_field_elements()) {
         output.extend_from_slice(&[0; PADDING_BYTES]);

@@ -23,7 +23,7 @@ const PAIR_BYTES: usize = 192;
 pub(super) fn add(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, ADD_GAS)?;
     let [a, b] = [g1(&padded(input, 0))?, g1(&padded(input, 64))?];
-    write(a + b, output);
+    encode_point(a + b, output);
     Ok(left)
 }
 
@@ -34,7 +34,7 @@ pub(super) fn multiply(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u
     let point = g1(&padded(input, 0))?;
     let factor = Fr::from_be_bytes_mod_order(&padded::<32>(input, 64));
     // Only the projective form uses the curve's endomorphism, which halves the doublings.
-    write(point.into_group() * factor, output);
+    encode_point(point.into_group() * factor, output);
     Ok(left)
 }
 
@@ -63,7 +63,7 @@ pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
 }
 
 /// Decodes a big-endian field element. Fails unless the value is below the modulus.
-fn field(bytes: &[u8]) -> Result<Fq, Halt> {
+fn decode_field_element(bytes: &[u8]) -> Result<Fq, Halt> {
     let mut limbs = [0u64; 4];
     for (limb, chunk) in limbs.iter_mut().rev().zip(bytes.chunks_exact(8)) {
         *limb = u64::from_be_bytes(*chunk.first_chunk().expect("chunks of eight"));
@@ -72,8 +72,8 @@ fn field(bytes: &[u8]) -> Result<Fq, Halt> {
 }
 
 fn g1(bytes: &[u8; 64]) -> Result<G1Affine, Halt> {
-    let x = field(&bytes[..32])?;
-    let y = field(&bytes[32..])?;
+    let x = decode_field_element(&bytes[..32])?;
+    let y = decode_field_element(&bytes[32..])?;
     if x.is_zero() && y.is_zero() {
         return Ok(G1Affine::zero());
     }
@@ -85,8 +85,8 @@ fn g1(bytes: &[u8; 64]) -> Result<G1Affine, Halt> {
 /// Decodes a G2 point, and checks that it is in the subgroup. Each coordinate is encoded with its imaginary
 /// part first.
 fn g2(bytes: &[u8; 128]) -> Result<G2Affine, Halt> {
-    let x = Fq2::new(field(&bytes[32..64])?, field(&bytes[..32])?);
-    let y = Fq2::new(field(&bytes[96..])?, field(&bytes[64..96])?);
+    let x = Fq2::new(decode_field_element(&bytes[32..64])?, decode_field_element(&bytes[..32])?);
+    let y = Fq2::new(decode_field_element(&bytes[96..])?, decode_field_element(&bytes[64..96])?);
     if x.is_zero() && y.is_zero() {
         return Ok(G2Affine::zero());
     }
@@ -95,7 +95,7 @@ fn g2(bytes: &[u8; 128]) -> Result<G2Affine, Halt> {
     if good { Ok(point) } else { Err(Halt::PrecompileFailed) }
 }
 
-fn write(point: G1Projective, output: &mut Vec<u8>) {
+fn encode_point(point: G1Projective, output: &mut Vec<u8>) {
     match point.into_affine().xy() {
         Some((x, y)) => {
             output.extend_from_slice(&x.into_bigint().to_bytes_be());

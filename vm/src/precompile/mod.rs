@@ -44,7 +44,7 @@ pub const OSAKA: [Precompile; 17] = [
     hashes::sha256,
     hashes::ripemd160,
     hashes::identity,
-    modexp::bounded,
+    modexp::modexp_osaka,
     bn254::add,
     bn254::multiply,
     bn254::pairing,

@@ -19,19 +19,19 @@ type Lengths = [usize; 3];
 /// result has the length of the modulus, and is zero for a zero modulus.
 pub(super) fn modexp(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let (lengths, rest) = split(input);
-    let left = charge(gas, price(rest, lengths))?;
+    let left = charge(gas, gas_cost(rest, lengths))?;
     compute(rest, lengths, output);
     Ok(left)
 }
 
 /// Runs the `modexp` precompile under Osaka's rules, with size bounds (EIP-7823) and higher gas costs
 /// (EIP-7883).
-pub(super) fn bounded(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+pub(super) fn modexp_osaka(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let (lengths, rest) = split(input);
     if lengths.iter().any(|length| *length > LONGEST_BYTES) {
         return Err(Halt::PrecompileFailed);
     }
-    let left = charge(gas, bounded_price(rest, lengths))?;
+    let left = charge(gas, gas_cost_osaka(rest, lengths))?;
     compute(rest, lengths, output);
     Ok(left)
 }
@@ -66,7 +66,7 @@ fn padded_slice(input: &[u8], start: usize, len: usize) -> Vec<u8> {
 }
 
 /// Returns the gas cost of `modexp` under EIP-2565: words² × iterations / 3, and at least 200.
-fn price(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
+fn gas_cost(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
     let words = U256::from(base_len.max(modulus_len).div_ceil(8));
     let iterations = U256::from(iterations(rest, base_len, exponent_len, 8));
     let gas = words * words * iterations / U256::from(3);
@@ -75,7 +75,7 @@ fn price(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
 
 /// Returns the gas cost of `modexp` under EIP-7883: 2 × words² × iterations, and at least 500. For operands
 /// of up to 32 bytes, the factor 2 × words² is replaced by 16.
-fn bounded_price(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
+fn gas_cost_osaka(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
     let words = base_len.max(modulus_len).div_ceil(8) as u64;
     let complexity = if words <= 4 { 16 } else { 2 * words * words };
     (complexity * iterations(rest, base_len, exponent_len, 16) as u64).max(500)

@@ -100,14 +100,14 @@ pub(super) fn difference(
 fn account_difference(found: &World, expected: &World, note: &str) -> Option<Difference> {
     let addresses: BTreeSet<_> = found.accounts.keys().chain(expected.accounts.keys()).collect();
     addresses.into_iter().find_map(|address| {
-        let (what, found, expected) = part_difference(found, expected, address)?;
+        let (what, found, expected) = field_difference(found, expected, address)?;
         Some(Difference::Account { address: *address, what, found, expected, note: note.to_owned() })
     })
 }
 
 /// Returns the first field of an account that differs between two states, as (field name, actual value,
 /// expected value).
-fn part_difference(found: &World, expected: &World, address: &Address) -> Option<(String, String, String)> {
+fn field_difference(found: &World, expected: &World, address: &Address) -> Option<(String, String, String)> {
     let pair = |what: &str, found: String, expected: String| {
         (found != expected).then(|| (what.to_owned(), found, expected))
     };

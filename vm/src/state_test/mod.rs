@@ -60,7 +60,7 @@ pub struct CaseReport {
 /// # Errors
 ///
 /// Fails in the same cases as [`cases_of`].
-pub fn cases(text: &str) -> Result<Vec<Case>, FixtureError> {
+pub fn cancun_cases(text: &str) -> Result<Vec<Case>, FixtureError> {
     cases_of(ForkName::Cancun, text)
 }
 

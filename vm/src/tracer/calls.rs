@@ -131,13 +131,13 @@ impl CallTracer {
         self.open.last()?.record
     }
 
-    fn keep(&mut self, data: &[u8]) -> Bytes {
-        if self.has_room(data.len()) { Bytes::copy_from_slice(data) } else { Bytes::new() }
+    fn copy_within_budget(&mut self, data: &[u8]) -> Bytes {
+        if self.try_reserve(data.len()) { Bytes::copy_from_slice(data) } else { Bytes::new() }
     }
 
     /// Deducts `bytes` from the data budget and returns true. If the budget is too small, marks the trace as
     /// incomplete and returns false.
-    fn has_room(&mut self, bytes: usize) -> bool {
+    fn try_reserve(&mut self, bytes: usize) -> bool {
         let left = self.bytes_left.checked_sub(bytes);
         self.bytes_left = left.unwrap_or(self.bytes_left);
         self.lacks_data |= left.is_none();
@@ -163,7 +163,7 @@ impl Tracer for CallTracer {
             value: start.value,
             gas: start.gas,
             gas_used: 0,
-            input: self.keep(start.input),
+            input: self.copy_within_budget(start.input),
             output: Bytes::new(),
             status: None,
             logs: Vec::new(),
@@ -194,7 +194,7 @@ impl Tracer for CallTracer {
 
     fn deployed(&mut self, code: &[u8]) {
         if let Some(index) = self.current() {
-            self.records[index].deployed = self.keep(code);
+            self.records[index].deployed = self.copy_within_budget(code);
         }
     }
 
@@ -204,7 +204,7 @@ impl Tracer for CallTracer {
             self.logs = running.logs_at_start;
         }
         let Some(index) = running.record else { return };
-        let output = self.keep(end.output);
+        let output = self.copy_within_budget(end.output);
         let record = &mut self.records[index];
         record.gas_used = record.gas.saturating_sub(end.gas_left);
         record.output = output;
@@ -217,7 +217,7 @@ impl Tracer for CallTracer {
         }
         self.logs += 1;
         let Some(&Running { record: Some(index), calls, .. }) = self.open.last() else { return };
-        if self.has_room(size_of::<Log>() + size_of_val(log.data.topics()) + log.data.data.len()) {
+        if self.try_reserve(size_of::<Log>() + size_of_val(log.data.topics()) + log.data.data.len()) {
             self.records[index].logs.push(log.clone());
             self.records[index].log_order.push(LogOrder { calls_before: calls, logs_before: self.logs - 1 });
         }

@@ -123,7 +123,7 @@ impl StepTracer {
 
     /// Returns the storage slot that an instruction is about to access. For `SLOAD`, the value is a
     /// placeholder that is filled in later.
-    fn slot(account: Address, step: &Step<'_>) -> Option<SlotAccess> {
+    fn slot_access(account: Address, step: &Step<'_>) -> Option<SlotAccess> {
         let [below @ .., key] = step.stack else { return None };
         let value = match step.opcode {
             opcode::SLOAD => U256::ZERO,
@@ -192,7 +192,7 @@ impl Tracer for StepTracer {
             memory: memory.to_vec(),
             return_data: return_data.to_vec(),
             refund: step.refund,
-            slot: Self::slot(frame.account, step),
+            slot: Self::slot_access(frame.account, step),
             halt: None,
         });
     }

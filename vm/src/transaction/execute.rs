@@ -42,7 +42,7 @@ impl Vm {
         transaction: &Transaction,
         tracer: &mut T,
     ) -> Result<Execution, Refusal> {
-        self.execute_by(Rules::Consensus, host, block, transaction, tracer)
+        self.execute_with_rules(Rules::Consensus, host, block, transaction, tracer)
     }
 
     /// Executes a transaction like [`Self::execute_traced`], which never runs translated code. This function
@@ -62,7 +62,7 @@ impl Vm {
         self.run_job(job, tracer)
     }
 
-    pub(super) fn execute_by<T: Tracer>(
+    pub(super) fn execute_with_rules<T: Tracer>(
         &mut self,
         rules: Rules,
         host: &dyn Host,
@@ -156,7 +156,7 @@ struct Run<'r, 'm, 'h, T> {
 impl<T: Tracer> Run<'_, '_, '_, T> {
     fn execute(mut self) -> Execution {
         self.buy_gas();
-        self.warm_up();
+        self.warm_initial_accesses();
         let gas = self.transaction.gas_limit - intrinsic_gas(self.transaction);
         let (end, created) = match self.transaction.to {
             Some(to) => (self.call(to, gas), None),
@@ -182,7 +182,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
 
     /// Warms the sender (EIP-2929), the coinbase (EIP-3651) and the access list (EIP-2930). Precompiles are
     /// always warm (EVM-5).
-    fn warm_up(&mut self) {
+    fn warm_initial_accesses(&mut self) {
         let journal = &mut self.machine.journal;
         journal.warm(self.sender);
         journal.access(&self.machine.environment.block.coinbase);
@@ -202,7 +202,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
             journal.increment_nonce(self.sender);
         }
         for authorization in self.transaction.authorizations.iter().flatten() {
-            journal.authorize(authorization, self.machine.environment.block.chain_id);
+            journal.apply_authorization(authorization, self.machine.environment.block.chain_id);
         }
         let code_account = journal.access_delegate(account).map_or(account, |(delegate, _)| delegate);
         self.machine.run_call(CallRequest {
@@ -265,7 +265,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         journal.credit(coinbase, tip);
 
         if !T::DISABLED && self.reports_accesses {
-            let warm = warm_without_a_list(&mut journal, self.transaction, block);
+            let warm = implicitly_warm_accounts(&mut journal, self.transaction, block);
             tracer.accessed(journal.accessed(&warm));
         }
         let finished = journal.finish();
@@ -291,7 +291,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
 
 /// Returns the accounts that are warm without an access list, apart from precompiles and newly created
 /// contracts.
-fn warm_without_a_list(
+fn implicitly_warm_accounts(
     journal: &mut Journal<'_>,
     transaction: &Transaction,
     block: &Block,

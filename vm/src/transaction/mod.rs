@@ -189,7 +189,7 @@ impl Vm {
     ///
     /// Code is cached by hash, so all hosts of one VM must return the same code for the same hash.
     pub fn recycle(&mut self, reloads: u64) {
-        self.code_cache.recycle();
+        self.code_cache.shrink_for_reuse();
         self.tables.recycle(reloads);
         self.buffers.reset();
         // Calls with a time limit never run translated code, so it is not worth its memory.

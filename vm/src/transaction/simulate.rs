@@ -48,7 +48,7 @@ impl Vm {
     ) -> Result<Execution, Refusal> {
         let gas_limit = transaction.gas_limit.min(gas_cap);
         let capped = Transaction { gas_limit, ..transaction.clone() };
-        self.execute_by(Rules::Simulation, host, block, &capped, tracer)
+        self.execute_with_rules(Rules::Simulation, host, block, &capped, tracer)
     }
 
     /// Estimates the gas limit that a transaction needs to succeed, up to `gas_cap` and the block's
@@ -87,7 +87,7 @@ impl Vm {
         let mut attempt = transaction.clone();
         attempt.gas_limit =
             transaction.gas_limit.min(gas_cap).min(block.transaction_gas_cap.unwrap_or(u64::MAX));
-        let whole = self.execute_by(Rules::Simulation, host, block, &attempt, tracer)?;
+        let whole = self.execute_with_rules(Rules::Simulation, host, block, &attempt, tracer)?;
         if whole.status != Status::Success {
             return Ok(Estimate::Fails(Box::new(whole)));
         }
@@ -104,7 +104,7 @@ impl Vm {
             let middle = || (range > (enough / 64).max(1)).then_some(too_little + range / 2);
             let Some(guess) = guesses.find(is_open).or_else(middle) else { return Ok(Estimate::Gas(enough)) };
             attempt.gas_limit = guess;
-            match self.execute_by(Rules::Simulation, host, block, &attempt, tracer) {
+            match self.execute_with_rules(Rules::Simulation, host, block, &attempt, tracer) {
                 Ok(run) if run.status == Status::Success => enough = guess,
                 _ => too_little = guess,
             }

@@ -23,12 +23,12 @@ pub(super) fn validate(
     is_contract: bool,
     rules: Rules,
 ) -> Result<U256, Refusal> {
-    check_form(transaction, block)?;
+    check_stateless(transaction, block)?;
     if rules == Rules::Consensus {
         check_sender(transaction, sender, is_contract)?;
         check_gas_limit(transaction.gas_limit, block)?;
     }
-    let price = price(transaction, block, rules)?;
+    let price = validate_effective_gas_price(transaction, block, rules)?;
     blob::check(transaction, block)?;
     check_funds(transaction, sender)?;
     Ok(price)
@@ -36,7 +36,7 @@ pub(super) fn validate(
 
 /// Performs the checks that depend only on the transaction and the fork: init code size, authorizations and
 /// intrinsic gas.
-fn check_form(transaction: &Transaction, block: &Block) -> Result<(), Refusal> {
+fn check_stateless(transaction: &Transaction, block: &Block) -> Result<(), Refusal> {
     let fork = block.rules();
     let length = transaction.data.len();
     let limit = fork.init_code_limit(block.code_bytes);
@@ -84,7 +84,11 @@ fn check_gas_limit(gas_limit: u64, block: &Block) -> Result<(), Refusal> {
 }
 
 /// Validates the transaction's fees, and returns its effective gas price (EIP-1559).
-fn price(transaction: &Transaction, block: &Block, rules: Rules) -> Result<U256, Refusal> {
+fn validate_effective_gas_price(
+    transaction: &Transaction,
+    block: &Block,
+    rules: Rules,
+) -> Result<U256, Refusal> {
     let max_fee = transaction.max_fee_per_gas;
     let tip = transaction.max_tip_per_gas;
     if tip > max_fee {

@@ -32,12 +32,12 @@ impl Library {
         for (pass, snippet) in passes.iter().enumerate() {
             source += &format!("{BASE_ADDRESS} p{pass}: 1 ADD {snippet} DUP1 {last} GT @p{pass} JUMPI POP ");
         }
-        Self { stage: Stage::new().contract(0xc0, &(source + "32 0 RETURN")), loads: Cell::new(0) }
+        Self { stage: Stage::new().with_contract(0xc0, &(source + "32 0 RETURN")), loads: Cell::new(0) }
     }
 
     fn run(&self, vm: &mut Vm, tracer: &mut impl Tracer) -> Execution {
         self.loads.set(0);
-        let transaction = Transaction { gas_limit: 100_000_000, ..self.stage.calling(0xc0) };
+        let transaction = Transaction { gas_limit: 100_000_000, ..self.stage.call_transaction(0xc0) };
         vm.execute_traced(self, &self.stage.block, &transaction, tracer).unwrap()
     }
 }
@@ -132,7 +132,7 @@ fn earlier_requests_do_not_change_how_many_reloads_a_request_needs() {
     // The cache's young generation holds 226 of these contracts, and both generations hold twice as many.
     let copy_all = format!("{BASE_ADDRESS} next: 1 ADD {COPY} DUP1 {} GT @next JUMPI", BASE_ADDRESS + 440);
     let source = format!("{copy_all} {} {COPY}", BASE_ADDRESS + 1);
-    let request = Library { stage: Stage::new().contract(0xc0, &source), loads: Cell::new(0) };
+    let request = Library { stage: Stage::new().with_contract(0xc0, &source), loads: Cell::new(0) };
     let mut used = Vm::for_simulation(0);
     Library::new(&[CALL]).run(&mut used, &mut NoTracer);
     used.recycle(0);

@@ -73,7 +73,8 @@ fn create(code_bytes: Option<u32>, init_code: &[u8]) -> Result<Execution, Refusa
     stage.block.fork = ForkName::NEWEST;
     stage.block.blob_base_fee = U256::ONE;
     stage.block.code_bytes = code_bytes;
-    let transaction = Transaction { gas_limit: 16_000_000, ..stage.creating(init_code.to_vec().into()) };
+    let transaction =
+        Transaction { gas_limit: 16_000_000, ..stage.create_transaction(init_code.to_vec().into()) };
     let expected = revm::execute(&stage.world, &stage.block, &transaction);
     let execution = stage.execute(&transaction);
     assert_eq!(

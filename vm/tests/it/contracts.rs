@@ -45,7 +45,7 @@ fn deploy(stage: &mut Stage, name: &str, arguments: &[DynSolValue], value: u64) 
         Some(constructor) => [&creation[..], &constructor.abi_encode_input_raw(arguments).unwrap()].concat(),
         None => creation.to_vec(),
     };
-    let mut transaction = stage.creating(data.into());
+    let mut transaction = stage.create_transaction(data.into());
     transaction.gas_limit = 10_000_000;
     transaction.value = U256::from(value);
     let execution = stage.execute(&transaction).unwrap();
@@ -68,7 +68,7 @@ impl Contract {
             to: Some(self.address),
             data: function.abi_encode_input(arguments).unwrap().into(),
             gas_limit: 1_000_000,
-            ..stage.creating(Bytes::new())
+            ..stage.create_transaction(Bytes::new())
         };
         stage.execute(&transaction).unwrap()
     }
@@ -89,7 +89,7 @@ impl Contract {
 
     /// A call that must be undone with the error called `error`.
     #[track_caller]
-    fn refuses(
+    fn assert_reverts_with(
         &self,
         stage: &mut Stage,
         sender: Address,
@@ -122,7 +122,7 @@ fn text(value: &str) -> DynSolValue {
     DynSolValue::String(value.to_owned())
 }
 
-fn one(values: Vec<DynSolValue>) -> U256 {
+fn first_uint(values: Vec<DynSolValue>) -> U256 {
     values[0].as_uint().unwrap().0
 }
 
@@ -193,20 +193,38 @@ fn the_token_supports_transfers_allowances_and_burning() {
     let token = token(&mut stage);
     let coin = U256::from(10).pow(U256::from(18));
     let stage = &mut stage;
-    assert_eq!(one(token.call(stage, BOB, "balanceOf", &[address(SENDER)])), coin * U256::from(1_000_000));
+    assert_eq!(
+        first_uint(token.call(stage, BOB, "balanceOf", &[address(SENDER)])),
+        coin * U256::from(1_000_000)
+    );
     token.call(stage, SENDER, "transfer", &[address(BOB), number(500)]);
-    token.refuses(stage, BOB, "transfer", &[address(SENDER), number(501)], "ERC20InsufficientBalance");
-    token.refuses(stage, BOB, "transfer", &[address(token.address), number(1)], "ERC20InvalidReceiver");
+    token.assert_reverts_with(
+        stage,
+        BOB,
+        "transfer",
+        &[address(SENDER), number(501)],
+        "ERC20InsufficientBalance",
+    );
+    token.assert_reverts_with(
+        stage,
+        BOB,
+        "transfer",
+        &[address(token.address), number(1)],
+        "ERC20InvalidReceiver",
+    );
     let from_bob = [address(BOB), address(SELLER), number(200)];
-    token.refuses(stage, SENDER, "transferFrom", &from_bob, "ERC20InsufficientAllowance");
+    token.assert_reverts_with(stage, SENDER, "transferFrom", &from_bob, "ERC20InsufficientAllowance");
     token.call(stage, BOB, "approve", &[address(SENDER), number(300)]);
     token.call(stage, SENDER, "transferFrom", &from_bob);
-    assert_eq!(one(token.call(stage, BOB, "allowance", &[address(BOB), address(SENDER)])), U256::from(100));
-    token.refuses(stage, BOB, "burn", &[number(0)], "nothing to burn");
+    assert_eq!(
+        first_uint(token.call(stage, BOB, "allowance", &[address(BOB), address(SENDER)])),
+        U256::from(100)
+    );
+    token.assert_reverts_with(stage, BOB, "burn", &[number(0)], "nothing to burn");
     token.call(stage, BOB, "burn", &[number(300)]);
-    let supply = one(token.call(stage, BOB, "totalSupply", &[]));
+    let supply = first_uint(token.call(stage, BOB, "totalSupply", &[]));
     assert_eq!(supply, coin * U256::from(1_000_000) - U256::from(300));
-    assert_eq!(one(token.call(stage, BOB, "balanceOf", &[address(BOB)])), U256::ZERO);
+    assert_eq!(first_uint(token.call(stage, BOB, "balanceOf", &[address(BOB)])), U256::ZERO);
 }
 
 #[test]
@@ -216,18 +234,18 @@ fn the_multisig_wallet_pays_once_when_enough_owners_approve() {
     let wallet = deploy(&mut stage, "MultiSignatureWallet", &[owners, number(2)], 1_000);
     let stage = &mut stage;
     let payment = [address(Address::with_last_byte(0x99)), number(600), DynSolValue::Bytes(Vec::new())];
-    wallet.refuses(stage, COINBASE, "propose", &payment, "NotAnOwner");
+    wallet.assert_reverts_with(stage, COINBASE, "propose", &payment, "NotAnOwner");
     wallet.call(stage, BOB, "propose", &payment);
     let id = [number(0)];
-    wallet.refuses(stage, BOB, "execute", &id, "TooFewConfirmations");
-    wallet.refuses(stage, BOB, "confirm", &id, "AlreadyConfirmed");
+    wallet.assert_reverts_with(stage, BOB, "execute", &id, "TooFewConfirmations");
+    wallet.assert_reverts_with(stage, BOB, "confirm", &id, "AlreadyConfirmed");
     wallet.call(stage, SENDER, "confirm", &id);
     wallet.call(stage, SENDER, "revoke", &id);
-    wallet.refuses(stage, BOB, "execute", &id, "TooFewConfirmations");
+    wallet.assert_reverts_with(stage, BOB, "execute", &id, "TooFewConfirmations");
     wallet.call(stage, SELLER, "confirm", &id);
     wallet.call(stage, BOB, "execute", &id);
-    wallet.refuses(stage, BOB, "execute", &id, "AlreadyExecuted");
-    wallet.refuses(stage, BOB, "execute", &[number(1)], "NoSuchProposal");
+    wallet.assert_reverts_with(stage, BOB, "execute", &id, "AlreadyExecuted");
+    wallet.assert_reverts_with(stage, BOB, "execute", &[number(1)], "NoSuchProposal");
     assert_eq!(stage.world.accounts[&Address::with_last_byte(0x99)].balance, U256::from(600));
     assert_eq!(stage.world.accounts[&wallet.address].balance, U256::from(400));
 }
@@ -238,16 +256,16 @@ fn an_escrow_pays_one_side_once() {
     let arguments = [address(SELLER), address(BOB), number(60)];
     let stage = &mut stage;
     let escrow = deploy(stage, "Escrow", &arguments, 700);
-    escrow.refuses(stage, SELLER, "release", &[], "NotAllowed");
-    escrow.refuses(stage, SENDER, "refund", &[], "NotAllowed");
+    escrow.assert_reverts_with(stage, SELLER, "release", &[], "NotAllowed");
+    escrow.assert_reverts_with(stage, SENDER, "refund", &[], "NotAllowed");
     escrow.call(stage, SENDER, "release", &[]);
-    escrow.refuses(stage, SELLER, "refund", &[], "Over");
+    escrow.assert_reverts_with(stage, SELLER, "refund", &[], "Over");
     assert_eq!(stage.world.accounts[&escrow.address].balance, U256::ZERO);
 
     let late = deploy(stage, "Escrow", &arguments, 700);
     stage.block.time_seconds += 61;
     late.call(stage, SENDER, "refund", &[]);
-    late.refuses(stage, SENDER, "release", &[], "Over");
+    late.assert_reverts_with(stage, SENDER, "release", &[], "Over");
     assert_eq!(stage.world.accounts[&late.address].balance, U256::ZERO);
 }
 
@@ -264,7 +282,7 @@ fn an_exchange_never_loses_by_a_swap() {
     exchange.call(stage, SENDER, "provide", &[number(1_000_000), number(4_000_000), number(1)]);
     let product = |stage: &mut Stage| {
         let mut held =
-            |token: &Contract| one(token.call(stage, BOB, "balanceOf", &[address(exchange.address)]));
+            |token: &Contract| first_uint(token.call(stage, BOB, "balanceOf", &[address(exchange.address)]));
         held(&gold) * held(&silver)
     };
     let mut before = product(stage);
@@ -272,16 +290,16 @@ fn an_exchange_never_loses_by_a_swap() {
         let given = [address(from.address), number(amount)];
         let quoted = exchange.call(stage, BOB, "quote", &given).remove(0);
         let too_much = [address(from.address), number(amount), DynSolValue::Uint(U256::MAX, 256)];
-        exchange.refuses(stage, SENDER, "swap", &too_much, "TooLittle");
+        exchange.assert_reverts_with(stage, SENDER, "swap", &too_much, "TooLittle");
         let swap = [address(from.address), number(amount), quoted.clone()];
         assert_eq!(exchange.call(stage, SENDER, "swap", &swap), [quoted]);
         let after = product(stage);
         assert!(after >= before, "the product never falls");
         before = after;
     }
-    exchange.refuses(stage, SENDER, "swap", &[address(BOB), number(1), number(0)], "NotOurs");
+    exchange.assert_reverts_with(stage, SENDER, "swap", &[address(BOB), number(1), number(0)], "NotOurs");
     // Shares are worth what they were made for, and no share can be given back twice.
-    let shares = one(exchange.call(stage, SENDER, "shares", &[address(SENDER)]));
+    let shares = first_uint(exchange.call(stage, SENDER, "shares", &[address(SENDER)]));
     exchange.call(stage, SENDER, "withdraw", &[DynSolValue::Uint(shares, 256)]);
     let again = exchange.execute(stage, SENDER, "withdraw", &[number(1)]);
     assert_eq!(again.status, Status::Revert);

@@ -47,7 +47,7 @@ impl Tracer for Coverage {
 /// The results that must be equal in both machines.
 type Verdict = Option<(Outcome, World)>;
 
-fn ours(vm: &mut Vm, scene: &Scene, world: &World) -> Option<Execution> {
+fn execute_on_our_vm(vm: &mut Vm, scene: &Scene, world: &World) -> Option<Execution> {
     vm.execute(world, &scene.block(), &scene.transaction()).ok()
 }
 
@@ -72,8 +72,8 @@ fn verdict(world: &World, execution: Option<&Execution>) -> Verdict {
 /// A difference between the two machines, or a broken invariant of ours.
 fn difference(vm: &mut Vm, scene: &Scene) -> Option<String> {
     let world = scene.world();
-    let execution = ours(vm, scene, &world);
-    if self::ours(&mut Vm::eager(), scene, &world) != execution {
+    let execution = execute_on_our_vm(vm, scene, &world);
+    if self::execute_on_our_vm(&mut Vm::eager(), scene, &world) != execution {
         return Some("translated code gives another result".to_owned());
     }
     let ours = verdict(&world, execution.as_ref());
@@ -117,7 +117,7 @@ fn violated_invariant(world: &World, execution: &Execution) -> Option<String> {
 /// Runs the scene again with a tracer: counts instructions, and must change nothing.
 fn run_with_tracer(vm: &mut Vm, scene: &Scene, coverage: &mut Coverage) {
     let world = scene.world();
-    let plain = ours(vm, scene, &world);
+    let plain = execute_on_our_vm(vm, scene, &world);
     let watched = vm.execute_traced(&world, &scene.block(), &scene.transaction(), coverage).ok();
     assert_eq!(plain, watched, "watching changes the result");
     let ending = match plain.map(|plain| plain.status) {
@@ -134,14 +134,14 @@ fn run_with_tracer(vm: &mut Vm, scene: &Scene, coverage: &mut Coverage) {
     coverage.endings[ending] += 1;
 }
 
-fn environment(name: &str, default: u64) -> u64 {
+fn env_number_or(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |text| text.parse().unwrap())
 }
 
 #[test]
 fn evm_17_random_programs_run_as_in_revm() {
-    let budget = Duration::from_secs(environment("SYNOD_FUZZ_SECONDS", 2));
-    let first = environment("SYNOD_FUZZ_SEED", 0);
+    let budget = Duration::from_secs(env_number_or("SYNOD_FUZZ_SECONDS", 2));
+    let first = env_number_or("SYNOD_FUZZ_SEED", 0);
     let mut vm = Vm::new();
     let mut coverage = Coverage { counts: [0; 256], endings: [0; 4], halts: BTreeMap::new() };
     let clock = Clock::start();
@@ -188,16 +188,16 @@ struct Clock {
 
 impl Clock {
     fn start() -> Self {
-        Self { begun: Instant::now(), on_processor: Self::on_processor() }
+        Self { begun: Instant::now(), on_processor: Self::cpu_time() }
     }
 
     fn spent(&self) -> Duration {
-        let on_processor = self.on_processor.zip(Self::on_processor());
+        let on_processor = self.on_processor.zip(Self::cpu_time());
         on_processor.map_or_else(|| self.begun.elapsed(), |(before, now)| now - before)
     }
 
     /// Linux counts it in nanoseconds.
-    fn on_processor() -> Option<Duration> {
+    fn cpu_time() -> Option<Duration> {
         let text = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
         text.split_whitespace().next()?.parse().ok().map(Duration::from_nanos)
     }
@@ -235,7 +235,9 @@ fn summarize(programs: u64, time: Duration, coverage: &Coverage) {
 /// later fork gives such code a meaning.
 #[test]
 fn evm_9_code_that_begins_with_ef_halts_in_both() {
-    let scene = (0..100).map(Scene::new).find(|scene| ours(&mut Vm::new(), scene, &scene.world()).is_some());
+    let scene = (0..100)
+        .map(Scene::new)
+        .find(|scene| execute_on_our_vm(&mut Vm::new(), scene, &scene.world()).is_some());
     let scene = scene.expect("most scenes are not refused");
     let mut world = scene.world();
     let to = Address::with_last_byte(0x99);

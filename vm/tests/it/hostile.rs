@@ -19,8 +19,8 @@ fn on_a_small_thread(body: impl FnOnce() + Send + 'static) {
 #[test]
 fn evm_3_the_deepest_chain_of_calls_runs_on_a_small_thread() {
     on_a_small_thread(|| {
-        let mut stage = Stage::new().contract(0xc0, DIVE);
-        let mut transaction = stage.calling(0xc0);
+        let mut stage = Stage::new().with_contract(0xc0, DIVE);
+        let mut transaction = stage.call_transaction(0xc0);
         transaction.gas_limit = 1 << 38;
         let mut tracer = CallTracer::default();
         let world = &stage.world;
@@ -39,7 +39,7 @@ fn evm_3_the_deepest_chain_of_creations_runs_on_a_small_thread() {
     on_a_small_thread(|| {
         let mut stage = Stage::new();
         let code = stage::assembler::assemble("CODESIZE 0 0 CODECOPY CODESIZE 0 0 CREATE STOP");
-        let mut transaction = stage.creating(code);
+        let mut transaction = stage.create_transaction(code);
         transaction.gas_limit = 1 << 46;
         let execution = stage.execute(&transaction).unwrap();
         assert_eq!(execution.status, Status::Success);
@@ -54,8 +54,8 @@ fn evm_2_a_call_too_deep_gives_its_gas_back() {
     let source = "0 0 0 0 0 ADDRESS GAS CALL @above JUMPI \
                   GAS 0 0 0 0 0 ADDRESS 100000 CALL POP GAS SWAP1 SUB 0 SSTORE RETURNDATASIZE 1 SSTORE \
                   above: STOP";
-    let mut stage = Stage::new().contract(0xc0, source);
-    let mut transaction = stage.calling(0xc0);
+    let mut stage = Stage::new().with_contract(0xc0, source);
+    let mut transaction = stage.call_transaction(0xc0);
     transaction.gas_limit = 1 << 42;
     assert_eq!(stage.execute(&transaction).unwrap().status, Status::Success);
     let slots = &stage.world.storage[&stage::at(0xc0)];
@@ -67,8 +67,8 @@ fn evm_2_a_call_too_deep_gives_its_gas_back() {
 /// An endless loop ends when its gas does.
 #[test]
 fn an_endless_loop_ends_with_its_gas() {
-    let mut stage = Stage::new().contract(0xc0, "loop: @loop JUMP");
-    let mut transaction = stage.calling(0xc0);
+    let mut stage = Stage::new().with_contract(0xc0, "loop: @loop JUMP");
+    let mut transaction = stage.call_transaction(0xc0);
     transaction.gas_limit = 10_000_000;
     let execution = stage.execute(&transaction).unwrap();
     assert_eq!((execution.status, execution.gas_used), (Status::Halt(Halt::OutOfGas), 10_000_000));
@@ -90,15 +90,15 @@ fn evm_1_huge_memory_expansions_run_out_of_gas() {
         "0xffffffffff 0 LOG0",
     ];
     for bomb in bombs {
-        let mut stage = Stage::new().contract(0xc0, bomb);
-        let mut transaction = stage.calling(0xc0);
+        let mut stage = Stage::new().with_contract(0xc0, bomb);
+        let mut transaction = stage.call_transaction(0xc0);
         transaction.gas_limit = 30_000_000;
         let execution = stage.execute(&transaction).unwrap();
         assert_eq!(execution.status, Status::Halt(Halt::OutOfGas), "{bomb}");
     }
     let nested = "1 200000 MSTORE 0 0 0 0 0 ADDRESS GAS CALL 1 900000 MSTORE";
-    let mut stage = Stage::new().contract(0xc0, nested);
-    let mut transaction = stage.calling(0xc0);
+    let mut stage = Stage::new().with_contract(0xc0, nested);
+    let mut transaction = stage.call_transaction(0xc0);
     transaction.gas_limit = 30_000_000;
     stage.execute(&transaction).unwrap();
 }
@@ -107,9 +107,9 @@ fn evm_1_huge_memory_expansions_run_out_of_gas() {
 #[test]
 fn a_recursive_call_tree_is_bounded_by_its_gas() {
     let twice = "0 0 0 0 0 ADDRESS GAS CALL 0 0 0 0 0 ADDRESS GAS CALL";
-    let mut stage = Stage::new().contract(0xc0, twice);
+    let mut stage = Stage::new().with_contract(0xc0, twice);
     let mut tracer = CallTracer::new(100, 1_000);
-    let mut transaction = stage.calling(0xc0);
+    let mut transaction = stage.call_transaction(0xc0);
     transaction.gas_limit = 3_000_000;
     stage.vm.execute_traced(&stage.world, &stage.block, &transaction, &mut tracer).unwrap();
     assert_eq!(tracer.records().len(), 100);
@@ -120,8 +120,8 @@ fn a_recursive_call_tree_is_bounded_by_its_gas() {
 #[test]
 fn ten_megabytes_of_call_data_run_only_if_the_gas_limit_covers_them() {
     let mut stage =
-        Stage::new().contract(0xc0, "CALLDATASIZE 0 0 CALLDATACOPY CALLDATASIZE 0 KECCAK256 STOP");
-    let mut transaction = stage.calling(0xc0);
+        Stage::new().with_contract(0xc0, "CALLDATASIZE 0 0 CALLDATACOPY CALLDATASIZE 0 KECCAK256 STOP");
+    let mut transaction = stage.call_transaction(0xc0);
     transaction.data = Bytes::from(vec![1; 10_000_000]);
     let needed = 21_000 + 160_000_000;
     let refusal = Refusal::IntrinsicGasTooLow { gas_limit: 1_000_000, needed };
@@ -144,7 +144,7 @@ fn random_bytecode_ends_within_its_gas_and_conserves_the_supply() {
     };
     for length in 0..2_000usize {
         let code: Vec<u8> = (0..length % 300).map(|_| next()).collect();
-        let mut stage = Stage::new().code(0xc0, code.into());
+        let mut stage = Stage::new().with_code(0xc0, code.into());
         let execution = stage.call(0xc0);
         assert!((21_000..=1_000_000).contains(&execution.gas_used));
     }
@@ -165,7 +165,7 @@ fn evm_12_stack_overflow_and_underflow_halt_execution() {
         (Bytes::from_static(&[0x60, 4, 0x56, 0x60, 0x5b]), Status::Halt(Halt::BadJump)),
     ];
     for (code, status) in cases {
-        assert_eq!(Stage::new().code(0xc0, code.clone()).call(0xc0).status, status, "{code}");
+        assert_eq!(Stage::new().with_code(0xc0, code.clone()).call(0xc0).status, status, "{code}");
     }
 }
 
@@ -176,7 +176,7 @@ fn evm_14_precompiles_fail_quickly_on_absurdly_expensive_inputs() {
     let fill = (0..7).map(|n| format!("{all_ones} {} MSTORE ", n * 32)).collect::<String>();
     for number in [5, 6, 7, 8, 9, 10] {
         let source = format!("{fill} 0 0 213 0 {number} 50000 STATICCALL 0 MSTORE 32 0 RETURN");
-        let execution = Stage::new().contract(0xc0, &source).call(0xc0);
+        let execution = Stage::new().with_contract(0xc0, &source).call(0xc0);
         assert_eq!(stage::number(&execution), U256::ZERO, "precompile {number}");
         assert!(execution.gas_used > 71_000, "precompile {number} took what it was given");
     }

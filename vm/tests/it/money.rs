@@ -13,7 +13,7 @@ use crate::stage::{COINBASE, SENDER, Stage, at};
 fn evm_16_a_transfer_pays_base_fee_and_tip() {
     let mut stage = Stage::new();
     let before = stage.world.accounts[&SENDER].balance;
-    let transfer = Transaction { value: U256::from(5), ..stage.calling(0xb0) };
+    let transfer = Transaction { value: U256::from(5), ..stage.call_transaction(0xb0) };
     let execution = stage.execute(&transfer).unwrap();
     assert_eq!(execution.gas_used, 21_000);
     assert_eq!(execution.burnt.base_fee, U256::from(7 * 21_000));
@@ -31,8 +31,8 @@ fn a_failed_call_moves_no_value() {
     for (source, status) in
         [("1 0 SSTORE 0 0 REVERT", Status::Revert), ("1 0 SSTORE INVALID", Status::Halt(Halt::Invalid))]
     {
-        let mut stage = Stage::new().contract(0xc0, source);
-        let call = Transaction { value: U256::from(77), ..stage.calling(0xc0) };
+        let mut stage = Stage::new().with_contract(0xc0, source);
+        let call = Transaction { value: U256::from(77), ..stage.call_transaction(0xc0) };
         let execution = stage.execute(&call).unwrap();
         assert_eq!(execution.status, status);
         assert_eq!(stage.world.accounts[&at(0xc0)].balance, U256::from(1_000));
@@ -44,7 +44,7 @@ fn a_failed_call_moves_no_value() {
 /// EVM-2: sending more than there is fails, and costs only the call.
 #[test]
 fn evm_2_a_call_without_the_wei_fails() {
-    let mut stage = Stage::new().contract(0xc0, "0 0 0 0 1001 0xb0 0 CALL 0 MSTORE 32 0 RETURN");
+    let mut stage = Stage::new().with_contract(0xc0, "0 0 0 0 1001 0xb0 0 CALL 0 MSTORE 32 0 RETURN");
     let execution = stage.call(0xc0);
     assert_eq!(stage::number(&execution), U256::ZERO);
     assert!(!stage.world.accounts.contains_key(&at(0xb0)));
@@ -58,7 +58,7 @@ fn factory(runtime: &str, after: &str) -> Stage {
     let init = assemble(&format!("{word} 0 MSTORE {} {} RETURN", runtime.len(), 32 - runtime.len()));
     let init_word = U256::from_be_slice(&init);
     let source = format!("{init_word} 0 MSTORE {} {} 100 CREATE {after} STOP", init.len(), 32 - init.len());
-    Stage::new().contract(0xc0, &source)
+    Stage::new().with_contract(0xc0, &source)
 }
 
 const CALL_IT: &str = "0 0 0 0 0 DUP6 GAS CALL POP";
@@ -87,7 +87,7 @@ fn evm_10_wei_sent_to_a_self_destructed_contract_are_burnt() {
     let init = assemble("0xbe SELFDESTRUCT");
     let word = U256::from_be_slice(&init);
     let source = format!("{word} 0 MSTORE {} {} 100 CREATE {pay} STOP", init.len(), 32 - init.len());
-    let mut stage = Stage::new().contract(0xc0, &source);
+    let mut stage = Stage::new().with_contract(0xc0, &source);
     let execution = stage.call(0xc0);
     assert_eq!(execution.burnt.self_destruct, U256::from(30));
     assert_eq!(stage.world.accounts[&at(0xbe)].balance, U256::from(100));
@@ -99,7 +99,8 @@ fn evm_4_a_revert_undoes_a_burn() {
     let inner = factory("ADDRESS SELFDESTRUCT", CALL_IT).world.code_of(&at(0xc0));
     let mut code = inner[..inner.len() - 1].to_vec();
     code.extend_from_slice(&assemble("0 0 REVERT"));
-    let mut stage = Stage::new().code(0xb0, code.into()).contract(0xc0, "0 0 0 0 0 0xb0 GAS CALL STOP");
+    let mut stage =
+        Stage::new().with_code(0xb0, code.into()).with_contract(0xc0, "0 0 0 0 0 0xb0 GAS CALL STOP");
     let execution = stage.call(0xc0);
     assert_eq!(execution.burnt.self_destruct, U256::ZERO);
     assert_eq!(stage.world.accounts[&at(0xb0)].balance, U256::from(1_000));
@@ -110,13 +111,16 @@ fn evm_4_a_revert_undoes_a_burn() {
 fn evm_16_absurd_fees_are_refused() {
     let mut stage = Stage::new();
     let balance = stage.world.accounts[&SENDER].balance;
-    let absurd =
-        Transaction { max_fee_per_gas: U256::MAX, max_tip_per_gas: U256::MAX, ..stage.calling(0xb0) };
+    let absurd = Transaction {
+        max_fee_per_gas: U256::MAX,
+        max_tip_per_gas: U256::MAX,
+        ..stage.call_transaction(0xb0)
+    };
     assert_eq!(stage.execute(&absurd), Err(Refusal::InsufficientFunds { balance, needed: U256::MAX }));
-    let all = Transaction { value: balance, ..stage.calling(0xb0) };
+    let all = Transaction { value: balance, ..stage.call_transaction(0xb0) };
     let needed = balance + U256::from(10 * 1_000_000);
     assert_eq!(stage.execute(&all), Err(Refusal::InsufficientFunds { balance, needed }));
-    let low = Transaction { max_fee_per_gas: U256::from(6), ..stage.calling(0xb0) };
+    let low = Transaction { max_fee_per_gas: U256::from(6), ..stage.call_transaction(0xb0) };
     let refusal = Refusal::FeeBelowBaseFee { max_fee: U256::from(6), base_fee: U256::from(7) };
     assert_eq!(stage.execute(&low), Err(refusal));
 }
@@ -124,15 +128,15 @@ fn evm_16_absurd_fees_are_refused() {
 /// EVM-16: nonces count one by one, contracts send nothing, the last nonce is never used.
 #[test]
 fn evm_16_wrong_nonces_and_contract_senders_are_rejected() {
-    let mut stage = Stage::new().contract(0xc0, "STOP");
-    let early = Transaction { nonce: 1, ..stage.calling(0xb0) };
+    let mut stage = Stage::new().with_contract(0xc0, "STOP");
+    let early = Transaction { nonce: 1, ..stage.call_transaction(0xb0) };
     assert_eq!(stage.execute(&early), Err(Refusal::NonceTooHigh { expected: 0, found: 1 }));
     stage.call(0xc0);
-    let again = Transaction { nonce: 0, ..stage.calling(0xb0) };
+    let again = Transaction { nonce: 0, ..stage.call_transaction(0xb0) };
     assert_eq!(stage.execute(&again), Err(Refusal::NonceTooLow { expected: 1, found: 0 }));
-    let contract = Transaction { sender: at(0xc0), ..stage.calling(0xb0) };
+    let contract = Transaction { sender: at(0xc0), ..stage.call_transaction(0xb0) };
     assert_eq!(stage.execute(&contract), Err(Refusal::SenderIsContract));
     stage.world.insert(SENDER, U256::from(10).pow(U256::from(20)), u64::MAX, Bytes::new(), []);
-    let last = stage.calling(0xb0);
+    let last = stage.call_transaction(0xb0);
     assert_eq!(stage.execute(&last), Err(Refusal::NonceUsedUp));
 }

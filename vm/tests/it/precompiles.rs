@@ -14,11 +14,11 @@ fn address(number: u16) -> Address {
     Address::left_padding_from(&number.to_be_bytes())
 }
 
-fn ours(number: u16, input: &[u8], gas: u64) -> Answer {
-    ours_in(ForkName::Osaka, number, input, gas)
+fn run_ours(number: u16, input: &[u8], gas: u64) -> Answer {
+    run_ours_in_fork(ForkName::Osaka, number, input, gas)
 }
 
-fn ours_in(fork: ForkName, number: u16, input: &[u8], gas: u64) -> Answer {
+fn run_ours_in_fork(fork: ForkName, number: u16, input: &[u8], gas: u64) -> Answer {
     let mut output = Vec::new();
     match Fork::named(fork).precompile(&address(number)).unwrap()(input, gas, &mut output) {
         Ok(left) => (true, gas - left, output),
@@ -26,7 +26,7 @@ fn ours_in(fork: ForkName, number: u16, input: &[u8], gas: u64) -> Answer {
     }
 }
 
-fn theirs(set: &Precompiles, number: u16, input: &[u8], gas: u64) -> Answer {
+fn run_revm(set: &Precompiles, number: u16, input: &[u8], gas: u64) -> Answer {
     let precompile = set.get(&address(number)).unwrap();
     let answer = precompile.execute(input, gas, 0).unwrap();
     match answer.status {
@@ -38,18 +38,18 @@ fn theirs(set: &Precompiles, number: u16, input: &[u8], gas: u64) -> Answer {
 fn check(number: u16, input: &[u8]) -> Answer {
     let mut last = None;
     for gas in [10_000_000, 45_000, 3_000, 149, 0] {
-        let answer = ours(number, input, gas);
+        let answer = run_ours(number, input, gas);
         assert_eq!(
             answer,
-            theirs(Precompiles::osaka(), number, input, gas),
+            run_revm(Precompiles::osaka(), number, input, gas),
             "{number} {} {gas}",
             hex::encode(input)
         );
         // Only this one differs between the forks.
         if number == 5 {
             assert_eq!(
-                ours_in(ForkName::Cancun, 5, input, gas),
-                theirs(Precompiles::cancun(), 5, input, gas)
+                run_ours_in_fork(ForkName::Cancun, 5, input, gas),
+                run_revm(Precompiles::cancun(), 5, input, gas)
             );
         }
         last.get_or_insert(answer);
@@ -156,7 +156,7 @@ fn bls_point(random: &mut Random, group: usize) -> Vec<u8> {
     if random.one_in(6) {
         vec![0; 128 * group]
     } else {
-        ours(15 + group as u16, &elements(random, group), 30_000).2
+        run_ours(15 + group as u16, &elements(random, group), 30_000).2
     }
 }
 
@@ -178,8 +178,8 @@ fn evm_14_bls12_381_maps_sums_and_multiples_agree_with_revm() {
         for terms in 0..131 {
             let input = vec![0; terms * (128 * group + 32)];
             assert_eq!(
-                ours(multiply, &input, 3_000_000),
-                theirs(Precompiles::osaka(), multiply, &input, 3_000_000)
+                run_ours(multiply, &input, 3_000_000),
+                run_revm(Precompiles::osaka(), multiply, &input, 3_000_000)
             );
         }
     }
@@ -207,9 +207,10 @@ fn evm_14_only_an_addition_takes_a_point_outside_the_subgroup() {
 #[test]
 fn evm_14_bls12_381_pairings_agree_with_revm() {
     assert_eq!(check_many(15, 3, |random| [bls_point(random, 1), bls_point(random, 2)].concat()), 3);
-    let [a, b] = [1, 2].map(|group| ours(15 + group as u16, &elements(&mut Random::new(1), group), 30_000).2);
+    let [a, b] =
+        [1, 2].map(|group| run_ours(15 + group as u16, &elements(&mut Random::new(1), group), 30_000).2);
     let last: U256 = "0x73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000000".parse().unwrap();
-    let negative = ours(12, &[a.clone(), last.to_be_bytes_vec()].concat(), 12_000).2;
+    let negative = run_ours(12, &[a.clone(), last.to_be_bytes_vec()].concat(), 12_000).2;
     assert_eq!(check(15, &[&a[..], &b, &negative, &b].concat()).2, words(&[U256::ONE]));
     assert_eq!(check(15, &[&a[..], &b, &a, &b].concat()).2, words(&[U256::ZERO]));
 }
@@ -234,7 +235,7 @@ const P: &str = "218882428718392752222464057452572750886963111572978236626890378
 /// A multiple of the generator.
 fn point(random: &mut Random) -> Vec<u8> {
     let factor = random.word();
-    ours(7, &words(&[U256::from(1), U256::from(2), factor]), 6_000).2
+    run_ours(7, &words(&[U256::from(1), U256::from(2), factor]), 6_000).2
 }
 
 #[test]

@@ -55,8 +55,8 @@ fn evm_17_translated_code_runs_as_interpreted() {
     for seed in 0..program_count() {
         let random = &mut Random::new(seed);
         let source = program(random);
-        let stage = Stage::new().contract(0xc0, &source);
-        let mut call = stage.calling(0xc0);
+        let stage = Stage::new().with_contract(0xc0, &source);
+        let mut call = stage.call_transaction(0xc0);
         for _ in 0..3 {
             let interpreting = &mut Limited::new(NoTracer, usize::MAX, &|| false);
             let expected = vm.execute_traced(&stage.world, &stage.block, &call, interpreting);
@@ -89,7 +89,7 @@ fn the_sweep_catches_translated_code_that_charges_gas_late() {
 #[test]
 fn a_wrong_halt_of_an_inner_frame_is_caught_although_the_result_is_right() {
     let stage = calling_stage(CALLS[3], "1 1 SSTORE");
-    let call = forwarding(&stage, AMPLE_GAS);
+    let call = transaction_forwarding_gas(&stage, AMPLE_GAS);
     let expected = Vm::new().execute(&stage.world, &stage.block, &call);
     mutant::with("evm-segment-wrong-static-halt", || {
         assert_eq!(Vm::eager().execute(&stage.world, &stage.block, &call), expected);
@@ -100,8 +100,8 @@ fn a_wrong_halt_of_an_inner_frame_is_caught_although_the_result_is_right() {
 #[test]
 fn code_that_was_translated_under_one_fork_is_not_run_under_another() {
     // The instructions before `SSTORE` cost 2,110 gas, which leaves one unit too few for the sentry.
-    let stage = Stage::new().contract(CALLER, "1 SLOAD POP 0 1 SSTORE");
-    let call = Transaction { gas_limit: 21_000 + 2_110 + SENTRY_GAS, ..stage.calling(CALLER) };
+    let stage = Stage::new().with_contract(CALLER, "1 SLOAD POP 0 1 SSTORE");
+    let call = Transaction { gas_limit: 21_000 + 2_110 + SENTRY_GAS, ..stage.call_transaction(CALLER) };
     let mut vm = Vm::eager();
     let mut status_under = |fork| {
         let block = Block { fork, ..stage.block.clone() };
@@ -154,11 +154,18 @@ fn first_difference_in_sweeps() -> Option<String> {
         stage.block.fork = random.choose(&ForkName::ALL);
 
         let mut boundaries = GasBoundaries::default();
-        vm.execute_traced(&stage.world, &stage.block, &forwarding(&stage, AMPLE_GAS), &mut boundaries)
-            .unwrap();
+        vm.execute_traced(
+            &stage.world,
+            &stage.block,
+            &transaction_forwarding_gas(&stage, AMPLE_GAS),
+            &mut boundaries,
+        )
+        .unwrap();
         let skipped = random.below(boundaries.0.len().saturating_sub(SWEEP_WIDTH) as u64 + 1) as usize;
         for gas in boundaries.0.into_iter().skip(skipped).take(SWEEP_WIDTH).chain([AMPLE_GAS]) {
-            if let Some(found) = difference(&mut vm, &stage.world, &stage.block, &forwarding(&stage, gas)) {
+            if let Some(found) =
+                difference(&mut vm, &stage.world, &stage.block, &transaction_forwarding_gas(&stage, gas))
+            {
                 return Some(format!("seed {seed}, {} with {gas} gas: {found}\n{source}", kind.0));
             }
         }
@@ -170,12 +177,12 @@ fn first_difference_in_sweeps() -> Option<String> {
 fn calling_stage(kind: (&str, &str), source: &str) -> Stage {
     let (instruction, operands) = kind;
     let caller = format!("{operands} {CALLEE} 0 CALLDATALOAD {instruction}");
-    Stage::new().contract(CALLER, &caller).contract(CALLEE, source)
+    Stage::new().with_contract(CALLER, &caller).with_contract(CALLEE, source)
 }
 
 /// Returns a transaction that makes the caller of a [`calling_stage`] forward `gas`.
-fn forwarding(stage: &Stage, gas: u64) -> Transaction {
-    Transaction { data: U256::from(gas).to_be_bytes::<32>().into(), ..stage.calling(CALLER) }
+fn transaction_forwarding_gas(stage: &Stage, gas: u64) -> Transaction {
+    Transaction { data: U256::from(gas).to_be_bytes::<32>().into(), ..stage.call_transaction(CALLER) }
 }
 
 /// Collects the amounts of gas with which the callee just reaches, or just fails to reach, each instruction.

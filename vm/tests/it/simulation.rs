@@ -10,7 +10,8 @@ use crate::stage::{SENDER, Stage, at, number};
 /// `eth_call` from nobody, with any nonce and no money, within its cap.
 #[test]
 fn a_simulated_call_needs_no_account() {
-    let mut stage = Stage::new().contract(0xc0, "CALLER 0 MSTORE 32 0 RETURN").contract(0xc1, "l: @l JUMP");
+    let mut stage =
+        Stage::new().with_contract(0xc0, "CALLER 0 MSTORE 32 0 RETURN").with_contract(0xc1, "l: @l JUMP");
     let call = Transaction {
         sender: at(0x99),
         to: Some(at(0xc0)),
@@ -44,10 +45,10 @@ fn a_gas_estimate_is_sufficient_and_close_to_the_minimum() {
     ];
     for source in sources {
         let mut stage = Stage::new()
-            .contract(0xb0, "400000 GAS GT @fine JUMPI 0 0 REVERT fine: STOP")
-            .contract(0xb1, "STOP")
-            .contract(0xc0, source);
-        let mut call = stage.calling(0xc0);
+            .with_contract(0xb0, "400000 GAS GT @fine JUMPI 0 0 REVERT fine: STOP")
+            .with_contract(0xb1, "STOP")
+            .with_contract(0xc0, source);
+        let mut call = stage.call_transaction(0xc0);
         call.gas_limit = u64::MAX;
         call.max_fee_per_gas = U256::ZERO;
         call.max_tip_per_gas = U256::ZERO;
@@ -65,10 +66,13 @@ fn a_gas_estimate_is_sufficient_and_close_to_the_minimum() {
 /// Wallets recognise a plain payment by its 21,000, and leave nothing behind when they send the whole balance.
 #[test]
 fn an_estimate_without_inner_calls_is_exact() {
-    let mut stage = Stage::new().contract(0xc0, "1 0 SSTORE STOP");
+    let mut stage = Stage::new().with_contract(0xc0, "1 0 SSTORE STOP");
     for (to, expected) in [(0x99, 21_000), (0xc0, 21_000 + 3 + 2 + 22_100)] {
-        let free =
-            Transaction { max_fee_per_gas: U256::ZERO, max_tip_per_gas: U256::ZERO, ..stage.calling(to) };
+        let free = Transaction {
+            max_fee_per_gas: U256::ZERO,
+            max_tip_per_gas: U256::ZERO,
+            ..stage.call_transaction(to)
+        };
         for gas_limit in [expected, expected + 100, u64::MAX] {
             let call = Transaction { gas_limit, ..free.clone() };
             let estimate = stage.vm.estimate(&stage.world, &stage.block, &call, 50_000_000);
@@ -80,8 +84,8 @@ fn an_estimate_without_inner_calls_is_exact() {
 /// A transaction that cannot succeed is shown as it fails.
 #[test]
 fn estimating_a_failing_call_returns_its_failure() {
-    let mut stage = Stage::new().contract(0xc0, "0x42 0 MSTORE 32 0 REVERT");
-    let call = stage.calling(0xc0);
+    let mut stage = Stage::new().with_contract(0xc0, "0x42 0 MSTORE 32 0 REVERT");
+    let call = stage.call_transaction(0xc0);
     let estimate = stage.vm.estimate(&stage.world, &stage.block, &call, 50_000_000).unwrap();
     let Estimate::Fails(execution) = estimate else { panic!("{estimate:?}") };
     assert_eq!((execution.status, number(&execution)), (Status::Revert, U256::from(0x42)));
@@ -91,11 +95,14 @@ fn estimating_a_failing_call_returns_its_failure() {
 #[test]
 fn the_call_tree_is_recorded() {
     let mut stage = Stage::new()
-        .contract(0xb1, "0 0 LOG0 1 0 MSTORE 32 0 REVERT")
-        .contract(0xb0, "0 0 0 0 0xb1 GAS DELEGATECALL POP 0 0 LOG0 0xbe SELFDESTRUCT")
-        .contract(0xc0, "0 0 4 0 9 0xb0 100000 CALL POP 0 0 0 CREATE POP 0 0 32 0 2 GAS STATICCALL STOP");
+        .with_contract(0xb1, "0 0 LOG0 1 0 MSTORE 32 0 REVERT")
+        .with_contract(0xb0, "0 0 0 0 0xb1 GAS DELEGATECALL POP 0 0 LOG0 0xbe SELFDESTRUCT")
+        .with_contract(
+            0xc0,
+            "0 0 4 0 9 0xb0 100000 CALL POP 0 0 0 CREATE POP 0 0 32 0 2 GAS STATICCALL STOP",
+        );
     let mut tracer = CallTracer::default();
-    let execution = stage.watch(0xc0, &mut tracer);
+    let execution = stage.call_with_tracer(0xc0, &mut tracer);
     let records = tracer.records();
     let shape: Vec<_> = records.iter().map(|call| (call.parent, call.kind, call.depth)).collect();
     let expected = [
@@ -122,16 +129,16 @@ const ALL_STEPS: StepOptions = StepOptions { stack: true, memory: true, steps: 1
 /// Steps are recorded in order with the stack before them, up to the limit.
 #[test]
 fn steps_are_recorded() {
-    let mut stage = Stage::new().contract(0xc0, "2 3 ADD @end JUMP end: STOP");
+    let mut stage = Stage::new().with_contract(0xc0, "2 3 ADD @end JUMP end: STOP");
     let mut tracer = StepTracer::new(StepOptions { steps: 5, ..ALL_STEPS });
-    stage.watch(0xc0, &mut tracer);
+    stage.call_with_tracer(0xc0, &mut tracer);
     let names: Vec<_> = tracer.records().iter().map(|step| step.name).collect();
     assert_eq!(names, ["PUSH1", "PUSH1", "ADD", "PUSH2", "JUMP"]);
     assert_eq!(tracer.records()[2].stack, [U256::from(2), U256::from(3)]);
     assert_eq!(tracer.records()[0].gas - tracer.records()[4].gas, 3 * 4);
     assert_eq!(tracer.omitted(), 2);
     let mut small = StepTracer::new(StepOptions { bytes: 500, ..ALL_STEPS });
-    stage.watch(0xc0, &mut small);
+    stage.call_with_tracer(0xc0, &mut small);
     assert!((1..5).contains(&small.records().len()) && small.omitted() > 2, "{small:?}");
 }
 
@@ -139,12 +146,12 @@ fn steps_are_recorded() {
 #[test]
 fn a_traced_step_records_its_gas_cost_and_storage_slot() {
     let mut stage = Stage::new()
-        .contract(0xb0, "7 5 SSTORE STOP")
-        .contract(0xb1, "INVALID")
-        .contract(0xc0, "0 0 0 0 1 0xb0 100000 CALL POP 0 0 0 0 0 0xb1 5000 CALL POP 9 SLOAD POP STOP")
-        .slot(0xc0, 9, 77);
+        .with_contract(0xb0, "7 5 SSTORE STOP")
+        .with_contract(0xb1, "INVALID")
+        .with_contract(0xc0, "0 0 0 0 1 0xb0 100000 CALL POP 0 0 0 0 0 0xb1 5000 CALL POP 9 SLOAD POP STOP")
+        .with_slot(0xc0, 9, 77);
     let mut tracer = StepTracer::new(ALL_STEPS);
-    let execution = stage.watch(0xc0, &mut tracer);
+    let execution = stage.call_with_tracer(0xc0, &mut tracer);
     let own = tracer.records().iter().filter(|step| step.depth == 0);
     let calls = own.clone().filter(|step| step.name == "CALL").map(|step| step.cost);
     // A call's cost includes what it forwarded, and the caller gets the rest back.
@@ -167,7 +174,7 @@ fn a_traced_step_records_its_gas_cost_and_storage_slot() {
 fn evm_15_blockhash_reaches_256_blocks() {
     for (asked, known) in [(499, true), (244, true), (243, false), (500, false), (501, false)] {
         let source = format!("{asked} BLOCKHASH 0 MSTORE 32 0 RETURN");
-        let execution = Stage::new().contract(0xc0, &source).call(0xc0);
+        let execution = Stage::new().with_contract(0xc0, &source).call(0xc0);
         assert_eq!(!number(&execution).is_zero(), known, "{asked}");
     }
 }
@@ -175,9 +182,9 @@ fn evm_15_blockhash_reaches_256_blocks() {
 /// A simulation may come from a contract, and create one.
 #[test]
 fn a_simulated_creation_returns_the_deployed_code() {
-    let mut stage = Stage::new().contract(0xc0, "STOP");
+    let mut stage = Stage::new().with_contract(0xc0, "STOP");
     let code = stage::assembler::assemble("0x5b 0 MSTORE 1 31 RETURN");
-    let create = Transaction { sender: at(0xc0), ..stage.creating(code) };
+    let create = Transaction { sender: at(0xc0), ..stage.create_transaction(code) };
     let create = Transaction { max_fee_per_gas: U256::ZERO, max_tip_per_gas: U256::ZERO, ..create };
     let execution = stage.vm.call(&stage.world, &stage.block, &create, 1_000_000).unwrap();
     assert_eq!(execution.output, Bytes::from_static(&[0x5b]));
@@ -187,10 +194,10 @@ fn a_simulated_creation_returns_the_deployed_code() {
 /// Absurd balances, fees and blobs in a simulation: an answer or a refusal, never a panic.
 #[test]
 fn a_simulation_with_absurd_balances_fees_or_blobs_does_not_panic() {
-    let mut stage = Stage::new().contract(0xc0, "0 0 0 0 500 0xb0 GAS CALL STOP");
+    let mut stage = Stage::new().with_contract(0xc0, "0 0 0 0 500 0xb0 GAS CALL STOP");
     stage.world.insert(at(0xb0), U256::MAX, 0, Bytes::new(), []);
     stage.world.insert(stage::COINBASE, U256::MAX, 0, Bytes::new(), []);
-    let call = stage.calling(0xc0);
+    let call = stage.call_transaction(0xc0);
     let execution = stage.vm.call(&stage.world, &stage.block, &call, 1_000_000).unwrap();
     assert_eq!(execution.status, Status::Success);
     assert_eq!(execution.burnt.self_destruct, U256::from(500) + execution.tip);
@@ -202,7 +209,7 @@ fn a_simulation_with_absurd_balances_fees_or_blobs_does_not_panic() {
     assert!(stage.vm.call(&stage.world, &stage.block, &blobs, u64::MAX).is_err());
     let last_nonce = U256::from(10).pow(U256::from(20));
     stage.world.insert(SENDER, last_nonce, u64::MAX, Bytes::new(), []);
-    for transaction in [stage.calling(0xc0), stage.creating(Bytes::new())] {
+    for transaction in [stage.call_transaction(0xc0), stage.create_transaction(Bytes::new())] {
         assert!(stage.vm.call(&stage.world, &stage.block, &transaction, 1_000_000).is_ok());
     }
 }

@@ -9,12 +9,12 @@ use synod_types::ForkName;
 use synod_vm::Vm;
 use synod_vm::state_test::{Summary, run_fork};
 
-fn json_files(folder: &Path, files: &mut Vec<PathBuf>) {
+fn collect_json_files(folder: &Path, files: &mut Vec<PathBuf>) {
     let mut entries: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     entries.sort();
     for path in entries {
         if path.is_dir() {
-            json_files(&path, files);
+            collect_json_files(&path, files);
         } else if path.extension().is_some_and(|extension| extension == "json") {
             files.push(path);
         }
@@ -22,7 +22,7 @@ fn json_files(folder: &Path, files: &mut Vec<PathBuf>) {
 }
 
 /// Runs files taken from `queue` until it is empty.
-fn work(fork: ForkName, root: &Path, queue: &Mutex<Vec<PathBuf>>) -> Summary {
+fn run_queued_files(fork: ForkName, root: &Path, queue: &Mutex<Vec<PathBuf>>) -> Summary {
     let mut summary = Summary::default();
     let mut vm = Vm::new();
     let mut eager = Vm::eager();
@@ -54,13 +54,14 @@ fn every_case_passes(fork: ForkName, least: usize) {
     let vectors = std::env::var("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
     let root = Path::new(&vectors).join("evm");
     let mut files = Vec::new();
-    json_files(&root, &mut files);
+    collect_json_files(&root, &mut files);
     files.reverse();
     let queue = Mutex::new(files);
     let threads = std::thread::available_parallelism().map_or(2, usize::from);
     let mut summary = Summary::default();
     std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(|| work(fork, &root, &queue))).collect();
+        let workers: Vec<_> =
+            (0..threads).map(|_| scope.spawn(|| run_queued_files(fork, &root, &queue))).collect();
         workers.into_iter().for_each(|worker| summary.merge(worker.join().unwrap()));
     });
     println!("{summary}");

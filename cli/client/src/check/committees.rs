@@ -47,7 +47,7 @@ impl Committees {
         self.chain_id
     }
 
-    fn newest(&self) -> Epoch {
+    fn newest_epoch(&self) -> Epoch {
         Epoch(self.records.len() as u64 - 1)
     }
 
@@ -57,7 +57,7 @@ impl Committees {
     }
 
     fn apply_epoch_ends(&mut self, ends: Vec<Succession>) -> Result<(), Fault> {
-        let mut committee = self.committee(self.newest())?;
+        let mut committee = self.committee(self.newest_epoch())?;
         for end in ends {
             committee = end.follow(&committee).map_err(|error| match error {
                 // The record is certified, so it is not forged. It must come from a later release.
@@ -72,7 +72,7 @@ impl Committees {
 
 impl Node {
     /// Returns true if the committee of an epoch later than `epoch` has been proven.
-    pub fn has_proven_beyond(&self, epoch: Epoch) -> bool {
+    pub fn has_proven_committee_after(&self, epoch: Epoch) -> bool {
         self.committees().is_ok_and(|proven| proven.records.last().is_some_and(|last| last.epoch > epoch))
     }
 
@@ -135,8 +135,8 @@ impl Node {
     /// Returns the proven committee of `epoch`, fetching and verifying any missing end-of-epoch proofs.
     pub(super) fn committee(&self, epoch: Epoch) -> Result<Committee, Fault> {
         let mut committees = self.committees()?;
-        while committees.newest() < epoch {
-            let ends = self.fetch_epoch_end_proofs(committees.newest()..epoch)?;
+        while committees.newest_epoch() < epoch {
+            let ends = self.fetch_epoch_end_proofs(committees.newest_epoch()..epoch)?;
             committees.apply_epoch_ends(ends)?;
             self.checks.store.save_committees(&committees);
         }
@@ -156,13 +156,13 @@ impl Node {
             )));
         }
         self.checks.store.store_if_greater("height", height.0);
-        Ok(self.proven_in(epoch))
+        Ok(self.check_relying_on_epochs_through(epoch))
     }
 
     /// Returns the verification result for a response that is proven by the committees (validator sets) up to
     /// and including `epoch`. The result names the first of these epochs, if any, whose protocol assumes that
     /// no validator is Byzantine.
-    pub fn proven_in(&self, epoch: Epoch) -> Check {
+    pub fn check_relying_on_epochs_through(&self, epoch: Epoch) -> Check {
         let Ok(committees) = self.committees() else { return Check::Skipped };
         Check::Proven(committees.records.iter().take_while(|record| record.epoch <= epoch).find_map(
             |record| {

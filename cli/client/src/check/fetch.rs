@@ -17,7 +17,7 @@ use synod_types::{
 };
 
 use super::proofs::{self, Excerpt, PaymentProof};
-use super::{Check, Checked, Fault, epoch_record, not_checked, refuted, unproven};
+use super::{Check, Checked, Fault, epoch_record, missing_proof_failure, refuted, unproven};
 use crate::failure::Outcome;
 use crate::node::{CallError, Node};
 
@@ -36,7 +36,7 @@ impl Node {
                 Ok(proof) => return Ok(proof),
                 Err(fault) => self
                     .handle_failed_verification(fault)?
-                    .map_or(Ok(()), |reason| Err(not_checked(&reason)))?,
+                    .map_or(Ok(()), |reason| Err(missing_proof_failure(&reason)))?,
             }
         }
     }
@@ -54,7 +54,7 @@ impl Node {
         }
         let mut headers = Vec::new();
         let mut ends = Vec::new();
-        if self.checks_answers() {
+        if self.verifies_responses() {
             let certificate = decode_certificate(inclusion.certificate.as_ref())?;
             headers = self.verify_certified_header(&header, height, &certificate)?.value;
             let epoch = certificate.statement.position.epoch;
@@ -123,7 +123,7 @@ impl Node {
             }
             headers.extend(page);
         }
-        proofs::link(header, &headers, certificate).map_err(refuted)?;
+        proofs::verify_header_chain(header, &headers, certificate).map_err(refuted)?;
         Ok(Checked { value: headers, check })
     }
 
@@ -134,7 +134,7 @@ impl Node {
         let all: Vec<Bytes> = match self.call("synod_epochs", json!([epochs.start.0, count])) {
             Err(error) if is_unsupported_request(&error) => {
                 let proof = self.proof(Address::ZERO)?;
-                if let Some(end) = self.end_at_tip(&proof, epochs.start)? {
+                if let Some(end) = self.epoch_end_proof_at_tip(&proof, epochs.start)? {
                     return Ok(vec![end]);
                 }
                 proof.epochs
@@ -155,7 +155,7 @@ impl Node {
     /// Builds the proof of the committee change at the end of `epoch`, if the account proof `proof` is for
     /// that epoch's last block. The client must build it here because a node includes a committee change in
     /// account proofs only after the next epoch has a block.
-    fn end_at_tip(&self, proof: &ProofView, epoch: Epoch) -> Result<Option<Succession>, Fault> {
+    fn epoch_end_proof_at_tip(&self, proof: &ProofView, epoch: Epoch) -> Result<Option<Succession>, Fault> {
         let certificate = decode_certificate(proof.certificate.as_ref())?;
         if certificate.statement.position.epoch != epoch {
             return Ok(None);

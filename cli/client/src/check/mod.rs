@@ -29,7 +29,7 @@ use serde::{Serialize, Serializer};
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::{StatusView, WeakestView};
-use synod_files::escape::shown;
+use synod_files::escape::escape_line;
 use synod_types::{Address, B256, Genesis, Height};
 
 use self::committees::Committees;
@@ -89,20 +89,18 @@ impl Check {
     /// # }
     /// ```
     pub fn demand(&self) -> Result<(), Failure> {
-        self.require().map_err(Failure::for_program)
+        self.require_proven().map_err(Failure::with_library_hint)
     }
 
     /// Returns an error unless the response is proven. Unlike in [`Self::demand`], the error's hint is
     /// written for CLI users.
     #[doc(hidden)]
-    pub fn require(&self) -> Outcome<()> {
+    pub fn require_proven(&self) -> Outcome<()> {
         match self {
             Self::Proven(_) => Ok(()),
-            Self::Unproven(reason) => Err(not_checked(reason)),
-            Self::Skipped => {
-                Err(not_checked("proof of work has no certificates")
-                    .hint("ask your own node, without --checked"))
-            }
+            Self::Unproven(reason) => Err(missing_proof_failure(reason)),
+            Self::Skipped => Err(missing_proof_failure("proof of work has no certificates")
+                .hint("ask your own node, without --checked")),
         }
     }
 }
@@ -124,7 +122,7 @@ impl Serialize for Check {
 }
 
 /// Returns the failure for a response that must be proven but has no proof.
-pub fn not_checked(reason: &str) -> Failure {
+pub fn missing_proof_failure(reason: &str) -> Failure {
     Failure::new(Exit::Indeterminate, codes::NOT_CHECKED, format!("not checked: {reason}"))
         .hint("try again, or ask another node with --rpc")
 }
@@ -170,7 +168,7 @@ impl From<CallError> for Fault {
             CallError::Refused(refusal) => {
                 Self::Unproven(format!("the node gives no proof ({})", refusal.code.as_str()))
             }
-            error if error.is_unreadable() => {
+            error if error.is_unparsable_response() => {
                 Self::Unusable("the node gives no proof that can be read".to_owned())
             }
             error => Self::Call(error),
@@ -202,7 +200,7 @@ impl Node {
 
     /// Enables the verification of responses if the genesis defines a committee (validator set). Also
     /// replaces fields of `status`, such as the chain id, with the values from the verified genesis.
-    pub fn start_checks(&mut self, trust: Trust, status: &mut StatusView) -> Outcome<()> {
+    pub fn enable_verification(&mut self, trust: Trust, status: &mut StatusView) -> Outcome<()> {
         self.checks_mut().store = Store::new(trust.folder.clone());
         self.checks_mut().trust = trust;
         let committees = loop {
@@ -228,14 +226,14 @@ impl Node {
     }
 
     /// Returns true if the client verifies responses.
-    pub fn checks_answers(&self) -> bool {
+    pub fn verifies_responses(&self) -> bool {
         self.checks.committees.is_some()
     }
 
     /// Fails if verification is enabled but impossible because the genesis is unavailable.
-    pub fn demand_genesis(&self) -> Outcome<()> {
+    pub fn require_genesis_if_verifying(&self) -> Outcome<()> {
         match &self.checks.committees {
-            Some(Err(reason)) => Err(not_checked(reason)
+            Some(Err(reason)) => Err(missing_proof_failure(reason)
                 .hint("nothing was sent; to trust the node without proofs, use --unchecked")),
             _ => Ok(()),
         }
@@ -247,7 +245,7 @@ impl Node {
     }
 
     /// Records that `account` is proven to have reached `nonce`.
-    pub fn keep_nonce(&self, account: Address, nonce: u64) {
+    pub fn record_proven_nonce(&self, account: Address, nonce: u64) {
         self.checks.store.store_if_greater(&format!("nonce-{account}"), nonce);
     }
 
@@ -289,19 +287,22 @@ impl Node {
 
     /// Sends a request with `ask` and verifies the response with `prove`. If the response is shown to be
     /// false, repeats the request at the next node.
-    fn checked<T>(
+    fn query_and_verify<T>(
         &self,
         ask: impl Fn() -> Result<T, CallError>,
         prove: impl Fn(&mut T) -> Result<Check, Fault>,
     ) -> Result<Checked<T>, CallError> {
         loop {
             let mut value = match ask() {
-                Err(error) if error.is_unreadable() && self.ask_next("gives no answer that can be read") => {
+                Err(error)
+                    if error.is_unparsable_response()
+                        && self.switch_to_next_node("gives no answer that can be read") =>
+                {
                     continue;
                 }
                 value => value?,
             };
-            let check = match if self.checks_answers() { prove(&mut value) } else { Ok(Check::Skipped) } {
+            let check = match if self.verifies_responses() { prove(&mut value) } else { Ok(Check::Skipped) } {
                 Ok(check) => Some(check),
                 Err(fault) => self.handle_failed_verification(fault)?.map(Check::Unproven),
             };
@@ -315,13 +316,13 @@ impl Node {
     /// request must be repeated at the next node.
     fn handle_failed_verification(&self, fault: Fault) -> Result<Option<String>, CallError> {
         match fault {
-            Fault::Unusable(_) if self.ask_next("gives no proof that can be read") => Ok(None),
+            Fault::Unusable(_) if self.switch_to_next_node("gives no proof that can be read") => Ok(None),
             Fault::Unusable(reason) | Fault::Unproven(reason) => Ok(Some(reason)),
             Fault::Call(error) => Err(error),
             Fault::Refuted(claim) => {
                 let url = self.url().to_string();
-                let problem = format!("gave a false answer: {}", shown(&claim));
-                if self.ask_next(&problem) {
+                let problem = format!("gave a false answer: {}", escape_line(&claim));
+                if self.switch_to_next_node(&problem) {
                     return Ok(None);
                 }
                 let failure = Failure::new(
@@ -337,7 +338,7 @@ impl Node {
 
     /// Switches to the next responsive node of this network, and warns about the current node's `problem`.
     /// Returns false if there is no such node.
-    pub fn ask_next(&self, problem: &str) -> bool {
+    pub fn switch_to_next_node(&self, problem: &str) -> bool {
         let mut later = self.candidates.iter().enumerate().skip(self.current.load(Ordering::Relaxed) + 1);
         let fits = |next: &Located| {
             Self::new(next.clone())

@@ -42,7 +42,7 @@ pub struct Entry {
 /// Checks an account against the header in its proof.
 pub fn account(view: &ProofView) -> Result<AccountProof, String> {
     let proof = AccountProof {
-        header: header(&view.header)?,
+        header: decode_header(&view.header)?,
         commitment: decode("commitment", &view.commitment)?,
         address: view.address,
         account: view.account.as_ref().map(|bytes| decode("account", bytes)).transpose()?.unwrap_or_default(),
@@ -59,7 +59,7 @@ pub fn account(view: &ProofView) -> Result<AccountProof, String> {
 
 /// Checks transactions and their receipts against the header in their proof.
 pub fn inclusion(view: &InclusionView) -> Result<Excerpt, String> {
-    let header = header(&view.header)?;
+    let header = decode_header(&view.header)?;
     let commitment = decode::<Commitment>("commitment", &view.commitment)?;
     if commitment.digest() != header.commitment {
         return Err("the commitment does not match the header".to_owned());
@@ -85,11 +85,11 @@ pub fn inclusion(view: &InclusionView) -> Result<Excerpt, String> {
 
 /// Checks that the headers in `above` form a hash chain from `block` to the block that `certificate`
 /// certifies.
-pub fn link(block: &Header, above: &[Bytes], certificate: &Certificate) -> Result<(), String> {
+pub fn verify_header_chain(block: &Header, above: &[Bytes], certificate: &Certificate) -> Result<(), String> {
     let mut hash = block.hash();
     let certified = certificate.statement;
     for bytes in above {
-        let next = header(bytes)?;
+        let next = decode_header(bytes)?;
         if next.parent != hash {
             return Err("the headers up to the certified block do not form a chain".to_owned());
         }
@@ -101,7 +101,7 @@ pub fn link(block: &Header, above: &[Bytes], certificate: &Certificate) -> Resul
     Ok(())
 }
 
-fn header(bytes: &[u8]) -> Result<Header, String> {
+fn decode_header(bytes: &[u8]) -> Result<Header, String> {
     bytes.try_into().map(Header::from_bytes).map_err(|_| format!("header: not {HEADER_LENGTH} bytes"))
 }
 

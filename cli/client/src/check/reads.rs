@@ -46,7 +46,7 @@ impl Node {
             lowest.set(height.max(seen));
             self.account_at(address, BlockReference::Height(height))
         };
-        self.checked(ask, |view| {
+        self.query_and_verify(ask, |view| {
             let check = self.prove_account(address, view)?;
             self.warn_if_behind(view.height, seen);
             if view.height < lowest.get() {
@@ -76,7 +76,10 @@ impl Node {
     /// Verifies that each transaction is at the block position that the node reported, and returns the proven
     /// transactions. If the node's proof is false, the client switches to the next node and returns an empty
     /// list.
-    pub fn proven_at(&self, positions: &[TransactionPosition]) -> Result<Transactions, CallError> {
+    pub fn verify_transactions_at(
+        &self,
+        positions: &[TransactionPosition],
+    ) -> Result<Transactions, CallError> {
         match self.prove_positions(positions.iter().copied()) {
             Ok(all) => Ok(all.into_values().flatten().collect()),
             Err(fault) => self.handle_failed_verification(fault).map(|_| Vec::new()),
@@ -90,7 +93,7 @@ impl Node {
         full: bool,
     ) -> Result<Checked<BlockView>, CallError> {
         let seen = self.checks.store.height();
-        self.checked(
+        self.query_and_verify(
             || self.block(reference, full),
             |view| {
                 view.settled = false;
@@ -129,7 +132,7 @@ impl Node {
 
     /// Reads the committee and verifies its epoch, consensus protocol, members and quorum size.
     pub fn checked_validators(&self) -> Result<Checked<CommitteeView>, CallError> {
-        self.checked(
+        self.query_and_verify(
             || self.validators(),
             |view| {
                 let committee = self.committee(Epoch(view.epoch))?;
@@ -144,7 +147,7 @@ impl Node {
                 compare_with_proven("base", &view.base, &record.base)?;
                 compare_with_proven("quorum", &(view.quorum as usize), &quorums.quorum)?;
                 compare_with_proven("faults", &(view.faults as usize), &quorums.faults)?;
-                Ok(self.proven_in(record.epoch))
+                Ok(self.check_relying_on_epochs_through(record.epoch))
             },
         )
     }
@@ -157,12 +160,12 @@ impl Node {
             *commitment = Some(value.commitment);
             Ok(check)
         };
-        Ok(self.checked(|| Ok(None), prove)?.value)
+        Ok(self.query_and_verify(|| Ok(None), prove)?.value)
     }
 
     /// Returns the initial base fee of the genesis. If the genesis disables fees, returns the base fee that
     /// would apply with fees enabled.
-    pub fn first_base_fee(&self) -> Option<u128> {
+    pub fn genesis_base_fee(&self) -> Option<u128> {
         let genesis = self.proven_genesis().ok()?;
         Some(genesis.initial_base_fee().max(genesis.fees.base_fee_floor.into()))
     }
@@ -235,7 +238,7 @@ impl Node {
             }
             unusable.map_or(Ok(Check::Skipped), |reason| Err(Fault::Unusable(reason)))
         };
-        Ok(self.checked(unchecked, prove)?.value)
+        Ok(self.query_and_verify(unchecked, prove)?.value)
     }
 
     /// Verifies the parts of a transaction that need no block: its id, signature and fields.
@@ -281,7 +284,8 @@ impl Node {
                 }
                 excerpt => excerpt?,
             };
-            let mut views: HashMap<_, _> = views(&excerpt).map(|view| (view.id, view)).collect();
+            let mut views: HashMap<_, _> =
+                transaction_status_views(&excerpt).map(|view| (view.id, view)).collect();
             for TransactionPosition { id, index, .. } in positions {
                 match views.remove(&id) {
                     Some(value) => drop(all.insert(id, Ok(Checked { value, check: check.clone() }))),
@@ -298,7 +302,9 @@ impl Node {
     }
 }
 
-fn views(Excerpt { header, commitment, entries }: &Excerpt) -> impl Iterator<Item = TransactionStatusView> {
+fn transaction_status_views(
+    Excerpt { header, commitment, entries }: &Excerpt,
+) -> impl Iterator<Item = TransactionStatusView> {
     let block_hash = Some(header.hash());
     entries.iter().map(move |Entry { index, transaction, receipt }| TransactionStatusView {
         id: receipt.transaction,

@@ -79,7 +79,7 @@ impl ErrorKind {
         }
     }
 
-    pub(super) fn next_step(self) -> Option<&'static str> {
+    pub(super) fn library_hint(self) -> Option<&'static str> {
         Some(match self {
             Self::Rejected(code) => return hint_for(code),
             Self::ReferenceTaken => "use a new reference for a new payment",

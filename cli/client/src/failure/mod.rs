@@ -122,7 +122,7 @@ impl Failure {
     /// quote user input, so access tokens are redacted from it.
     pub fn new(exit: Exit, code: impl Into<Cow<'static, str>>, message: impl Into<String>) -> Self {
         let code = code.into();
-        let message = shortened(&redacted(&message.into()));
+        let message = abbreviate_long_lines(&redacted(&message.into()));
         Self(Box::new(Parts { exit, code, message, hint: None, details: None }))
     }
 
@@ -143,7 +143,7 @@ impl Failure {
 
     /// Prefixes the message with a location, such as a line of a file.
     #[must_use]
-    pub fn at(mut self, place: &str) -> Self {
+    pub fn with_location(mut self, place: &str) -> Self {
         self.0.message = format!("{place}: {}", self.0.message);
         self
     }
@@ -151,15 +151,15 @@ impl Failure {
     /// Sets the hint that tells the user what to do next.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.0.hint = Some(shortened(&hint.into())).filter(|hint| !hint.is_empty());
+        self.0.hint = Some(abbreviate_long_lines(&hint.into())).filter(|hint| !hint.is_empty());
         self
     }
 
     /// Replaces the hint with one for library callers. The new hint depends only on the failure's kind, and
     /// mentions no CLI command or flag.
     #[must_use]
-    pub fn for_program(mut self) -> Self {
-        self.0.hint = self.kind().next_step().map(str::to_owned);
+    pub fn with_library_hint(mut self) -> Self {
+        self.0.hint = self.kind().library_hint().map(str::to_owned);
         self
     }
 
@@ -207,7 +207,7 @@ impl Failure {
 }
 
 /// Removes the middle of each overlong line in `text`, such as a line that quotes a huge value from a file.
-fn shortened(text: &str) -> String {
+fn abbreviate_long_lines(text: &str) -> String {
     const LONGEST_BYTES: usize = 4_096;
     const KEPT: usize = 200;
     let short = |line: &str| {

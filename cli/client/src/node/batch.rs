@@ -15,7 +15,7 @@ pub const BATCH: usize = 500;
 /// The maximum number of read-only contract calls in one batch. A batch of this size completes before the
 /// timeout even with the slowest calls and the largest outputs.
 pub const QUESTIONS: usize = 48;
-/// The number of bytes that [`Node::answers`] keeps of each contract call's output.
+/// The number of bytes that [`Node::try_contract_calls`] keeps of each contract call's output.
 pub const OUTPUT_LIMIT: usize = 1_024;
 
 impl Node {
@@ -39,28 +39,35 @@ impl Node {
     }
 
     /// Calls `synod_call` for each request, on the state of the block `at`.
-    pub fn calls(&self, requests: &[CallRequest], at: BlockReference) -> Result<Vec<CallView>, CallError> {
+    pub fn call_contracts(
+        &self,
+        requests: &[CallRequest],
+        at: BlockReference,
+    ) -> Result<Vec<CallView>, CallError> {
         self.call_for_each("synod_call", requests, |request| json!([request, at]))
     }
 
     /// Runs each contract call on the state of its block, and returns the first bytes of each output. An
     /// entry is `None` if the call fails or the node has pruned that state.
-    pub fn outputs(&self, calls: &[(CallRequest, BlockReference)]) -> Result<Vec<Option<Bytes>>, CallError> {
+    pub fn contract_call_outputs(
+        &self,
+        calls: &[(CallRequest, BlockReference)],
+    ) -> Result<Vec<Option<Bytes>>, CallError> {
         let output = |view: Option<CallView>| view.filter(|view| view.succeeded).map(|view| view.output);
-        Ok(self.answers(calls)?.into_iter().map(output).collect())
+        Ok(self.try_contract_calls(calls)?.into_iter().map(output).collect())
     }
 
     /// Runs each read-only contract call on the state of its block, and returns its outcome, gas and the
     /// first bytes of its output. An untrusted contract may return too much data for a batch, so calls that
     /// exceed the node's response limit are repeated one at a time.
-    pub fn answers(
+    pub fn try_contract_calls(
         &self,
         calls: &[(CallRequest, BlockReference)],
     ) -> Result<Vec<Option<CallView>>, CallError> {
-        self.with_failover("synod_call", || self.answers_of_one_node(calls))
+        self.with_failover("synod_call", || self.try_contract_calls_without_failover(calls))
     }
 
-    fn answers_of_one_node(
+    fn try_contract_calls_without_failover(
         &self,
         calls: &[(CallRequest, BlockReference)],
     ) -> Result<Vec<Option<CallView>>, CallError> {
@@ -73,7 +80,7 @@ impl Node {
                     Err(refusal) if refusal.code == ErrorCode::LimitExceeded => {
                         self.call("synod_call", json!(call))
                     }
-                    answer => answer.map_err(|refusal| self.refusal(refusal)),
+                    answer => answer.map_err(|refusal| self.refusal_error(refusal)),
                 };
                 let view = match answer {
                     Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => None,
@@ -97,7 +104,7 @@ impl Node {
     ) -> Result<Vec<T>, CallError> {
         self.with_failover(method, || {
             let answers = self.call_in_batches(method, arguments, &params)?;
-            answers.into_iter().map(|answer| answer.map_err(|refusal| self.refusal(refusal))).collect()
+            answers.into_iter().map(|answer| answer.map_err(|refusal| self.refusal_error(refusal))).collect()
         })
     }
 
@@ -130,10 +137,10 @@ impl Node {
         params: impl ExactSizeIterator<Item = Value>,
     ) -> Result<Answers<T>, CallError> {
         let calls = params.len();
-        let request = client::batch_request(method, params);
+        let request = client::encode_batch_request(method, params);
         let body = self.post(method, &request, self.timeout)?;
-        client::batch_answer(&body, calls)
+        client::decode_batch_response(&body, calls)
             .map_err(|error| self.unparsable_response_error(method, &error))?
-            .map_err(|refusal| self.refusal(refusal))
+            .map_err(|refusal| self.refusal_error(refusal))
     }
 }

@@ -11,7 +11,7 @@ use super::{CallError, Node};
 
 impl Node {
     /// Reads the code at an address and behind its proxies, and looks it up in `catalogue`.
-    pub fn identify(
+    pub fn identify_contract(
         &self,
         catalogue: &Catalogue,
         address: Address,
@@ -26,18 +26,18 @@ impl Node {
     }
 
     /// Looks up the code that a traced call ran, in `catalogue`.
-    pub fn identify_via(
+    pub fn identify_traced_contract(
         &self,
         catalogue: &Catalogue,
         address: Address,
         implementations: &[Address],
         at: BlockReference,
     ) -> Result<ContractView, CallError> {
-        catalogue.identify_via(address, implementations, &RemoteState { node: self, at })
+        catalogue.identify_with_implementations(address, implementations, &RemoteState { node: self, at })
     }
 
     /// Looks up the code that a traced call ran, in the node's catalogue.
-    pub fn contract_via(
+    pub fn traced_contract(
         &self,
         address: Address,
         implementations: &[Address],

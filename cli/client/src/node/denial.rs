@@ -6,7 +6,7 @@ use synod_api::codes;
 use crate::failure::{Exit, Failure};
 
 /// Returns the failure for an access token that would be sent over a network unencrypted.
-pub fn exposed(url: &Url) -> Failure {
+pub fn unencrypted_token_failure(url: &Url) -> Failure {
     Failure::usage(
         codes::TOKEN_OVER_HTTP,
         format!("no token is sent to {url}: others could read it on the way"),
@@ -15,7 +15,7 @@ pub fn exposed(url: &Url) -> Failure {
 }
 
 /// Returns the failure for an HTTP 401 response.
-pub(super) fn unauthorized(url: &Url) -> Failure {
+pub(super) fn unauthorized_failure(url: &Url) -> Failure {
     if url.has_credentials() {
         Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} does not accept the token")).hint(
             "the token is mistyped, revoked, or for another node; the node's operator creates one \

@@ -37,7 +37,7 @@ impl Node {
     }
 
     /// Returns a client for each node that payments are submitted to, starting with the current node.
-    pub fn each(&self) -> Vec<Self> {
+    pub fn submission_clients(&self) -> Vec<Self> {
         if !self.uses_all {
             return vec![self.fork()];
         }
@@ -49,9 +49,9 @@ impl Node {
 
     /// Makes the client submit payments to every configured node, and read from the node with the highest
     /// block. `status` must be the current node's status, and is updated if the client switches nodes.
-    pub fn use_all(&mut self, status: &mut StatusView) {
+    pub fn use_all_nodes_and_read_from_highest(&mut self, status: &mut StatusView) {
         self.uses_all = true;
-        let others = self.each().split_off(1);
+        let others = self.submission_clients().split_off(1);
         let (sender, receiver) = sync_channel(others.len());
         for other in others {
             let sender = sender.clone();
@@ -84,7 +84,7 @@ impl Node {
     /// responses are verified, the node must prove its height with a finality certificate.
     fn status_if_ahead(&self, known: &StatusView) -> Option<StatusView> {
         let mut status = self.status().ok().filter(|status| status.genesis_hash == known.genesis_hash)?;
-        if self.checks_answers() && status.head.height > known.head.height {
+        if self.verifies_responses() && status.head.height > known.head.height {
             status.head.height = status.head.height.min(self.proven_commitment().ok()??.height);
         }
         (status.head.height > known.head.height).then_some(status)
@@ -103,7 +103,7 @@ impl Node {
                 Err(CallError::Refused(_) | CallError::Silent(_) | CallError::Unreachable(_))
             );
             let may_fail_over = has_failed && self.uses_all && INDEPENDENT.contains(&method);
-            if !may_fail_over || !self.ask_next(&format!("gives no result for {method}")) {
+            if !may_fail_over || !self.switch_to_next_node(&format!("gives no result for {method}")) {
                 return result;
             }
         }

@@ -26,7 +26,7 @@ use synod_api::types::{
     PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, Refusal, SolveView, StatusView, SubmitView,
     TemplateView, TraceView, TransactionStatusView,
 };
-use synod_files::escape::shown;
+use synod_files::escape::escape_line;
 use synod_types::address::format_address;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Address, Bytes, Header, Height, TransactionId};
@@ -66,7 +66,7 @@ pub trait Authorize {
 
 impl Located {
     /// Attaches the access token and the certificate authorities from `access` to the URL.
-    pub fn with(self, access: &impl Authorize) -> Outcome<Self> {
+    pub fn with_access(self, access: &impl Authorize) -> Outcome<Self> {
         Ok(Self { url: access.authorize(self.url)?, ..self })
     }
 }
@@ -300,7 +300,7 @@ impl Node {
     }
 
     /// Submits a proof-of-work solution with `synod_solve`.
-    pub fn solve(
+    pub fn submit_solution(
         &self,
         template_id: &str,
         extra_nonce: u64,
@@ -317,7 +317,7 @@ impl Node {
     pub fn pause(&self, duration: Duration) -> Result<(), CallError> {
         let end = Instant::now() + duration;
         loop {
-            if self.interrupted().load(Ordering::Relaxed) {
+            if self.interrupt_flag().load(Ordering::Relaxed) {
                 return Err(CallError::Interrupted);
             }
             let left = end.saturating_duration_since(Instant::now());
@@ -338,17 +338,18 @@ impl Node {
         params: Value,
         timeout: Duration,
     ) -> Result<T, CallError> {
-        let request = client::request(self.next_request.fetch_add(1, Ordering::Relaxed), method, params);
+        let request =
+            client::encode_request(self.next_request.fetch_add(1, Ordering::Relaxed), method, params);
         self.with_failover(method, || {
             let body = self.post(method, &request, timeout)?;
-            let answer =
-                client::answer(&body).map_err(|error| self.unparsable_response_error(method, &error))?;
-            answer.map_err(|refusal| self.refusal(refusal))
+            let answer = client::decode_response(&body)
+                .map_err(|error| self.unparsable_response_error(method, &error))?;
+            answer.map_err(|refusal| self.refusal_error(refusal))
         })
     }
 
     fn post(&self, method: &str, request: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
-        let time_limit = RequestTimeout::of(timeout).unless(self.interrupted());
+        let time_limit = RequestTimeout::of(timeout).with_cancel_flag(self.interrupt_flag());
         match &self.pool {
             Some(pool) => {
                 pool.post(self.url(), request, time_limit).map_err(|error| self.convert_http_error(error))
@@ -364,7 +365,7 @@ impl Node {
         self.checks.ignores_hints.store(true, Ordering::Relaxed);
     }
 
-    fn refusal(&self, mut refusal: Refusal) -> CallError {
+    fn refusal_error(&self, mut refusal: Refusal) -> CallError {
         if self.checks.ignores_hints.load(Ordering::Relaxed) {
             refusal.hint = None;
         }
@@ -375,7 +376,7 @@ impl Node {
         &self.candidates[self.current.load(Ordering::Relaxed)]
     }
 
-    fn interrupted(&self) -> &AtomicBool {
+    fn interrupt_flag(&self) -> &AtomicBool {
         self.abandoned.as_deref().unwrap_or(&INTERRUPTED)
     }
 
@@ -401,8 +402,8 @@ impl Node {
         match error {
             HttpError::Interrupted => CallError::Interrupted,
             HttpError::Connect(_) => CallError::Unreachable(failure),
-            HttpError::Unauthorized => CallError::Denied(denial::unauthorized(self.url())),
-            HttpError::Exposed => CallError::Denied(denial::exposed(self.url())),
+            HttpError::Unauthorized => CallError::Denied(denial::unauthorized_failure(self.url())),
+            HttpError::Exposed => CallError::Denied(denial::unencrypted_token_failure(self.url())),
             HttpError::Tls(error) => CallError::Denied(denial::tls_failure(self.url(), &error)),
             HttpError::TooLarge => CallError::Denied(
                 Failure::failed(TOO_LARGE, format!("the proxy at {} answers {error}", self.url()))
@@ -430,7 +431,7 @@ impl Node {
 
 impl CallError {
     /// Returns true if a response arrived but could not be parsed.
-    pub fn is_unreadable(&self) -> bool {
+    pub fn is_unparsable_response(&self) -> bool {
         matches!(self, Self::Silent(failure) if failure.code() == UNREADABLE)
     }
 
@@ -448,7 +449,7 @@ impl CallError {
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         match error {
-            CallError::Refused(refusal) => refused(&refusal),
+            CallError::Refused(refusal) => node_refusal_failure(&refusal),
             CallError::Unreachable(failure) | CallError::Denied(failure) | CallError::Silent(failure) => {
                 failure
             }
@@ -460,14 +461,14 @@ impl From<CallError> for Failure {
 /// Converts a node's error response into a failure with the same error code. The node's text is prefixed with
 /// "the node reports" or "the node advises". For a rejected transaction, a built-in hint replaces the node's
 /// hint.
-pub fn refused(refusal: &Refusal) -> Failure {
+pub fn node_refusal_failure(refusal: &Refusal) -> Failure {
     let node_hint = if is_transaction_rejection(refusal.code) {
         None
     } else {
         refusal.hint.as_ref().map(|hint| format!("the node advises: {hint}"))
     };
     let hint = node_hint.or_else(|| hint_for(refusal.code).map(str::to_owned));
-    refused_locally(&Refusal {
+    local_refusal_failure(&Refusal {
         message: format!("the node reports: {}", refusal.message),
         hint,
         ..refusal.clone()
@@ -476,11 +477,11 @@ pub fn refused(refusal: &Refusal) -> Failure {
 
 /// Converts a rejection that this program produced itself into a failure with the same code, message and
 /// hint.
-pub fn refused_locally(refusal: &Refusal) -> Failure {
+pub fn local_refusal_failure(refusal: &Refusal) -> Failure {
     let exit = if is_transaction_rejection(refusal.code) { Exit::Refused } else { Exit::Failed };
-    let mut failure = Failure::new(exit, refusal.code.as_str(), shown(&refusal.message));
+    let mut failure = Failure::new(exit, refusal.code.as_str(), escape_line(&refusal.message));
     if let Some(hint) = &refusal.hint {
-        failure = failure.hint(shown(hint));
+        failure = failure.hint(escape_line(hint));
     }
     match &refusal.details {
         Some(details) => failure.details(details.clone()),
@@ -514,7 +515,7 @@ pub fn is_transaction_rejection(code: ErrorCode) -> bool {
 
 /// Returns true if the code reports a temporary condition of the node, rather than a problem with the
 /// transaction.
-pub fn is_passing(code: ErrorCode) -> bool {
+pub fn is_transient(code: ErrorCode) -> bool {
     use ErrorCode::{Busy, Internal, LimitExceeded, NotReady};
     matches!(code, Busy | Internal | LimitExceeded | NotReady)
 }

@@ -126,7 +126,7 @@ impl ProofFile {
 }
 
 /// Returns the failure for a proof that does not hold.
-pub fn refuted(problem: String) -> Failure {
+pub fn invalid_proof_failure(problem: String) -> Failure {
     Failure::new(
         Exit::Verification,
         codes::PROOF_REFUTED,

@@ -44,11 +44,12 @@ impl ProvenPayment {
     }
 
     /// Checks the payment against `expected`, and describes any mismatch. An unsuccessful payment to the
-    /// expected account passes this check, so that [`Self::verdict`] can report why it failed.
+    /// expected account passes this check, so that [`Self::require_success`] can report why it failed.
     pub fn check(&self, expected: &Expected) -> Result<(), String> {
         let called = self.transaction.to;
         let is_addressed = expected.account.is_none() || expected.account == called;
-        if self.verdict().is_err() && (is_addressed || expected.account == self.intended_recipient()) {
+        if self.require_success().is_err() && (is_addressed || expected.account == self.intended_recipient())
+        {
             return Ok(());
         }
         let Some(account) = expected.account else {
@@ -66,16 +67,16 @@ impl ProvenPayment {
         if !expected.names_asset {
             let mut incoming = self.token_transfers.iter().filter(|transfer| transfer.to == account);
             if is_addressed
-                || incoming.any(|transfer| !self.received(account, Some(transfer.token)).is_zero())
+                || incoming.any(|transfer| !self.net_amount_received(account, Some(transfer.token)).is_zero())
             {
                 return Ok(());
             }
             return Err(format!(
                 "it is about {}, not about {name}",
-                recipient(self.intended_recipient().or(called))
+                describe_recipient(self.intended_recipient().or(called))
             ));
         }
-        let received = self.received(account, expected.token);
+        let received = self.net_amount_received(account, expected.token);
         match (expected.amount, expected.token) {
             _ if received.is_zero() => {
                 Err(format!("it shows no payment of {} to {name}", asset_name(expected.token)))
@@ -92,8 +93,8 @@ impl ProvenPayment {
 
     /// Returns an error if the transaction failed, or if a token transfer emitted no matching `Transfer`
     /// event.
-    pub fn verdict(&self) -> Outcome<()> {
-        verdict_of(&self.receipt)?;
+    pub fn require_success(&self) -> Outcome<()> {
+        require_successful_receipt(&self.receipt)?;
         let Some(to) = self.intended_recipient() else { return Ok(()) };
         // ERC-721 uses the same selector and event name, but its event has a fourth topic.
         let is_nft_event = |log: &LogView| matches!(log.topics[..], [TRANSFER, _, _, _]);
@@ -125,7 +126,7 @@ impl ProvenPayment {
     }
 
     /// Returns the net amount of `token` that `account` received or, for `None`, the SYN sent to it.
-    pub(crate) fn received(&self, account: Address, token: Option<Address>) -> U256 {
+    pub(crate) fn net_amount_received(&self, account: Address, token: Option<Address>) -> U256 {
         let Some(token) = token else {
             return if self.transaction.to == Some(account) { self.transaction.value } else { U256::ZERO };
         };
@@ -134,7 +135,7 @@ impl ProvenPayment {
 }
 
 /// Returns an error if the receipt shows that its transaction failed.
-pub fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
+pub fn require_successful_receipt(receipt: &ReceiptView) -> Outcome<()> {
     if receipt.succeeded {
         Ok(())
     } else {
@@ -147,7 +148,7 @@ pub fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
 }
 
 /// Names the recipient of a transaction.
-pub fn recipient(to: Option<Address>) -> String {
+pub fn describe_recipient(to: Option<Address>) -> String {
     to.map_or_else(|| "a new contract".to_owned(), |to| format_address(&to))
 }
 

@@ -58,7 +58,7 @@ pub enum TrustError {
 
 impl ProofFile {
     /// Establishes trust in the proof's block, through a certificate, a trusted hash or proof of work.
-    pub fn trust(
+    pub fn establish_trust(
         &self,
         trusted: Option<BlockHash>,
         genesis: Option<&Genesis>,
@@ -117,7 +117,7 @@ fn verify_certificate(
 ) -> Result<TrustBasis, String> {
     let bytes = claim.certificate.as_ref().ok_or("it has no certificate")?;
     let certificate = Certificate::from_bytes(bytes).map_err(|error| format!("certificate: {error}"))?;
-    proofs::link(&claim.header, &claim.headers, &certificate)?;
+    proofs::verify_header_chain(&claim.header, &claim.headers, &certificate)?;
     certificate.verify(committee).map_err(|error| format!("certificate: {error}"))?;
     Ok(TrustBasis::Certificate {
         signers: certificate.signatures.count(),

@@ -27,7 +27,7 @@ use crate::choice::attack_parser as kinds;
 use crate::choice::one_of;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
-use crate::testnet_errors::failure;
+use crate::testnet_errors::to_failure;
 
 /// The time allowed for the honest members to replace a Byzantine leader. Latency percentiles exclude this
 /// initial period.
@@ -92,7 +92,7 @@ impl Attacks {
         let kinds = if self.only.is_empty() { &Attack::ALL[..] } else { &self.only };
         let mut runs = Vec::new();
         for attack in std::iter::once(None).chain(kinds.iter().copied().map(Some)) {
-            progress.say(attack.map_or("no attack", Attack::name));
+            progress.set_message(attack.map_or("no attack", Attack::name));
             runs.push(self.run(attack, &scratch.path)?);
         }
         let lines: Vec<String> = runs.iter().map(|run| run.report_line(&runs[0])).collect();
@@ -115,7 +115,7 @@ impl Attacks {
 
     fn run(&self, attack: Option<Attack>, folder: &Path) -> Outcome<Run> {
         let network = Network::start(folder, self.protocol, None, true)?;
-        let (testnet, nodes) = network.own().expect("it was started here");
+        let (testnet, nodes) = network.started_testnet().expect("it was started here");
         let mut connection = Connection::open(&network.nodes[0])?;
         let terms = Terms::of(&connection.call("synod_status", json!([]))?, &mut connection)?;
         let payers = Payers::funded(self.in_flight, &terms, &network)?;
@@ -125,7 +125,7 @@ impl Attacks {
         let liar = nodes.remove(leader);
         urls.remove(leader);
         if let Some(attack) = attack {
-            testnet.attack(&liar.name, attack).map_err(failure)?;
+            testnet.attack(&liar.name, attack).map_err(to_failure)?;
         }
         // False sync responses only matter to a member that lags, so one honest member is stopped for a
         // while.
@@ -141,15 +141,15 @@ impl Attacks {
             };
             let windows: Vec<_> = loaded.iter().zip(shares).map(keep).collect();
             if let Some(absent) = absent {
-                testnet.stop(&absent.name, false).map_err(failure)?;
+                testnet.stop(&absent.name, false).map_err(to_failure)?;
                 sleep_until(begun + length / 4)?;
-                testnet.start(&absent.name).map_err(failure)?;
+                testnet.start(&absent.name).map_err(to_failure)?;
             }
             let all = windows.into_iter().map(|window| window.join().expect("a load does not panic"));
             all.collect::<Outcome<Vec<_>>>().map(|all| all.into_iter().flatten().collect())
         })?;
         let mut connection = Connection::open(&urls[0])?;
-        check_nodes_agree(&Network::running(urls), fetch_tip_height(&mut connection)?)?;
+        check_nodes_agree(&Network::already_running(urls), fetch_tip_height(&mut connection)?)?;
         let wait =
             |transfer: &TimedTransfer| Some(transfer.settled?.saturating_duration_since(transfer.submitted));
         let later =

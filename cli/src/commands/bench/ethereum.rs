@@ -72,7 +72,7 @@ impl EthereumBench {
         let url = &network.nodes[0];
         let mut connection = Connection::open(url)?;
         let terms = Terms::of(&connection.call("synod_status", json!([]))?, &mut connection)?;
-        progress.say("funding the accounts, and signing their transfers");
+        progress.set_message("funding the accounts, and signing their transfers");
         let key = |number: u32| {
             EthereumKey::from_bytes(&sha256(&[b"synod/bench/ethereum/v1", &number.to_be_bytes()]).0)
         };
@@ -89,7 +89,7 @@ impl EthereumBench {
         };
         let lanes: Vec<Vec<Item>> = senders.chunks(senders.len().div_ceil(LANES)).map(sign).collect();
 
-        progress.say("submitting");
+        progress.set_message("submitting");
         let begun = Instant::now();
         let mut times = [Vec::new(), Vec::new()];
         std::thread::scope(|scope| {

@@ -118,7 +118,7 @@ impl Finality {
         progress: &Progress,
     ) -> Outcome<(usize, Measured)> {
         let name = if sync { "synced" } else { "unsynced" };
-        progress.say(format!("starting the members, {name}"));
+        progress.set_message(format!("starting the members, {name}"));
         let folder = scratch.path.join(name);
         let begun = Instant::now();
         let network = Network::start(&folder, self.protocol, self.nodes.map(usize::from), sync)?;
@@ -131,7 +131,7 @@ impl Finality {
         let mut times = Vec::with_capacity(self.transfers as usize);
         for number in 0..=self.transfers {
             check_not_interrupted()?;
-            progress.say(format!("{name}: transfer {number} of {}", self.transfers));
+            progress.set_message(format!("{name}: transfer {number} of {}", self.transfers));
             let (_, transfer) = terms.transfer(&from, u64::from(number), to, U256::from(1));
             let member = number as usize % network.nodes.len();
             let time = members[member].time_to_finality(&transfer.to_bytes())?;

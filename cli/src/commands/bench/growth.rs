@@ -47,7 +47,7 @@ pub(crate) struct Growth {
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(2..=100_000_000))]
     accounts: u64,
     /// The node's `storage.cache` [default: 256 MiB]
-    #[arg(long, value_name = "SIZE", value_parser = super::cache_size)]
+    #[arg(long, value_name = "SIZE", value_parser = super::parse_cache_size)]
     cache: Option<Size>,
     /// Also measure ERC-20 transfers among all accounts, and new storage slots from as many slots as accounts to half
     /// as many more
@@ -100,7 +100,7 @@ struct ContractCosts {
     new_slot: SlotCost,
 }
 
-fn failed(error: impl std::fmt::Display) -> Failure {
+fn bench_failure(error: impl std::fmt::Display) -> Failure {
     Failure::failed(codes::BENCH, error.to_string())
 }
 
@@ -111,14 +111,14 @@ impl Growth {
         }
         let scratch = Scratch::new(self.folder.clone())?;
         let folder = scratch.path.as_path();
-        let rpc = unused().map_err(failed)?;
+        let rpc = unused().map_err(bench_failure)?;
         if listing::read_dir(&folder).is_ok_and(|mut files| files.next().is_some()) {
             return Err(Failure::usage(codes::NOT_EMPTY, format!("{} is not empty", folder.display()))
                 .hint("specify a new directory"));
         }
         let cache = self.cache.map(|size| format!("storage.cache = \"{size}\"\n")).unwrap_or_default();
-        let p2p = unused().map_err(failed)?;
-        let web = unused().map_err(failed)?;
+        let p2p = unused().map_err(bench_failure)?;
+        let web = unused().map_err(bench_failure)?;
         let settings = format!(
             "rpc.listen = \"{rpc}\"\np2p.listen = [\"{p2p}\"]\nweb.listen = \"{web}\"\nstorage.sync = false\n{cache}"
         );
@@ -127,15 +127,15 @@ impl Growth {
         }
         let mut written = None;
         let mut load = None;
-        progress.aside(|| {
-            written = Some(self.part::<Written>("write", folder));
-            load = Some(self.part("load", folder));
+        progress.suspend(|| {
+            written = Some(self.run_part_in_child_process::<Written>("write", folder));
+            load = Some(self.run_part_in_child_process("load", folder));
         });
         let written = written.expect("it ran")?;
         let load = load.expect("it ran")?;
-        progress.say("starting a node");
+        progress.set_message("starting a node");
         let (start, memory_bytes) = start_node(folder, &format!("http://{rpc}"))?;
-        progress.say("catching up");
+        progress.set_message("catching up");
         let lone = self.blocks.clamp(100, 10_000) as usize;
         let mut result = GrowthResult {
             blocks: self.blocks,
@@ -145,14 +145,15 @@ impl Growth {
             disk_bytes: growth::disk_bytes(folder),
             accounts_disk_bytes: growth::disk_bytes(&folder.join("index/accounts")),
             transfer_disk_bytes: written,
-            catch_up_per_second: growth::catch_up(&folder.join("catch-up"), lone).map_err(failed)?,
+            catch_up_per_second: growth::measure_catch_up(&folder.join("catch-up"), lone)
+                .map_err(bench_failure)?,
             load,
             contracts: None,
         };
         // These chains come last, so that `disk_bytes` does not count them.
         if self.contracts {
             let mut costs = None;
-            progress.aside(|| costs = Some(self.contract_costs(folder)));
+            progress.suspend(|| costs = Some(self.contract_costs(folder)));
             result.contracts = costs.transpose()?;
         }
         Ok(Figures::new(&result, result.text()))
@@ -160,35 +161,35 @@ impl Growth {
 
     fn contract_costs(&self, folder: &Path) -> Outcome<ContractCosts> {
         Ok(ContractCosts {
-            token_transfer: self.part("tokens", folder)?,
-            new_slot: self.part("slots", folder)?,
+            token_transfer: self.run_part_in_child_process("tokens", folder)?,
+            new_slot: self.run_part_in_child_process("slots", folder)?,
         })
     }
 
-    fn part<T: DeserializeOwned>(&self, part: &str, folder: &Path) -> Outcome<T> {
+    fn run_part_in_child_process<T: DeserializeOwned>(&self, part: &str, folder: &Path) -> Outcome<T> {
         let sizes = [format!("--blocks={}", self.blocks), format!("--accounts={}", self.accounts)];
-        let mut command = synod()?;
+        let mut command = synod_command()?;
         command.args(["bench", "growth", "--part", part]).args(sizes).arg("--folder").arg(folder);
-        let output = command.stderr(Stdio::inherit()).output().map_err(failed)?;
+        let output = command.stderr(Stdio::inherit()).output().map_err(bench_failure)?;
         serde_json::from_slice(&output.stdout)
-            .map_err(|_| failed(format!("the process of the phase \"{part}\" has failed")))
+            .map_err(|_| bench_failure(format!("the process of the phase \"{part}\" has failed")))
     }
 
     /// Runs one phase of the benchmark inside a child process. The result is printed as JSON even without
     /// `--json`: the parent must parse it, and that flag would hide the child's progress messages.
     fn run_part(&self, part: Part, folder: &Path, progress: &Progress) -> Outcome<Figures> {
-        let config = Config::read(&folder.join("node.toml")).map_err(failed)?;
+        let config = Config::read(&folder.join("node.toml")).map_err(bench_failure)?;
         let reached = |doing: &str, done: u64, all: u64| {
             if done.is_multiple_of(2_000) {
-                progress.say(format!("{doing}: {done} of {all}"));
+                progress.set_message(format!("{doing}: {done} of {all}"));
             }
         };
         let figures = match part {
             Part::Write => serde_json::json!(
-                growth::write(&config, self.blocks, self.accounts, &reached).map_err(failed)?
+                growth::write(&config, self.blocks, self.accounts, &reached).map_err(bench_failure)?
             ),
             Part::Load => {
-                let loaded = growth::load(&config, self.accounts).map_err(failed)?;
+                let loaded = growth::load(&config, self.accounts).map_err(bench_failure)?;
                 serde_json::json!(UnderLoad {
                     loaded,
                     peak_memory_bytes: peak_memory(std::process::id().cast_signed()).unwrap_or(0)
@@ -199,20 +200,20 @@ impl Growth {
                     creation: synod_vm::bench::token_data(u64::MAX),
                     transfer: synod_vm::bench::transfer_data,
                 };
-                let cost = growth::token_transfers(&config, self.accounts, &token, &reached);
-                serde_json::json!(cost.map_err(failed)?)
+                let cost = growth::measure_token_transfers(&config, self.accounts, &token, &reached);
+                serde_json::json!(cost.map_err(bench_failure)?)
             }
             Part::Slots => {
-                progress.say("filling storage slots");
-                serde_json::json!(growth::new_slots(&config, self.accounts).map_err(failed)?)
+                progress.set_message("filling storage slots");
+                serde_json::json!(growth::measure_new_slots(&config, self.accounts).map_err(bench_failure)?)
             }
         };
         Ok(Figures::new(&figures, figures.to_string()))
     }
 }
 
-fn synod() -> Outcome<Command> {
-    Ok(Command::new(std::env::current_exe().map_err(failed)?))
+fn synod_command() -> Outcome<Command> {
+    Ok(Command::new(std::env::current_exe().map_err(bench_failure)?))
 }
 
 /// Starts a node. Returns the time until its first RPC response, and its resident memory at that moment.
@@ -223,15 +224,16 @@ fn start_node(folder: &Path, url: &str) -> Outcome<(Duration, u64)> {
             let _gone = self.0.kill().and_then(|()| self.0.wait());
         }
     }
-    let client = Node::new(Located { url: Url::parse(url).map_err(failed)?, how_to_start: String::new() });
+    let client =
+        Node::new(Located { url: Url::parse(url).map_err(bench_failure)?, how_to_start: String::new() });
     let log = folder.join("node.log");
-    let mut command = synod()?;
+    let mut command = synod_command()?;
     command.arg("node").arg("--config").arg(folder.join("node.toml")).arg("--log-file").arg(&log);
     let begun = Instant::now();
-    let mut node = Killed(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().map_err(failed)?);
+    let mut node = Killed(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().map_err(bench_failure)?);
     while client.status().is_err() {
-        if node.0.try_wait().map_err(failed)?.is_some() || begun.elapsed() > TIMEOUT {
-            return Err(failed("the node did not start"));
+        if node.0.try_wait().map_err(bench_failure)?.is_some() || begun.elapsed() > TIMEOUT {
+            return Err(bench_failure("the node did not start"));
         }
         client.pause(Duration::from_millis(5))?;
     }

@@ -83,7 +83,7 @@ impl Latency {
     /// # Errors
     /// Fails if a step is too short, or if a network does not start or does not finalise every transfer.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
-        self.check_length()?;
+        self.require_enough_samples()?;
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
         let mut rows = Vec::new();
@@ -95,7 +95,7 @@ impl Latency {
         Ok(Figures::new(&table, table.text()))
     }
 
-    fn check_length(&self) -> Outcome<()> {
+    fn require_enough_samples(&self) -> Outcome<()> {
         let too_slow = |rate: &&u32| (self.length * **rate).as_secs() < FEWEST_SAMPLES.into();
         let Some(rate) = self.rate.iter().find(too_slow) else { return Ok(()) };
         let message = format!("at --rate {rate}, a step would time fewer than {FEWEST_SAMPLES} transfers");
@@ -109,7 +109,7 @@ impl Latency {
         round_trip_ms: u64,
         progress: &Progress,
     ) -> Outcome<Vec<LatencyRow>> {
-        progress.say("starting the nodes");
+        progress.set_message("starting the nodes");
         let round_trip = Duration::from_millis(round_trip_ms);
         let network =
             Network::start_with_non_voter(&scratch.path, self.protocol, round_trip, self.block_interval)?;
@@ -121,7 +121,7 @@ impl Latency {
 
         let mut rows = Vec::new();
         for rate in self.rate.iter().copied() {
-            progress.say(format!("{rate} transfers a second, at a round trip of {round_trip_ms} ms"));
+            progress.set_message(format!("{rate} transfers a second, at a round trip of {round_trip_ms} ms"));
             let at_member = self.run_load_step(&network, member, &mut payers, &terms, rate)?;
             let at_non_voter = self.run_load_step(&network, non_voter, &mut payers, &terms, rate)?;
             rows.push(LatencyRow {
@@ -146,9 +146,9 @@ impl Latency {
     ) -> Outcome<StepResult> {
         let warm_up = self.length.min(LONGEST_WARM_UP);
         let count = (f64::from(rate) * (warm_up + self.length).as_secs_f64()) as u32 + 1;
-        let (lanes, ids) = payers.transfers(terms, rate, count, LANES);
+        let (lanes, ids) = payers.sign_and_schedule_transfers(terms, rate, count, LANES);
         let step = Step {
-            network: &Network::running(vec![node.clone()]),
+            network: &Network::already_running(vec![node.clone()]),
             method: "synod_submit",
             rate,
             warm_up,

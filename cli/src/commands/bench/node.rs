@@ -84,7 +84,7 @@ impl NodeBench {
         let idle = scratch.path.join("idle");
         let mining = scratch.path.join("mining");
 
-        progress.say("submitting solutions");
+        progress.set_message("submitting solutions");
         // About a thousand hashes per block, at a difficulty that stays constant.
         let easy = ProofOfWork {
             half_life_seconds: 1_000_000,
@@ -93,11 +93,11 @@ impl NodeBench {
         };
         let node = Started::new(&idle, easy, 0, !self.no_sync)?;
         let solution_to_block = node.measure_solutions(self.blocks)?;
-        progress.say("calls to an idle node");
+        progress.set_message("calls to an idle node");
         let (rpc_idle, _) = node.measure_rpc_calls(self.calls)?;
         node.stop();
 
-        progress.say("calls to a node that mines");
+        progress.set_message("calls to a node that mines");
         let rate = measure(Kernel::best(), cores, Duration::from_millis(100)).per_second();
         let node = Started::new(
             &mining,
@@ -215,7 +215,7 @@ impl Started {
                 let waiting = scope.spawn(|| (wait_for_new_template(client, &template), Instant::now()));
                 std::thread::sleep(Duration::from_millis(2));
                 let begun = Instant::now();
-                let view = client.solve(&template.template_id, 0, template.min_time, nonce)?;
+                let view = client.submit_solution(&template.template_id, 0, template.min_time, nonce)?;
                 if view.outcome != SolveOutcome::Accepted {
                     let reason = view.reason.unwrap_or_default();
                     return Err(Failure::failed(

@@ -276,13 +276,13 @@ impl OrderingBench {
             .map_err(|error| Failure::usage(codes::COMMITTEE, error.to_string()))?;
         let mut steps = Vec::new();
         for load in loads {
-            progress.say(format!("{ordering}: {}", load.title()));
+            progress.set_message(format!("{ordering}: {}", load.title()));
             // Start a new network for each step, so that one step's files do not slow down the next step.
             let members = Members::start(&scratch.path, ordering, nodes, !self.no_sync)?;
             steps.push(self.run_step(members, *load, quorums.quorum)?);
         }
         let leader_killed = if self.kill_leader {
-            progress.say(format!("{ordering}: without its leader"));
+            progress.set_message(format!("{ordering}: without its leader"));
             let members = Members::start(&scratch.path, ordering, nodes, !self.no_sync)?;
             Some(gap::measure(members, quorums.quorum)?)
         } else {
@@ -328,11 +328,11 @@ impl OrderingBench {
                 })
                 .collect();
             sleep_until(from)?;
-            let before = (members.cpu(), own_cpu_time());
-            let views_before = members.views()?;
+            let before = (members.cpu_times(), own_cpu_time());
+            let views_before = members.query_statuses()?;
             sleep_until(window.to)?;
-            let after = (members.cpu(), own_cpu_time());
-            let views = (views_before, members.views()?);
+            let after = (members.cpu_times(), own_cpu_time());
+            let views = (views_before, members.query_statuses()?);
             let share =
                 |before: Duration, after: Duration| (after - before).as_secs_f64() / steady.as_secs_f64();
             let nodes = before.0.into_iter().zip(after.0);

@@ -79,7 +79,7 @@ pub(crate) struct Transfers {
     #[arg(long, conflicts_with = "token", value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     accounts: Option<u32>,
     /// Each node's `storage.cache` [default: 256 MiB]
-    #[arg(long, value_name = "SIZE", value_parser = super::cache_size)]
+    #[arg(long, value_name = "SIZE", value_parser = super::parse_cache_size)]
     cache: Option<Size>,
     /// Send ERC-20 transfers in Ethereum transactions, instead of SYN in native transactions
     #[arg(long)]
@@ -128,7 +128,7 @@ enum Senders {
 }
 
 impl Senders {
-    fn transfers(
+    fn sign_and_schedule_transfers(
         &mut self,
         terms: &Terms,
         rate: u32,
@@ -136,8 +136,8 @@ impl Senders {
         lanes: usize,
     ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
         match self {
-            Self::Native(payers) => payers.transfers(terms, rate, count, lanes),
-            Self::Token(holders) => holders.transfers(terms, rate, count, lanes),
+            Self::Native(payers) => payers.sign_and_schedule_transfers(terms, rate, count, lanes),
+            Self::Token(holders) => holders.sign_and_schedule_transfers(terms, rate, count, lanes),
         }
     }
 }
@@ -150,7 +150,7 @@ impl Transfers {
     pub(super) fn measure(self, context: &Context, progress: &Progress) -> Outcome<Figures> {
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
-        let named = context.named_nodes()?;
+        let named = context.nodes_from_rpc_option()?;
         if !named.is_empty() && (self.nodes.is_some() || self.accounts.is_some() || self.cache.is_some()) {
             let failure = Failure::usage(
                 codes::BENCH,
@@ -165,7 +165,7 @@ impl Transfers {
         let is_small = nodes < DEFAULT_NODES;
         let lanes_per_node = if is_small { SMALL_NETWORK_LANES.div_ceil(nodes) } else { LANES };
         let network = if named.is_empty() {
-            progress.say("starting the members");
+            progress.set_message("starting the members");
             let ordering = if is_small { Ordering::Paxos } else { Ordering::Pbft };
             Network::start_with_accounts(
                 &scratch.path,
@@ -176,7 +176,7 @@ impl Transfers {
                 self.cache,
             )?
         } else {
-            Network::running(named.iter().map(|node| node.url().clone()).collect())
+            Network::already_running(named.iter().map(|node| node.url().clone()).collect())
         };
         let mut connection = Connection::open(&network.nodes[0])?;
         let status: StatusView = connection.call("synod_status", json!([]))?;
@@ -185,7 +185,7 @@ impl Transfers {
             return Err(Failure::usage(codes::ORDERING, message));
         }
         let terms = Terms::of(&status, &mut connection)?;
-        progress.say("funding the paying accounts");
+        progress.set_message("funding the paying accounts");
         let funded = |count, recipients: u32| {
             if self.token {
                 Holders::funded(count, &terms, &network).map(Senders::Token)
@@ -197,7 +197,7 @@ impl Transfers {
         let mut payers = funded(self.senders, accounts)?;
         if accounts > 0 {
             // A node that has just built its genesis state still has the memory that this took.
-            progress.say("restarting the members");
+            progress.set_message("restarting the members");
             network.restart()?;
             storage_work::await_preload(&network)?;
         }
@@ -212,19 +212,20 @@ impl Transfers {
 
         let mut steps = Vec::new();
         for rate in self.rate.iter().copied() {
-            progress.say(format!("signing transfers for {rate} per second"));
+            progress.set_message(format!("signing transfers for {rate} per second"));
             let steady = self.length;
             let warm_up = self.warm_up_duration(rate);
             let [count, lone] =
                 [rate, LONE_RATE].map(|rate| (f64::from(rate) * (warm_up + steady).as_secs_f64()) as u32);
             let (mut lanes, mut ids) =
-                payers.transfers(&terms, rate, count, network.nodes.len() * lanes_per_node);
+                payers.sign_and_schedule_transfers(&terms, rate, count, network.nodes.len() * lanes_per_node);
             let mut others = funded(lone.min(LONE_SENDERS), 0)?;
-            let (mut lone_lanes, lone_ids) = others.transfers(&terms, LONE_RATE, lone, network.nodes.len());
+            let (mut lone_lanes, lone_ids) =
+                others.sign_and_schedule_transfers(&terms, LONE_RATE, lone, network.nodes.len());
             lone_lanes.iter_mut().flatten().for_each(|item| item.number += count);
             lanes.extend(lone_lanes);
             ids.extend(lone_ids);
-            progress.say(format!("{rate} transfers a second"));
+            progress.set_message(format!("{rate} transfers a second"));
             let method = if self.token { holders::SEND } else { "synod_submit" };
             let step =
                 Step { network: &network, method, rate, warm_up, steady, lanes, ids, first_lone: count }
@@ -285,7 +286,12 @@ impl Transfers {
         );
         if accounts > 0 {
             text.push_str(&format!("\n{} senders paid {accounts} other accounts in turn", self.senders));
-            if result.steps.iter().filter_map(|step| step.storage.as_ref()).any(|work| !work.is_steady()) {
+            if result
+                .steps
+                .iter()
+                .filter_map(|step| step.storage.as_ref())
+                .any(|work| !work.has_enough_checkpoints())
+            {
                 text.push_str("\na step had fewer than three checkpoints: for a steady figure, raise --for");
             }
         }

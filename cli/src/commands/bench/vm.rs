@@ -12,8 +12,8 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_files::listing;
 use synod_vm::bench::{
-    Program, cold_code, contract_programs, geometric_mean, measure, measure_interpreted, official,
-    precompiles, programs,
+    Program, cold_code, contract_programs, geometric_mean, measure, measure_interpreted, precompiles,
+    programs, programs_from_state_tests,
 };
 
 use super::Figures;
@@ -112,13 +112,13 @@ impl VmBench {
         let round = Duration::from_millis(self.milliseconds);
         let mut lines = Vec::new();
         for program in &all {
-            progress.say(program.name.as_str());
+            progress.set_message(program.name.as_str());
             lines.push(measure_program(program, round, self.interpreted));
         }
         let begin = Instant::now();
         let mut precompiles = Vec::new();
         for contract in contracts {
-            progress.say(contract.name);
+            progress.set_message(contract.name);
             let million_gas_per_second = contract.gas_per_second(round, &|| begin.elapsed()) / 1e6;
             precompiles.push(Slowest { precompile: contract.name, million_gas_per_second });
         }
@@ -160,7 +160,7 @@ fn measure_program(program: &Program, round: Duration, is_interpreted: bool) -> 
         microseconds: measured.ours * 1e6,
         million_gas_per_second: measured.gas as f64 / measured.ours / 1e6,
         revm_microseconds: measured.theirs.map(|seconds| seconds * 1e6),
-        ratio: measured.ratio(),
+        ratio: measured.speedup_over_revm(),
     }
 }
 
@@ -175,7 +175,7 @@ fn read_programs(folder: &Path) -> Outcome<Vec<Program>> {
     for path in paths {
         let text = std::fs::read_to_string(&path).map_err(|error| Failure::file(&path, &error))?;
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-        let found = official(&stem, &text).map_err(|error| {
+        let found = programs_from_state_tests(&stem, &text).map_err(|error| {
             Failure::failed(codes::BAD_PROGRAM, format!("{}: {error}", path.display()))
                 .hint("a program must be a JSON file in the format of Ethereum's state tests")
         })?;

@@ -17,7 +17,7 @@ use self::compare::{
 use self::source::Source;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 
 /// Compare the certificates of several nodes, and identify members that signed conflicting blocks
 ///
@@ -117,7 +117,7 @@ impl Audit {
             liars: liars.iter().map(AccusedMember::new).collect(),
         };
         context.output.result(&found);
-        found.verdict()
+        found.require_no_findings()
     }
 }
 
@@ -158,8 +158,8 @@ impl AccusedMember {
 }
 
 impl Audited {
-    fn verdict(&self) -> Outcome<()> {
-        let names: Vec<_> = self.liars.iter().map(|liar| shown(&liar.name)).collect();
+    fn require_no_findings(&self) -> Outcome<()> {
+        let names: Vec<_> = self.liars.iter().map(|liar| escape_line(&liar.name)).collect();
         let names = names.join(", ");
         let lied = |code, problem| Failure::new(Exit::Verification, code, problem);
         match (self.fork.first(), self.parted) {
@@ -211,7 +211,7 @@ impl fmt::Display for Audited {
             write!(
                 formatter,
                 "\n✗ member {member} ({}) of epoch {epoch} signed two blocks for the same slot",
-                shown(name)
+                escape_line(name)
             )?;
         }
         Ok(())

@@ -11,7 +11,7 @@ use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Position, U256};
 
 use super::status::block_age;
-use crate::client::checks::{CheckFlags, or_not_checked, verification_note};
+use crate::client::checks::{CheckFlags, finality_or_not_checked, verification_note};
 use crate::context::{Context, Reading, has_committee};
 use crate::failure::Outcome;
 use crate::formats::describe_finality;
@@ -50,7 +50,7 @@ struct BlockReport {
 
 impl Block {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
-        let Reading { node, status, unpinned } = context.reading_newest()?;
+        let Reading { node, status, unpinned } = context.open_reading_at_highest_node()?;
         let Checked { value: block, check } = node.checked_block(self.reference, self.full)?;
         let check = unpinned.unwrap_or(check);
         context.checking.require_proof_if_checked(&check)?;
@@ -71,7 +71,7 @@ impl fmt::Display for BlockReport {
         let commitment = &block.commitment;
         let depth = match block.depth {
             0 => "not on the best chain".to_owned(),
-            depth => or_not_checked(describe_finality(depth, block.settled, *has_committee), check),
+            depth => finality_or_not_checked(describe_finality(depth, block.settled, *has_committee), check),
         };
         writeln!(formatter, "block {}, {depth}, {}", block.height, block_age(block.time, *ahead_ms))?;
         writeln!(formatter, "  hash     {}", block.hash)?;

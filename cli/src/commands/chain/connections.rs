@@ -8,7 +8,7 @@ use synod_api::diagnosis::duration;
 use synod_api::types::{Concern, PeerView, StatusView};
 
 use crate::node_flags::with_node_flags;
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 
 #[derive(Debug, Serialize)]
 pub(super) struct Connections {
@@ -31,9 +31,9 @@ impl fmt::Display for Connections {
         for peer in &self.peers {
             let direction = if peer.outbound { "outbound" } else { "inbound" };
             let height = peer.height.map_or_else(|| "unknown".to_owned(), |height| height.to_string());
-            let version = shown(peer.agent.as_deref().unwrap_or("unknown version"));
+            let version = escape_line(peer.agent.as_deref().unwrap_or("unknown version"));
             let age = duration(peer.connected_ms / 1_000);
-            write!(formatter, "\n  {}  {}", shown(&peer.peer_id), shown(&peer.address))?;
+            write!(formatter, "\n  {}  {}", escape_line(&peer.peer_id), escape_line(&peer.address))?;
             write!(formatter, "\n    {direction}, connected for {age}, height {height}, {version}")?;
             write!(formatter, "\n    {}", describe_clock_offset(peer.clock_ahead_seconds))?;
         }

@@ -13,7 +13,7 @@ use synod_types::codec;
 
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 
 /// The maximum number of fields shown when two statements are compared. A view-change message can have
 /// hundreds.
@@ -117,7 +117,12 @@ fn write_contradiction(
     formatter: &mut fmt::Formatter<'_>,
 ) -> fmt::Result {
     let ContradictionView { id, epoch, member, name, proves, height, .. } = view;
-    writeln!(formatter, "✗ member {member} ({}) of epoch {epoch} {}", shown(name), shown(proves))?;
+    writeln!(
+        formatter,
+        "✗ member {member} ({}) of epoch {epoch} {}",
+        escape_line(name),
+        escape_line(proves)
+    )?;
     if let [first, second] = statements {
         write_side_by_side(first, second, formatter)?;
     }

@@ -49,12 +49,12 @@ impl Chain {
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self {
             Self::Status(command) => command.run(context),
-            Self::Block(command) => context.at_any_node(|context| command.run(context)),
-            Self::Tx(command) => context.at_any_node(|context| command.run(context)),
+            Self::Block(command) => context.read_with_node_fallback(|context| command.run(context)),
+            Self::Tx(command) => context.read_with_node_fallback(|context| command.run(context)),
             Self::Watch(command) => command.run(context),
-            Self::Proof(command) => context.at_any_node(|context| command.run(context)),
+            Self::Proof(command) => context.read_with_node_fallback(|context| command.run(context)),
             Self::Verify(command) => command.run(context),
-            Self::Certificate(command) => context.at_any_node(|context| command.run(context)),
+            Self::Certificate(command) => context.read_with_node_fallback(|context| command.run(context)),
             Self::Validators(command) => command.run(context),
             Self::Rules(command) => command.run(context),
             Self::Peers(command) => command.run(context),

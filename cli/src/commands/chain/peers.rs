@@ -14,7 +14,7 @@ use super::connections::{Connections, describe_clock_offset};
 use crate::context::{Context, has_committee};
 use crate::failure::Outcome;
 use crate::members::connections::{disconnection_warnings, running_members};
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 
 /// Show the node's peers, or the connections between committee members
 ///
@@ -143,21 +143,21 @@ impl fmt::Display for PeersReport {
             };
             let others = match &member.connected_to {
                 Some(others) if others.is_empty() => "reaches nobody".to_owned(),
-                Some(others) => format!("reaches {}", shown(&others.join(", "))),
+                Some(others) => format!("reaches {}", escape_line(&others.join(", "))),
                 None if member.state == State::NotHeard => "-".to_owned(),
                 // A report from the previous epoch is ignored, because member indexes change between epochs.
                 None if member.peer_id.is_some() => "has not reported its connections yet".to_owned(),
                 None => "has not reported its connections (a new member, or an older release)".to_owned(),
             };
-            let name = shown(&member.name);
-            let version = shown(member.version.as_deref().unwrap_or("-"));
+            let name = escape_line(&member.name);
+            let version = escape_line(member.version.as_deref().unwrap_or("-"));
             write!(formatter, "\n  {:<3} {name:<10} {state:<9}  {version:<13}  {others}", member.index)?;
             if member.state != State::ThisNode && member.clock_ahead_seconds.is_some() {
                 write!(formatter, "; {}", describe_clock_offset(member.clock_ahead_seconds))?;
             }
         }
         for sentence in &self.apart {
-            write!(formatter, "\n✗ {}", shown(sentence))?;
+            write!(formatter, "\n✗ {}", escape_line(sentence))?;
         }
         if self.apart.is_empty() {
             write!(

@@ -14,7 +14,7 @@ use synod_types::{BlockHash, Bytes, Height, TransactionId};
 
 use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
-use crate::output::shell_word;
+use crate::output::shell_quote;
 use crate::wallet::values::parse_id;
 
 /// Fetch a proof of an account's balance or of a payment, for `synod chain verify`
@@ -85,7 +85,7 @@ impl Proof {
             Some(_) => {
                 let local = context.home()?.testnet().join("genesis.json");
                 let genesis = if local.is_file() { local } else { PathBuf::from("genesis.json") };
-                format!("--genesis {}", shell_word(genesis.display()))
+                format!("--genesis {}", shell_quote(genesis.display()))
             }
             None => format!("--block {}", proof.block_hash),
         };
@@ -109,7 +109,8 @@ impl Proof {
             return Ok(Fetched { text, subject, height, block_hash, certificate });
         };
         let proof = session.node.payment_proof(id)?;
-        let block = proofs::inclusion(&proof.inclusion).map_err(synod_client::proof_file::refuted)?;
+        let block =
+            proofs::inclusion(&proof.inclusion).map_err(synod_client::proof_file::invalid_proof_failure)?;
         let text = to_pretty_json(&proof);
         let subject = Subject::Id(id.to_string());
         let height = block.commitment.height;
@@ -130,6 +131,6 @@ impl fmt::Display for ProofFileReport {
             Subject::Id(id) => format!("the transaction {id} in"),
         };
         writeln!(formatter, "✓ {file} proves {what} block {height}")?;
-        write!(formatter, "  next     synod chain verify {} {trust}", shell_word(file))
+        write!(formatter, "  next     synod chain verify {} {trust}", shell_quote(file))
     }
 }

@@ -12,7 +12,7 @@ use synod_types::rules::Role;
 
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::rules::format_value;
 
 /// Show the chain's rules, the allowlisted nodes and accounts, and the coin supply
@@ -82,7 +82,7 @@ impl fmt::Display for RulesReport {
             writeln!(
                 formatter,
                 "  {:<12} {}  {}",
-                shown(&node.name),
+                escape_line(&node.name),
                 node.peer_id,
                 format_since(node.since)
             )?;
@@ -99,7 +99,7 @@ impl fmt::Display for RulesReport {
         }
         match &self.asked {
             Some(asked) if view.accounts.is_empty() => {
-                writeln!(formatter, "  {} is not listed", shown(asked))?;
+                writeln!(formatter, "  {} is not listed", escape_line(asked))?;
             }
             None if (view.accounts.len() as u64) < view.listed_accounts => {
                 writeln!(formatter, "  and more; use --account to look up a specific account")?;

@@ -15,8 +15,8 @@ use synod_node::home::HomeError;
 use super::stored::resolve_data_directory;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, shell_word};
-use crate::ownership::keeping_owner;
+use crate::output::{count, shell_quote};
+use crate::ownership::write_and_restore_owner;
 
 /// Drop blocks that were mined while the clock was fast
 ///
@@ -51,12 +51,12 @@ struct Dropped {
 impl SetAside {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let folder = resolve_data_directory(&self.folder, context)?;
-        let reorganisation = keeping_owner(&folder, || self.drop_blocks(context, &folder))?;
+        let reorganisation = write_and_restore_owner(&folder, || self.drop_blocks(context, &folder))?;
         let undo = reorganisation.is_some().then(|| {
             format!(
                 "correct the clock, run `rm {}`, and start the node. It returns to these blocks unless it has mined \
                  more work since",
-                shell_word(folder.join("set-aside.json").display())
+                shell_quote(folder.join("set-aside.json").display())
             )
         });
         context.output.result(&Dropped { reorganisation, undo, config: folder.join("node.toml") });
@@ -73,7 +73,7 @@ impl SetAside {
             let risk = risks.join("; also, ");
             let confirmed = context.confirm(&format!("Warning: {risk}. Drop them?"), self.yes);
             confirmed.map_err(|failure| match failure.code() {
-                codes::CONFIRMATION_NEEDED => failure.at(&risk),
+                codes::CONFIRMATION_NEEDED => failure.with_location(&risk),
                 _ => failure,
             })?;
         }
@@ -84,16 +84,16 @@ impl SetAside {
 
 /// Returns the reasons why dropping the blocks needs the user's confirmation.
 fn confirmation_reasons(future: &FutureBlocks) -> Vec<String> {
-    let blocks = count(future.blocks(), "future block");
+    let blocks = count(future.block_count(), "future block");
     let mut risks = Vec::new();
-    if future.settled_blocks() > 0 {
+    if future.settled_block_count() > 0 {
         risks.push(format!(
             "the node has reported {} of the {blocks} as settled, so somebody may rely on their payments",
-            future.settled_blocks()
+            future.settled_block_count()
         ));
     }
     // Scripts of earlier releases drop a lone miner's blocks without --yes, so only a terminal is asked.
-    if future.is_alone() && std::io::stdin().is_terminal() {
+    if future.has_never_had_peers() && std::io::stdin().is_terminal() {
         risks.push(format!(
             "no peer has ever confirmed this clock, so the {blocks} may be valid, and the clock {} behind",
             duration(future.ahead_seconds())
@@ -155,6 +155,6 @@ impl fmt::Display for Dropped {
         if let Some(undo) = &self.undo {
             writeln!(formatter, "To undo this, {undo}.")?;
         }
-        write!(formatter, "Start the node: synod node --config {}", shell_word(self.config.display()))
+        write!(formatter, "Start the node: synod node --config {}", shell_quote(self.config.display()))
     }
 }

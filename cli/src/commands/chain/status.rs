@@ -12,7 +12,7 @@ use synod_types::{U256, UnixMillis};
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::formats::{ago, hash_rate};
-use crate::output::{count, row, shown};
+use crate::output::{count, escape_line, row};
 use crate::reachability;
 use crate::wallet::network::Network;
 
@@ -135,7 +135,7 @@ fn write_warnings_and_version(formatter: &mut fmt::Formatter<'_>, status: &Statu
     for concern in &status.concerns {
         row!(formatter, "  WARNING  {}", concern.sentence)?;
     }
-    write!(formatter, "  version  {}", shown(&status.full_version()))
+    write!(formatter, "  version  {}", escape_line(&status.full_version()))
 }
 
 /// Writes the consensus rows of the status: the final height, the leader, the quorum size, and what the

@@ -16,8 +16,8 @@ use synod_types::Height;
 
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, row, shell_word};
-use crate::ownership::keeping_owner;
+use crate::output::{count, row, shell_quote};
+use crate::ownership::write_and_restore_owner;
 use crate::progress::Progress;
 
 /// Check a data directory or an archive for damage
@@ -137,8 +137,8 @@ fn failure(error: &ArchiveError) -> Failure {
 
 fn progress_reporter(progress: &Progress) -> impl Fn(&str, Height, Height) {
     move |doing, height, last| match height.0 % 256 {
-        1 if height < last => progress.say(format!("{doing} block {height} of {last}")),
-        1 => progress.say(format!("{doing} block {height}")),
+        1 if height < last => progress.set_message(format!("{doing} block {height} of {last}")),
+        1 => progress.set_message(format!("{doing} block {height}")),
         _ => {}
     }
 }
@@ -161,7 +161,7 @@ impl Check {
         })?;
         let progress = context.output.progress("checking");
         let checked = check_folder(&folder, &|name, done, all| {
-            progress.say(format!("checking {name}/, {done} of {all}"));
+            progress.set_message(format!("checking {name}/, {done} of {all}"));
         });
         drop(progress);
         let checked = StoredChainReport(checked.map_err(|error| failure(&error.into()))?);
@@ -182,7 +182,7 @@ impl Check {
             }
             (None, "index/accounts/") => format!(
                 "stop the node, run `rm -r {}`, and start it again to rebuild the account state",
-                shell_word(folder.join("index/accounts").display().to_string())
+                shell_quote(folder.join("index/accounts").display().to_string())
             ),
             (None, "blocks/" | "certificates/") => {
                 "restart the node: it fetches the lost data from its peers".to_owned()
@@ -278,7 +278,7 @@ impl Export {
             .map_err(|error| match error {
                 ArchiveError::Incomplete { .. } | ArchiveError::Damaged(_) => failure(&error).hint(format!(
                     "`synod chain check {}` says what to do; export again once the node has caught up, or from another node",
-                    shell_word(self.folder.display().to_string())
+                    shell_quote(self.folder.display().to_string())
                 )),
                 ArchiveError::Refused { .. } => failure(&error).hint("cannot append to this archive; export to a new file"),
                 ArchiveError::OtherBranch { last, tip } => {
@@ -329,8 +329,8 @@ fn other_branch_hint(folder: &Path, archive: &Path, is_longer: bool) -> String {
     };
     format!(
         "{cause} the archive's last blocks, so export the whole chain to a new file: `synod chain export {} {}`",
-        shell_word(folder.display()),
-        shell_word(unused.display())
+        shell_quote(folder.display()),
+        shell_quote(unused.display())
     )
 }
 
@@ -350,7 +350,7 @@ impl Import {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let folder = resolve_data_directory(&self.folder, context)?;
         let progress = context.output.progress("opening the node's chain");
-        let imported = keeping_owner(&folder, || {
+        let imported = write_and_restore_owner(&folder, || {
             import_chain(&folder, &self.archives, &progress_reporter(&progress))
                 .map_err(|error| failure(&error))
         })?;

@@ -42,7 +42,7 @@ pub(crate) struct Tx {
 
 impl Tx {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
-        let Reading { node, status, unpinned } = context.reading_newest()?;
+        let Reading { node, status, unpinned } = context.open_reading_at_highest_node()?;
         let Checked { value: view, check } = node.checked_transaction(self.id)?;
         if view.status == TransactionStatus::Unknown {
             return Err(self.not_found_failure(context, &node, &status, view.replaced_by)?);
@@ -82,10 +82,15 @@ impl Tx {
             )))?;
             let failure = self.replaced_failure(&node.checked_transaction(rival)?.value, has_committee);
             // Without the original transaction, nothing proves that the replacement has the same nonce.
-            return Ok(if node.checks_answers() { failure.at("not checked") } else { failure });
+            return Ok(if node.verifies_responses() {
+                failure.with_location("not checked")
+            } else {
+                failure
+            });
         }
         let network = Network::from(status);
-        let found = Store::find(&context.wallet()?, &network, |journal| journal.find(self.id).is_some())?;
+        let found =
+            Store::find(&context.wallet_directory()?, &network, |journal| journal.find(self.id).is_some())?;
         if let Some((sender, store)) = found
             && let Some(key) = store.journal().find(self.id)
         {

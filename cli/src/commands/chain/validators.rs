@@ -11,7 +11,7 @@ use synod_types::genesis::Ordering;
 
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 
 /// Show the committee (validator set) that orders this network's transactions
 #[derive(Debug, Args)]
@@ -43,7 +43,7 @@ impl fmt::Display for CommitteeReport {
             formatter,
             "epoch {}, ordered by {}: {}, {} needed for a decision; {} may {}",
             view.epoch,
-            shown(&view.ordering),
+            escape_line(&view.ordering),
             count(view.members.len() as u64, "member"),
             view.quorum,
             view.faults,
@@ -62,7 +62,7 @@ impl fmt::Display for CommitteeReport {
                 (false, false) => "not heard",
             };
             let address = format_address(&member.address);
-            let name = shown(&member.name);
+            let name = escape_line(&member.name);
             write!(formatter, "\n  {:<3} {name:<10} {address}  {state:<9}  {height}", member.index)?;
         }
         Ok(())

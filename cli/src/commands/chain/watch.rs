@@ -81,12 +81,12 @@ impl Watch {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let (connection, status) = Connection::open(context)?;
         let filter = Filter::resolve([self.account, self.contract].concat(), &connection.names(context)?)?;
-        let history = History::ending_at(&connection.node, &status, connection.tip(&status))?;
-        interrupt::arm();
+        let history = History::ending_at(&connection.node, &status, connection.readable_height(&status))?;
+        interrupt::start_catching_signals();
         exit_when_stdout_closes();
         let mut feed = (self.failed_calls || !context.output.is_json()).then(FailedCallFeed::new);
         if let Some(feed) = &mut feed {
-            feed.follow_nodes(context, &connection);
+            feed.update_polled_nodes(context, &connection);
         }
         let mut printer = Printer::new(context.output, connection.node.url().to_string());
         printer.print(&Line::Watching {
@@ -138,7 +138,9 @@ impl Watcher<'_> {
             match polled {
                 Ok(()) => self.printer.report_recovery(),
                 Err(CallError::Interrupted) => return Ok(()),
-                Err(CallError::Denied(failure)) if !self.may_be_reset(&failure) => return Err(failure),
+                Err(CallError::Denied(failure)) if !self.may_be_caused_by_reset(&failure) => {
+                    return Err(failure);
+                }
                 Err(error) => {
                     failures = failures.saturating_add(1);
                     if failures >= QUIET_POLLS {
@@ -156,7 +158,7 @@ impl Watcher<'_> {
 
     fn print_failed_calls(&mut self) -> Outcome<()> {
         let Some(feed) = &mut self.feed else { return Ok(()) };
-        feed.follow_nodes(self.context, &self.connection);
+        feed.update_polled_nodes(self.context, &self.connection);
         for page in feed.take_pages(&self.connection) {
             let node = page.node.clone();
             let (calls, omitted) = self.reader.read_failed_calls(page, &self.connection)?;
@@ -172,7 +174,7 @@ impl Watcher<'_> {
 
     /// Returns true if a reset of the test network can explain a failure that is otherwise final: the new network has
     /// other tokens, and another committee signs its proofs.
-    fn may_be_reset(&self, failure: &Failure) -> bool {
+    fn may_be_caused_by_reset(&self, failure: &Failure) -> bool {
         let has_new_token = self.connection.is_own_test_network && failure.code() == codes::UNAUTHORIZED;
         has_new_token
             || matches!(self.connection.status(), Err(CallError::Silent(_) | CallError::Unreachable(_)))
@@ -181,21 +183,21 @@ impl Watcher<'_> {
     /// Prints everything that has happened since the last poll.
     fn poll(&mut self) -> Result<(), CallError> {
         let status = self.connection.status()?;
-        self.printer.use_node(self.connection.node.url().to_string());
-        if self.check_readiness(&status) {
+        self.printer.set_source_node(self.connection.node.url().to_string());
+        if self.report_and_switch_if_not_ready(&status) {
             return Ok(());
         }
-        if self.history.last().height < self.connection.tip(&status) {
+        if self.history.last().height < self.connection.readable_height(&status) {
             self.connection.start_verifying_if_trusted(self.context);
         }
         self.skip_pruned_blocks(&status)?;
         if status.head.height <= self.history.last().height {
-            self.check_old_tip(&status)?;
+            self.handle_tip_not_advanced(&status)?;
         } else {
             self.polls_behind = 0;
         }
         self.reader.begin_poll();
-        while self.history.last().height < self.connection.tip(&status) {
+        while self.history.last().height < self.connection.readable_height(&status) {
             let last = self.history.last();
             if let Some(accounts) = self.reader.refresh_filter(&self.connection).map_err(CallError::Denied)? {
                 self.printer.print(&Line::Filter { accounts });
@@ -205,11 +207,11 @@ impl Watcher<'_> {
                 self.follow_reorganisation(last.height)?;
                 continue;
             }
-            let content = self.reader.read(&block, &self.connection, &status)?;
+            let content = self.reader.report_or_count_transactions(&block, &self.connection, &status)?;
             for report in content.reports {
                 self.printer.print_transaction(Box::new(report));
             }
-            self.printer.summarise(content.summary);
+            self.printer.add_to_pending_summary(content.summary);
             self.history.push(content.record);
         }
         Ok(())
@@ -217,7 +219,7 @@ impl Watcher<'_> {
 
     /// Reports a node that is not ready, because a node that is cut off looks like an idle chain. Returns true
     /// after a switch to a node with a higher block.
-    fn check_readiness(&mut self, status: &StatusView) -> bool {
+    fn report_and_switch_if_not_ready(&mut self, status: &StatusView) -> bool {
         if status.ready && self.polls_not_ready >= QUIET_POLLS {
             self.printer.print(&Line::Ready);
         }
@@ -225,11 +227,11 @@ impl Watcher<'_> {
         if self.polls_not_ready == QUIET_POLLS {
             self.printer.print(&Line::NotReady { reason: status.reason.clone().unwrap_or_default() });
         }
-        self.polls_not_ready % SEARCH_POLLS == QUIET_POLLS && self.connection.switch_to_newest(status)
+        self.polls_not_ready % SEARCH_POLLS == QUIET_POLLS && self.connection.switch_to_highest_node(status)
     }
 
     /// Handles a node whose tip is no higher than the last block that was read.
-    fn check_old_tip(&mut self, status: &StatusView) -> Result<(), CallError> {
+    fn handle_tip_not_advanced(&mut self, status: &StatusView) -> Result<(), CallError> {
         let head = &status.head;
         let last_height = self.history.last().height;
         if self.history.hash_at(head.height).is_some_and(|hash| hash != head.hash) {
@@ -270,7 +272,7 @@ impl Watcher<'_> {
             self.connection.node.block(BlockReference::Height(Height(base.0 + 1)), false)?.header.parent
         };
         self.printer.print(&Line::Gap { from_height: Height(last.height.0 + 1), to_height: base });
-        self.history = History::after(Cursor { height: base, hash });
+        self.history = History::with_single_block(Cursor { height: base, hash });
         Ok(())
     }
 
@@ -280,7 +282,7 @@ impl Watcher<'_> {
         let genesis_hash = connection.network.genesis_hash;
         if genesis_hash != self.connection.network.genesis_hash {
             let Ok(genesis) = connection.node.block(BlockReference::Genesis, false) else { return Ok(()) };
-            self.history = History::after(Cursor { height: Height(0), hash: genesis.hash });
+            self.history = History::with_single_block(Cursor { height: Height(0), hash: genesis.hash });
             self.printer.print(&Line::Reset { genesis_hash });
         }
         self.connection = connection;

@@ -42,14 +42,14 @@ impl Add {
             .to_ascii_lowercase()
             .parse()
             .map_err(|error| Failure::usage(codes::BAD_NAME, format!("{}: {error}", self.name)))?;
-        contracts.book.demand_free(&name, &contracts.session.names)?;
+        contracts.book.require_unused_name(&name, &contracts.session.names)?;
         let address = contracts.session.names.account(&self.address)?.address;
         let abi = self.artifact.as_deref().map(load_abi).transpose()?;
         if contracts.session.node.code(address)?.code.is_empty() {
             context.output.warning(format_args!("there is no contract at {} yet", format_address(&address)));
         }
         let added = Added { name: name.to_string(), address: format_address(&address) };
-        contracts.book.remember(Entry { name, address, abi, transaction: None })?;
+        contracts.book.insert(Entry { name, address, abi, transaction: None })?;
         if let Some(artifact) = self.artifact.and_then(|artifact| Artifact::load(&artifact).ok()) {
             // The address may be a proxy, so its code says nothing about the artifact.
             super::import::add_to_own_catalogue(context, artifact.catalogue_entry(|| None));

@@ -13,7 +13,7 @@ use synod_types::{Bytes, U256};
 use super::{ContractSession, EncodedCall, ResolvedContract, Target, proxy};
 use crate::console;
 use crate::context::Context;
-use crate::contract::interface::functions;
+use crate::contract::interface::format_functions;
 use crate::contract::show;
 use crate::decoder::Decoder;
 use crate::failure::{Exit, Failure, Outcome};
@@ -63,19 +63,19 @@ struct CallReport {
 impl CallCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::open_for_target(context, &self.target)?;
-        let found = self.target.find(context, &contracts)?;
+        let found = self.target.resolve_contract(context, &contracts)?;
         let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {
-            let name = found.account.short();
-            let failure = match found.interface() {
+            let name = found.account.name_or_address();
+            let failure = match found.require_abi() {
                 Ok(abi) => Failure::usage(codes::USAGE, format!("specify which function of {name} to call"))
-                    .hint(format!("its functions:{}", functions(abi))),
+                    .hint(format!("its functions:{}", format_functions(abi))),
                 Err(failure) => failure,
             };
             return Err(proxy::add_proxy_hint(failure, &found, None, context, &contracts));
         };
         let asked = found.parse_call(Some(function), &self.arguments, context, &contracts)?;
-        asked.warn(context);
+        asked.warn_of_ambiguous_numbers(context);
         asked.require_payable(self.value)?;
         let request = CallRequest {
             from: from.map(|from| from.address),
@@ -104,8 +104,11 @@ impl CallCommand {
 
 fn reverted_call_failure(view: &CallView, found: &ResolvedContract, decoder: Decoder<'_>) -> Failure {
     let stopped = view.reason.as_deref();
-    let reason =
-        decoder.with_abis(&found.abi).reason(&view.output, stopped, Some(&found.account.address.into()));
+    let reason = decoder.with_abis(&found.abi).decode_failure_reason(
+        &view.output,
+        stopped,
+        Some(&found.account.address.into()),
+    );
     let details = serde_json::json!({
         "reason": reason,
         "output": view.output,
@@ -130,10 +133,10 @@ impl CallReport {
         let mut texts = vec![view.output.to_string()];
         let mut values = None;
         if let Some(call) = &asked.call {
-            let returned = call.returned(&view.output)?;
+            let returned = call.decode_output(&view.output)?;
             let outputs = &call.function.outputs;
-            texts = show::named_texts(outputs, &returned, &contracts.directory());
-            values = Some(show::object(outputs, &returned));
+            texts = show::format_named_values(outputs, &returned, &contracts.directory());
+            values = Some(show::to_json_by_name(outputs, &returned));
         }
         Ok(Self {
             call: asked.action.clone(),

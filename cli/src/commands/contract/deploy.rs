@@ -12,10 +12,10 @@ use super::ContractSession;
 use super::transact::{Effects, Transact, TransactOptions};
 use crate::context::Context;
 use crate::contract::artifact::Artifact;
-use crate::contract::interface::creation;
+use crate::contract::interface::encode_creation;
 use crate::contract::library::Library;
 use crate::failure::{Failure, Outcome};
-use crate::output::briefly;
+use crate::output::escape_and_truncate;
 use crate::paying::payment::Paid;
 use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::names::{Account, Name};
@@ -73,16 +73,19 @@ impl Deploy {
         )?;
         let name = self.choose_name(&contracts, artifact.name.as_deref())?;
         let directory = contracts.directory();
-        let libraries =
-            self.libraries.iter().map(|text| Library::read(text, &directory)).collect::<Outcome<Vec<_>>>()?;
-        let code = artifact.creation(&libraries)?;
-        let (data, doubts) = creation(&code, artifact.abi.as_ref(), &self.args, &directory)?;
+        let libraries = self
+            .libraries
+            .iter()
+            .map(|text| Library::parse(text, &directory))
+            .collect::<Outcome<Vec<_>>>()?;
+        let code = artifact.linked_creation_code(&libraries)?;
+        let (data, doubts) = encode_creation(&code, artifact.abi.as_ref(), &self.args, &directory)?;
         doubts.iter().for_each(|doubt| context.output.warning(doubt));
         if !self.options.value.is_zero() {
             require_payable_constructor(&artifact)?;
         }
         let title = artifact.name.as_deref().unwrap_or("a contract");
-        let action = format!("the creation of {}", briefly(title));
+        let action = format!("the creation of {}", escape_and_truncate(title));
         let transact = Transact {
             context,
             contracts: &contracts,
@@ -101,7 +104,7 @@ impl Deploy {
         let mut address = Address::ZERO;
         let mut known = name.clone();
         // Check the name only for a new deployment: a resumed one has already registered it.
-        let is_free = || contracts.book.demand_free(&name, &contracts.session.names);
+        let is_free = || contracts.book.require_unused_name(&name, &contracts.session.names);
         // The name is stored before the wait begins, so that the contract is known even if the user stops waiting.
         let done = transact.run(is_free, |sent| {
             address = signer.account().address.create(sent.key.nonce);
@@ -113,11 +116,11 @@ impl Deploy {
             is_free()?;
             let abi = artifact.abi.clone();
             let transaction = Some(sent.id().to_string());
-            book.remember(Entry { name: known.clone(), address, abi, transaction })
+            book.insert(Entry { name: known.clone(), address, abi, transaction })
         })?;
         // A failed deployment creates no contract, so release the name.
         if done.effects.reason.is_some() {
-            Book::open(&home, &network)?.forget(&known)?;
+            Book::open(&home, &network)?.remove(&known)?;
         }
         let deployed_code = || Some(contracts.session.node.code(address).ok()?.code);
         super::import::add_to_own_catalogue(context, artifact.catalogue_entry(deployed_code));
@@ -144,13 +147,14 @@ impl Deploy {
         let wanted = self
             .name
             .clone()
-            .unwrap_or_else(|| Book::default().free_name(source, &session.names).to_string());
+            .unwrap_or_else(|| Book::default().unused_name(source, &session.names).to_string());
         let Some(entry) = contracts.book.named(&wanted.to_ascii_lowercase()) else { return Ok(()) };
         let Some(id) = entry.transaction.as_ref().and_then(|id| id.parse().ok()) else { return Ok(()) };
         if session.node.account(entry.address)?.code_hash.is_some() {
             return Ok(());
         }
-        let mut payer = Payer::reader(session, &context.wallet()?, sender, &context.output)?;
+        let mut payer =
+            Payer::open_read_only(session, &context.wallet_directory()?, sender, &context.output)?;
         payer.store.whole_journal()?;
         payer.synchronise_for_listing()?;
         let journal = payer.journal();
@@ -158,13 +162,13 @@ impl Deploy {
             Status::Pending => journal.is_displaced(key) || journal.is_rejected(key),
             status => status.allows_retry() || journal.allows_early_retry(key),
         });
-        if is_abandoned { contracts.book.forget(&entry.name.clone()) } else { Ok(()) }
+        if is_abandoned { contracts.book.remove(&entry.name.clone()) } else { Ok(()) }
     }
 
     /// Chooses the wallet's name for the new contract: `--name`, or an unused name derived from the source.
     fn choose_name(&self, contracts: &ContractSession, source: Option<&str>) -> Outcome<Name> {
         let names = &contracts.session.names;
-        let Some(given) = &self.name else { return Ok(contracts.book.free_name(source, names)) };
+        let Some(given) = &self.name else { return Ok(contracts.book.unused_name(source, names)) };
         given.to_ascii_lowercase().parse().map_err(|error| {
             Failure::usage(codes::BAD_NAME, format!("{given}: {error}")).hint("names are case-insensitive")
         })

@@ -70,7 +70,7 @@ struct Line {
 impl Events {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::open_for_target(context, &self.target)?;
-        let found = self.target.find(context, &contracts)?;
+        let found = self.target.resolve_contract(context, &contracts)?;
         let tip = contracts.session.status.head.height.0;
         let from = self.from_block.unwrap_or(tip.saturating_sub(RECENT - 1));
         if let Some(to) = self.to_block.filter(|to| *to < from) {
@@ -98,7 +98,7 @@ impl Events {
 
     fn filter(&self, found: &ResolvedContract) -> Outcome<LogsFilter> {
         let topics: Vec<Vec<B256>> = match &self.event {
-            Some(event) => vec![selectors(found.interface()?, event)?],
+            Some(event) => vec![selectors(found.require_abi()?, event)?],
             None => Vec::new(),
         };
         Ok(LogsFilter { addresses: vec![found.account.address], topics })
@@ -123,7 +123,7 @@ struct EventPrinter<'a> {
 impl EventPrinter<'_> {
     fn follow(&mut self) -> Outcome<()> {
         self.poll()?;
-        interrupt::arm();
+        interrupt::start_catching_signals();
         exit_when_stdout_closes();
         let mut failures = 0;
         loop {
@@ -250,7 +250,7 @@ impl EventPrinter<'_> {
         let emitter = if removed {
             item.log.address.into()
         } else {
-            self.decoder.move_to(item.height);
+            self.decoder.move_to_block(item.height);
             self.upgrades.emitter(item, &self.session.node, &self.decoder)
         };
         let line = Line {
@@ -259,7 +259,7 @@ impl EventPrinter<'_> {
             transaction: item.transaction.to_string(),
             index: item.index,
             removed,
-            event: self.decoder.event(&item.log, &emitter),
+            event: self.decoder.decode_event(&item.log, &emitter),
         };
         self.context.output.result(&line);
     }

@@ -18,8 +18,8 @@ use crate::contract::build_folder::BuildFolder;
 use crate::contract::catalogue_file;
 use crate::decoder::own_catalogue;
 use crate::failure::{Failure, Outcome};
-use crate::home::private_folder;
-use crate::output::{count, row, shown};
+use crate::home::create_private_directory;
+use crate::output::{count, escape_line, row};
 
 /// The maximum number of new contracts that are printed by name. `--json` lists all.
 const MAX_LISTED: usize = 12;
@@ -66,7 +66,7 @@ impl Import {
         let BuildFolder { contracts, interfaces, problems } = BuildFolder::read(&self.folder)?;
         drop(progress);
         for problem in &problems {
-            context.output.warning(format_args!("skipped {}", shown(problem)));
+            context.output.warning(format_args!("skipped {}", escape_line(problem)));
         }
         if contracts.is_empty() && interfaces.is_empty() {
             let message = format!(
@@ -125,7 +125,7 @@ pub(super) fn add_to_own_catalogue(context: &Context, contract: Option<Catalogue
 /// Returns the path of the user's catalogue, and creates the home directory if needed.
 fn own_catalogue_path(context: &Context) -> Outcome<PathBuf> {
     let home = context.home()?;
-    private_folder(&home.contracts())?;
+    create_private_directory(&home.contracts())?;
     Ok(home.catalogue())
 }
 
@@ -133,7 +133,7 @@ impl fmt::Display for ImportReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         row!(formatter, "✓ read {}, {} new", count(self.found as u64, "contract"), self.added.len())?;
         if !self.added.is_empty() {
-            let names: Vec<_> = self.added.iter().take(MAX_LISTED).map(|name| shown(name)).collect();
+            let names: Vec<_> = self.added.iter().take(MAX_LISTED).map(|name| escape_line(name)).collect();
             let more = if self.added.len() > MAX_LISTED { ", …" } else { "" };
             row!(formatter, "  new        {}{more}", names.join(", "))?;
         }
@@ -148,7 +148,7 @@ impl fmt::Display for ImportReport {
         write!(
             formatter,
             "  catalogue  {}, with {}",
-            shown(&self.catalogue),
+            escape_line(&self.catalogue),
             count(self.total as u64, "contract")
         )
     }

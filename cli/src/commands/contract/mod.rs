@@ -27,7 +27,7 @@ use crate::contract::declaration::Declaration;
 use crate::contract::interface::Call;
 use crate::decoder::{Decoder, own_catalogue};
 use crate::failure::{Failure, Outcome};
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::wallet::names::Account;
 use crate::wallet::names::book::Book;
 use crate::wallet::names::directory::Directory;
@@ -57,7 +57,7 @@ impl Contract {
             Self::Call(command) => command.run(context),
             Self::Send(command) => command.run(context),
             Self::Events(command) => command.run(context),
-            Self::Trace(command) => context.at_any_node(|context| command.run(context)),
+            Self::Trace(command) => context.read_with_node_fallback(|context| command.run(context)),
             Self::List(command) => command.run(context),
             Self::Add(command) => command.run(context),
             Self::Import(command) => command.run(context),
@@ -102,7 +102,7 @@ impl ContractSession {
         if catalogue.contracts().is_empty() {
             return ContractView::default();
         }
-        self.session.node.identify(&catalogue, address, BlockReference::Latest).unwrap_or_default()
+        self.session.node.identify_contract(&catalogue, address, BlockReference::Latest).unwrap_or_default()
     }
 }
 
@@ -127,7 +127,7 @@ struct ResolvedContract {
 }
 
 impl Target {
-    fn find(&self, context: &Context, contracts: &ContractSession) -> Outcome<ResolvedContract> {
+    fn resolve_contract(&self, context: &Context, contracts: &ContractSession) -> Outcome<ResolvedContract> {
         let (address, entry) = contracts.directory().contract(&self.contract)?;
         let account = Account { name: entry.map(|entry| entry.name.clone()), address };
         if let Some(artifact) = &self.abi {
@@ -156,12 +156,12 @@ fn add_missing_names(abi: &mut JsonAbi, other: &JsonAbi) {
 
 impl ResolvedContract {
     /// Returns the contract's ABI, or an error that explains how to supply it.
-    fn interface(&self) -> Outcome<&JsonAbi> {
+    fn require_abi(&self) -> Outcome<&JsonAbi> {
         self.abi.as_ref().ok_or_else(|| {
-            let message = format!("the interface of {} is not known to this wallet", self.account.short());
+            let message = format!("the interface of {} is not known to this wallet", self.account.name_or_address());
             let hint = "pass the interface with --abi ARTIFACT, or save it: synod contract add NAME ADDRESS ARTIFACT";
             match &self.code_match {
-                Some(ambiguous) => Failure::usage(codes::NO_INTERFACE, format!("{message}; its code is {}", shown(ambiguous))).hint(hint),
+                Some(ambiguous) => Failure::usage(codes::NO_INTERFACE, format!("{message}; its code is {}", escape_line(ambiguous))).hint(hint),
                 None => Failure::usage(codes::NO_INTERFACE, message)
                     .hint(format!("`synod contract import FOLDER` reads a Foundry or Hardhat build; otherwise {hint}")),
             }
@@ -194,9 +194,9 @@ impl ResolvedContract {
         // Unless the user has chosen an ABI, a full declaration on the command line is enough to encode the call.
         // The ABI of a proxy lacks the functions that it forwards.
         let written =
-            Declaration::read(function).and_then(|declared| declared.function()).filter(|written| {
+            Declaration::parse(function).and_then(|declared| declared.function()).filter(|written| {
                 let is_forwarded = |abi: &JsonAbi| {
-                    abi.function(&written.name).is_none() && proxy::may_forward(self, contracts)
+                    abi.function(&written.name).is_none() && proxy::may_be_unrecognised_proxy(self, contracts)
                 };
                 self.chosen_abi.as_ref().is_none_or(is_forwarded)
             });
@@ -205,11 +205,11 @@ impl ResolvedContract {
                 let name = written.name.clone();
                 let functions = vec![written];
                 let abi = JsonAbi { functions: [(name.clone(), functions)].into(), ..JsonAbi::default() };
-                Call::read(&abi, &name, words, &contracts.directory())?
+                Call::from_arguments(&abi, &name, words, &contracts.directory())?
             }
             None => self
-                .interface()
-                .and_then(|abi| Call::read(abi, function, words, &contracts.directory()))
+                .require_abi()
+                .and_then(|abi| Call::from_arguments(abi, function, words, &contracts.directory()))
                 .map_err(|failure| {
                     proxy::add_proxy_hint(failure, self, Some(function), context, contracts)
                 })?,
@@ -235,14 +235,14 @@ impl EncodedCall {
 
     /// Warns about ambiguous numeric arguments, which may have been parsed differently from what the user
     /// meant.
-    fn warn(&self, context: &Context) {
+    fn warn_of_ambiguous_numbers(&self, context: &Context) {
         self.call.iter().flat_map(|call| &call.doubts).for_each(|doubt| context.output.warning(doubt));
     }
 
     /// Fails if `value` is non-zero and the function is not payable.
     fn require_payable(&self, value: synod_types::U256) -> Outcome<()> {
         match &self.call {
-            Some(call) if !value.is_zero() => call.demand_payable(),
+            Some(call) if !value.is_zero() => call.require_payable(),
             _ => Ok(()),
         }
     }

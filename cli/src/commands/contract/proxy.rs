@@ -8,7 +8,7 @@ use super::{ContractSession, ResolvedContract};
 use crate::context::Context;
 use crate::decoder::own_catalogue;
 use crate::failure::Failure;
-use crate::output::shell_word;
+use crate::output::shell_quote;
 
 /// Extends the hint of a failure about an unknown function or event, if the contract may be such a proxy. Importing
 /// its build does not help then. `function` is what the user typed.
@@ -21,7 +21,7 @@ pub(super) fn add_proxy_hint(
 ) -> Failure {
     let lacks_declaration =
         [codes::USAGE, codes::NO_INTERFACE, codes::NO_FUNCTION, codes::NO_EVENT].contains(&failure.code());
-    if !lacks_declaration || !may_forward(found, contracts) {
+    if !lacks_declaration || !may_be_unrecognised_proxy(found, contracts) {
         return failure;
     }
     let catalogue = own_catalogue(context);
@@ -29,7 +29,7 @@ pub(super) fn add_proxy_hint(
     let mut advice = "if it is a diamond or another proxy, pass the artifact of the facet or implementation with --abi ARTIFACT"
         .to_owned();
     if let Some(declaration) = declared.map(Function::full_signature) {
-        advice += &format!(", or write the function as {}", shell_word(declaration));
+        advice += &format!(", or write the function as {}", shell_quote(declaration));
     }
     let hint = match failure.next_step() {
         Some(usual) => format!("the contract delegates to other code: {advice}; otherwise, {usual}"),
@@ -39,8 +39,11 @@ pub(super) fn add_proxy_hint(
 }
 
 /// Returns true if the contract makes delegate calls that no recognised proxy explains.
-pub(super) fn may_forward(found: &ResolvedContract, contracts: &ContractSession) -> bool {
-    let contract =
-        contracts.session.node.identify(&Default::default(), found.account.address, BlockReference::Latest);
+pub(super) fn may_be_unrecognised_proxy(found: &ResolvedContract, contracts: &ContractSession) -> bool {
+    let contract = contracts.session.node.identify_contract(
+        &Default::default(),
+        found.account.address,
+        BlockReference::Latest,
+    );
     contract.is_ok_and(|contract| contract.layers.iter().any(|layer| layer.may_forward))
 }

@@ -10,7 +10,7 @@ use synod_types::address::format_address;
 use super::ContractSession;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::in_quotes;
+use crate::output::escape_and_quote;
 
 /// Remove a contract's name and ABI from this wallet; the contract stays on the chain
 #[derive(Debug, Args)]
@@ -32,11 +32,11 @@ impl Remove {
         let entry = book.named(&self.name).cloned().ok_or_else(|| {
             Failure::failed(
                 codes::UNKNOWN_NAME,
-                format!("this wallet has no contract called {}", in_quotes(&self.name)),
+                format!("this wallet has no contract called {}", escape_and_quote(&self.name)),
             )
             .hint("`synod contract list` shows the names")
         })?;
-        book.forget(&entry.name)?;
+        book.remove(&entry.name)?;
         context
             .output
             .result(&Removed { name: entry.name.to_string(), address: format_address(&entry.address) });

@@ -10,7 +10,7 @@ use synod_types::U256;
 use super::transact::{Effects, Transact, TransactOptions};
 use super::{ContractSession, Target};
 use crate::context::Context;
-use crate::contract::interface::{Call, functions};
+use crate::contract::interface::{Call, format_functions};
 use crate::failure::Outcome;
 use crate::paying::payment::Paid;
 use crate::wallet::names::Account;
@@ -58,9 +58,9 @@ impl SendCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::open_for_target(context, &self.target)?;
         let signer = contracts.session.names.signer(&self.options.from)?;
-        let found = self.target.find(context, &contracts)?;
+        let found = self.target.resolve_contract(context, &contracts)?;
         let asked = found.parse_call(self.function.as_deref(), &self.arguments, context, &contracts)?;
-        asked.warn(context);
+        asked.warn_of_ambiguous_numbers(context);
         if let Some(remark) =
             asked.call.as_ref().and_then(|call| self.token_unit_warning(call, &found.account, &contracts))
         {
@@ -89,7 +89,7 @@ impl SendCommand {
             Some(abi) if self.function.is_none() && failure.code() == codes::WOULD_FAIL => {
                 failure.hint(format!(
                     "nothing was sent, because a forced call would lose its fee; to call a function, name it:{}",
-                    functions(abi)
+                    format_functions(abi)
                 ))
             }
             _ => failure,
@@ -113,9 +113,9 @@ impl SendCommand {
         if !is_bare || !TOKEN_FUNCTIONS.contains(&call.function.signature().as_str()) {
             return None;
         }
-        let token = Token::ask(&contracts.session, &[contract.address]).ok()?.pop()??;
+        let token = Token::query(&contracts.session, &[contract.address]).ok()?.pop()??;
         let places = token.decimals;
-        let name = contract.short();
+        let name = contract.name_or_address();
         (amount < U256::from(10).pow(U256::from(places))).then(|| {
             format!(
                 "{amount} is in the token's smallest unit, so this is {}; for whole tokens write \

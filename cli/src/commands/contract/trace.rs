@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::decoder::{Callee, CodeMatch, DecodedCall, Decoder, Emitter, EventLine};
 use crate::failure::Outcome;
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 use crate::wallet::values::parse_id;
 
 /// Show a transaction's call tree
@@ -73,34 +73,38 @@ impl Trace {
 fn decode(calls: &[TracedCall], index: usize, decoder: &Decoder<'_>) -> Decoded {
     let call = &calls[index];
     let contract = Callee::from(call);
-    let failure =
-        (!call.succeeded).then(|| decoder.reason(&call.output, call.reason.as_deref(), Some(&contract)));
+    let failure = (!call.succeeded)
+        .then(|| decoder.decode_failure_reason(&call.output, call.reason.as_deref(), Some(&contract)));
     let decoded_call = if call.kind.starts_with("create") {
         DecodedCall::of_creation(&call.input)
     } else {
-        decoder.call(&contract, &call.input, call.succeeded.then_some(&call.output))
+        decoder.decode_call(&contract, &call.input, call.succeeded.then_some(&call.output))
     };
-    let events = call.logs.iter().map(|log| decoder.event(log, &Emitter::of_call(calls, index))).collect();
-    let title =
-        if call.code_address == CONSOLE_ADDRESS { "console".to_owned() } else { decoder.title(&contract) };
+    let events =
+        call.logs.iter().map(|log| decoder.decode_event(log, &Emitter::of_call(calls, index))).collect();
+    let title = if call.code_address == CONSOLE_ADDRESS {
+        "console".to_owned()
+    } else {
+        decoder.name_or_labelled_address(&contract)
+    };
     Decoded { call: decoded_call, events, failure, title }
 }
 
 impl Traced {
     /// Returns the line break and the indentation for the line of the call at `index`.
-    fn indent(&self, index: usize) -> String {
+    fn newline_and_indent(&self, index: usize) -> String {
         format!("\n{}", "  ".repeat(index.min(self.trace.calls[index].depth as usize) + 1))
     }
 
     fn write_start(&self, formatter: &mut fmt::Formatter<'_>, index: usize) -> fmt::Result {
         let call = &self.trace.calls[index];
         let decoded = &self.decoded[index];
-        let indent = self.indent(index);
+        let indent = self.newline_and_indent(index);
         let messages = &self.trace.effects.console_logs;
         if let Ok(position) = messages.binary_search_by_key(&index, |logged| logged.call)
             && !call.transfers_value()
         {
-            let message = shown(&messages[position].message);
+            let message = escape_line(&messages[position].message);
             return write!(
                 formatter,
                 "{indent}console.log (unverified): {message}{}",
@@ -121,7 +125,7 @@ impl Traced {
 
     fn write_end(&self, formatter: &mut fmt::Formatter<'_>, index: usize) -> fmt::Result {
         let call = &self.trace.calls[index];
-        let indent = self.indent(index);
+        let indent = self.newline_and_indent(index);
         if let Some(beneficiary) = &call.self_destructed_to {
             let balance = call
                 .self_destructed_value
@@ -165,7 +169,7 @@ impl fmt::Display for Traced {
                     write!(
                         formatter,
                         "{}  event {event}{}",
-                        self.indent(call),
+                        self.newline_and_indent(call),
                         self.undone_mark(&trace.calls[call])
                     )?;
                 }

@@ -20,7 +20,7 @@ use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::decoder::{Callee, Emitter, EventLine};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::paying::dry_run::DryRun;
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
@@ -106,7 +106,7 @@ impl<'a> Transact<'a> {
         let payment = self
             .options
             .send
-            .payment(context, session, from.address)?
+            .prepare_payment(context, session, from.address)?
             .with_reference(&self.options.reference);
         let question = self.confirmation_prompt();
         let intent = Intent {
@@ -120,7 +120,8 @@ impl<'a> Transact<'a> {
             question: &question,
             options: &self.options.send,
         };
-        let mut sent = payment.make(&intent, || check().and_then(|()| self.estimate_gas_limit(&from)))?;
+        let mut sent =
+            payment.submit_or_resume(&intent, || check().and_then(|()| self.estimate_gas_limit(&from)))?;
         submitted(&sent)?;
         let (view, paid) = payment.wait_for_outcome(&mut sent)?;
         let paid = paid.with_title(self.title(&format!("{} SYN", format_syn(self.options.value))));
@@ -136,7 +137,7 @@ impl<'a> Transact<'a> {
     fn title(&self, money: &str) -> String {
         let with = if self.options.value.is_zero() { String::new() } else { format!(" with {money}") };
         match self.to {
-            Some(to) => format!("{}{with} to {}", self.action, to.short()),
+            Some(to) => format!("{}{with} to {}", self.action, to.name_or_address()),
             None => format!("{}{with}", self.action),
         }
     }
@@ -181,12 +182,12 @@ impl<'a> Transact<'a> {
         for (log, emitter) in receipt.logs.iter().zip(Emitter::of_receipt(&receipt.logs, trace.as_ref())) {
             let is_target = self.to.is_none_or(|to| to.address == log.address);
             let decoder = if is_target { &for_target } else { &for_others };
-            effects.events.push(decoder.event(log, &emitter));
+            effects.events.push(decoder.decode_event(log, &emitter));
         }
         if !receipt.succeeded {
             let contract = self.to.map(|to| Callee::of_recipient(to.address, trace.as_ref()));
             let halt = trace.as_ref().and_then(|trace| trace.reason.as_deref());
-            effects.reason = Some(for_target.reason(&receipt.output, halt, contract.as_ref()));
+            effects.reason = Some(for_target.decode_failure_reason(&receipt.output, halt, contract.as_ref()));
         }
         effects.console_logs = trace.map(|trace| trace.effects.console_logs).unwrap_or_default();
         effects
@@ -202,7 +203,7 @@ impl fmt::Display for Effects {
             write!(formatter, "\n{row}")?;
         }
         if let Some(problem) = &self.trace_problem {
-            write!(formatter, "\n  trace    console.log may be missing: {}", shown(problem))?;
+            write!(formatter, "\n  trace    console.log may be missing: {}", escape_line(problem))?;
         }
         match &self.reason {
             Some(reason) => write!(formatter, "\n  reason   {reason}"),

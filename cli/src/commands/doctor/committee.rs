@@ -13,7 +13,7 @@ use super::{HealthyReport, check_synced_and_ready, concern_failure, data_directo
 use crate::context::{Context, RespondingNode};
 use crate::failure::{Failure, Outcome};
 use crate::members::connections::lasting_disconnection_warnings;
-use crate::output::{shell_word, shown};
+use crate::output::{escape_line, shell_quote};
 
 /// The grace period in which members may connect to each other before the doctor reports them as
 /// disconnected.
@@ -65,7 +65,7 @@ pub(super) fn check_health(
     warnings.splice(
         0..0,
         byzantine_members.iter().map(|(name, misbehaviour)| {
-            format!("{} has misbehaved{misbehaviour}; {}", shown(name), removal_advice(&view, name))
+            format!("{} has misbehaved{misbehaviour}; {}", escape_line(name), removal_advice(&view, name))
         }),
     );
     let mut concerns = concerns(&view, status);
@@ -74,7 +74,7 @@ pub(super) fn check_health(
         .find(|concern| [codes::OTHER_GENESIS, codes::TWO_MACHINES].contains(&concern.code.as_str()));
     let specific_hint = match cause {
         Some(cause) => Some(cause.hint.as_str()),
-        None if are_missing_members_running(&view, witnesses) => Some(
+        None if are_disconnected_members_running(&view, witnesses) => Some(
             "all members are running, so repair the connections between them; `synod chain peers` \
              shows which are missing",
         ),
@@ -119,7 +119,7 @@ fn byzantine_members(
             EvidenceView::Contradiction(proof)
                 if (proof.epoch, proof.member) == (view.epoch, member.index) =>
             {
-                Some(format!(": it {}; `synod chain evidence` shows the proof", shown(&proof.proves)))
+                Some(format!(": it {}; `synod chain evidence` shows the proof", escape_line(&proof.proves)))
             }
             _ => None,
         });
@@ -135,7 +135,7 @@ fn byzantine_members(
 /// Returns advice on removing or replacing a Byzantine member, whose key must not be trusted again.
 fn removal_advice(view: &CommitteeView, member_name: &str) -> String {
     let model = Ordering::from_name(&view.ordering).and_then(fault_model);
-    let member_name = shell_word(member_name);
+    let member_name = shell_quote(member_name);
     let replace = format!("`synod validator replace {member_name}` replaces it with a new key");
     if model.is_some_and(|model| Quorums::new(view.members.len() - 1, model).is_ok()) {
         format!("`synod validator remove {member_name}` removes it, and {replace}")
@@ -147,7 +147,7 @@ fn removal_advice(view: &CommitteeView, member_name: &str) -> String {
 /// Returns true if some validators appear disconnected from the queried node, although each of them responded
 /// to a direct status request. They are then running, so `synod doctor` should advise repairing the
 /// connections instead of starting them.
-fn are_missing_members_running(view: &CommitteeView, witnesses: &[Witness]) -> bool {
+fn are_disconnected_members_running(view: &CommitteeView, witnesses: &[Witness]) -> bool {
     let is_running = |member: &&MemberView| {
         let is_member_status =
             |witness: &Witness| witness.name == member.name && matches!(witness.answer, Answer::Status(_));
@@ -193,7 +193,7 @@ fn concerns(view: &CommitteeView, status: &StatusView) -> Vec<Concern> {
         concerns.insert(0, undecided.clone());
     }
     // Only the node knows whether any of its peers works.
-    let cut_off = diagnosis::of_cut_off_follower();
+    let cut_off = diagnosis::isolated_follower_warning();
     if status.concerns.contains(&cut_off) {
         concerns.retain(|concern| concern.code != codes::MEMBERS_UNSEEN);
         concerns.insert(0, cut_off);

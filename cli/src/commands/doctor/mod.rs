@@ -26,12 +26,12 @@ use synod_api::codes;
 use synod_api::diagnosis::{Answer, HASH_SPLIT, Witness, not_listed, of_network, of_wall_clock};
 use synod_api::types::{Concern, StatusView};
 
-use crate::client::locate::endpoints;
+use crate::client::locate::read_testnet_endpoints;
 use crate::context::{Context, RespondingNode, has_committee};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::notices::insert_local_data_directory;
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::reachability;
 use crate::wallet::network::{Network, Pin};
 
@@ -77,8 +77,8 @@ impl Doctor {
         // If no local node responds, the nodes may have stopped on a fork, which their data directories
         // record.
         let mut answering = context.responding_node().map_err(|failure| {
-            let is_local = context.named_nodes().is_ok_and(|named| named.is_empty());
-            data_directories::fork_of_stopped_node(context, |_| is_local)
+            let is_local = context.nodes_from_rpc_option().is_ok_and(|named| named.is_empty());
+            data_directories::find_fork_that_stopped_a_node(context, |_| is_local)
                 .map_or(failure, |fork| concern_failure(&fork))
         })?;
         insert_local_data_directory(&mut answering.status, &answering.node);
@@ -99,7 +99,7 @@ impl Doctor {
         };
         let fork = match network_concerns.iter().find(|concern| concern.code == codes::FORK) {
             Some(reported) => Some(reported.clone()),
-            None => data_directories::fork_of_stopped_node(context, is_down),
+            None => data_directories::find_fork_that_stopped_a_node(context, is_down),
         };
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
@@ -163,7 +163,7 @@ impl Doctor {
             Err(failure) => {
                 let failure_text = failure.to_string();
                 warnings.retain(|warning| !warning.starts_with(&failure_text));
-                warnings.iter().for_each(|warning| context.output.warning(shown(warning)));
+                warnings.iter().for_each(|warning| context.output.warning(escape_line(warning)));
                 reach.iter().for_each(|reach| context.output.note(reach));
                 Err(failure)
             }
@@ -196,7 +196,7 @@ fn member_names_by_peer_id(answering: &RespondingNode) -> BTreeMap<String, Strin
 /// Returns a warning if the node is on a different network from the wallet. The diagnosis continues
 /// regardless.
 fn other_network_warning(context: &Context, answering: &RespondingNode) -> Option<String> {
-    let pinned = Pin::new(&context.wallet().ok()?).read().ok().flatten();
+    let pinned = Pin::new(&context.wallet_directory().ok()?).read().ok().flatten();
     let network = Network::from(&answering.status);
     if pinned.as_ref() == Some(&network) {
         return None;
@@ -207,7 +207,7 @@ fn other_network_warning(context: &Context, answering: &RespondingNode) -> Optio
     let pinned = pinned?;
     // No warning is needed after a reset of the local test network, because the wallet switches
     // automatically.
-    let own = endpoints(&context.home().ok()?).ok()?;
+    let own = read_testnet_endpoints(&context.home().ok()?).ok()?;
     let is_own = own.is_some_and(|own| own.genesis_hash == network.genesis_hash.to_string());
     let follows = is_own && pinned.testnet && network.testnet;
     (!follows).then(|| {
@@ -223,7 +223,7 @@ fn other_network_warning(context: &Context, answering: &RespondingNode) -> Optio
 /// Returns a warning for each wallet key file that other users can read.
 fn key_file_warnings(context: &Context) -> Outcome<Vec<String>> {
     let keystore = context.keystore()?;
-    Ok(keystore.names()?.iter().filter_map(|name| keystore.exposure(name)).collect())
+    Ok(keystore.names()?.iter().filter_map(|name| keystore.permissions_warning(name)).collect())
 }
 
 /// Returns the queried node's status from the survey, which is newer than its first `status`.
@@ -271,17 +271,18 @@ fn check_synced_and_ready(status: &StatusView) -> Outcome<()> {
 }
 
 fn concern_failure(concern: &Concern) -> Failure {
-    Failure::new(Exit::Failed, concern.code.clone(), shown(&concern.sentence)).hint(shown(&concern.hint))
+    Failure::new(Exit::Failed, concern.code.clone(), escape_line(&concern.sentence))
+        .hint(escape_line(&concern.hint))
 }
 
 fn diagnosis_failure(code: &'static str, sentence: String) -> Failure {
-    Failure::failed(code, shown(&sentence))
+    Failure::failed(code, escape_line(&sentence))
 }
 
 impl fmt::Display for HealthyReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "✓ {}", shown(&self.sentence))?;
+        write!(formatter, "✓ {}", escape_line(&self.sentence))?;
         self.reach.iter().try_for_each(|reach| write!(formatter, "\n  {reach}"))?;
-        self.warnings.iter().try_for_each(|warning| write!(formatter, "\n! {}", shown(warning)))
+        self.warnings.iter().try_for_each(|warning| write!(formatter, "\n! {}", escape_line(warning)))
     }
 }

@@ -10,7 +10,7 @@ use synod_api::diagnosis::{Answer, Witness, of_network};
 use synod_api::types::StatusView;
 
 use super::now_seconds;
-use crate::client::locate::{Located, endpoints};
+use crate::client::locate::{Located, read_testnet_endpoints};
 use crate::client::{CallError, Node};
 use crate::context::{Context, RespondingNode};
 use crate::failure::Outcome;
@@ -57,13 +57,15 @@ fn nodes_to_query(context: &Context, answering: &RespondingNode) -> Outcome<Vec<
     let status = &answering.status;
     let here = Located { url: answering.node.url().clone(), how_to_start: String::new() };
     let mut nodes = vec![(Some(status.name.clone()), here)];
-    let own = endpoints(&context.home()?)?.filter(|own| own.genesis_hash == status.genesis_hash.to_string());
-    let own = own.iter().flat_map(|own| own.located()).map(|(name, located)| (Some(name), located));
-    let named = context.named_nodes()?;
+    let own = read_testnet_endpoints(&context.home()?)?
+        .filter(|own| own.genesis_hash == status.genesis_hash.to_string());
+    let own =
+        own.iter().flat_map(|own| own.named_rpc_addresses()).map(|(name, located)| (Some(name), located));
+    let named = context.nodes_from_rpc_option()?;
     let named = named.iter().map(|node| Located { url: node.url().clone(), how_to_start: String::new() });
     for (name, node) in own.chain(named.map(|located| (None, located))) {
-        if !nodes.iter().any(|(_, known)| known.url.is_same_place(&node.url)) {
-            nodes.push((name, node.with(&context.access)?));
+        if !nodes.iter().any(|(_, known)| known.url.is_same_node(&node.url)) {
+            nodes.push((name, node.with_access(&context.access)?));
         }
     }
     Ok(nodes)

@@ -69,19 +69,26 @@ impl<'a> Allocation<'a> {
     pub(super) fn add_file(&mut self, path: &Path, decimal: Option<Mark>) -> Outcome<()> {
         let text = crate::table::read_text(path, FILE_LIMIT)?;
         if ethereum_genesis::is_json(&text) {
-            let accounts =
-                ethereum_genesis::read(&text).map_err(|failure| failure.at(&path.display().to_string()))?;
+            let accounts = ethereum_genesis::read(&text)
+                .map_err(|failure| failure.with_location(&path.display().to_string()))?;
             self.balances = accounts.balances;
             self.contracts = accounts.contracts;
             return Ok(());
         }
         if super::table::is_table(&text) {
-            return super::table::add(self.context, path, &text, decimal, &mut self.balances);
+            return super::table::add_rows_to_balances(
+                self.context,
+                path,
+                &text,
+                decimal,
+                &mut self.balances,
+            );
         }
         let mut is_empty = true;
         for (number, line) in files::entries(&text) {
             is_empty = false;
-            self.add(&line).map_err(|failure| failure.at(&format!("{}, line {number}", path.display())))?;
+            self.add(&line)
+                .map_err(|failure| failure.with_location(&format!("{}, line {number}", path.display())))?;
         }
         if is_empty {
             let problem = format!("{}: the file lists no accounts", path.display());
@@ -93,7 +100,7 @@ impl<'a> Allocation<'a> {
 
     /// Returns the collected balances, and warns if a decimal point may have been meant as a thousands
     /// separator.
-    pub(super) fn finish(self) -> BTreeMap<Address, U256> {
+    pub(super) fn into_balances(self) -> BTreeMap<Address, U256> {
         self.doubt.iter().for_each(|doubt| self.context.output.warning(doubt));
         self.balances
     }

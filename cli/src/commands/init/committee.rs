@@ -59,7 +59,7 @@ impl CommitteeOptions {
     ///
     /// # Errors
     /// Fails if members are given under proof of work, or if the committee size does not suit the protocol.
-    pub(super) fn members<'a>(
+    pub(super) fn genesis_members<'a>(
         &self,
         own: impl Iterator<Item = (&'a str, PublicKey)>,
     ) -> Outcome<Vec<Member>> {

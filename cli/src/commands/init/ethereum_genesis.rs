@@ -48,7 +48,8 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
         if !seen.insert(address) {
             return Err(Failure::usage(codes::FUNDED_TWICE, format!("{address} is listed twice")));
         }
-        let (balance, contract) = parse_account(value).map_err(|failure| failure.at(&address.to_string()))?;
+        let (balance, contract) =
+            parse_account(value).map_err(|failure| failure.with_location(&address.to_string()))?;
         if !balance.is_zero() {
             accounts.balances.insert(address, balance);
         }

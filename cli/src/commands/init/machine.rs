@@ -45,7 +45,7 @@ impl MachineOptions {
     pub(super) fn apply(&self, genesis: &mut Genesis) -> Outcome<()> {
         genesis.fork = self.fork.unwrap_or(ForkName::NEWEST);
         if genesis.fork == ForkName::Cancun {
-            return self.refuse_newer_rules(&genesis.contracts);
+            return self.reject_post_cancun_options(&genesis.contracts);
         }
         genesis.contracts.entry(CREATE2_DEPLOYER).or_insert_with(Contract::create2_deployer);
         let mut settings = Settings::of(genesis);
@@ -58,14 +58,14 @@ impl MachineOptions {
     }
 
     /// Returns a warning about replay attacks if `--unprotected-transactions` is set.
-    pub(super) fn warning(&self) -> Option<String> {
+    pub(super) fn replay_attack_warning(&self) -> Option<String> {
         let risk = "--unprotected-transactions: a transaction without a chain id is valid on every chain that \
              accepts such transactions, so anyone can replay it from another chain on this one, or the \
              reverse";
         self.unprotected_transactions.then(|| risk.to_owned())
     }
 
-    fn refuse_newer_rules(&self, contracts: &BTreeMap<Address, Contract>) -> Outcome<()> {
+    fn reject_post_cancun_options(&self, contracts: &BTreeMap<Address, Contract>) -> Outcome<()> {
         let rules = [
             ("--transaction-gas", self.transaction_gas.is_some()),
             ("--code-bytes", self.code_bytes.is_some()),

@@ -43,11 +43,11 @@ use self::network::NetworkOptions;
 use crate::client::local_node::{self, LocalNode};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::{count, shell_word, shown};
-use crate::ownership::keeping_owner;
+use crate::output::{count, escape_line, shell_quote};
+use crate::ownership::write_and_restore_owner;
 use crate::review::{AccountKind, Review, check_native_payer};
 use crate::settings::SettingsOptions;
-use crate::setup::checks::{check, read_genesis_to_join, refuse_mining};
+use crate::setup::checks::{read_genesis_to_join, reject_mining_flags_on_committee, validate_genesis};
 use crate::setup::nodes::{MadeNode, NodeAddress, Nodes};
 use crate::setup::state::StateFile;
 use crate::setup::{allow_command, invitation};
@@ -156,7 +156,7 @@ impl Init {
     /// Fails without writing anything if the options are invalid or the files already exist. Also fails on an
     /// I/O error.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        keeping_owner(&self.folder.clone(), || self.create_nodes(context))
+        write_and_restore_owner(&self.folder.clone(), || self.create_nodes(context))
     }
 
     fn create_nodes(mut self, context: &Context) -> Outcome<()> {
@@ -167,13 +167,13 @@ impl Init {
         let joined = match &self.invitation {
             Some(invitation) => {
                 self.settings.peers.extend(invitation.configured_peers().cloned());
-                Some(invitation::genesis(context, invitation, self.genesis.as_deref())?.0)
+                Some(invitation::read_or_download_genesis(context, invitation, self.genesis.as_deref())?.0)
             }
             None => self.genesis.as_deref().map(read_genesis_to_join).transpose()?,
         };
         let ordering = joined.as_ref().map_or_else(|| self.committee.ordering(), |genesis| genesis.ordering);
         if ordering.has_committee() {
-            refuse_mining(ordering, &self.settings.mining_flags())?;
+            reject_mining_flags_on_committee(ordering, &self.settings.mining_flags())?;
         }
         let nodes = Nodes::plan(&self.folder, &self.nodes, &self.settings, self.address.clone());
         // The keys come first, because a new genesis contains the members' public keys.
@@ -182,10 +182,11 @@ impl Init {
             Some(genesis) => (genesis, None),
             None => {
                 let miners = nodes.count().saturating_mul(self.settings.mine.unwrap_or(1).max(1));
-                let members = self.committee.members(nodes.voters())?;
-                let (mut genesis, measured) = self.network.build(context, ordering, members, miners)?;
+                let members = self.committee.genesis_members(nodes.voters())?;
+                let (mut genesis, measured) =
+                    self.network.build_genesis(context, ordering, members, miners)?;
                 if let Some(state) = state {
-                    warnings = state.apply(&mut genesis)?;
+                    warnings = state.merge_into_genesis(&mut genesis)?;
                 } else {
                     self.machine.apply(&mut genesis)?;
                     self.rules.apply(context, &mut genesis)?;
@@ -193,7 +194,7 @@ impl Init {
                 (genesis, measured)
             }
         };
-        let target = check(&genesis)?;
+        let target = validate_genesis(&genesis)?;
         match public_key_funding_problem(&genesis) {
             Some(problem) if is_own_money => return Err(Failure::usage(codes::GENESIS, problem)),
             // Only warn about inherited balances. Anyone can pay an account whose key is public, and that
@@ -211,7 +212,7 @@ impl Init {
         nodes.require_unused_directories()?;
         let whose = nodes.key_description();
         let password =
-            nodes.need_password().then(|| self.password.choose(whose, &context.output)).transpose()?;
+            nodes.need_password().then(|| self.password.read_new(whose, &context.output)).transpose()?;
         let progress = context.output.progress("encrypting keys");
         let (made, of_nodes) = nodes.write(&genesis, password.as_ref())?;
         drop(progress);
@@ -221,7 +222,7 @@ impl Init {
             }
         }
         warnings.splice(0..0, of_nodes);
-        warnings.extend(self.machine.warning());
+        warnings.extend(self.machine.replay_attack_warning());
         if created {
             warnings.extend(consortium::warnings(&genesis));
         }
@@ -304,7 +305,7 @@ impl Committee {
 /// Records the new node for the wallet, unless this machine already has a node of the network. A further data
 /// directory is often meant for another machine. Returns true if the node was recorded.
 fn record_first_node(context: &Context, genesis: B256, folder: &Path, rpc: &str) -> Outcome<bool> {
-    let has_node = LocalNode::of(genesis).is_some_and(|node| node.config().is_some());
+    let has_node = LocalNode::of(genesis).is_some_and(|node| node.config_path().is_some());
     // A service account may have no home directory, and then has no wallet either.
     if has_node || context.home().is_err() {
         return Ok(false);
@@ -316,7 +317,8 @@ fn record_first_node(context: &Context, genesis: B256, folder: &Path, rpc: &str)
 /// Returns the kind (native or Ethereum) of each account in the local wallet. The map is empty if the wallet
 /// cannot be read.
 fn account_kinds(context: &Context) -> BTreeMap<Address, AccountKind> {
-    let keys = context.keystore().and_then(|keystore| keystore.sorted()).map(|sorted| sorted.keys);
+    let keys =
+        context.keystore().and_then(|keystore| keystore.readable_and_damaged()).map(|sorted| sorted.keys);
     let mut kinds = BTreeMap::new();
     for key in keys.unwrap_or_default() {
         let kind = if key.file.is_ethereum() { AccountKind::Ethereum } else { AccountKind::Native };
@@ -347,7 +349,7 @@ impl fmt::Display for InitReport {
             )?;
         }
         if let Some(Committee { members, quorum, faults, may_lie }) = &self.committee {
-            let names: Vec<_> = members.iter().map(|member| shown(&member.name)).collect();
+            let names: Vec<_> = members.iter().map(|member| escape_line(&member.name)).collect();
             writeln!(
                 formatter,
                 "  members  {}; ordered by {}: {quorum} needed for a decision, {faults} may {}",
@@ -383,7 +385,7 @@ impl fmt::Display for InitReport {
             writeln!(formatter, "  rules    {rules}")?;
         }
         for node in &self.nodes {
-            writeln!(formatter, "  node     {} in {}", shown(&node.name), node.folder)?;
+            writeln!(formatter, "  node     {} in {}", escape_line(&node.name), node.folder)?;
             writeln!(formatter, "           {}", node.shown_address())?;
         }
         self.write_next_steps(formatter)
@@ -397,7 +399,7 @@ impl InitReport {
                 let idle = self.created && self.mining.is_some() && !self.mines;
                 let mining = if idle { " --mine 1 --reward-to NAME" } else { "" };
                 writeln!(formatter, "Next, start the node:")?;
-                writeln!(formatter, "  synod node --config {}{mining}", shell_word(&node.config))?;
+                writeln!(formatter, "  synod node --config {}{mining}", shell_quote(&node.config))?;
             }
             _ => writeln!(
                 formatter,
@@ -410,15 +412,15 @@ impl InitReport {
             self.switch_wallet
         )?;
         if !self.created {
-            let rpc = shell_word(self.rpc.as_deref().unwrap_or("URL"));
+            let rpc = shell_quote(self.rpc.as_deref().unwrap_or("URL"));
             write!(formatter, "To see when the node has caught up:\n  synod chain status --rpc {rpc}")?;
             return self.write_committee_join_steps(formatter);
         }
         if let [node] = self.nodes.as_slice() {
             writeln!(formatter, "To print an invitation code for other nodes:")?;
-            writeln!(formatter, "  synod invite --config {}", shell_word(&node.config))?;
+            writeln!(formatter, "  synod invite --config {}", shell_quote(&node.config))?;
         }
-        let first = self.nodes.first().map(MadeNode::shown_address).map(shell_word).unwrap_or_default();
+        let first = self.nodes.first().map(MadeNode::shown_address).map(shell_quote).unwrap_or_default();
         write!(
             formatter,
             "To add a node later, give it {} and an address:\n  synod init FOLDER --genesis genesis.json --bootstrap {first}",
@@ -444,7 +446,7 @@ impl InitReport {
         write!(
             formatter,
             "\nThe node has no vote yet; a member can add it to the committee:\n  synod validator add {} --key {key} --out change.json --member FOLDER",
-            shell_word(&node.name)
+            shell_quote(&node.name)
         )
     }
 }

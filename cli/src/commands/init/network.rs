@@ -23,7 +23,7 @@ use super::allocation::Allocation;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::formats::hash_rate;
-use crate::setup::checks::refuse_mining;
+use crate::setup::checks::reject_mining_flags_on_committee;
 use crate::wallet::keystore::random;
 
 /// The duration of the hash rate benchmark that determines the initial difficulty.
@@ -92,7 +92,7 @@ impl NetworkOptions {
     /// # Errors
     /// Fails if an initial balance is invalid, a flag does not apply to the chosen consensus protocol, or the
     /// system's random number generator is unavailable.
-    pub(super) fn build(
+    pub(super) fn build_genesis(
         &self,
         context: &Context,
         ordering: Ordering,
@@ -109,7 +109,7 @@ impl NetworkOptions {
         let mut salt = B256::ZERO;
         random(salt.as_mut_slice())?;
         let (pow, measured) = if ordering.has_committee() {
-            refuse_mining(ordering, &self.mining_flags())?;
+            reject_mining_flags_on_committee(ordering, &self.mining_flags())?;
             (ProofOfWork::testnet(UNUSED_BITS), None)
         } else {
             self.proof_of_work(context, miners)?
@@ -126,7 +126,7 @@ impl NetworkOptions {
             ethereum_transactions: true,
             members,
             contracts: std::mem::take(&mut alloc.contracts),
-            alloc: alloc.finish(),
+            alloc: alloc.into_balances(),
             fees: Fees::default(),
             limits: Limits::default(),
             pow,

@@ -37,7 +37,7 @@ pub(super) fn is_table(text: &str) -> bool {
 ///
 /// # Errors
 /// Fails if any row is invalid. The error lists every problem with its row number.
-pub(super) fn add(
+pub(super) fn add_rows_to_balances(
     context: &Context,
     path: &Path,
     text: &str,
@@ -48,7 +48,7 @@ pub(super) fn add(
     let units = Units::of_coin();
     let resolve = |name: &str| resolve_recipient(context, name, false);
     let table = Reader::new(&units, decimal, MOST_ROWS, &resolve).read(text);
-    let Table { rows, mut faults, doubt, ignored } = table.map_err(|failure| failure.at(&file))?;
+    let Table { rows, mut faults, doubt, ignored } = table.map_err(|failure| failure.with_location(&file))?;
     for row in rows {
         match balances.entry(row.to) {
             Entry::Vacant(place) => drop(place.insert(row.amount)),

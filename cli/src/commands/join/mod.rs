@@ -29,7 +29,7 @@ use crate::client::local_node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::node_start;
-use crate::ownership::keeping_owner;
+use crate::ownership::write_and_restore_owner;
 use crate::settings::{SettingsOptions, reward_account_from_env};
 use crate::setup::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
 use crate::setup::{checks, invitation};
@@ -78,7 +78,7 @@ impl Join {
             .folder
             .clone()
             .map_or_else(|| local_node::default_data_directory(self.invitation.genesis), Ok)?;
-        keeping_owner(&folder, || self.run_in(context, folder.clone()))
+        write_and_restore_owner(&folder, || self.run_in(context, folder.clone()))
     }
 
     fn run_in(self, context: &Context, folder: PathBuf) -> Outcome<()> {
@@ -97,17 +97,20 @@ impl Join {
             )
             .hint("choose a new data directory, and pass that file with --genesis"));
         }
-        let (genesis, height) =
-            invitation::genesis(context, &self.invitation, kept.as_deref().or(self.genesis.as_deref()))?;
+        let (genesis, height) = invitation::read_or_download_genesis(
+            context,
+            &self.invitation,
+            kept.as_deref().or(self.genesis.as_deref()),
+        )?;
         let password = match kept {
-            Some(_) => self.password.ask("the node's key")?,
+            Some(_) => self.password.read_existing("the node's key")?,
             None => self.create_data_directory(context, &folder, &genesis)?,
         };
 
-        let (mut config, _) = node_start::read(&folder.join(CONFIG_FILE))?;
+        let (mut config, _) = node_start::read_config_and_genesis(&folder.join(CONFIG_FILE))?;
         config.apply(settings);
         // A newer invitation may list this node among its peers, and the node must not dial itself.
-        let name = node_start::peer_name(&config, &password)?;
+        let name = node_start::decrypt_peer_id(&config, &password)?;
         let others = self.invitation.configured_peers().filter(|peer| peer.name != name);
         let invited_peers: Vec<_> = others.map(ToString::to_string).collect();
         // The invitation's addresses are dialled first, even if an older invitation has already named them.
@@ -138,9 +141,9 @@ impl Join {
         }
         config.warnings(&genesis).iter().for_each(|warning| context.output.warning(warning));
         let mut joined = Joined::new(&config, &genesis, height, name);
-        joined.switch_wallet = connect_wallet(context, &config, &genesis)?;
+        joined.switch_wallet = record_node_and_bind_wallet(context, &config, &genesis)?;
         drop(genesis);
-        context.output.result_and_stay(&joined)?;
+        context.output.result_ignoring_closed_pipe(&joined)?;
 
         let client = context.nested_for_node(local_url(config.rpc.listen)).node()?;
         let output = context.output;
@@ -163,11 +166,11 @@ impl Join {
         folder: &Path,
         genesis: &Genesis,
     ) -> Outcome<Password> {
-        checks::check(genesis)?;
+        checks::validate_genesis(genesis)?;
         let mut options = self.settings.clone();
         let usual = Config::default();
         if genesis.ordering.has_committee() {
-            checks::refuse_mining(genesis.ordering, &options.mining_flags())?;
+            checks::reject_mining_flags_on_committee(genesis.ordering, &options.mining_flags())?;
         }
         if self.folder.is_none() {
             // A node is normally named after its directory, but the default directory has the same name on
@@ -195,9 +198,9 @@ impl Join {
             .configure(settings, genesis)?;
         nodes.require_unused_directories()?;
         let password = if nodes.need_password() {
-            self.password.choose(nodes.key_description(), &context.output)?
+            self.password.read_new(nodes.key_description(), &context.output)?
         } else {
-            self.password.ask(nodes.key_description())?
+            self.password.read_existing(nodes.key_description())?
         };
         nodes.write(genesis, Some(&password))?;
         Ok(password)
@@ -206,12 +209,16 @@ impl Join {
 
 /// Records the node, so that the wallet can find it. If the wallet is not yet bound to a network, binds it to this
 /// one. If the wallet is bound to a different network, returns the command that switches it.
-fn connect_wallet(context: &Context, config: &Config, genesis: &Genesis) -> Outcome<Option<String>> {
+fn record_node_and_bind_wallet(
+    context: &Context,
+    config: &Config,
+    genesis: &Genesis,
+) -> Outcome<Option<String>> {
     let hash = genesis.hash();
     let rpc = local_url(config.rpc.listen);
     local_node::record(hash, &config.folder, &rpc)?;
     let network = Network { chain_id: genesis.chain_id, genesis_hash: hash, testnet: false };
-    let is_other = Pin::new(&context.wallet()?).check(&network, None).is_err();
+    let is_other = Pin::new(&context.wallet_directory()?).check_or_pin(&network, None).is_err();
     Ok(is_other.then(|| local_node::switch_network_command(hash, Some(&rpc))))
 }
 
@@ -225,9 +232,9 @@ fn next_free_address(usual: SocketAddr) -> SocketAddr {
     let is_free = |address: &SocketAddr| {
         let listeners =
             if address.ip().is_unspecified() { all_interfaces(address.port()) } else { vec![*address] };
-        listeners
-            .into_iter()
-            .all(|listener| listen::bind_alone(listener).is_ok() || listen::is_family_missing(listener))
+        listeners.into_iter().all(|listener| {
+            listen::bind_single_family(listener).is_ok() || listen::is_family_missing(listener)
+        })
     };
     addresses.find(|address| lock(address.port()) && is_free(address)).unwrap_or(usual)
 }

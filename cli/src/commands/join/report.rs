@@ -14,13 +14,13 @@ use synod_node::network::PeerName;
 use synod_types::address::format_address;
 use synod_types::genesis::Ordering;
 use synod_types::{Address, B256, Genesis, Height};
-use synod_wallet::text::bar;
+use synod_wallet::text::progress_bar;
 
 use crate::client::Node;
 use crate::client::local_address::local_url;
 use crate::mining::earnings::Earnings;
 use crate::notices::{Notice, Notices, insert_data_directory};
-use crate::output::{Output, count, shell_word};
+use crate::output::{Output, count, shell_quote};
 use crate::reachability::{ASK_FOR_BLOCKS, left_behind_warning, lowest_peer_height};
 use crate::setup::{allow_command, nodes::CONFIG_FILE};
 use crate::wallet::draft::Wei;
@@ -119,7 +119,7 @@ impl fmt::Display for Joined {
                 "The wallet uses another network. To switch, run in another terminal:\n  {command}"
             )?;
         }
-        write!(formatter, "To invite others: synod invite --config {}", shell_word(&self.config))
+        write!(formatter, "To invite others: synod invite --config {}", shell_quote(&self.config))
     }
 }
 
@@ -156,7 +156,10 @@ impl State {
             repeats_warning = true;
             ("behind", format!("{}\n  {}", clock.sentence, clock.hint))
         } else if let Some(sync) = &status.syncing {
-            ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
+            (
+                "syncing",
+                progress_bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"),
+            )
         } else if status.is_fetching_headers() {
             ("syncing", format!("at block {height}; fetching the headers of a longer chain"))
         } else if let Some(behind) = left_behind_warning(status, lowest) {
@@ -230,7 +233,7 @@ pub(super) fn print_node_progress(output: Output, node: &Node, joined: &Joined, 
         let Ok(mut status) = node.status_within(LINES) else { continue };
         insert_data_directory(&mut status, &joined.folder);
         let state = State::of(&status, joined, lowest_peer_height(node));
-        progress.say(state.message.lines().next().unwrap_or_default());
+        progress.set_message(state.message.lines().next().unwrap_or_default());
         // A node briefly appears ready between its first connection and the first headers, so wait for two
         // polls that agree.
         let is_steady = std::mem::replace(&mut seen, state.event) == state.event;
@@ -246,20 +249,20 @@ pub(super) fn print_node_progress(output: Output, node: &Node, joined: &Joined, 
             printed_at = Instant::now();
             if output.is_json() || !state.repeats_warning {
                 // Ignore write errors: the node must keep running even if its output is closed.
-                progress.aside(|| drop(output.result_and_stay(&state)));
+                progress.suspend(|| drop(output.result_ignoring_closed_pipe(&state)));
             }
         }
-        let losses = notices.of_losses(node, &status, status.started_at);
-        let mut warnings = notices.of_warnings(&status);
+        let losses = notices.unreported_reorganisations(node, &status, status.started_at);
+        let mut warnings = notices.warning_changes(&status);
         // The state above reports isolation, together with the peers that were tried.
         warnings.retain(|notice| !matches!(notice, Notice::Isolated { .. }));
-        for notice in notices.of_port_mapping(&status).into_iter().chain(warnings).chain(losses) {
-            progress.aside(|| drop(output.result_and_stay(&notice)));
+        for notice in notices.port_mapping_change(&status).into_iter().chain(warnings).chain(losses) {
+            progress.suspend(|| drop(output.result_ignoring_closed_pipe(&notice)));
         }
         if matches!(printed_event, "ready" | "alone")
             && let Some(earned) = earnings.poll_if_changed(node, joined)
         {
-            progress.aside(|| drop(output.result_and_stay(&earned)));
+            progress.suspend(|| drop(output.result_ignoring_closed_pipe(&earned)));
         }
     }
 }

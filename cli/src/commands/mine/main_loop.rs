@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use synod_api::codes;
-use synod_api::diagnosis::of_starved_miner;
+use synod_api::diagnosis::starved_miner_warning;
 use synod_api::types::{Concern, ErrorCode, SolveOutcome, StatusView, TemplateView};
 use synod_consensus::pow::Target;
 use synod_node::miner::{HashRate, JobId, Miner, Report, Snapshot, Solution, StarvationMeter};
@@ -15,7 +15,7 @@ use synod_types::{Address, U256, UnixMillis};
 
 use super::follow::Event;
 use super::report::{self, Found, Mined, MiningProgress, NodeChanged, Stale};
-use crate::client::{CallError, Node, interrupt, is_passing};
+use crate::client::{CallError, Node, interrupt, is_transient};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::earnings::Earnings;
@@ -148,7 +148,7 @@ impl<'a> MiningLoop<'a> {
         } else {
             "silent".to_owned()
         };
-        self.progress.say(format!("{reason}; waiting"));
+        self.progress.set_message(format!("{reason}; waiting"));
         // Report each problem once, rather than on every retry.
         if self.node.take().is_some() || self.reported[node] != kind {
             self.reported[node] = kind;
@@ -170,7 +170,7 @@ impl<'a> MiningLoop<'a> {
         let extra_nonce = solution.extra_nonce;
         let time = solution.time_s();
         let nonce = solution.nonce();
-        match self.nodes[node].solve(&template.template_id, extra_nonce, time, nonce) {
+        match self.nodes[node].submit_solution(&template.template_id, extra_nonce, time, nonce) {
             Ok(view) if view.outcome == SolveOutcome::Accepted => {
                 let block_hash = view.block_hash.map(|hash| hash.to_string()).unwrap_or_default();
                 self.report_found_block(node, &template, block_hash);
@@ -215,7 +215,7 @@ impl<'a> MiningLoop<'a> {
         }
         match error {
             CallError::Denied(_) => true,
-            CallError::Refused(refusal) if self.jobs == 0 => !is_passing(refusal.code),
+            CallError::Refused(refusal) if self.jobs == 0 => !is_transient(refusal.code),
             CallError::Refused(refusal) => refusal.code == ErrorCode::Unauthorized,
             _ => false,
         }
@@ -232,9 +232,9 @@ impl<'a> MiningLoop<'a> {
             node: self.nodes[node].url().to_string(),
         };
         if self.context.output.is_json() {
-            self.context.output.line(&found);
+            self.context.output.print_json_line(&found);
         } else {
-            self.progress.aside(|| self.context.output.result(&found));
+            self.progress.suspend(|| self.context.output.result(&found));
         }
     }
 
@@ -242,7 +242,7 @@ impl<'a> MiningLoop<'a> {
     fn report_earnings(&mut self, earnings: Option<Earnings>) {
         let Some(new) = earnings else { return };
         if new.differs_from(self.earnings.replace(new)) {
-            self.progress.aside(|| self.context.output.note(new));
+            self.progress.suspend(|| self.context.output.note(new));
         }
     }
 
@@ -255,8 +255,8 @@ impl<'a> MiningLoop<'a> {
         if let Some(starvation) = &self.starvation {
             status.concerns.insert(0, starvation.clone());
         }
-        let mut notices = self.notices.of_warnings(&status);
-        notices.extend(self.notices.of_losses(node, &status, since));
+        let mut notices = self.notices.warning_changes(&status);
+        notices.extend(self.notices.unreported_reorganisations(node, &status, since));
         for notice in notices {
             report::print_event(self.context, Some(&self.progress), &notice);
         }
@@ -282,16 +282,16 @@ impl<'a> MiningLoop<'a> {
         let going = self.current_progress(&now);
         self.ticked = now;
         self.starvation = self.starvation_meter.sample(self.miner.activity()).map(|percent| {
-            of_starved_miner(
+            starved_miner_warning(
                 "this miner",
                 percent,
                 "add --priority normal, or set SYNOD_MINE_PRIORITY=normal",
             )
         });
-        self.progress.say(going.to_string());
+        self.progress.set_message(going.to_string());
         if self.context.output.is_json() && self.progress_printed_at.elapsed() >= LINES {
             self.progress_printed_at = Instant::now();
-            self.context.output.line(&going);
+            self.context.output.print_json_line(&going);
         }
     }
 

@@ -94,7 +94,7 @@ impl Mine {
         if reward_to.is_zero() {
             context.output.warning("the rewards go to the zero address, from which nobody can spend them");
         }
-        interrupt::arm();
+        interrupt::start_catching_signals();
         let (events, received) = sync_channel(64);
         let kernel = Kernel::best();
         let share = Share::per_mille(self.share * 10);

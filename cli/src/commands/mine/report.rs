@@ -8,18 +8,18 @@ use serde::Serialize;
 use crate::context::Context;
 use crate::formats::hash_rate;
 use crate::mining::earnings::Earnings;
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
 /// Prints an event, either as one line of JSON or as text above the progress line.
 pub(super) fn print_event<T: Serialize + Display>(context: &Context, progress: Option<&Progress>, event: &T) {
     if context.output.is_json() {
-        return context.output.line(event);
+        return context.output.print_json_line(event);
     }
     let write = || context.output.note(event);
     match progress {
-        Some(progress) => progress.aside(write),
+        Some(progress) => progress.suspend(write),
         None => write(),
     }
 }
@@ -112,7 +112,7 @@ impl Display for Started {
 impl Display for NodeChanged {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         if let Some(reason) = &self.reason {
-            write!(formatter, "{}; ", shown(reason))?;
+            write!(formatter, "{}; ", escape_line(reason))?;
         }
         match &self.node {
             Some(node) => write!(formatter, "mining for {node}"),
@@ -129,7 +129,7 @@ impl Display for Found {
 
 impl Display for Stale {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        write!(formatter, "✗ a solution was not accepted: {}", shown(&self.reason))
+        write!(formatter, "✗ a solution was not accepted: {}", escape_line(&self.reason))
     }
 }
 

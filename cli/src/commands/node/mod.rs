@@ -26,9 +26,9 @@ use crate::client::local_address::local_url;
 use crate::client::local_node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::node_start::{CHECK, failure, read, with_testnet_hint};
-use crate::output::{count, shell_word, shown};
-use crate::ownership::keeping_owner;
+use crate::node_start::{CHECK, failure, read_config_and_genesis, with_testnet_hint};
+use crate::output::{count, escape_line, shell_quote};
+use crate::ownership::write_and_restore_owner;
 use crate::settings::{SettingsOptions, reward_account_from_env};
 use crate::wallet::password::PasswordSource;
 
@@ -122,7 +122,7 @@ impl NodeCommand {
             // With --check, the hint to use --check is useless.
             if check { failure.without_hint(CHECK) } else { failure }
         };
-        let (mut config, genesis) = read(&self.config)
+        let (mut config, genesis) = read_config_and_genesis(&self.config)
             .map_err(|failure| if check { failure.without_hint(CHECK) } else { failure })?;
         let mut settings = self.settings.resolve(context, genesis.testnet)?;
         if context.output.is_json() {
@@ -142,7 +142,7 @@ impl NodeCommand {
             );
         }
         if !genesis.testnet && Config::exposes_password(&self.config) {
-            let path = shell_word(self.config.display());
+            let path = shell_quote(self.config.display());
             context.output.warning(format_args!(
                 "everybody may read the miners' password in {path}; run `chmod 600 {path}`"
             ));
@@ -169,16 +169,16 @@ impl NodeCommand {
         let sealed = KeyPaths::of(&config)
             .needs_password()
             .map_err(|error| failure(&NodeError::from(error).into()))?;
-        let password = sealed.then(|| self.password.ask("the node's key")).transpose()?;
+        let password = sealed.then(|| self.password.read_existing("the node's key")).transpose()?;
         if let Err(failure) =
             local_node::update(genesis.hash(), &config.folder, &local_url(config.rpc.listen))
         {
             context.output.warning(format_args!("the wallet will need --rpc to find this node: {failure}"));
         }
-        keeping_owner(&config.folder, || {
+        write_and_restore_owner(&config.folder, || {
             // Test network nodes run in the background, and must not outlive their data directory.
             if genesis.testnet {
-                run::end_with_folder(&config.folder).map_err(|error| failure(&error))?;
+                run::exit_when_data_dir_disappears(&config.folder).map_err(|error| failure(&error))?;
             }
             run::run(config.clone(), password, self.log_file.as_deref())
                 .map_err(|error| with_testnet_hint(failure(&error), &config))
@@ -207,6 +207,6 @@ impl fmt::Display for ConfigCheckReport {
         writeln!(formatter, "  chain {}\n  genesis {}", self.chain_id, self.genesis_hash)?;
         let mining = if self.mining { "mines" } else { "does not mine" };
         let peers = count(self.peers as u64, "peer");
-        write!(formatter, "  {} answers at {}, {mining} and dials {peers}", shown(&self.name), self.rpc)
+        write!(formatter, "  {} answers at {}, {mining} and dials {peers}", escape_line(&self.name), self.rpc)
     }
 }

@@ -55,7 +55,7 @@ impl ChangePassword {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let sealed = self.encrypted_key_files()?;
         self.require_stopped()?;
-        let old = self.passwords.old.ask(KEYS)?;
+        let old = self.passwords.old.read_existing(KEYS)?;
         // Report a wrong password before prompting for a new one. With a file for the new password, continue
         // instead, because an interrupted run may already have re-encrypted the keys.
         let opened: Vec<_> =
@@ -63,7 +63,7 @@ impl ChangePassword {
         if opened.iter().all(Option::is_none) && !self.passwords.has_new_file() {
             return Err(wrong_password_failure(&sealed[0].0));
         }
-        let new = self.passwords.choose(KEYS, &context.output)?;
+        let new = self.passwords.read_new(KEYS, &context.output)?;
         let in_use = KeyPaths::of_folder(&self.folder).all();
         let mut keys = Vec::new();
         for ((path, file), key) in sealed.iter().zip(opened) {

@@ -21,7 +21,7 @@ use synod_testnet::process::ANSWER;
 use crate::client::local_address::{local_url, reachable_address};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::shown;
+use crate::output::escape_line;
 
 /// The values of `--probe`.
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -70,7 +70,7 @@ pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>)
         return Err(Failure::failed(codes::NOT_READY, format!("the node is not {state}")).hint(hint));
     }
     if !head.starts_with("HTTP/1.1 200") {
-        let message = format!("the node is not {state}: {}", shown(body.trim()));
+        let message = format!("the node is not {state}: {}", escape_line(body.trim()));
         return Err(Failure::failed(codes::NOT_READY, message));
     }
     let passed = format!("✓ {state}");
@@ -83,7 +83,7 @@ fn access_token(context: &Context, config: &Config) -> Option<Credentials> {
     config.rpc.tokens_file.as_ref()?;
     let web = reachable_address(config.web.listen);
     let own_urls = [reachable_address(config.rpc.listen), web].map(|address| Url::at(address, "/"));
-    let token = match context.token_for(|url| own_urls.iter().any(|own| own.is_same_place(url))) {
+    let token = match context.token_for(|url| own_urls.iter().any(|own| own.is_same_node(url))) {
         Ok(token) => token?,
         Err(failure) => {
             context.output.warning(format_args!("the probe sends no token: {failure}"));

@@ -18,7 +18,7 @@ use synod_node::rpc::tokens::{self, TokensFile};
 
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::shell_word;
+use crate::output::shell_quote;
 use crate::ownership::copy_owner;
 
 /// The default name of the tokens file, used when `rpc.tokens_file` is not set yet.
@@ -92,8 +92,8 @@ impl Token {
             .and_then(|folder| folder.lock().map(|()| folder))
             .map_err(|error| config_failure(format!("{}: {error}", self.config.display())))?;
         // No environment variable affects the tokens, so an invalid one must not stop this command.
-        let config =
-            Config::read_with(&self.config, |_| None).map_err(|error| config_failure(error.to_string()))?;
+        let config = Config::read_with_env(&self.config, |_| None)
+            .map_err(|error| config_failure(error.to_string()))?;
         let is_set = config.rpc.tokens_file.is_some();
         if !is_set && (self.list || self.withdraw) {
             let message =
@@ -142,7 +142,8 @@ impl Token {
             return Err(Failure::failed(codes::TOO_MANY_TOKENS, format!("{} is full", path.display()))
                 .hint("revoke unused tokens with `synod node token NAME --withdraw`"));
         }
-        let settings = config.rpc.tokens_file.is_none().then(|| self.with_setting()).transpose()?;
+        let settings =
+            config.rpc.tokens_file.is_none().then(|| self.config_text_with_tokens_file()).transpose()?;
         if let Some(out) = &self.out {
             self.write_token_file(&token, out, path)?;
         }
@@ -180,8 +181,8 @@ impl Token {
     }
 
     /// Returns the text of `node.toml` with `rpc.tokens_file` added.
-    fn with_setting(&self) -> Outcome<String> {
-        Config::with_tokens_file(&self.config, USUAL_FILE).map_err(|error| {
+    fn config_text_with_tokens_file(&self) -> Outcome<String> {
+        Config::text_with_tokens_file(&self.config, USUAL_FILE).map_err(|error| {
             Failure::usage(codes::CONFIG, format!("cannot set rpc.tokens_file: {error}"))
                 .hint(format!("add tokens_file = {USUAL_FILE:?} to the section rpc, and run this again"))
         })
@@ -227,7 +228,7 @@ impl fmt::Display for CreatedToken<'_> {
             formatter,
             "✓ wrote the token of {}; use it with --rpc-token-file {}",
             self.name,
-            shell_word(out.display())
+            shell_quote(out.display())
         )
     }
 }

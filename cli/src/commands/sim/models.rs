@@ -69,7 +69,7 @@ impl Models {
         let progress = context.output.progress("running the table");
         let mut rows = Vec::new();
         for cell in cells {
-            progress.say(cell.name());
+            progress.set_message(cell.name());
             rows.push((cell, cell.run(self.seeds)));
         }
         drop(progress);

@@ -6,7 +6,7 @@ use synod_consensus::sim::HAS_MUTANTS;
 
 use super::no_mutants_failure;
 use crate::failure::{Failure, Outcome};
-use crate::output::briefly;
+use crate::output::escape_and_truncate;
 
 /// The names in all `mutant!` calls, one per line. A test in `cli/tests/it/sim/mutants.rs` generates the file.
 const NAMES: &str = if HAS_MUTANTS { include_str!("mutant_names.txt") } else { "" };
@@ -23,6 +23,6 @@ pub(super) fn check(name: Option<&str>) -> Outcome<()> {
     let mut similar: Vec<&str> = NAMES.lines().collect();
     similar.sort_by_key(|known| std::cmp::Reverse(common_prefix(known)));
     similar.truncate(3);
-    Err(Failure::usage(codes::UNKNOWN_MUTANT, format!("there is no mutant {}", briefly(name)))
+    Err(Failure::usage(codes::UNKNOWN_MUTANT, format!("there is no mutant {}", escape_and_truncate(name)))
         .hint(format!("the closest names are {}", similar.join(", "))))
 }

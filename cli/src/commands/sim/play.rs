@@ -18,7 +18,7 @@ use self::catalogue::{Catalogue, parse_puzzle};
 use super::show::{Script, read_script_file};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::briefly;
+use crate::output::escape_and_truncate;
 
 /// Attack the real consensus code by hand in a browser, and solve puzzles
 ///
@@ -67,7 +67,7 @@ impl Play {
             if !solutions.is_empty() && !Puzzle::is_puzzle(&script) {
                 return Err(Failure::usage(
                     codes::SCENE,
-                    format!("{} is not a puzzle: it has no goal", briefly(name)),
+                    format!("{} is not a puzzle: it has no goal", escape_and_truncate(name)),
                 )
                 .hint("name the puzzle first, as in `synod sim play mine.puzzle --check moves.txt`"));
             }
@@ -79,7 +79,7 @@ impl Play {
             };
         }
         let mut catalogue = Catalogue::built_in()?;
-        let fragment = catalogue.include(name, script, context)?;
+        let fragment = catalogue.add_script(name, script, context)?;
         self.serve(catalogue, &fragment, context)
     }
 
@@ -89,7 +89,7 @@ impl Play {
             Failure::failed(codes::SYSTEM, format!("the playground cannot run: {error}"))
         };
         let url = format!("http://{}/{fragment}", listener.local_addr().map_err(system)?);
-        context.output.result_and_stay(&PlaygroundAddress { url })?;
+        context.output.result_ignoring_closed_pipe(&PlaygroundAddress { url })?;
         server::serve(listener, catalogue).map_err(system)
     }
 }
@@ -103,7 +103,7 @@ fn find_script(name: &str) -> Outcome<String> {
         let names: Vec<&str> = PUZZLES.iter().map(|puzzle| puzzle.name).collect();
         return Err(Failure::usage(
             codes::SCENE,
-            format!("{} is not a puzzle, a scene or a file", briefly(name)),
+            format!("{} is not a puzzle, a scene or a file", escape_and_truncate(name)),
         )
         .hint(format!("the puzzles are {}", names.join(", "))));
     }

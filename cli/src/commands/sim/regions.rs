@@ -81,7 +81,7 @@ impl Regions {
         let mut found = RegionsReport { regions: REGIONS, orderings: Vec::new(), interference: Vec::new() };
         for subject in Subject::ALL {
             let ordering = subject.name();
-            progress.say(ordering);
+            progress.set_message(ordering);
             let load = Load { in_flight: 1, pause_ms: PAUSE_MS, interference_ppm: 0, payments };
             let Some(measured) = measure(*subject, load) else { continue };
             let Measured { leader, times_us, .. } =
@@ -91,7 +91,7 @@ impl Regions {
         }
         for subject in LEADERLESS {
             for percent in INTERFERENCE {
-                progress.say(format!("{}, {percent} %", subject.name()));
+                progress.set_message(format!("{}, {percent} %", subject.name()));
                 let load = Load {
                     in_flight: IN_FLIGHT,
                     pause_ms: 0,

@@ -18,7 +18,7 @@ pub(super) use self::pictures::Pictures;
 use super::{mutant_names, violation_failure, with_mutant};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::briefly;
+use crate::output::escape_and_truncate;
 
 /// The maximum size, in bytes, of a scene, a puzzle or a solution.
 pub(super) const SCRIPT_LIMIT: usize = 64 << 10;
@@ -112,8 +112,11 @@ fn read_script(name: &str) -> Outcome<String> {
         let stem = name.split(['-', '_', ' ']).next().unwrap_or_default().to_lowercase();
         let near: Vec<&str> = SCENES.iter().map(|it| it.name).filter(|it| it.contains(&stem)).collect();
         let near = if near.is_empty() { String::new() } else { format!("there are {}; ", near.join(", ")) };
-        return Err(Failure::usage(codes::SCENE, format!("{} is neither a scene nor a file", briefly(name)))
-            .hint(format!("{near}`synod sim show` lists all scenes")));
+        return Err(Failure::usage(
+            codes::SCENE,
+            format!("{} is neither a scene nor a file", escape_and_truncate(name)),
+        )
+        .hint(format!("{near}`synod sim show` lists all scenes")));
     }
     read_script_file(Path::new(name))
 }

@@ -20,11 +20,11 @@ const LIMIT: Duration = Duration::from_secs(18);
 
 /// Runs the simulator with each of a protocol's mutants (deliberately injected bugs) until the bug is
 /// detected, and prints the results as a table. Fails if any mutant stays undetected.
-pub(super) fn print(subject: Subject, context: &Context) -> Outcome<()> {
+pub(super) fn run_mutants_and_print(subject: Subject, context: &Context) -> Outcome<()> {
     let progress = context.output.progress("hunting mutants");
     let mut fates = Vec::new();
     for (prey, template) in mutants_with_options(subject) {
-        progress.say(prey.id.to_owned());
+        progress.set_message(prey.id.to_owned());
         let clock = Clock::start();
         let outcome = hunt(prey, &template, &simulate, |_| clock.elapsed_cpu_time() < LIMIT);
         fates.push(MutantResult { outcome, cpu_seconds: clock.elapsed_cpu_time().as_secs_f64() });

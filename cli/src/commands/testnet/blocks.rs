@@ -22,7 +22,7 @@ use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::mining::on_demand;
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 use crate::wallet::draft::Unsigned;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::locks;
@@ -30,7 +30,7 @@ use crate::wallet::payments::engine::Signed;
 use crate::wallet::payments::record::Call;
 use crate::wallet::payments::signing;
 use crate::wallet::payments::store::Store;
-use crate::wallet::text::bar;
+use crate::wallet::text::progress_bar;
 
 /// The maximum number of blocks that one command may request.
 const MOST: u64 = 100_000;
@@ -61,7 +61,7 @@ pub(crate) struct Mine {
 impl Mine {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
-        interrupt::arm();
+        interrupt::start_catching_signals();
         let height = if session.network_has_committee() {
             produce_committee_blocks(&session, context, self.blocks)?
         } else {
@@ -81,14 +81,14 @@ fn produce_committee_blocks(session: &Session, context: &Context, blocks: u64) -
     let key = dev_key(select_dev_account(session, (0..DEV_ACCOUNTS).rev(), fits)?);
     let address = address_of(&key.public());
     let key = AccountKey::Native(key);
-    let wallet = context.wallet()?;
+    let wallet = context.wallet_directory()?;
     let lock = locks::lock(&wallet, &session.network, address, &session.node, &context.output)?;
     let account = session.node.account(address)?;
     let mut used = account.pending_nonce..account.pending_nonce;
     let height = send_empty_payments(session, context, &key, &account, blocks, &mut used.end);
     // A damaged journal must not keep the network from producing blocks. Its account's next payment reports it.
     if let Ok(mut store) = Store::open(&wallet, &session.network, address, &lock) {
-        store.explain_nonces(used)?;
+        store.record_filler_nonces(used)?;
     }
     height
 }
@@ -104,7 +104,7 @@ fn send_empty_payments(
 ) -> Outcome<u64> {
     let begin = account.height.0;
     let mut height = begin;
-    let progress = context.output.progress(bar(0, blocks, "block"));
+    let progress = context.output.progress(progress_bar(0, blocks, "block"));
     while height < begin + blocks {
         let fees = FeeOptions::default().decide(Some(&session.node.fees()?), TRANSFER_GAS)?;
         let payment = Unsigned::new(account.address, *next_nonce, Call::empty(account.address), &fees);
@@ -112,7 +112,7 @@ fn send_empty_payments(
         session.node.submit(&record.raw)?;
         *next_nonce += 1;
         height = wait_until_final(session, &record)?;
-        progress.say(bar(height.saturating_sub(begin), blocks, "block"));
+        progress.set_message(progress_bar(height.saturating_sub(begin), blocks, "block"));
     }
     Ok(height)
 }
@@ -144,17 +144,18 @@ fn wait_for_mined_blocks(session: &Session, context: &Context, blocks: u64) -> O
     } else {
         session.status.head.height.0
     };
-    let progress = context.output.progress(bar(0, blocks, "block"));
+    let progress = context.output.progress(progress_bar(0, blocks, "block"));
     loop {
         let status = session.node.status()?;
         if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == codes::CHAIN_TIME) {
-            return Err(Failure::failed(codes::CHAIN_TIME, shown(&ahead.sentence)).hint(shown(&ahead.hint)));
+            return Err(Failure::failed(codes::CHAIN_TIME, escape_line(&ahead.sentence))
+                .hint(escape_line(&ahead.hint)));
         }
         let height = status.head.height.0;
         if height >= begin + blocks {
             return Ok(height);
         }
-        progress.say(bar(height.saturating_sub(begin), blocks, "block"));
+        progress.set_message(progress_bar(height.saturating_sub(begin), blocks, "block"));
         if is_on_demand {
             on_demand::try_mine_next_block(&session.node)?;
         } else {

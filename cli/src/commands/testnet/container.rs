@@ -10,7 +10,7 @@ use synod_api::codes;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 
-use super::{failure, logs};
+use super::{logs, to_failure};
 use crate::client::interrupt;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -47,14 +47,14 @@ impl ContainerFlags {
         start: impl FnOnce() -> Outcome<()>,
     ) -> Outcome<()> {
         if self.foreground {
-            interrupt::arm();
+            interrupt::start_catching_signals();
         }
         let was_running = testnet.is_running();
-        self.set_listen(testnet, context, was_running)?;
+        self.apply_listen_flags(testnet, context, was_running)?;
         if !self.foreground {
             let outcome = start();
             if !testnet.is_running() {
-                Listen::store(testnet.root(), None).map_err(failure)?;
+                Listen::store(testnet.root(), None).map_err(to_failure)?;
             }
             return outcome;
         }
@@ -64,14 +64,14 @@ impl ContainerFlags {
             Err(refusal) if was_running => return Err(refusal),
             started => started.and_then(|()| follow_logs_until_stopped(testnet, context, earlier)),
         };
-        outcome.and(testnet.down(false).map(drop).map_err(failure))
+        outcome.and(testnet.down(false).map(drop).map_err(to_failure))
     }
 
-    fn set_listen(&self, testnet: &Testnet, context: &Context, is_running: bool) -> Outcome<()> {
+    fn apply_listen_flags(&self, testnet: &Testnet, context: &Context, is_running: bool) -> Outcome<()> {
         let beyond = self.listen.filter(IpAddr::is_unspecified);
         let wanted = beyond.map(|ip| Listen { ip, unlock_test_accounts: self.unlock_test_accounts });
         if !is_running {
-            Listen::store(testnet.root(), wanted).map_err(failure)?;
+            Listen::store(testnet.root(), wanted).map_err(to_failure)?;
         } else if self.listen.is_some() && wanted != Listen::read(testnet.root()) {
             return Err(Failure::failed(
                 codes::OTHER_OPTIONS,
@@ -95,7 +95,7 @@ impl ContainerFlags {
 fn follow_logs_until_stopped(testnet: &Testnet, context: &Context, mut tails: logs::Tails) -> Outcome<()> {
     let mut last_running = Instant::now();
     while !interrupt::flag().load(std::sync::atomic::Ordering::Relaxed) {
-        tails.print_added(testnet, context)?;
+        tails.print_new_lines(testnet, context)?;
         // As PID 1 in a container, this process inherits the nodes that other commands start, and must reap
         // them.
         while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}

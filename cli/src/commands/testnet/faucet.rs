@@ -58,8 +58,8 @@ impl Faucet {
             None => select_dev_account(&session, 0..DEV_ACCOUNTS, |account| account.balance >= needed)?,
         };
         let signer = session.names.signer(&format!("dev{number}"))?;
-        let options = SendOptions::of_testnet(self.waiting, self.again, self.retry_now);
-        let payment = options.payment(context, &session, signer.account().address)?;
+        let options = SendOptions::for_test_account(self.waiting, self.again, self.retry_now);
+        let payment = options.prepare_payment(context, &session, signer.account().address)?;
         let intent = Intent {
             signer: &signer,
             to: Some(&to),
@@ -71,8 +71,8 @@ impl Faucet {
             question: "",
             options: &options,
         };
-        let mut sent =
-            payment.make(&intent, || gas_limit_for(&payment, &signer.account(), &to, self.amount))?;
+        let mut sent = payment
+            .submit_or_resume(&intent, || gas_limit_for(&payment, &signer.account(), &to, self.amount))?;
         let (view, paid) = payment.wait_for_outcome(&mut sent)?;
         let balance = Wei(session.node.account(to.address)?.balance);
         payment.report(&mut sent, &FaucetReport { paid, balance })?;
@@ -92,7 +92,8 @@ impl Faucet {
     fn earlier_payer(&self, context: &Context, session: &Session, to: &Account) -> Outcome<Option<u8>> {
         let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
         for (number, (_, address)) in (0..).zip(dev_accounts()) {
-            let store = Store::read_quickly(&context.wallet()?, &session.network, address)?;
+            let store =
+                Store::read_without_legacy_lists(&context.wallet_directory()?, &session.network, address)?;
             let journal = store.journal();
             let candidates = journal.unresolved().filter(|key| !self.again || journal.is_rejected(*key));
             let mut payments = candidates.map(|key| journal.payment(key));

@@ -166,7 +166,7 @@ impl Flags {
     /// Rejects flags that do not apply to the consensus protocol `ordering`: validator flags under proof of
     /// work, and mining flags under any other protocol. `to_mine` is the error hint that explains how to get
     /// a proof-of-work network.
-    pub(super) fn check(&self, ordering: Ordering, to_mine: &str) -> Outcome<()> {
+    pub(super) fn check_applicable_to_ordering(&self, ordering: Ordering, to_mine: &str) -> Outcome<()> {
         if self.heartbeat.is_some() && !ordering.has_committee() {
             let message = "--heartbeat needs a committee, but this network is mined";
             return Err(Failure::usage(codes::NO_COMMITTEE, message)

@@ -9,8 +9,8 @@ use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_testnet::soak::leads;
 
-use super::failure;
 use super::nodes::{TIMEOUT, query_all_statuses};
+use super::to_failure;
 use crate::client::CallError;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -24,14 +24,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Looks up a node by its name, by its number, or as `leader`.
 pub(super) fn find_node(name: &str, testnet: &Testnet, context: &Context) -> Outcome<Endpoint> {
     if name == LEADER {
-        return testnet.find(&leader_number(testnet, context)?.to_string()).map_err(failure);
+        return testnet.find(&leader_number(testnet, context)?.to_string()).map_err(to_failure);
     }
-    testnet.find(name).map_err(failure)
+    testnet.find(name).map_err(to_failure)
 }
 
 /// Returns the number of the running node that leads the newest view, ballot or epoch.
 pub(super) fn leader_number(testnet: &Testnet, context: &Context) -> Outcome<usize> {
-    let nodes = testnet.endpoints().map_err(failure)?.nodes;
+    let nodes = testnet.endpoints().map_err(to_failure)?.nodes;
     let deadline = Instant::now() + ELECTION_TIMEOUT;
     loop {
         let statuses = running_statuses(&nodes, context)?;
@@ -69,7 +69,7 @@ fn running_statuses(nodes: &[Endpoint], context: &Context) -> Outcome<Vec<(usize
         }
     }
     if statuses.is_empty() {
-        return Err(failure(TestnetError::NotRunning));
+        return Err(to_failure(TestnetError::NotRunning));
     }
     Ok(statuses)
 }

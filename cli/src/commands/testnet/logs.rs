@@ -16,8 +16,8 @@ use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::Testnet;
 use synod_testnet::process::{last_lines, log_file};
 
-use super::failure;
 use super::leader::find_node;
+use super::to_failure;
 use crate::client::interrupt;
 use crate::closed_stdout;
 use crate::context::Context;
@@ -48,7 +48,7 @@ impl Logs {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let nodes = match &self.node {
             Some(name) => vec![find_node(name, testnet, context)?],
-            None => read_endpoints(testnet.root()).map_err(failure)?.nodes,
+            None => read_endpoints(testnet.root()).map_err(to_failure)?.nodes,
         };
         if self.follow {
             // Print the existing lines first, in the same format as the lines that follow.
@@ -112,14 +112,14 @@ impl fmt::Display for Line<'_> {
 
 fn print_line(context: &Context, named: bool, name: &str, line: &str) {
     match (context.output.is_json(), named) {
-        (true, _) => context.output.line(&Line { name, line }),
+        (true, _) => context.output.print_json_line(&Line { name, line }),
         (false, true) => context.output.text(&Line { name, line }.to_string()),
         (false, false) => context.output.text(line),
     }
 }
 
 fn follow_logs(nodes: &[Endpoint], context: &Context) {
-    interrupt::arm();
+    interrupt::start_catching_signals();
     closed_stdout::exit_when_stdout_closes();
     let mut tails: Vec<Tail> = nodes.iter().map(|node| Tail::at_end(log_file(node))).collect();
     while !interrupt::flag().load(Ordering::Relaxed) {
@@ -142,11 +142,11 @@ impl Tails {
     }
 
     /// Prints the new lines of all logs. The command keeps running even if standard output is closed.
-    pub(super) fn print_added(&mut self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+    pub(super) fn print_new_lines(&mut self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         for node in testnet.endpoints().iter().flat_map(|endpoints| &endpoints.nodes) {
             let at_start = || Tail { path: log_file(node), place: None, rest: Vec::new() };
             for line in &self.0.entry(node.name.clone()).or_insert_with(at_start).read_new_lines() {
-                context.output.result_and_stay(&Line { name: &node.name, line })?;
+                context.output.result_ignoring_closed_pipe(&Line { name: &node.name, line })?;
             }
         }
         Ok(())

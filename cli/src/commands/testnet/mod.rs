@@ -43,7 +43,7 @@ use synod_testnet::network::Testnet;
 use crate::client::CallError;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::testnet_errors::failure;
+use crate::testnet_errors::to_failure;
 
 /// Run a local network of real nodes
 #[derive(Debug, Subcommand)]
@@ -133,7 +133,7 @@ fn testnet(context: &Context) -> Outcome<Testnet> {
 /// Fails if any node denies RPC access, so that an attack or a soak test does not start without valid tokens.
 fn require_rpc_access<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet> {
     for answer in
-        nodes::query_all_statuses(&testnet.endpoints().map_err(failure)?.nodes, nodes::TIMEOUT, context)?
+        nodes::query_all_statuses(&testnet.endpoints().map_err(to_failure)?.nodes, nodes::TIMEOUT, context)?
     {
         if let Err(CallError::Denied(failure)) = answer {
             return Err(failure);

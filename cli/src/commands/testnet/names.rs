@@ -16,7 +16,7 @@ use crate::wallet::network::Network;
 
 /// Updates `testnet/names.json` if the home directory has a test network. Errors are ignored, because the
 /// explorer also works without names.
-pub(crate) fn publish(context: &Context) {
+pub(crate) fn update_names_file(context: &Context) {
     let _ = write_names_file(context);
 }
 

@@ -13,15 +13,15 @@ use synod_testnet::network::{NodeStatus, Testnet};
 use synod_testnet::process::{self, ANSWER};
 
 use super::browser::{AddedChain, FundedKeys};
-use super::failure;
 use super::fault::run_and_report_ended_faults;
 use super::leader::{LEADER, find_node};
+use super::to_failure;
 use crate::client::locate::Located;
 use crate::client::{CallError, Node};
-use crate::committee::amend::admit_local_node;
+use crate::committee::amend::add_local_node_to_allowlist;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::{count, shown};
+use crate::output::{count, escape_line};
 
 /// How long a `synod testnet` command waits for a node to respond to a status request. The timeout is
 /// generous, because it applies where the command cannot continue without the status.
@@ -76,13 +76,13 @@ pub(crate) struct Down {
 
 impl Status {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let endpoints = testnet.endpoints().map_err(failure)?;
+        let endpoints = testnet.endpoints().map_err(to_failure)?;
         let (states, answers) = std::thread::scope(|scope| {
             let states = scope.spawn(|| testnet.status());
             let answers = query_all_statuses(&endpoints.nodes, ANSWER, context);
             (states.join().expect("asking does not panic"), answers)
         });
-        let states = states.map_err(failure)?;
+        let states = states.map_err(to_failure)?;
         let answers = answers?;
         // A committee can switch its ordering, so the genesis may be out of date.
         let newest = answers.iter().flatten().max_by_key(|status| status.head.height);
@@ -105,7 +105,7 @@ impl Status {
 impl Stop {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let name = find_node(&self.node, testnet, context)?.name;
-        let ran = testnet.stop(&name, self.kill).map_err(failure)?;
+        let ran = testnet.stop(&name, self.kill).map_err(to_failure)?;
         context.output.result(&Done::new(&[name], if ran { "stopped" } else { "was not running" }));
         Ok(())
     }
@@ -120,7 +120,7 @@ impl Start {
                 .warning("the current leader is already running; start a former leader by its number");
         }
         let progress = context.output.progress("starting");
-        let started = testnet.start(&name).map_err(failure)?;
+        let started = testnet.start(&name).map_err(to_failure)?;
         drop(progress);
         context.output.result(&Done::new(&[started.name], "ready"));
         Ok(())
@@ -130,22 +130,22 @@ impl Start {
 impl Join {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("starting");
-        let joined = testnet.join().map_err(failure)?;
+        let joined = testnet.join().map_err(to_failure)?;
         // A closed network must list the new node. The new node has only the genesis, so use one of the other
         // nodes for that.
         let others = read_endpoints(testnet.root())
-            .map_err(failure)?
+            .map_err(to_failure)?
             .nodes
             .into_iter()
             .filter(|node| node.name != joined.name);
-        let running = statuses(others, context)?.into_iter();
+        let running = responding_statuses(others, context)?.into_iter();
         // Break ties by peer count: a node that was denied access may have the latest block, but has no
         // peers.
         let best = running.map(|(node, status)| (status.head.height, status.peers, node.rpc)).max();
         let allow = format!("synod validator allow node {}", joined.name);
         if let Some((.., rpc)) = best {
             let again = format!("{} runs, but is not listed yet: {allow}", joined.name);
-            admit_local_node(&context.nested_for_node(rpc), &joined.name)
+            add_local_node_to_allowlist(&context.nested_for_node(rpc), &joined.name)
                 .map_err(|failure| failure.hint(again))?;
         } else {
             context.output.warning(format_args!(
@@ -162,7 +162,7 @@ impl Join {
 impl Down {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let (stopped, ended_faults) =
-            run_and_report_ended_faults(testnet, context, || testnet.down(self.kill).map_err(failure))?;
+            run_and_report_ended_faults(testnet, context, || testnet.down(self.kill).map_err(to_failure))?;
         context.output.result(&Done { ended_faults, ..Done::new(&stopped, "stopped") });
         Ok(())
     }
@@ -213,10 +213,10 @@ impl Row {
 
 /// Returns an RPC client for a node of the test network.
 pub(super) fn client(node: &Endpoint) -> Outcome<Node> {
-    located(node).map(Node::new)
+    rpc_location(node).map(Node::new)
 }
 
-pub(super) fn located(node: &Endpoint) -> Outcome<Located> {
+pub(super) fn rpc_location(node: &Endpoint) -> Outcome<Located> {
     let url =
         node.with_token(&node.rpc).map_err(|problem| Failure::failed(codes::ENDPOINTS_DAMAGED, problem))?;
     Ok(Located { url, how_to_start: format!("start it with `synod testnet start {}`", node.name) })
@@ -233,7 +233,7 @@ pub(super) fn query_all_statuses(
     context: &Context,
 ) -> Outcome<Vec<Result<StatusView, CallError>>> {
     let ask = |node: &Endpoint| {
-        let client = Node::new(located(node)?.with(&context.access)?);
+        let client = Node::new(rpc_location(node)?.with_access(&context.access)?);
         let problem = match process::running_pid(node) {
             Some(pid) if process::is_paused(pid) => {
                 "its process is paused; `synod testnet fault heal pause` ends such a fault"
@@ -253,7 +253,7 @@ pub(super) fn query_all_statuses(
 ///
 /// # Errors
 /// Fails if the token file is unreadable or invalid.
-pub(super) fn statuses(
+pub(super) fn responding_statuses(
     nodes: impl IntoIterator<Item = Endpoint>,
     context: &Context,
 ) -> Outcome<Vec<(Endpoint, StatusView)>> {
@@ -278,7 +278,7 @@ impl fmt::Display for Rows {
                 endpoint.name, endpoint.rpc
             )?;
             if let Some(reason) = &row.reason {
-                writeln!(formatter, "        {}", shown(reason))?;
+                writeln!(formatter, "        {}", escape_line(reason))?;
             }
         }
         let source = if self.is_ordering_current { "" } else { ", according to the genesis" };

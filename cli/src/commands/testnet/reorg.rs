@@ -20,14 +20,14 @@ use synod_testnet::process;
 use synod_testnet::rival::RivalNode;
 use synod_types::{B256, BlockHash, Height, TransactionId, UnixMillis};
 
-use super::nodes::{self, located, query_all_statuses};
+use super::nodes::{self, query_all_statuses, rpc_location};
 use crate::client::{Node, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::on_demand;
 use crate::output::{count, row};
-use crate::testnet_errors::{failure, reset_hint};
-use crate::wallet::text::bar;
+use crate::testnet_errors::{reset_hint, to_failure};
+use crate::wallet::text::progress_bar;
 
 /// The maximum depth. Nodes can report the events of this many blocks as removed.
 const MAX_DEPTH: u64 = 1_000;
@@ -87,7 +87,7 @@ struct DroppedTransaction {
 impl Reorg {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let running = running_nodes(testnet, context)?;
-        let rival = RivalNode::create(testnet).map_err(failure)?;
+        let rival = RivalNode::create(testnet).map_err(to_failure)?;
         let statuses = wait_for_common_tip(&running, context)?;
         let tip = &statuses[0].head;
         let fork_height =
@@ -106,9 +106,9 @@ impl Reorg {
             (fork_height + 1..=tip.height.0).map(block_at).collect::<Outcome<_>>()?;
 
         let progress = context.output.progress("copying the chain up to the fork");
-        let branch = rival.fork(&running[source], Height(fork_height)).map_err(failure)?;
+        let branch = rival.fork(&running[source], Height(fork_height)).map_err(to_failure)?;
         drop(progress);
-        interrupt::arm();
+        interrupt::start_catching_signals();
         let hash = mine_branch(branch, &dropped, &node, context)?;
         if node.status()?.head.hash != tip.hash {
             return Err(Failure::failed(
@@ -120,7 +120,7 @@ impl Reorg {
         let height = tip.height.0 + 1;
         rival
             .serve_during(&running, || wait_for_block(&running, Height(height), hash, context))
-            .map_err(failure)??;
+            .map_err(to_failure)??;
 
         context.output.result(&ReorgReport {
             depth: self.depth,
@@ -146,7 +146,7 @@ impl Reorg {
 
 /// Returns the running nodes of a mined network, and warns about the stopped ones.
 fn running_nodes(testnet: &Testnet, context: &Context) -> Outcome<Vec<Endpoint>> {
-    let endpoints = testnet.endpoints().map_err(failure)?;
+    let endpoints = testnet.endpoints().map_err(to_failure)?;
     if !endpoints.has_miners() {
         return Err(Failure::failed(
             codes::NO_MINING,
@@ -157,7 +157,7 @@ fn running_nodes(testnet: &Testnet, context: &Context) -> Outcome<Vec<Endpoint>>
     let (running, stopped): (Vec<_>, Vec<_>) =
         endpoints.nodes.into_iter().partition(|node| process::running_pid(node).is_some());
     if running.is_empty() {
-        return Err(failure(TestnetError::NotRunning));
+        return Err(to_failure(TestnetError::NotRunning));
     }
     for node in stopped {
         context.output.warning(format_args!("{} is stopped, and will switch when it starts", node.name));
@@ -170,8 +170,8 @@ fn wait_for_common_tip(running: &[Endpoint], context: &Context) -> Outcome<Vec<S
     let started = Instant::now();
     loop {
         let responses = running.iter().zip(query_all_statuses(running, nodes::TIMEOUT, context)?);
-        let statuses =
-            responses.map(|(node, response)| response.map_err(|error| Failure::from(error).at(&node.name)));
+        let statuses = responses
+            .map(|(node, response)| response.map_err(|error| Failure::from(error).with_location(&node.name)));
         let statuses: Vec<StatusView> = statuses.collect::<Outcome<_>>()?;
         if let Some(miner) = statuses.iter().find(|status| status.mining.is_some()) {
             let message = format!("{} mines continuously, and would race the competing branch", miner.name);
@@ -198,15 +198,15 @@ fn mine_branch(
 ) -> Outcome<BlockHash> {
     let reward_to = on_demand::reward_account();
     let mut append = |time, bits| -> Outcome<BlockHash> {
-        let block = on_demand::solve(branch.empty_block(time, bits, reward_to))?;
-        branch.append(&block).map_err(|error| failure(TestnetError::Rival(error.to_string())))?;
+        let block = on_demand::add_proof_of_work(branch.empty_block(time, bits, reward_to))?;
+        branch.append(&block).map_err(|error| to_failure(TestnetError::Rival(error.to_string())))?;
         Ok(block.hash())
     };
     let total = dropped.len() as u64 + 1;
-    let progress = context.output.progress(bar(0, total, "block"));
+    let progress = context.output.progress(progress_bar(0, total, "block"));
     for (done, block) in (1..).zip(dropped) {
         append(block.time, block.header.bits)?;
-        progress.say(bar(done, total, "block"));
+        progress.set_message(progress_bar(done, total, "block"));
     }
     let next = node.template(reward_to, None)?;
     append(UnixMillis(u64::from(next.min_time) * 1000), next.bits)
@@ -235,7 +235,7 @@ fn wait_for_block(running: &[Endpoint], height: Height, hash: BlockHash, context
 }
 
 fn client(endpoint: &Endpoint, context: &Context) -> Outcome<Node> {
-    Ok(Node::new(located(endpoint)?.with(&context.access)?))
+    Ok(Node::new(rpc_location(endpoint)?.with_access(&context.access)?))
 }
 
 impl DroppedBlock {

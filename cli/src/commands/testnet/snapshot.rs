@@ -13,9 +13,9 @@ use synod_testnet::network::Testnet;
 use synod_testnet::snapshots::{Scope, Snapshot as Saved};
 use synod_types::UnixMillis;
 
-use super::failure;
 use super::fault::run_and_report_ended_faults;
 use super::nodes::Done;
+use super::to_failure;
 use super::up::report_moved_ports;
 use crate::client::interrupt;
 use crate::context::Context;
@@ -60,7 +60,7 @@ pub(crate) struct Restore {
 impl Snapshot {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         if let Some(name) = self.delete {
-            testnet.forget(&name).map_err(failure)?;
+            testnet.forget(&name).map_err(to_failure)?;
             context.output.result(&Done::new(&[name], "deleted"));
             return Ok(());
         }
@@ -68,7 +68,7 @@ impl Snapshot {
         let beside = wallet_paths(testnet, context)?;
         let (saved, ended_faults) = run_and_report_ended_faults(testnet, context, || {
             let _progress = context.output.progress("copying the nodes' files");
-            testnet.save(&name, &interruptible_scope(&beside)).map_err(failure)
+            testnet.save(&name, &interruptible_scope(&beside)).map_err(to_failure)
         })?;
         context.output.result(&SnapshotReport { saved, ended_faults });
         Ok(())
@@ -81,7 +81,7 @@ impl Restore {
         let before = testnet.endpoints().ok();
         let ((saved, started), ended_faults) = run_and_report_ended_faults(testnet, context, || {
             let _progress = context.output.progress("restoring the snapshot");
-            testnet.restore(&self.name, &interruptible_scope(&beside)).map_err(failure)
+            testnet.restore(&self.name, &interruptible_scope(&beside)).map_err(to_failure)
         })?;
         report_moved_ports(context, &started);
         super::up::report_changed_rpc_addresses(context, before.as_ref(), &started);
@@ -91,7 +91,7 @@ impl Restore {
 }
 
 pub(super) fn interruptible_scope(beside: &[PathBuf]) -> Scope<'_> {
-    interrupt::arm();
+    interrupt::start_catching_signals();
     Scope { beside, is_interrupted: &|| interrupt::flag().load(Ordering::Relaxed) }
 }
 
@@ -101,10 +101,10 @@ pub(super) fn interruptible_scope(beside: &[PathBuf]) -> Scope<'_> {
 /// If these files were newer than the restored chain, the wallet would repeat payments, and could use one
 /// contract's ABI for a different contract at the same address.
 pub(super) fn wallet_paths(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBuf>> {
-    let endpoints = read_endpoints(testnet.root()).map_err(failure)?;
+    let endpoints = read_endpoints(testnet.root()).map_err(to_failure)?;
     let genesis_hash = endpoints.genesis_hash.parse().map_err(|_| {
         let path = testnet.root().join("endpoints.json");
-        failure(TestnetError::Damaged { path, problem: "it has no genesis hash".to_owned() })
+        to_failure(TestnetError::Damaged { path, problem: "it has no genesis hash".to_owned() })
     })?;
     let network = Network { chain_id: endpoints.chain_id, genesis_hash, testnet: true };
     let home = context.home()?;
@@ -126,7 +126,7 @@ pub(super) fn wallet_paths(testnet: &Testnet, context: &Context) -> Outcome<Vec<
 
 fn list_snapshots(testnet: &Testnet, context: &Context) -> Outcome<()> {
     let mut snapshots = Vec::new();
-    for snapshot in testnet.snapshots().map_err(failure)? {
+    for snapshot in testnet.snapshots().map_err(to_failure)? {
         match snapshot {
             Ok(saved) => snapshots.push(Row { saved }),
             Err(error) => context.output.warning(error),

@@ -9,7 +9,7 @@ use synod_api::codes;
 use synod_testnet::network::Testnet;
 use synod_testnet::soak::{CommitteeReport, SoakOptions, SoakReport, soak};
 
-use super::failure;
+use super::to_failure;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
@@ -59,13 +59,13 @@ impl Soak {
             .build()
             .map_err(|error| Failure::failed(codes::SYSTEM, error.to_string()))?;
         let soaked = runtime.block_on(soak(testnet, &options, |report| {
-            progress.say(format!(
+            progress.set_message(format!(
                 "{} of {} kills, {} transfers acknowledged, height {}",
                 report.kills, options.kills, report.acknowledged, report.height
             ));
         }));
         drop(progress);
-        let report = soaked.map_err(failure)?;
+        let report = soaked.map_err(to_failure)?;
         let violated = !report.violations.is_empty();
         context.output.result(&SoakOutput { report, seconds: begun.elapsed().as_secs() });
         if violated {

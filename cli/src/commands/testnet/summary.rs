@@ -11,7 +11,7 @@ use synod_testnet::plan::MINERS;
 use synod_types::address::format_address;
 use synod_types::test_accounts::WELL_KNOWN;
 
-use crate::output::{count, shell_word};
+use crate::output::{count, shell_quote};
 
 /// The chain id that Hardhat and anvil use by default.
 const HARDHAT_CHAIN_ID: u64 = 31_337;
@@ -136,7 +136,7 @@ fn binary_folder() -> String {
     let folder = folder.unwrap_or_default();
     let here = std::env::current_dir().unwrap_or_default();
     // The result is printed inside double quotes, so close and reopen them around a single-quoted path.
-    let word = |path: &Path| match shell_word(path.display()) {
+    let word = |path: &Path| match shell_quote(path.display()) {
         quoted if quoted.ends_with('\'') => format!("\"{quoted}\""),
         plain => plain,
     };

@@ -11,8 +11,8 @@ use synod_testnet::network::Testnet;
 use synod_testnet::process::{TIMEOUT, running_pid};
 use synod_types::UnixMillis;
 
-use super::failure;
-use super::nodes::statuses;
+use super::nodes::responding_statuses;
+use super::to_failure;
 use crate::context::Context;
 use crate::date;
 use crate::failure::{Failure, Outcome};
@@ -44,9 +44,9 @@ fn parse_forward_duration(text: &str) -> Result<Duration, &'static str> {
 
 impl Time {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let endpoints = testnet.endpoints().map_err(failure)?;
+        let endpoints = testnet.endpoints().map_err(to_failure)?;
         let is_own = |status: &StatusView| status.genesis_hash.to_string() == endpoints.genesis_hash;
-        if !context.named_nodes()?.is_empty() && !is_own(&context.node()?.status()?) {
+        if !context.nodes_from_rpc_option()?.is_empty() && !is_own(&context.node()?.status()?) {
             return Err(Failure::failed(
                 codes::NO_TESTNET,
                 "that node does not belong to the local test network",
@@ -56,7 +56,7 @@ impl Time {
         // Nodes that do not respond are ignored, because they read the new time when they resume.
         let first_below = |ahead_ms: u64| -> Outcome<Option<String>> {
             let lags = |status: &StatusView| status.test_time.is_none_or(|time| time.ahead_ms < ahead_ms);
-            let mut node_statuses = statuses(endpoints.nodes.clone(), context)?.into_iter();
+            let mut node_statuses = responding_statuses(endpoints.nodes.clone(), context)?.into_iter();
             Ok(node_statuses.find(|(_, status)| is_own(status) && lags(status)).map(|(node, _)| node.name))
         };
         let restart = "start the nodes again: synod testnet down && synod testnet up";
@@ -65,9 +65,9 @@ impl Time {
                 let message = format!("{name} runs an earlier release, whose time cannot be moved");
                 return Err(Failure::failed(codes::OLD_RELEASE, message).hint(restart));
             }
-            testnet.advance(by).map_err(failure)?;
+            testnet.advance(by).map_err(to_failure)?;
         }
-        let ahead_ms = testnet.ahead().map_err(failure)?.as_millis() as u64;
+        let ahead_ms = testnet.ahead().map_err(to_failure)?.as_millis() as u64;
         let begun = Instant::now();
         while self.by.is_some()
             && let Some(name) = first_below(ahead_ms)?
@@ -83,7 +83,7 @@ impl Time {
         }
         if self.by.is_some() {
             let confirmed = Vec::from_iter(
-                statuses(endpoints.nodes.clone(), context)?.into_iter().map(|(node, _)| node.name),
+                responding_statuses(endpoints.nodes.clone(), context)?.into_iter().map(|(node, _)| node.name),
             );
             for node in endpoints
                 .nodes

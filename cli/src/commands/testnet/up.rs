@@ -18,10 +18,10 @@ use synod_testnet::process::{LISTEN_VARIABLES, NODE_VARIABLES};
 use synod_types::genesis::DEFAULT_CODE_BYTES;
 
 use super::container::ContainerFlags;
-use super::failure;
 use super::flags::Flags;
-use super::nodes::{Done, client, statuses};
+use super::nodes::{Done, client, responding_statuses};
 use super::summary::{Ready, Renewed};
+use super::to_failure;
 use crate::client::local_node::switch_network_command;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -65,7 +65,7 @@ pub(crate) struct Reset {
 }
 
 impl Up {
-    fn with(flags: Flags) -> Self {
+    fn from_flags(flags: Flags) -> Self {
         Self { flags, container: ContainerFlags::default() }
     }
 
@@ -85,15 +85,16 @@ impl Up {
             Some(made) => self.reconcile_flags(testnet, made)?,
             None => prepare_new_options(&self.flags, self.flags.new_network_options())?,
         };
-        let mut started = testnet.up(&options).map_err(failure)?;
+        let mut started = testnet.up(&options).map_err(to_failure)?;
         if !started.created {
-            let made = testnet.options().map_err(failure)?;
+            let made = testnet.options().map_err(to_failure)?;
             if existing.is_none() {
                 // Another command created the network in the meantime, so the flags have not been checked
                 // against it yet.
                 self.reconcile_flags(testnet, &made)?;
             }
-            if let Err(refusal) = self.check_committee(&made, &mut started.endpoints, context) {
+            if let Err(refusal) = self.check_flags_against_live_rules(&made, &mut started.endpoints, context)
+            {
                 stop_started_nodes(testnet, &started)?;
                 return Err(refusal);
             }
@@ -119,12 +120,12 @@ impl Up {
             None => format!("{} --ordering pow", flags.reset_hint(made).trim_end()),
             Some(_) => reset_hint("--ordering pow"),
         };
-        flags.check(made.ordering, &to_mine)?;
+        flags.check_applicable_to_ordering(made.ordering, &to_mine)?;
         let endpoints = Folder::lock(testnet.root()).and_then(|folder| folder.endpoints());
         // Ignore errors here: startup repairs an interrupted restore, and reports any other damage.
         let Ok(endpoints) = endpoints else { return Ok(wanted) };
         flags.require_match_with_network(made, &endpoints)?;
-        if testnet.set_ports(&wanted).map_err(failure)? {
+        if testnet.set_ports(&wanted).map_err(to_failure)? {
             return Ok(wanted);
         }
         // If the requested port was taken at startup and still is, repeating the same command must succeed.
@@ -152,7 +153,12 @@ impl Up {
     /// Rejects flags that conflict with the existing network's consensus protocol or chain rules. Validators
     /// can change both while the chain runs, so the current values are queried from the nodes. If no node
     /// responds, the genesis values are used.
-    fn check_committee(&self, made: &Options, endpoints: &mut Endpoints, context: &Context) -> Outcome<()> {
+    fn check_flags_against_live_rules(
+        &self,
+        made: &Options,
+        endpoints: &mut Endpoints,
+        context: &Context,
+    ) -> Outcome<()> {
         if endpoints.has_miners() {
             return Ok(());
         }
@@ -160,7 +166,7 @@ impl Up {
         let mut free = made.consortium.free;
         let mut fork = made.fork.unwrap_or_default();
         let mut code_bytes = made.code_bytes.unwrap_or(DEFAULT_CODE_BYTES);
-        let node_statuses = statuses(endpoints.nodes.clone(), context)?;
+        let node_statuses = responding_statuses(endpoints.nodes.clone(), context)?;
         if let Some((node, status)) = node_statuses.into_iter().max_by_key(|(_, status)| status.head.height) {
             endpoints.ordering = status.ordering;
             if let Ok(rules) = client(&node)?.rules(None, None) {
@@ -216,36 +222,36 @@ impl Up {
 
 fn stop_started_nodes(testnet: &Testnet, started: &Started) -> Outcome<()> {
     if started.started.len() == started.endpoints.nodes.len() {
-        return testnet.down(false).map(drop).map_err(failure);
+        return testnet.down(false).map(drop).map_err(to_failure);
     }
-    started.started.iter().try_for_each(|name| testnet.stop(name, false).map(drop).map_err(failure))
+    started.started.iter().try_for_each(|name| testnet.stop(name, false).map(drop).map_err(to_failure))
 }
 
 impl Reset {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         if self.only || !testnet.is_running() {
-            Listen::store(testnet.root(), None).map_err(failure)?;
+            Listen::store(testnet.root(), None).map_err(to_failure)?;
         }
         if self.only {
-            testnet.remove().map_err(failure)?;
+            testnet.remove().map_err(to_failure)?;
             context.output.result(&Done::new(&["the network".to_owned()], "deleted"));
             return Ok(());
         }
         // The network is deleted only if a new one can be made.
         let old = match testnet.options() {
-            Err(TestnetError::NoNetwork(_)) => return Up::with(self.flags).start(testnet, context),
-            old => old.map_err(failure)?,
+            Err(TestnetError::NoNetwork(_)) => return Up::from_flags(self.flags).start(testnet, context),
+            old => old.map_err(to_failure)?,
         };
         let options = self.flags.override_options(&old);
-        self.flags.check(options.ordering, TO_MINE)?;
-        Plan::new(&options).map_err(failure)?;
+        self.flags.check_applicable_to_ordering(options.ordering, TO_MINE)?;
+        Plan::new(&options).map_err(to_failure)?;
         let before = testnet.endpoints().ok();
-        testnet.remove().map_err(failure)?;
+        testnet.remove().map_err(to_failure)?;
         if !options.ordering.has_committee() && !old.consortium.is_default() {
             context.output.warning("a mined network cannot keep --closed, --free and --mintable");
         }
         let progress = context.output.progress("starting a new chain");
-        let started = testnet.up(&prepare_new_options(&self.flags, options)?).map_err(failure)?;
+        let started = testnet.up(&prepare_new_options(&self.flags, options)?).map_err(to_failure)?;
         drop(progress);
         warn_of_differences(&self.flags, &started, context);
         context.output.result(&Renewed { started, before, changed_flags: self.flags.changed_flags(&old) });
@@ -255,7 +261,7 @@ impl Reset {
 
 /// Checks the options of a new network, and adds this machine's hash rate if its nodes mine.
 fn prepare_new_options(flags: &Flags, mut options: Options) -> Outcome<Options> {
-    flags.check(options.ordering, TO_MINE)?;
+    flags.check_applicable_to_ordering(options.ordering, TO_MINE)?;
     if options.mining_threads > 0 {
         options.hash_rate = measure(Kernel::best(), 1, CALIBRATION).per_second();
     }
@@ -278,7 +284,7 @@ fn mismatched_ports(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item 
 
 /// Warns wherever the started network differs from what the user requested.
 fn warn_of_differences(flags: &Flags, started: &Started, context: &Context) {
-    let pinned = context.wallet().and_then(|wallet| Pin::new(&wallet).read()).unwrap_or_default();
+    let pinned = context.wallet_directory().and_then(|wallet| Pin::new(&wallet).read()).unwrap_or_default();
     // The wallet follows a reset of the test network by itself, but never leaves a real network.
     if let Some(network) = pinned.filter(|network| !network.testnet)
         && let Some(node) = started.endpoints.nodes.first()

@@ -21,8 +21,8 @@ use synod_types::{Address, B256, Height, U256};
 use crate::committee::change::folder_of_node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::{count, shell_word};
-use crate::ownership::keeping_owner;
+use crate::output::{count, shell_quote};
+use crate::ownership::write_and_restore_owner;
 use crate::settings::resolve_recipient;
 use crate::wallet::draft::Wei;
 
@@ -87,7 +87,7 @@ impl Balances {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let folder = resolve_data_directory(context, &self.folder)?;
         let progress = context.output.progress("reading blocks");
-        let found = keeping_owner(&folder, || {
+        let found = write_and_restore_owner(&folder, || {
             certified_balances(&folder).map_err(|error| unreadable_state_failure(codes::NO_BALANCES, &error))
         })?;
         drop(progress);
@@ -219,7 +219,7 @@ impl fmt::Display for BalancesFileReport {
             formatter,
             "  next       synod init NAME --ordering {} --alloc-file {} --node NAME=ADDRESS:PORT …",
             self.ordering,
-            shell_word(file)
+            shell_quote(file)
         )
     }
 }

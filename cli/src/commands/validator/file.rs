@@ -41,7 +41,7 @@ impl Sign {
         let mut signed = read(&self.file, &current)?;
         let what = describe_difference(&current, &signed)?;
         // Only warn here. Members can still be started or upgraded before `submit`, which enforces the check.
-        match ready::check(context, &current, &signed.change, Force::default(), false) {
+        match ready::check_members_ready(context, &current, &signed.change, Force::default(), false) {
             Err(failure) if failure.exit() != Exit::Interrupted => context.output.warning(failure),
             checked => checked?,
         }
@@ -62,7 +62,7 @@ impl Submit {
         let current = CurrentCommittee::fetch(context)?;
         let signed = read(&self.file, &current)?;
         let what = describe_difference(&current, &signed)?;
-        ready::check(context, &current, &signed.change, self.force, true)?;
+        ready::check_members_ready(context, &current, &signed.change, self.force, true)?;
         self.submission.submit_change(context, &current, &signed, &what)
     }
 }

@@ -13,8 +13,8 @@ use synod_types::PublicKey;
 
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::shell_word;
-use crate::ownership::keeping_owner;
+use crate::output::shell_quote;
+use crate::ownership::write_and_restore_owner;
 use crate::setup::keys::{KEY_FILES, NodeKeys};
 use crate::wallet::password::PasswordSource;
 
@@ -63,9 +63,9 @@ impl Key {
             ));
         }
         let keys = NodeKeys::generate(true)?;
-        let password = self.password.choose("the member's keys", &context.output)?;
+        let password = self.password.read_new("the member's keys", &context.output)?;
         let progress = context.output.progress("encrypting keys");
-        keeping_owner(&self.folder, || keys.write(&self.folder, Some(&password)))?;
+        write_and_restore_owner(&self.folder, || keys.write(&self.folder, Some(&password)))?;
         drop(progress);
         let key = keys
             .validator
@@ -94,7 +94,7 @@ impl fmt::Display for MadeKeys {
         write!(
             formatter,
             "  then, with the founder's genesis.json: synod init {} --genesis genesis.json --bootstrap ADDRESS",
-            shell_word(folder)
+            shell_quote(folder)
         )
     }
 }

@@ -124,7 +124,7 @@ impl Validator {
             Self::Rejoin(Rejoin { name, options, .. }) => {
                 (format!("rejoin {}", change::expand_node_number(name)), options)
             }
-            Self::Order(command) => command.request(),
+            Self::Order(command) => command.canonical_arguments_and_options(),
             Self::Submit(command) => return command.resume(context),
             _ => return Ok(false),
         };
@@ -141,9 +141,9 @@ impl Add {
         };
         let name = change::expand_node_number(&self.name);
         let mut members = current.record.members.clone();
-        change::check_is_new(&members, &key)?;
+        change::require_unused_key(&members, &key)?;
         members.push(ready::joining_member_entry(context, &current, &name, key)?);
-        let change = current.change(members)?;
+        let change = current.build_change(members)?;
         self.options.sign_and_submit(context, current, change, &format!("add {name}"))
     }
 }
@@ -151,10 +151,10 @@ impl Add {
 impl Remove {
     fn run(self, context: &Context) -> Outcome<()> {
         let current = CurrentCommittee::fetch(context)?;
-        let at = current.find(&self.name)?;
+        let at = current.member_index(&self.name)?;
         let mut members = current.record.members.clone();
         let name = members.remove(at).name;
-        let change = current.change(members)?;
+        let change = current.build_change(members)?;
         self.options.sign_and_submit(context, current, change, &format!("remove {name}"))
     }
 }

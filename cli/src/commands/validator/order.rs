@@ -15,7 +15,7 @@ use crate::committee::ready;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::members::parse_key;
-use crate::output::shown;
+use crate::output::escape_line;
 
 /// Switch the ordering (consensus protocol)
 ///
@@ -43,7 +43,7 @@ pub(crate) struct Order {
 impl Order {
     /// Returns the command's arguments as a canonical string, together with its `ChangeOptions`. The wallet
     /// uses the string to recognise and resume an interrupted command.
-    pub(super) fn request(&mut self) -> (String, &mut ChangeOptions) {
+    pub(super) fn canonical_arguments_and_options(&mut self) -> (String, &mut ChangeOptions) {
         let add = self.add.join(",");
         let remove = self.remove.join(",");
         (format!("order {} --add {add} --remove {remove}", self.ordering.name()), &mut self.options)
@@ -60,18 +60,19 @@ impl Order {
         }
         let mut members = current.record.members.clone();
         let mut what = format!("order by {name}");
-        let leaving: Outcome<BTreeSet<usize>> = self.remove.iter().map(|name| current.find(name)).collect();
+        let leaving: Outcome<BTreeSet<usize>> =
+            self.remove.iter().map(|name| current.member_index(name)).collect();
         for gone in leaving?.into_iter().map(|at| &current.record.members[at]) {
             members.retain(|member| member.key != gone.key);
-            what += &format!(", remove {}", shown(&gone.name));
+            what += &format!(", remove {}", escape_line(&gone.name));
         }
         for new in &self.add {
             let new = parse_joining_member(context, &current, new)?;
-            change::check_is_new(&members, &new.key)?;
-            what += &format!(", add {}", shown(&new.name));
+            change::require_unused_key(&members, &new.key)?;
+            what += &format!(", add {}", escape_line(&new.name));
             members.push(new);
         }
-        let change = current.change_to(name, members)?;
+        let change = current.build_change_with_ordering(name, members)?;
 
         self.options.sign_and_submit(context, current, change, &what)
     }

@@ -13,8 +13,8 @@ use crate::committee::change::{self, CurrentCommittee};
 use crate::committee::options::ChangeOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{shell_word, shown};
-use crate::ownership::keeping_owner;
+use crate::output::{escape_line, shell_quote};
+use crate::ownership::write_and_restore_owner;
 
 /// Readmit a member that lost its vote journal
 ///
@@ -43,7 +43,7 @@ impl Rejoin {
         // Confirm the committee with a quorum. A lagging node could report an old incarnation, whose
         // successor may already have cast votes that the new journal would not contain.
         let current = CurrentCommittee::fetch_confirmed_by_quorum(context)?;
-        let at = current.find(&self.name)?;
+        let at = current.member_index(&self.name)?;
         let mut members = current.record.members.clone();
         let member = &mut members[at];
         let folder = match self.folder {
@@ -52,10 +52,11 @@ impl Rejoin {
                 .map_err(|failure| failure.hint("pass the node's data directory with --folder"))?,
         };
         if is_lying(&folder) {
-            let message = format!("{} is still running an attack, so it cannot rejoin", shown(&member.name));
+            let message =
+                format!("{} is still running an attack, so it cannot rejoin", escape_line(&member.name));
             return Err(Failure::new(Exit::Refused, codes::STILL_LIES, message).hint(format!(
                 "end its attack first: synod testnet stop {name} && synod testnet start {name}",
-                name = shell_word(&member.name)
+                name = shell_quote(&member.name)
             )));
         }
         let genesis = current.session.network.genesis_hash;
@@ -65,18 +66,18 @@ impl Rejoin {
             return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
                 .hint("check --folder and --rpc"));
         }
-        member.incarnation = keeping_owner(&folder, || {
+        member.incarnation = write_and_restore_owner(&folder, || {
             prepare_rejoin(&folder, member, current.record.epoch, genesis)
                 .map_err(|error| rejoin_failure(error, &member.name, &folder))
         })?;
-        let what = format!("readmit {} as incarnation {}", shown(&member.name), member.incarnation);
-        let change = current.change(members)?;
+        let what = format!("readmit {} as incarnation {}", escape_line(&member.name), member.incarnation);
+        let change = current.build_change(members)?;
         self.options.sign_and_submit(context, current, change, &what)
     }
 }
 
 fn rejoin_failure(error: RejoinError, name: &str, folder: &Path) -> Failure {
-    let name = shell_word(name);
+    let name = shell_quote(name);
     let no_key = || {
         let message =
             format!("the validator.key in {} is missing, or is not the key of {name}", folder.display());
@@ -93,7 +94,7 @@ fn rejoin_failure(error: RejoinError, name: &str, folder: &Path) -> Failure {
         RejoinError::NoKey(Some(found)) => no_key().hint(format!(
             "that key is in {}: move it to {}, and run the command again",
             found.display(),
-            KeyPaths::of_folder(folder).new_replacement().display()
+            KeyPaths::of_folder(folder).next_replacement_path().display()
         )),
         RejoinError::NoKey(None) => no_key().hint(format!(
             "check --folder, or restore the member's newest validator.key; if that is lost, `synod validator replace \

@@ -12,7 +12,7 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_files::write::{Existing, write_private};
 use synod_node::config::Config;
-use synod_node::driver::{begin_seat_in, has_votes, note_next_key};
+use synod_node::driver::{create_journal_for_new_key, has_vote_journal, note_next_key};
 use synod_node::home::read_genesis;
 use synod_node::identity::{self, KeyPaths};
 use synod_types::{Epoch, PublicKey, SecretKey};
@@ -23,8 +23,8 @@ use crate::committee::ready;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::members::parse_key;
-use crate::output::{shell_word, shown};
-use crate::ownership::keeping_owner;
+use crate::output::{escape_line, shell_quote};
+use crate::ownership::write_and_restore_owner;
 use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::PasswordSource;
 
@@ -63,7 +63,7 @@ struct NextKey {
 impl Replace {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let current = CurrentCommittee::fetch(context)?;
-        let at = current.find(&self.name)?;
+        let at = current.member_index(&self.name)?;
         let mut members = current.record.members.clone();
         let name = members[at].name.clone();
         let key = match self.key {
@@ -75,27 +75,27 @@ impl Replace {
                 let folder = local.ok_or_else(|| {
                     Failure::usage(
                         codes::KEY_NEEDED,
-                        format!("pass the new key of {} with --key KEY", shown(&name)),
+                        format!("pass the new key of {} with --key KEY", escape_line(&name)),
                     )
                     .hint("generate a key on the member's machine with `synod validator key FOLDER --next`")
                 })?;
-                keeping_owner(&folder, || next_key_of_local_node(context, &folder))?
+                write_and_restore_owner(&folder, || next_key_of_local_node(context, &folder))?
             }
         };
         if let Some(owner) = members.iter().find(|member| member.key == key) {
             return Err(Failure::usage(
                 codes::IS_MEMBER,
-                format!("this is the current key of {}", shown(&owner.name)),
+                format!("this is the current key of {}", escape_line(&owner.name)),
             )
             .hint("generate a new key on the member's machine with `synod validator key FOLDER --next`"));
         }
         members[at] = ready::joining_member_entry(context, &current, &name, key)?;
-        let change = current.change(members)?;
+        let change = current.build_change(members)?;
         self.options.sign_and_submit(
             context,
             current,
             change,
-            &format!("replace the key of {}", shown(&name)),
+            &format!("replace the key of {}", escape_line(&name)),
         )
     }
 }
@@ -104,10 +104,10 @@ impl Replace {
 /// validator cannot vote without a vote journal, so a journal is also created if the node has lost its own.
 fn next_key_of_local_node(context: &Context, folder: &Path) -> Outcome<PublicKey> {
     let (key, _) = load_or_create_next_key(folder, &PasswordSource::from_file(None))?;
-    if !has_votes(folder) {
+    if !has_vote_journal(folder) {
         let present = CurrentCommittee::fetch_confirmed_by_quorum(context)?.record;
         if present.find(&key).is_none() {
-            begin_seat_in(folder, &key, Epoch(present.epoch.0.saturating_add(1)))
+            create_journal_for_new_key(folder, &key, Epoch(present.epoch.0.saturating_add(1)))
                 .map_err(|error| Failure::failed(codes::FILE, error.to_string()))?;
         }
     }
@@ -119,7 +119,7 @@ fn next_key_of_local_node(context: &Context, folder: &Path) -> Outcome<PublicKey
 pub(super) fn show_next_key(context: &Context, folder: &Path, password: &PasswordSource) -> Outcome<()> {
     let is_reused =
         KeyPaths::of_folder(folder).validator_files().is_ok_and(|files| !files.pending.is_empty());
-    let (key, file) = keeping_owner(folder, || load_or_create_next_key(folder, password))?;
+    let (key, file) = write_and_restore_owner(folder, || load_or_create_next_key(folder, password))?;
     // After a restore without `validator.json`, a retired and possibly stolen key looks like a pending one.
     if is_reused {
         context.output.warning(format_args!(
@@ -129,11 +129,11 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
     }
     let name =
         Config::read(&folder.join("node.toml")).map_or_else(|_| "NAME".to_owned(), |config| config.name);
-    if !has_votes(folder) {
+    if !has_vote_journal(folder) {
         context.output.warning(format_args!(
             "this data directory has no votes/, and a node cannot vote without that vote journal: \
              after the replacement, run `synod validator rejoin {}`",
-            shell_word(&name)
+            shell_quote(&name)
         ));
     }
     context.output.result(&NextKey {
@@ -150,7 +150,7 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
 fn load_or_create_next_key(folder: &Path, password: &PasswordSource) -> Outcome<(PublicKey, PathBuf)> {
     let paths = KeyPaths::of_folder(folder);
     let failed = |error: identity::IdentityError| Failure::failed(codes::VALIDATOR_KEY, error.to_string());
-    let genesis = if paths.node().exists() { read_genesis(folder).ok() } else { None };
+    let genesis = if paths.identity_key().exists() { read_genesis(folder).ok() } else { None };
     let genesis = genesis.ok_or_else(|| {
         Failure::usage(codes::NO_FOLDER, format!("{} is not a node's data directory", folder.display())).hint(
             "if the member has lost its data directory, `synod init FOLDER --genesis genesis.json` \
@@ -158,15 +158,16 @@ fn load_or_create_next_key(folder: &Path, password: &PasswordSource) -> Outcome<
         )
     })?;
     let is_sealed = identity::needs_password(folder).map_err(failed)?;
-    let password =
-        is_sealed.then(|| password.ask(&format!("the keys in {}", folder.display()))).transpose()?;
+    let password = is_sealed
+        .then(|| password.read_existing(&format!("the keys in {}", folder.display())))
+        .transpose()?;
     // Verify the password now, because the node will open the new key with the password of its other keys.
     identity::open(folder, genesis.testnet, &[0; 32], password.as_ref()).map_err(failed)?;
-    if let Some(file) = paths.validator_files().map_err(failed)?.into_next().map_err(failed)? {
+    if let Some(file) = paths.validator_files().map_err(failed)?.into_newest_replacement().map_err(failed)? {
         let key = file.open(genesis.testnet, password.as_ref()).map_err(failed)?;
         return Ok((key.public(), file.path));
     }
-    let path = paths.new_replacement();
+    let path = paths.next_replacement_path();
     let seed = random_secret()?;
     let key = SecretKey::from_seed(&seed).public();
     // Record the key as unused before writing it. Only a key that is not on disk yet is certain to have
@@ -188,8 +189,8 @@ impl fmt::Display for NextKey {
         write!(
             formatter,
             "  next  synod validator replace {} --key {key} --out change.json --member {}",
-            shell_word(name),
-            shell_word(folder)
+            shell_quote(name),
+            shell_quote(folder)
         )
     }
 }

@@ -15,8 +15,8 @@ use synod_types::{B256, Height};
 use super::balances::{resolve_data_directory, unreadable_state_failure};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::{count, shell_word};
-use crate::ownership::keeping_owner;
+use crate::output::{count, shell_quote};
+use crate::ownership::write_and_restore_owner;
 use crate::setup::state::StateFile;
 use crate::wallet::draft::Wei;
 
@@ -74,12 +74,12 @@ impl State {
         }
         let folder = resolve_data_directory(context, &self.folder)?;
         let progress = context.output.progress("reading the state");
-        let found = keeping_owner(&folder, || {
+        let found = write_and_restore_owner(&folder, || {
             certified_state(&folder).map_err(|error| unreadable_state_failure(codes::NO_STATE, &error))
         })?;
         let uncertified_blocks = found.uncertified;
         let file = StateFile::new(found);
-        write_public(&self.out, file.text()?.as_bytes(), Existing::Keep)
+        write_public(&self.out, file.to_json()?.as_bytes(), Existing::Keep)
             .map_err(|error| Failure::file(&self.out, &error))?;
         drop(progress);
         let state = &file.state;
@@ -136,7 +136,7 @@ impl fmt::Display for StateFileReport {
             formatter,
             "  next       synod init NAME --ordering {} --state {} --node NAME=ADDRESS:PORT …",
             self.ordering,
-            shell_word(file)
+            shell_quote(file)
         )
     }
 }

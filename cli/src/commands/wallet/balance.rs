@@ -88,7 +88,7 @@ impl Balance {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         let accounts: Vec<Account> = if self.accounts.is_empty() {
-            let Sorted { keys, damaged } = context.keystore()?.sorted()?;
+            let Sorted { keys, damaged } = context.keystore()?.readable_and_damaged()?;
             for (_, failure) in damaged {
                 context.output.warning(failure);
             }
@@ -96,7 +96,7 @@ impl Balance {
         } else {
             self.accounts.iter().map(|text| session.names.account(text)).collect::<Outcome<_>>()?
         };
-        let warnings = Vec::from_iter((!self.linearizable).then(|| session.lag()).flatten());
+        let warnings = Vec::from_iter((!self.linearizable).then(|| session.lag_warning()).flatten());
         let mut balances = Balances {
             accounts: Vec::new(),
             network: session.network.clone(),
@@ -106,7 +106,7 @@ impl Balance {
         };
         // Token contracts are untrusted code, so their failures must not prevent showing the balances.
         let mut warn = |failure: Failure| balances.warnings.push(format!("tokens may be missing: {failure}"));
-        let known = Token::known(&session).map_err(&mut warn).unwrap_or_default();
+        let known = Token::in_book_with_unchanged_decimals(&session).map_err(&mut warn).unwrap_or_default();
         for account in &accounts {
             let Checked { value: view, check } =
                 session.node.checked_account(account.address, self.linearizable)?;
@@ -118,14 +118,14 @@ impl Balance {
             let at =
                 if self.linearizable { BlockReference::Height(view.height) } else { BlockReference::Latest };
             balances.height = view.height.0;
-            let tokens = Holdings::ask(&session, &known, account.address, at);
+            let tokens = Holdings::query(&session, &known, account.address, at);
             let tokens = tokens.map_err(&mut warn).unwrap_or_default();
             tokens.failure.iter().cloned().for_each(&mut warn);
             balances.accounts.push(Held::new(
                 account,
                 &view,
                 checked,
-                Maturity::ask(&session, &view)?,
+                Maturity::query(&session, &view)?,
                 &tokens,
             ));
         }
@@ -161,7 +161,7 @@ impl Held {
             nonce: view.nonce,
             pending_nonce: view.pending_nonce,
             checked,
-            tokens: tokens.known.iter().map(|(token, amount)| token.amount(*amount)).collect(),
+            tokens: tokens.known.iter().map(|(token, amount)| token.amount_with_metadata(*amount)).collect(),
             other_tokens: tokens.others.as_ref().map(|others| others.iter().map(format_address).collect()),
             token_lines: tokens.known.iter().map(line).collect(),
         }

@@ -22,9 +22,9 @@ use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::count;
-use crate::paying::hints::{LIST_UNRESOLVED, Rerun, explain};
+use crate::paying::hints::{LIST_UNRESOLVED, Rerun, failure_with_hint};
 use crate::paying::payment::{Payment, unlock_key};
-use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
+use crate::wallet::fees::{TRANSFER_GAS, fetch_suggested_fees, random_salt};
 use crate::wallet::list::runs::parse_name;
 use crate::wallet::payments::engine::{Settings, filler_recipient};
 use crate::wallet::payments::payer::Payer;
@@ -82,15 +82,16 @@ impl Cancel {
     }
 
     fn cancel_payment(&self, context: &Context, session: &Session, id: TransactionId) -> Outcome<()> {
-        let found =
-            Store::find(&context.wallet()?, &session.network, |journal| journal.locate(id).is_some())?;
+        let found = Store::find(&context.wallet_directory()?, &session.network, |journal| {
+            journal.locate(id).is_some()
+        })?;
         if let Some((sender, _)) = found {
             let payment = Payment::new(context, session, sender, &self.replacement.waiting, Rerun::Cancels)?;
-            let mut payer = payment.payer()?;
-            payer.synchronise().map_err(explain)?;
+            let mut payer = payment.lock_and_open_payer()?;
+            payer.synchronise().map_err(failure_with_hint)?;
             if let Some(target) = payer.journal().locate(id) {
-                self.demand_no_release(&payer, &[target])?;
-                payer.warn_of_revival(&[target]);
+                self.require_release_flag_if_needed(&payer, &[target])?;
+                payer.warn_that_rerun_pays_rows(&[target]);
                 let journal = payer.journal();
                 let is_unpaid = journal.status_of(target).may_be_given_up();
                 if is_unpaid && !payer.engine().needs_cancellation(journal, target) {
@@ -108,21 +109,25 @@ impl Cancel {
                 .hint("cancel them one by one"));
         };
         let payment = Payment::new(context, session, sender, &self.replacement.waiting, Rerun::Cancels)?;
-        let mut payer = payment.payer()?;
-        payer.synchronise().map_err(explain)?;
+        let mut payer = payment.lock_and_open_payer()?;
+        payer.synchronise().map_err(failure_with_hint)?;
         let targets: BTreeSet<_> =
             self.run.iter().flat_map(|run| payer.journal().unpaid_in_run(run)).collect();
         let targets = Vec::from_iter(targets);
-        self.demand_no_release(&payer, &targets)?;
-        payer.warn_of_revival(&targets);
+        self.require_release_flag_if_needed(&payer, &targets)?;
+        payer.warn_that_rerun_pays_rows(&targets);
         let mut summaries = payer.store.run_summaries()?;
         summaries.retain(|name, _| self.run.iter().any(|run| is_same_name(run, name)));
         let paid_before = summaries.values().filter_map(|summary| summary.results.get("paid")).sum();
         self.cancel(&payment, payer, &targets, paid_before)
     }
 
-    fn demand_no_release(&self, payer: &Payer<'_>, targets: &[PaymentRef]) -> Outcome<()> {
-        if self.release { Ok(()) } else { payer.demand_no_release(targets).map_err(explain) }
+    fn require_release_flag_if_needed(&self, payer: &Payer<'_>, targets: &[PaymentRef]) -> Outcome<()> {
+        if self.release {
+            Ok(())
+        } else {
+            payer.require_no_unblocked_rows(targets).map_err(failure_with_hint)
+        }
     }
 
     fn cancel(
@@ -137,17 +142,18 @@ impl Cancel {
         let mut key = None;
         if targets.iter().any(|target| payer.engine().needs_cancellation(payer.journal(), *target)) {
             let signer = session.names.signer(&format_address(&sender))?;
-            let seen = suggested(&session.node)?;
+            let seen = fetch_suggested_fees(&session.node)?;
             let fees = self.replacement.fees.decide(Some(&seen), TRANSFER_GAS)?;
             settings.fees = fees.salted(random_salt()?, !signer.signs_as_ethereum(), seen.next_base_fee);
             settings.filler_recipient = filler_recipient(&session.node.account(sender)?);
             key = Some(unlock_key(context, &signer, &self.replacement.password)?);
         }
-        interrupt::arm();
+        interrupt::start_catching_signals();
         let result = payer.cancel(targets, settings, key.as_ref()).map_err(|error| {
-            explain(error).at("the cancellation is not complete, so the payments may still be made")
+            failure_with_hint(error)
+                .with_location("the cancellation is not complete, so the payments may still be made")
         })?;
-        context.output.result_and_stay(&Cancelled {
+        context.output.result_ignoring_closed_pipe(&Cancelled {
             cancelled: Row::all(Source::Node(session), sender, &result.cancelled)?,
             provisional: Row::all(Source::Node(session), sender, &result.provisional)?,
             executed: Row::all(Source::Node(session), sender, &result.executed)?,
@@ -155,7 +161,7 @@ impl Cancel {
             paid_before,
             warnings: session.node.take_warnings(),
         })?;
-        result.verdict().map_err(|failure| failure.hint(LIST_UNRESOLVED))
+        result.require_all_cancelled().map_err(|failure| failure.hint(LIST_UNRESOLVED))
     }
 }
 

@@ -12,11 +12,11 @@ use synod_types::address::format_address;
 use super::new::parse_unused_name;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::{in_quotes, shown};
+use crate::output::{escape_and_quote, escape_line};
 use crate::suggest;
 use crate::wallet::contacts;
 use crate::wallet::labels::Labels;
-use crate::wallet::names::{Account, Name, Names, as_meant};
+use crate::wallet::names::{Account, Name, Names, trim_pasted};
 
 /// Manage names for other people's addresses
 ///
@@ -72,11 +72,11 @@ struct Changed {
 
 impl Contact {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let wallet = context.wallet()?;
+        let wallet = context.wallet_directory()?;
         let mut labels = Labels::read(&wallet)?;
         let ((name, address), removed) = match self {
             Self::Add(add) => (add.run(context, &mut labels)?, false),
-            Self::Remove { name } => (remove(context, &as_meant(&name))?, true),
+            Self::Remove { name } => (remove(context, &trim_pasted(&name))?, true),
             Self::List => {
                 let entry = |(name, address)| Entry::new(&name, address, &labels);
                 let contacts = contacts::read(&wallet)?.into_iter().map(entry).collect();
@@ -105,10 +105,10 @@ impl Add {
                 _ => failure,
             })?,
         };
-        contacts::change(&context.wallet()?, |contacts| {
+        contacts::change(&context.wallet_directory()?, |contacts| {
             match *contacts.entry(name.clone()).or_insert(account.address) {
                 address if address == account.address => Ok(()),
-                other => Err(contacts::taken(&name, other)),
+                other => Err(contacts::name_taken_error(&name, other)),
             }
         })?;
         if let Some(label) = &self.label {
@@ -122,11 +122,11 @@ impl Add {
 }
 
 fn remove(context: &Context, text: &str) -> Outcome<(Name, Address)> {
-    contacts::change(&context.wallet()?, |contacts| {
+    contacts::change(&context.wallet_directory()?, |contacts| {
         text.parse::<Name>().ok().and_then(|name| contacts.remove_entry(&name)).ok_or_else(|| {
             let failure = Failure::failed(
                 codes::UNKNOWN_NAME,
-                format!("there is no contact called {}", in_quotes(text)),
+                format!("there is no contact called {}", escape_and_quote(text)),
             );
             match suggest::nearest(&text.to_lowercase(), contacts.keys().map(AsRef::as_ref)) {
                 Some(meant) => failure.hint(format!("did you mean {meant}?")),
@@ -160,7 +160,8 @@ impl fmt::Display for Listing {
             return formatter.write_str("no contacts yet; add one: synod wallet contact add NAME ADDRESS");
         };
         for Entry { name, address, label } in &self.contacts {
-            let line = format!("{name:width$}  {address}  {}", shown(label.as_deref().unwrap_or_default()));
+            let line =
+                format!("{name:width$}  {address}  {}", escape_line(label.as_deref().unwrap_or_default()));
             writeln!(formatter, "{}", line.trim_end())?;
         }
         Ok(())

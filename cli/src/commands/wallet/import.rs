@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::mnemonic::Kind;
 use crate::wallet::password::PasswordSource;
-use crate::wallet::secret::{Choice, Secret, keystore_failure, recognise, what_is_missing};
+use crate::wallet::secret::{Choice, Secret, keystore_failure, parse_secret, prompt_if_incomplete};
 use crate::wallet::terminal::{DiscardInputGuard, NoEchoTerminal, Typed, is_terminal};
 
 /// The maximum size of the imported secret, in bytes. Every supported key format is far smaller.
@@ -77,10 +77,10 @@ impl Import {
         let choice = Choice { kind: self.kind, index: self.index };
         let text = read_secret(source, choice)?;
         let mut ethereum_address = None;
-        let key = match recognise(&text, choice)? {
+        let key = match parse_secret(&text, choice)? {
             Secret::File(file) => keystore.insert(&name, file)?,
             Secret::Key(key) => {
-                let password = self.password.choose(name.as_ref(), &context.output)?;
+                let password = self.password.read_new(name.as_ref(), &context.output)?;
                 keystore.create(&name, &key, &password)?
             }
             Secret::Either(key, other) => {
@@ -91,11 +91,11 @@ impl Import {
                          there is {other}: import it under another name, with --kind ethereum"
                     ));
                 }
-                let password = self.password.choose(name.as_ref(), &context.output)?;
+                let password = self.password.read_new(name.as_ref(), &context.output)?;
                 keystore.create(&name, &key, &password)?
             }
             Secret::Ethereum(store) => {
-                let password = self.password.ask(name.as_ref())?;
+                let password = self.password.read_existing(name.as_ref())?;
                 let key = store.open_with(&password).map_err(|error| keystore_failure(&error))?;
                 keystore.create(&name, &AccountKey::Ethereum(key), &password)?
             }
@@ -118,8 +118,8 @@ fn read_secret(source: &Path, choice: Choice) -> Outcome<Zeroizing<String>> {
             Failure::failed(codes::FILE, format!("cannot read from the terminal: {error}"))
         };
         let mut terminal = NoEchoTerminal::begin().map_err(failed)?;
-        let typed =
-            terminal.read("Recovery phrase or seed (not shown): ", |text| what_is_missing(text, choice));
+        let typed = terminal
+            .read_secret("Recovery phrase or seed (not shown): ", |text| prompt_if_incomplete(text, choice));
         return match typed.map_err(failed)? {
             Typed::Text(text) => Ok(text),
             Typed::Interrupted => {

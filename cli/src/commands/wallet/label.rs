@@ -8,7 +8,7 @@ use synod_types::address::format_address;
 
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::wallet::labels::Labels;
 use crate::wallet::names::{Account, Names};
 
@@ -32,13 +32,13 @@ impl Label {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let names = Names::offline(context.home()?);
         let account = names.account(&self.account)?;
-        let mut labels = Labels::read(&context.wallet()?)?;
+        let mut labels = Labels::read(&context.wallet_directory()?)?;
         labels.set(account.address, &self.label)?;
         let label = labels.of(account.address).map(str::to_owned);
         if let Ok(other @ Account { name: Some(_), .. }) = names.account(&self.label)
             && other.address != account.address
         {
-            let name = other.short();
+            let name = other.name_or_address();
             let address = format_address(&other.address);
             context
                 .output
@@ -52,7 +52,7 @@ impl Label {
 impl fmt::Display for Labelled {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.label {
-            Some(label) => write!(formatter, "✓ {}  {}", self.address, shown(label)),
+            Some(label) => write!(formatter, "✓ {}  {}", self.address, escape_line(label)),
             None => write!(formatter, "✓ {} has no label", self.address),
         }
     }

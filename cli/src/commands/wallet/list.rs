@@ -8,7 +8,7 @@ use synod_types::address::format_address;
 
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::wallet::keystore::{Sorted, StoredKey};
 use crate::wallet::labels::Labels;
 
@@ -47,14 +47,14 @@ struct Entry {
 
 impl List {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let labels = Labels::read(&context.wallet()?)?;
+        let labels = Labels::read(&context.wallet_directory()?)?;
         let entry = |key: &StoredKey| Entry {
             name: key.name.to_string(),
             address: format_address(&key.address()),
             label: labels.of(key.address()).map(str::to_owned),
         };
         let keystore = context.keystore()?;
-        let Sorted { keys, damaged } = keystore.sorted()?;
+        let Sorted { keys, damaged } = keystore.readable_and_damaged()?;
         let accounts: Vec<Entry> = keys.iter().map(entry).collect();
         let others = labels.iter().filter(|(address, _)| accounts.iter().all(|own| own.address != *address));
         let others =
@@ -67,7 +67,7 @@ impl List {
         for Damaged { problem, .. } in &listing.damaged {
             context.output.warning(problem);
         }
-        for exposure in keys.iter().filter_map(|key| keystore.exposure(&key.name)) {
+        for exposure in keys.iter().filter_map(|key| keystore.permissions_warning(&key.name)) {
             context.output.warning(exposure);
         }
         Ok(())
@@ -81,12 +81,12 @@ impl fmt::Display for Listing {
         }
         let width = self.accounts.iter().map(|account| account.name.len()).max().unwrap_or_default();
         for account in &self.accounts {
-            let label = shown(account.label.as_deref().unwrap_or_default());
+            let label = escape_line(account.label.as_deref().unwrap_or_default());
             let line = format!("{:width$}  {}  {label}", account.name, account.address);
             writeln!(formatter, "{}", line.trim_end())?;
         }
         for Other { address, label } in &self.others {
-            writeln!(formatter, "{:width$}  {}  {}", "", shown(address), shown(label))?;
+            writeln!(formatter, "{:width$}  {}  {}", "", escape_line(address), escape_line(label))?;
         }
         Ok(())
     }

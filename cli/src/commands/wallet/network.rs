@@ -13,7 +13,7 @@ use crate::client::local_node::LocalNode;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
-use crate::wallet::network::{Network, Pin, trust};
+use crate::wallet::network::{Network, Pin, root_of_trust};
 use crate::wallet::payments::payer::Payer;
 use crate::wallet::payments::store::Store;
 
@@ -63,10 +63,12 @@ struct NetworkReport {
 
 impl PinnedNetwork {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let pin = Pin::new(&context.wallet()?);
+        let pin = Pin::new(&context.wallet_directory()?);
         if let Some(hash) = self.accept {
             let mut node = match LocalNode::of(hash).and_then(LocalNode::running_url) {
-                Some(url) if context.named_nodes()?.is_empty() => context.nested_for_node(url).node()?,
+                Some(url) if context.nodes_from_rpc_option()?.is_empty() => {
+                    context.nested_for_node(url).node()?
+                }
                 _ => context.node()?,
             };
             let with_advice = |failure: Failure| match LocalNode::of(hash) {
@@ -81,8 +83,8 @@ impl PinnedNetwork {
             if status.genesis_hash == hash && context.checking != Checking::Off {
                 // Take the chain id and the test network flag from the verified genesis, not from the node's
                 // status.
-                node.start_checks(trust(&context.home()?, hash), &mut status)?;
-                node.demand_genesis()?;
+                node.enable_verification(root_of_trust(&context.home()?, hash), &mut status)?;
+                node.require_genesis_if_verifying()?;
             }
             let network = Network::from(&status);
             if network.genesis_hash != hash {
@@ -106,9 +108,9 @@ impl PinnedNetwork {
     /// Links or separates the records of every account on the `earlier` network.
     fn link_or_separate_records(&self, context: &Context, earlier: &str) -> Outcome<()> {
         let session = context.session()?;
-        let wallet = context.wallet()?;
+        let wallet = context.wallet_directory()?;
         let accounts = Store::accounts_on(&wallet, earlier)?;
-        if accounts.is_empty() || earlier == session.network.short() {
+        if accounts.is_empty() || earlier == session.network.short_genesis_hash() {
             return Err(Failure::usage(
                 codes::UNKNOWN_NETWORK,
                 format!("{earlier} is not another network on which this wallet has paid"),
@@ -121,7 +123,7 @@ impl PinnedNetwork {
         for sender in accounts {
             let mut payer = Payer::open(&session, &wallet, sender, &context.output)?;
             let outcome = if self.link.is_none() {
-                payer.separate_network(earlier)?;
+                payer.mark_network_unrelated(earlier)?;
                 "separated; its earlier names will pay again"
             } else if payer.link_network(earlier)? {
                 "linked; `synod wallet payments` lists what is unpaid or unknown"
@@ -130,7 +132,7 @@ impl PinnedNetwork {
             };
             context.output.note(format_args!(
                 "{}: {}",
-                Source::Node(&session).title(sender)?,
+                Source::Node(&session).name_or_address(sender)?,
                 with_node_flags(outcome)
             ));
         }

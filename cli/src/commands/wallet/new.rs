@@ -10,7 +10,7 @@ use synod_types::address::format_address;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
-use crate::output::in_quotes;
+use crate::output::escape_and_quote;
 use crate::wallet::contacts;
 use crate::wallet::keystore::{StoredKey, random_secret};
 use crate::wallet::labels::Labels;
@@ -56,7 +56,7 @@ impl New {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let name = validate_new_account(context, &self.name, self.label.as_deref())?;
         let keystore = context.keystore()?;
-        let password = self.password.choose(name.as_ref(), &context.output)?;
+        let password = self.password.read_new(name.as_ref(), &context.output)?;
         let words = Words::from_entropy(&*random_secret()?);
         let key = keystore.create(&name, &words.account_key(self.kind, 0), &password)?;
         set_label(context, &key, self.label.as_deref())?;
@@ -81,9 +81,9 @@ impl New {
 pub(super) fn validate_new_account(context: &Context, text: &str, label: Option<&str>) -> Outcome<Name> {
     let name = parse_unused_name(context, text)?;
     if let Some(label) = label {
-        Labels::read(&context.wallet()?).and_then(|_| Labels::check(label))?;
+        Labels::read(&context.wallet_directory()?).and_then(|_| Labels::check(label))?;
     }
-    if let Some(label) = Names::offline(context.home()?).label_like(text) {
+    if let Some(label) = Names::offline(context.home()?).similar_label_hint(text) {
         context.output.warning(format_args!("{label}, but from now on {name} means the new account"));
     }
     Ok(name)
@@ -95,7 +95,7 @@ pub(super) fn validate_new_account(context: &Context, text: &str, label: Option<
 /// Fails if the name is invalid, or already belongs to an account, a contact or a contract.
 pub(super) fn parse_unused_name(context: &Context, text: &str) -> Outcome<Name> {
     let name: Name = text.parse().map_err(|error: NameError| {
-        Failure::usage(codes::BAD_NAME, format!("{} is not a valid name: {error}", in_quotes(text)))
+        Failure::usage(codes::BAD_NAME, format!("{} is not a valid name: {error}", escape_and_quote(text)))
             .hint("for example: alice, cold-storage-2")
     })?;
     if name.dev_index().is_some() {
@@ -105,14 +105,16 @@ pub(super) fn parse_unused_name(context: &Context, text: &str) -> Outcome<Name> 
         )
         .hint("choose another name"));
     }
-    context.keystore()?.demand_free(&name)?;
+    context.keystore()?.require_unused_name(&name)?;
     let names = Names::offline(context.home()?);
     if let Some(contract) = names.contract(text)? {
         let message =
             format!("the name {name} is taken by the contract at {}", format_address(&contract.address));
         return Err(Failure::usage(codes::NAME_TAKEN, message).hint("choose another name"));
     }
-    names.contact(text)?.map_or(Ok(name.clone()), |contact| Err(contacts::taken(&name, contact.address)))
+    names
+        .contact(text)?
+        .map_or(Ok(name.clone()), |contact| Err(contacts::name_taken_error(&name, contact.address)))
 }
 
 /// Sets the label of a new account, if the user gave one.
@@ -121,7 +123,7 @@ pub(super) fn parse_unused_name(context: &Context, text: &str) -> Outcome<Name> 
 /// Fails if [`Labels::set`] fails.
 pub(super) fn set_label(context: &Context, key: &StoredKey, label: Option<&str>) -> Outcome<()> {
     match label {
-        Some(label) => Labels::read(&context.wallet()?)?.set(key.address(), label),
+        Some(label) => Labels::read(&context.wallet_directory()?)?.set(key.address(), label),
         None => Ok(()),
     }
 }

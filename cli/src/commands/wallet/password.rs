@@ -37,8 +37,8 @@ impl ChangePassword {
         let stored = stored_key(&Names::offline(context.home()?), &self.name)?;
         let keystore = context.keystore()?;
         let name = &stored.name;
-        let key = stored.open(&self.passwords.old.ask(name.as_ref())?)?;
-        keystore.reseal(name, &key, &self.passwords.choose(name.as_ref(), &context.output)?)?;
+        let key = stored.decrypt(&self.passwords.old.read_existing(name.as_ref())?)?;
+        keystore.change_password(name, &key, &self.passwords.read_new(name.as_ref(), &context.output)?)?;
         let address = format_address(&stored.address());
         let key_file = keystore.path(name).display().to_string();
         context.output.result(&Changed { name: name.to_string(), address, key_file });

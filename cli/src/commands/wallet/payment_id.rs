@@ -9,7 +9,7 @@ use synod_wallet::UnresolvedPayment;
 use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
 use crate::paying::hints::LIST_UNRESOLVED;
-use crate::wallet::names::as_meant;
+use crate::wallet::names::trim_pasted;
 use crate::wallet::payments::store::Store;
 use crate::wallet::values::parse_id;
 
@@ -26,7 +26,7 @@ pub(super) enum PaymentId {
 
 impl PaymentId {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let text = as_meant(text).to_ascii_lowercase();
+        let text = trim_pasted(text).to_ascii_lowercase();
         let digits = text.strip_prefix("0x").unwrap_or(&text);
         if !(SHORTEST_PREFIX..=64).contains(&digits.len())
             || !digits.bytes().all(|byte| byte.is_ascii_hexdigit())
@@ -45,7 +45,7 @@ impl PaymentId {
             Self::Whole(id) => return Ok(*id),
             Self::Prefix(prefix) => prefix,
         };
-        let wallet = context.wallet()?;
+        let wallet = context.wallet_directory()?;
         let fits = |id: &TransactionId| id.to_string().starts_with(prefix);
         let mut listed = BTreeSet::new();
         let mut recent = BTreeSet::new();

@@ -17,12 +17,12 @@ use synod_types::address::format_address;
 use synod_types::{Address, Height, UnixMillis};
 use synod_wallet::{PaymentState, UnresolvedPayment};
 
-use super::source::{Source, with_source};
+use super::source::{Source, with_node_or_journals};
 use crate::context::Context;
 use crate::date;
 use crate::failure::Outcome;
 use crate::node_flags::with_node_flags;
-use crate::output::{quoted, shell_word};
+use crate::output::{quote_if_ambiguous, shell_quote};
 use crate::wallet::asset::Assets;
 use crate::wallet::payments::salvaged::EqualTransaction;
 use crate::wallet::payments::unresolved::Circumstance;
@@ -80,13 +80,13 @@ pub(super) struct Row {
 
 impl Payments {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        with_source(context, |source| {
+        with_node_or_journals(context, |source| {
             let mut payments = Vec::new();
             for sender in source.senders(context, self.from.as_deref())? {
                 let unresolved = source.read_journal(context, sender)?.unresolved_payments()?;
                 payments.extend(Row::all(source, sender, &unresolved)?);
             }
-            let unchecked = source.is_unchecked();
+            let unchecked = source.is_journal_only();
             context.output.result(&Listing { payments, unchecked, warnings: source.take_warnings() });
             source.warn_of_lag(context);
             Ok(())
@@ -111,7 +111,8 @@ impl Row {
         payment: UnresolvedPayment,
     ) -> Outcome<Self> {
         let amount = assets.of(payment.token).format_amount(payment.amount);
-        let recipient = payment.to.map_or_else(|| Ok("a new contract".to_owned()), |to| source.title(to))?;
+        let recipient =
+            payment.to.map_or_else(|| Ok("a new contract".to_owned()), |to| source.name_or_address(to))?;
         Ok(Self {
             id: payment.id.to_string(),
             state: payment.state,
@@ -128,13 +129,13 @@ impl Row {
             equal: payment.equal,
             paid_twice: payment.circumstance == Some(Circumstance::Duplicate),
             circumstance: payment.circumstance,
-            title: format!("{amount} from {} to {recipient}", source.title(sender)?),
+            title: format!("{amount} from {} to {recipient}", source.name_or_address(sender)?),
         })
     }
 }
 
 /// Returns the display name of a payment's state, and advice on how to resolve it.
-fn describe(row: &Row) -> (&'static str, &'static str) {
+fn state_name_and_advice(row: &Row) -> (&'static str, &'static str) {
     match row.circumstance {
         Some(Circumstance::Duplicate) => (
             "duplicate",
@@ -165,7 +166,7 @@ fn describe(row: &Row) -> (&'static str, &'static str) {
 /// unpaid row, so the advice for a row covers both cases.
 fn advice(row: &Row) -> (&'static str, &'static str) {
     if row.row.is_none() || row.circumstance.is_some() {
-        return describe(row);
+        return state_name_and_advice(row);
     }
     match row.state {
         PaymentState::Unpaid => (
@@ -179,7 +180,7 @@ fn advice(row: &Row) -> (&'static str, &'static str) {
              repeat the list, which also pays its cancelled rows; if you have corrected or dropped the row, stop it \
              with `synod wallet cancel ID`",
         ),
-        _ => describe(row),
+        _ => state_name_and_advice(row),
     }
 }
 
@@ -231,14 +232,15 @@ impl fmt::Display for Listing {
             return formatter.write_str("no unresolved payments");
         }
         for row in &self.payments {
-            writeln!(formatter, "{:<10} {row}", describe(row).0)?;
+            writeln!(formatter, "{:<10} {row}", state_name_and_advice(row).0)?;
         }
         for (name, advice) in BTreeSet::from_iter(self.payments.iter().map(advice)) {
             write!(formatter, "\n{name}: {}", with_node_flags(advice))?;
         }
         for run in self.executed_runs() {
-            let advice = format!("`synod wallet resolve --run {} --paid` confirms all rows", shell_word(run));
-            write!(formatter, "\nrun {}: {}", quoted(run), with_node_flags(&advice))?;
+            let advice =
+                format!("`synod wallet resolve --run {} --paid` confirms all rows", shell_quote(run));
+            write!(formatter, "\nrun {}: {}", quote_if_ambiguous(run), with_node_flags(&advice))?;
         }
         Ok(())
     }
@@ -262,9 +264,9 @@ impl Listing {
 
 impl fmt::Display for Row {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}, {} UTC", self.title, date::brief(self.created_at))?;
+        write!(formatter, "{}, {} UTC", self.title, date::format_to_minute(self.created_at))?;
         if let Some(name) = &self.reference {
-            write!(formatter, ", {}", quoted(name))?;
+            write!(formatter, ", {}", quote_if_ambiguous(name))?;
         }
         if let Some(row) = self.row {
             write!(formatter, ", row {row}")?;

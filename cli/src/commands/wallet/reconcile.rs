@@ -10,7 +10,7 @@ use super::source::Source;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
-use crate::paying::hints::explain;
+use crate::paying::hints::failure_with_hint;
 use crate::wallet::network::{Network, Pin, proven_folder};
 use crate::wallet::payments::payer::Payer;
 
@@ -34,9 +34,9 @@ pub(crate) struct Reconcile {
 
 impl Reconcile {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let wallet = context.wallet()?;
+        let wallet = context.wallet_directory()?;
         if let Some(network) = Pin::new(&wallet).read()? {
-            require_current_node(context, &network)?;
+            require_up_to_date_node(context, &network)?;
             let question = format!("Have the operators rolled back {}?", network.title());
             context.confirm(&question, self.yes || network.testnet || context.output.is_json())?;
             // The stored committees and nonces may come from lost blocks, and would refute honest nodes.
@@ -48,8 +48,9 @@ impl Reconcile {
         let session = context.session()?;
         let mut payments = Vec::new();
         for sender in Source::Node(&session).senders(context, self.from.as_deref())? {
-            let lost =
-                Payer::open(&session, &wallet, sender, &context.output)?.reconcile().map_err(explain)?;
+            let lost = Payer::open(&session, &wallet, sender, &context.output)?
+                .discard_missing_receipts()
+                .map_err(failure_with_hint)?;
             payments.extend(Row::all(Source::Node(&session), sender, &lost)?);
         }
         let lost = count(payments.len() as u64, "lost payment");
@@ -66,10 +67,10 @@ impl Reconcile {
 }
 
 /// Fails if the most advanced node is known to lag. This needs no session, which the stored proofs could prevent.
-fn require_current_node(context: &Context, network: &Network) -> Outcome<()> {
+fn require_up_to_date_node(context: &Context, network: &Network) -> Outcome<()> {
     let first = context.responding_node()?;
     let mut nodes = vec![(first.node, first.status)];
-    for node in context.named_nodes()? {
+    for node in context.nodes_from_rpc_option()? {
         if let Ok(status) = node.status_within(STATUS_TIMEOUT) {
             nodes.push((node, status));
         }
@@ -78,6 +79,6 @@ fn require_current_node(context: &Context, network: &Network) -> Outcome<()> {
     // Without a node of the wallet's network, opening the session reports the problem.
     let newest = nodes.iter().max_by_key(|(_, status)| status.head.height);
     newest.map_or(Ok(()), |(node, status)| {
-        demand_no_lag(node, status).map_err(|failure| failure.at("nothing was changed"))
+        demand_no_lag(node, status).map_err(|failure| failure.with_location("nothing was changed"))
     })
 }

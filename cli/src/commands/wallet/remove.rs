@@ -12,7 +12,7 @@ use synod_types::amount::format_syn;
 
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::{count, shell_word};
+use crate::output::{count, shell_quote};
 use crate::wallet::keystore::StoredKey;
 use crate::wallet::names::{Names, Signer};
 use crate::wallet::tokens::{Holdings, Token};
@@ -46,7 +46,9 @@ impl Remove {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let names = Names::offline(context.home()?);
         let key = stored_key(&names, &self.name).map_err(|failure| match names.contact(&self.name) {
-            Ok(Some(contact)) => failure.hint(format!("synod wallet contact remove {}", contact.short())),
+            Ok(Some(contact)) => {
+                failure.hint(format!("synod wallet contact remove {}", contact.name_or_address()))
+            }
             _ => failure,
         })?;
         let name = &key.name;
@@ -62,7 +64,7 @@ impl Remove {
         warning.iter().for_each(|warning| context.output.warning(warning));
         let confirmed = context.confirm(&format!("Remove {name} from this wallet?"), self.yes);
         confirmed.map_err(|failure| failure.details(serde_json::json!({ "warning": warning })))?;
-        let key_file = context.keystore()?.set_aside(&key)?.display().to_string();
+        let key_file = context.keystore()?.move_to_removed(&key)?.display().to_string();
         let address = format_address(&key.address());
         context.output.result(&Removed { name: name.to_string(), address, key_file, warning });
         Ok(())
@@ -90,11 +92,12 @@ fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     let session = context.session()?;
     let account = session.node.account(address)?;
     let coins = account.balance.saturating_add(account.immature).saturating_add(account.pending_in);
-    let tokens = Holdings::ask(&session, &Token::in_book(&session)?, address, BlockReference::Latest)?;
+    let tokens =
+        Holdings::query(&session, &Token::in_book_unchecked(&session)?, address, BlockReference::Latest)?;
     tokens.failure.map_or(Ok(()), Err)?;
     let mut held = Vec::from_iter((!coins.is_zero()).then(|| format!("{} SYN", format_syn(coins))));
     held.extend(tokens.known.iter().map(|(token, amount)| token.format_amount(*amount)));
-    let others = (tokens.others.unwrap_or_default().len() + session.questions.left_out()) as u64;
+    let others = (tokens.others.unwrap_or_default().len() + session.questions.unread_token_count()) as u64;
     if others > 0 {
         held.push(count(others, "unknown token"));
     }
@@ -113,7 +116,7 @@ impl fmt::Display for Removed {
             formatter,
             "  undo      synod wallet import {} --from-file {}",
             self.name,
-            shell_word(&self.key_file)
+            shell_quote(&self.key_file)
         )
     }
 }

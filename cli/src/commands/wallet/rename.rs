@@ -38,11 +38,11 @@ impl Rename {
         let name = parse_unused_name(context, &self.new_name)?;
         let (old_name, address) = match names.contact(&self.name)? {
             Some(Account { name: Some(old_name), address }) => {
-                contacts::change(&context.wallet()?, |contacts| {
+                contacts::change(&context.wallet_directory()?, |contacts| {
                     contacts.remove(&old_name);
                     contacts
                         .insert(name.clone(), address)
-                        .map_or(Ok(()), |other| Err(contacts::taken(&name, other)))
+                        .map_or(Ok(()), |other| Err(contacts::name_taken_error(&name, other)))
                 })?;
                 (old_name, address)
             }

@@ -14,10 +14,10 @@ use super::source::Source;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::raise_gas_limit_if_needed;
-use crate::paying::hints::{LIST_UNRESOLVED, Rerun, explain};
+use crate::paying::hints::{LIST_UNRESOLVED, Rerun, failure_with_hint};
 use crate::paying::payment::{Framing, Payment, Sent, WaitOptions, unlock_key};
 use crate::wallet::draft::{Unsigned, Wei};
-use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, random_salt, suggested};
+use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, fetch_suggested_fees, random_salt};
 use crate::wallet::password::PasswordSource;
 use crate::wallet::payments::engine::{Settings, Signed, filler_recipient};
 use crate::wallet::payments::error::PaymentError;
@@ -87,12 +87,12 @@ impl Replacement {
             return Err(already_included_failure(&payment, id, content.nonce, change)?);
         }
         let key = unlock_key(context, &signer, &self.password)?;
-        let mut payer = payment.payer()?;
-        payer.synchronise().map_err(explain)?;
+        let mut payer = payment.lock_and_open_payer()?;
+        payer.synchronise().map_err(failure_with_hint)?;
         refuse_evicting_other_payment(&payer, id)?;
-        let seen = suggested(&session.node)?;
+        let seen = fetch_suggested_fees(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
-        let current = current_transaction(session, &payer, content)?;
+        let current = transaction_to_outbid(session, &payer, content)?;
         if change == Change::Cancel || is_cancellation(&payer, &current) {
             payment.rerun = Rerun::Cancels;
             payment.framing = cancellation_framing(session, &payer, &original)?;
@@ -102,7 +102,7 @@ impl Replacement {
         // could bump equal payments into identical transactions.
         let needs_salt = fees.valid_until == fees.expiry() && offer.max_fee > 0;
         let lowest = if needs_salt { offer.salted(random_salt()?, false, seen.next_base_fee) } else { offer };
-        fees = fees.raised(&lowest);
+        fees = fees.raised_for_replacement(&lowest);
         let transaction = match change {
             Change::Bump { force } => {
                 let mut bumped = Unsigned { valid_until: fees.valid_until, ..current.clone() };
@@ -132,7 +132,7 @@ impl Replacement {
         // shown.
         let Some(key) = payer.engine().payment(0) else { return submitted.map(drop) };
         let mut sent = Sent { payer, key };
-        let finished = submitted.and_then(|_| payment.finish(&mut sent));
+        let finished = submitted.and_then(|_| payment.wait_and_report(&mut sent));
         finished.or_else(|failure| explain_failed_cancellation(&payment, id, sent, failure))
     }
 }
@@ -197,7 +197,7 @@ fn cancellation_framing(session: &Session, payer: &Payer<'_>, original: &Signed)
 
 fn describe_call(session: &Session, call: &Call) -> Outcome<String> {
     match call.to {
-        Some(_) => Source::Node(session).describe(call.amount_sent()),
+        Some(_) => Source::Node(session).describe_transfer(call.amount_sent()),
         None => Ok(format!("{} to a new contract", Wei(call.value))),
     }
 }
@@ -205,7 +205,8 @@ fn describe_call(session: &Session, call: &Call) -> Outcome<String> {
 /// Fails if a replacement of `id` would evict a different payment.
 fn refuse_evicting_other_payment(payer: &Payer<'_>, id: TransactionId) -> Outcome<()> {
     let journal = payer.journal();
-    let Some(rival) = journal.find(id).and_then(|key| payer.engine().rival(journal, key)) else {
+    let Some(rival) = journal.find(id).and_then(|key| payer.engine().evicted_by_replacing(journal, key))
+    else {
         return Ok(());
     };
     let message =
@@ -215,10 +216,12 @@ fn refuse_evicting_other_payment(payer: &Payer<'_>, id: TransactionId) -> Outcom
 }
 
 /// Returns the transaction that the replacement must outbid: `given`, or a later fee bump or cancellation of it.
-fn current_transaction(session: &Session, payer: &Payer<'_>, given: Unsigned) -> Outcome<Unsigned> {
+fn transaction_to_outbid(session: &Session, payer: &Payer<'_>, given: Unsigned) -> Outcome<Unsigned> {
     let Some(slot) = payer.journal().slot(given.nonce) else { return Ok(given) };
     let accepted = slot.attempts.iter().rfind(|attempt| !attempt.is_rejected);
-    let Some(latest) = slot.offer().or(accepted).filter(|latest| latest.fees.max_fee >= given.max_fee) else {
+    let Some(latest) =
+        slot.current_attempt().or(accepted).filter(|latest| latest.fees.max_fee >= given.max_fee)
+    else {
         return Ok(given);
     };
     let (_, latest) = transaction_from_journal(session, given.sender, slot, latest)?;
@@ -249,13 +252,13 @@ fn explain_failed_cancellation(
     }
     let needs_decision = matches!(status, Status::Ambiguous(_) | Status::Unknown);
     let error = if needs_decision { PaymentError::of_status(journal, original) } else { None };
-    Err(error.map_or(failure, |error| Rerun::Cancels.explain(error)))
+    Err(error.map_or(failure, |error| Rerun::Cancels.to_failure_with_hint(error)))
 }
 
 /// Looks up the transaction `id` in the wallet's payment journals, and then on the nodes.
 fn find_transaction(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Signed, Unsigned)> {
     if let Some((sender, store)) =
-        Store::find(&context.wallet()?, &session.network, |journal| journal.find(id).is_some())?
+        Store::find(&context.wallet_directory()?, &session.network, |journal| journal.find(id).is_some())?
     {
         let found = store.journal().slots().find_map(|slot| Some((slot, slot.attempt_with_id(id)?)));
         let (slot, attempt) = found.expect("the journal has the transaction");
@@ -269,7 +272,7 @@ fn find_transaction(context: &Context, session: &Session, id: TransactionId) -> 
         "`synod wallet payments` and `synod wallet history ACCOUNT` list the pending payments; an unpaid \
          one needs `synod wallet resume ID`",
     );
-    for node in session.node.each() {
+    for node in session.node.submission_clients() {
         match node.checked_transaction(id).map(|view| view.value.transaction) {
             Ok(Some(transaction)) => return signing::verify(&transaction.raw, &session.network),
             Ok(None) => {}

@@ -16,13 +16,13 @@ use super::runs::payer_of_run;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::node_flags::with_node_flags;
-use crate::output::{count, quoted};
-use crate::paying::hints::explain;
+use crate::output::{count, quote_if_ambiguous};
+use crate::paying::hints::failure_with_hint;
 use crate::wallet::list::runs::parse_name;
 use crate::wallet::payments::payer::Payer;
 use crate::wallet::payments::record::PaymentRef;
 use crate::wallet::payments::store::Store;
-use crate::wallet::payments::unresolved::not_found;
+use crate::wallet::payments::unresolved::not_found_error;
 
 /// Record whether an ambiguous payment was made
 ///
@@ -91,8 +91,8 @@ impl Resolve {
     fn resolve_run(&self, context: &Context, run: &str, decision: Decision) -> Outcome<()> {
         let session = context.session()?;
         let sender = payer_of_run(context, &session, self.from.as_deref(), run)?;
-        let mut payer = Payer::open(&session, &context.wallet()?, sender, &context.output)?;
-        let rows = payer.resolve_run(run, decision).map_err(explain)?;
+        let mut payer = Payer::open(&session, &context.wallet_directory()?, sender, &context.output)?;
+        let rows = payer.resolve_run(run, decision).map_err(failure_with_hint)?;
         let ids = rows.iter().map(|row| row.id.to_string()).collect();
         context.output.result(&ResolvedRun { run: run.to_owned(), paid: self.paid, ids });
         Ok(())
@@ -103,27 +103,27 @@ impl Resolve {
         let id = id.resolve_full_id(context, &session)?;
         let transaction =
             self.transaction.as_ref().map(|id| id.resolve_full_id(context, &session)).transpose()?;
-        let wallet = context.wallet()?;
+        let wallet = context.wallet_directory()?;
         let sender = match Store::find(&wallet, &session.network, |journal| journal.locate(id).is_some())? {
             Some((sender, _)) => Some(sender),
             // The user may have passed the id of the competing transaction instead.
             None => session.node.checked_transaction(id)?.value.transaction.map(|other| other.sender),
         };
         let accounts = Store::accounts(&wallet, &session.network)?;
-        let sender = sender.filter(|sender| accounts.contains(sender)).ok_or_else(|| not_found(id))?;
+        let sender = sender.filter(|sender| accounts.contains(sender)).ok_or_else(|| not_found_error(id))?;
         let mut payer = Payer::open(&session, &wallet, sender, &context.output)?;
         let resolved = match transaction {
             Some(transaction) => payer.resolve_as(id, transaction),
             None => payer.resolve(id, decision),
         };
-        let payment = resolved.map_err(explain)?;
+        let payment = resolved.map_err(failure_with_hint)?;
         let journal = payer.journal();
         // A decision for an older salvaged transaction moves the payment to that transaction's nonce.
         let is_decided = |listed: &PaymentRef| {
             let assigned = journal.record(*listed).assigned;
             journal.locate(payment.id) == Some(*listed) || assigned.is_some() && assigned == payment.other
         };
-        let listed_id = journal.listed().find(is_decided).map(|listed| journal.id_of(listed));
+        let listed_id = journal.needing_attention().find(is_decided).map(|listed| journal.id_of(listed));
         context.output.result(&Resolved {
             id: payment.id.to_string(),
             paid: self.paid,
@@ -154,7 +154,7 @@ impl fmt::Display for ResolvedRun {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let rows = count(self.ids.len() as u64, "row");
         let outcome = if self.paid { "paid" } else { "not paid" };
-        writeln!(formatter, "✓ recorded {rows} of run {} as {outcome}", quoted(&self.run))?;
+        writeln!(formatter, "✓ recorded {rows} of run {} as {outcome}", quote_if_ambiguous(&self.run))?;
         write!(formatter, "  next     repeat the list's command to pay what is still owed")
     }
 }

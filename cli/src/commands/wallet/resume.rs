@@ -9,13 +9,13 @@ use super::source::Source;
 use super::sweep::Sweep;
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::paying::dry_run::{payment_gas, token_gas};
+use crate::paying::dry_run::{payment_gas_limit, token_transfer_gas_limit};
 use crate::paying::hints::Rerun;
 use crate::paying::intent::{Intent, SendOptions};
 use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::payments::record::Call;
 use crate::wallet::payments::store::Store;
-use crate::wallet::payments::unresolved::not_found;
+use crate::wallet::payments::unresolved::not_found_error;
 
 /// Finish a payment that `wallet payments` lists
 ///
@@ -41,9 +41,9 @@ impl Resume {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         let id = self.id.resolve_full_id(context, &session)?;
-        let found = Store::find_payment(&context.wallet()?, &session.network, id)?;
+        let found = Store::find_payment(&context.wallet_directory()?, &session.network, id)?;
         let (sender, store) = found.ok_or_else(|| {
-            not_found(id).hint("`synod wallet payments` lists what is still owed, with the current ids")
+            not_found_error(id).hint("`synod wallet payments` lists what is still owed, with the current ids")
         })?;
         let journal = store.journal();
         let record = journal.record(journal.locate_current(id).expect("the journal has the payment"));
@@ -52,7 +52,7 @@ impl Resume {
         let recipient = to.map(|to| session.names.account(&format_address(&to))).transpose()?;
         let mut action = None;
         if let Some(transfer) = call.transfer().filter(|transfer| transfer.token.is_some()) {
-            action = Some(format!("pay {}", Source::Node(&session).describe(transfer)?));
+            action = Some(format!("pay {}", Source::Node(&session).describe_transfer(transfer)?));
         }
         let intent = Intent {
             signer: &session.names.signer(&format_address(&sender))?,
@@ -65,18 +65,18 @@ impl Resume {
             question: "Make this payment?",
             options: &self.options,
         };
-        let mut payment = self.options.payment(context, &session, sender)?;
+        let mut payment = self.options.prepare_payment(context, &session, sender)?;
         payment.rerun = Rerun::ResumesById(id);
         let fees = &self.options.fees;
         if let (true, Some(recipient)) = (record.sends_all_coins(), &recipient) {
             // Whatever has used the payment's nonce has cost a fee, so the account may lack the recorded amount.
             let sweep = Sweep { signer: intent.signer, to: recipient, options: &self.options, limit: value };
-            let gas_for = |amount| payment_gas(&payment, sender, recipient, amount, fees, self.force);
-            return payment.finish(&mut sweep.make(&payment, gas_for)?);
+            let gas_for = |amount| payment_gas_limit(&payment, sender, recipient, amount, fees, self.force);
+            return payment.wait_and_report(&mut sweep.send_or_resume(&payment, gas_for)?);
         }
-        let mut sent = payment.make(&intent, || match &recipient {
+        let mut sent = payment.submit_or_resume(&intent, || match &recipient {
             Some(recipient) if data.is_empty() => {
-                payment_gas(&payment, sender, recipient, value, fees, self.force)
+                payment_gas_limit(&payment, sender, recipient, value, fees, self.force)
             }
             _ => {
                 let request = CallRequest {
@@ -86,7 +86,7 @@ impl Resume {
                     data: data.clone(),
                     ..CallRequest::default()
                 };
-                token_gas(&payment, request, fees, self.force)
+                token_transfer_gas_limit(&payment, request, fees, self.force)
             }
         })?;
         if to.is_none() {
@@ -103,11 +103,11 @@ impl Resume {
                 if let Some(entry) =
                     book.entries().iter().find(|entry| ids.contains(&entry.transaction)).cloned()
                 {
-                    book.forget(&entry.name)?;
-                    book.remember(Entry { address, transaction: Some(sent.id().to_string()), ..entry })?;
+                    book.remove(&entry.name)?;
+                    book.insert(Entry { address, transaction: Some(sent.id().to_string()), ..entry })?;
                 }
             }
         }
-        payment.finish(&mut sent)
+        payment.wait_and_report(&mut sent)
     }
 }

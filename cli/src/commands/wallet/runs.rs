@@ -9,12 +9,12 @@ use synod_api::codes;
 use synod_types::address::format_address;
 use synod_types::{Address, UnixMillis};
 
-use super::source::{Source, with_source};
+use super::source::{Source, with_node_or_journals};
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
-use crate::output::{briefly, count, in_quotes, quoted};
+use crate::output::{count, escape_and_quote, escape_and_truncate, quote_if_ambiguous};
 use crate::wallet::asset::{Assets, Sums, Total};
 use crate::wallet::payments::journal::Journal;
 use crate::wallet::payments::record::{Inclusion, PaymentRef, is_same_name};
@@ -82,7 +82,7 @@ struct Row {
 
 impl Runs {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        with_source(context, |source| self.list(context, source))
+        with_node_or_journals(context, |source| self.list(context, source))
     }
 
     fn list(&self, context: &Context, source: Source<'_>) -> Outcome<()> {
@@ -95,7 +95,7 @@ impl Runs {
             return Err(unknown_run_failure(name));
         }
         runs.sort_by_key(|run| run.began);
-        context.output.result(&Listing { runs, unchecked: source.is_unchecked(), shows_references });
+        context.output.result(&Listing { runs, unchecked: source.is_journal_only(), shows_references });
         source.warn_of_lag(context);
         Ok(())
     }
@@ -115,15 +115,15 @@ impl Runs {
             .flatten()
             .collect();
         let assets = source.assets(tokens)?;
-        let from = source.title(sender)?;
+        let from = source.name_or_address(sender)?;
         let mut runs = Vec::new();
         for (name, RunSummary { is_reference, began, results, paid }) in summaries {
             let paid = Sums::from_iter(paid);
-            let when = began.map(|time| date::brief(time) + " UTC").unwrap_or_default();
+            let when = began.map(|time| date::format_to_minute(time) + " UTC").unwrap_or_default();
             let counts: Vec<_> = results.iter().map(|(result, rows)| format!("{rows} {result}")).collect();
             let line = format!(
                 "{when:<20}  {:<20}  {} from {from}; rows: {}",
-                quoted(&name),
+                quote_if_ambiguous(&name),
                 assets.format_sums(&paid),
                 counts.join(", ")
             );
@@ -156,8 +156,11 @@ pub(super) fn payer_of_run(
 ) -> Outcome<Address> {
     let mut found = Vec::new();
     for sender in Source::Node(session).senders(context, from)? {
-        let mut store = Store::read(&context.wallet()?, &session.network, sender)?;
-        let is_open = store.journal().listed().any(|payment| store.journal().record(payment).is_in_run(name));
+        let mut store = Store::read(&context.wallet_directory()?, &session.network, sender)?;
+        let is_open = store
+            .journal()
+            .needing_attention()
+            .any(|payment| store.journal().record(payment).is_in_run(name));
         if is_open || store.run_named(name)?.is_some() {
             found.push((is_open, sender));
         }
@@ -168,14 +171,14 @@ pub(super) fn payer_of_run(
         [(_, sender)] | [.., (false, _), (true, sender)] => Ok(sender),
         _ => Err(Failure::usage(
             codes::SEVERAL_RUNS,
-            format!("several accounts have a run called {}", in_quotes(name)),
+            format!("several accounts have a run called {}", escape_and_quote(name)),
         )
         .hint("choose the account with --from")),
     }
 }
 
 fn unknown_run_failure(name: &str) -> Failure {
-    Failure::failed(codes::UNKNOWN_RUN, format!("there is no run called {} here", in_quotes(name)))
+    Failure::failed(codes::UNKNOWN_RUN, format!("there is no run called {} here", escape_and_quote(name)))
         .hint("`synod wallet runs` lists all runs")
 }
 
@@ -188,12 +191,12 @@ impl Row {
         let number = record.origin.as_ref().and_then(|origin| origin.row);
         let asset = assets.of(transfer.token);
         let note = &record.note;
-        let result = status.word();
-        let arrived = status.inclusion().and_then(Inclusion::arrived);
+        let result = status.label();
+        let arrived = status.inclusion().and_then(Inclusion::tokens_received);
         let mut payment =
-            format!("{} to {}", asset.format_amount(transfer.amount), source.title(transfer.to)?);
+            format!("{} to {}", asset.format_amount(transfer.amount), source.name_or_address(transfer.to)?);
         if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
-            payment += &format!(", of which {} arrived", asset.number(arrived));
+            payment += &format!(", of which {} arrived", asset.format_without_unit(arrived));
         }
         let row = number.map_or_else(|| "?".to_owned(), |row| row.to_string());
         Ok(Self {
@@ -206,7 +209,7 @@ impl Row {
             result,
             id: id.to_string(),
             height: status.inclusion().map(|own| own.height.0),
-            line: format!("  row {row:<4} {result:<7}  {payment}  {id}  {}", briefly(note)),
+            line: format!("  row {row:<4} {result:<7}  {payment}  {id}  {}", escape_and_truncate(note)),
         })
     }
 }

@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::count;
-use crate::paying::hints::explain;
+use crate::paying::hints::failure_with_hint;
 use crate::wallet::payments::payer::{Payer, Salvaged};
 
 /// Repair a payment journal that is damaged, missing, or restored from a backup
@@ -55,7 +55,8 @@ impl Salvage {
         let progress = context.output.progress("comparing the journal with the chain");
         let salvage = if self.finish { Payer::finish_salvage } else { Payer::salvage };
         let (mut payer, Salvaged { original, fetched, missing, undecided, is_incomplete }) =
-            salvage(&session, &context.wallet()?, sender, &context.output).map_err(explain)?;
+            salvage(&session, &context.wallet_directory()?, sender, &context.output)
+                .map_err(failure_with_hint)?;
         drop(progress);
         if self.accept_risk {
             payer.accept_missing_payments(missing)?;
@@ -63,7 +64,7 @@ impl Salvage {
         let original = original.map(|path| path.display().to_string());
         let compares = payer.journal().compares_salvaged();
         let report = Report { original, fetched, missing, undecided, compares, is_finished: self.finish };
-        context.output.result_and_stay(&report)?;
+        context.output.result_ignoring_closed_pipe(&report)?;
         if !is_incomplete || self.accept_risk {
             return Ok(());
         }

@@ -17,7 +17,9 @@ use synod_types::{Bytes, U256};
 use super::sweep::Sweep;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::paying::dry_run::{payment_gas, request_for, token_gas, token_warning};
+use crate::paying::dry_run::{
+    call_request_for_transfer, inexact_delivery_warning, payment_gas_limit, token_transfer_gas_limit,
+};
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent, require_success};
 use crate::wallet::asset::Transfer;
@@ -94,7 +96,8 @@ impl Send {
         let signer = session.names.signer(&self.from)?;
         let from = signer.account();
         let to = session.names.account(&self.to)?;
-        let payment = self.options.payment(context, &session, from.address)?.with_reference(&self.reference);
+        let payment =
+            self.options.prepare_payment(context, &session, from.address)?.with_reference(&self.reference);
         let sending = Sending { command: &self, payment, signer, from, to };
         match (&self.token, wei) {
             (None, Some(wei)) => sending.send_coins(wei),
@@ -113,17 +116,18 @@ impl Send {
 
 impl Sending<'_> {
     fn send_coins(&self, amount: U256) -> Outcome<()> {
-        let question = format!("Pay {} to {}?", format_syn_and_wei(amount), self.to.short());
+        let question = format!("Pay {} to {}?", format_syn_and_wei(amount), self.to.name_or_address());
         let data = Bytes::new();
-        let mut sent =
-            self.payment.make(&self.intent(amount, &data, &question), || self.gas_limit(amount))?;
-        self.payment.finish(&mut sent)
+        let mut sent = self
+            .payment
+            .submit_or_resume(&self.intent(amount, &data, &question), || self.gas_limit(amount))?;
+        self.payment.wait_and_report(&mut sent)
     }
 
     fn send_all_coins(&self) -> Outcome<()> {
         let sweep =
             Sweep { signer: &self.signer, to: &self.to, options: &self.command.options, limit: U256::MAX };
-        let mut sent = sweep.make(&self.payment, |amount| self.gas_limit(amount))?;
+        let mut sent = sweep.send_or_resume(&self.payment, |amount| self.gas_limit(amount))?;
         let (view, paid) = self.payment.wait_for_outcome(&mut sent)?;
         let ask = |_| self.payment.session.node.checked_account(self.from.address, false).ok();
         let account = view
@@ -147,7 +151,7 @@ impl Sending<'_> {
             Some(sent) => sent,
             None => self.submit_token_transfer(token, amount, &request)?,
         };
-        self.payment.finish(&mut sent)
+        self.payment.wait_and_report(&mut sent)
     }
 
     fn submit_token_transfer(
@@ -158,30 +162,32 @@ impl Sending<'_> {
     ) -> Outcome<Sent<'_>> {
         let held = token.balance(self.payment.session, self.from.address, BlockReference::Latest)?;
         let amount = asked.unwrap_or(held);
-        let data = Token::transfer(self.to.address, amount);
-        let action = format!("pay {} to {}", token.format_amount(amount), self.to.with_address());
-        let question = format!("Pay {} to {}?", token.format_amount(amount), self.to.short());
+        let data = Token::encode_transfer(self.to.address, amount);
+        let action = format!("pay {} to {}", token.format_amount(amount), self.to.name_and_address());
+        let question = format!("Pay {} to {}?", token.format_amount(amount), self.to.name_or_address());
         let intent = Intent {
             to: Some(&token.contract),
             action: Some(&action),
             request: asked.is_none().then_some(request_for_all),
             ..self.intent(U256::ZERO, &data, &question)
         };
-        self.payment.make(&intent, || {
+        self.payment.submit_or_resume(&intent, || {
             if !self.command.force && (amount > held || held.is_zero()) {
-                let message = format!("{} has only {}", self.from.short(), token.format_amount(held));
+                let message =
+                    format!("{} has only {}", self.from.name_or_address(), token.format_amount(held));
                 return Err(Failure::new(Exit::Refused, codes::INSUFFICIENT_FUNDS, message).details(
                     serde_json::json!({"balance": held.to_string(), "needed": amount.to_string()}),
                 ));
             }
             self.check_recipient(Some(token))?;
             let transfer = Transfer { token: Some(token.contract.address), to: self.to.address, amount };
-            let request = request_for(self.from.address, &transfer);
+            let request = call_request_for_transfer(self.from.address, &transfer);
             let force = self.command.force;
-            let gas = token_gas(&self.payment, request.clone(), &self.command.options.fees, force)?;
+            let gas =
+                token_transfer_gas_limit(&self.payment, request.clone(), &self.command.options.fees, force)?;
             let warning = match self.payment.session.node.call_contract(&request).map_err(Failure::from) {
                 Err(failure) if force && failure.code() == codes::LIMIT_EXCEEDED => None,
-                trial => token_warning(token, &transfer, &trial?, force)?,
+                trial => inexact_delivery_warning(token, &transfer, &trial?, force)?,
             };
             warning
                 .into_iter()
@@ -203,11 +209,11 @@ impl Sending<'_> {
         let session = self.payment.session;
         let from = self.from.address;
         let to = self.to.address;
-        if session.names.name_of(to)?.is_some() {
+        if session.names.key_name_of(to)?.is_some() {
             return Ok(());
         }
-        let mut store = Store::read(&self.payment.context.wallet()?, &session.network, from)?;
-        let known = Recipients::ask(&session.node, from, &mut store, &[to])?;
+        let mut store = Store::read(&self.payment.context.wallet_directory()?, &session.network, from)?;
+        let known = Recipients::collect(&session.node, from, &mut store, &[to])?;
         let warning = known.warning(token.map(|token| token.contract.address), to);
         warning.into_iter().for_each(|warning| self.payment.warn(warning));
         Ok(())
@@ -216,7 +222,7 @@ impl Sending<'_> {
     fn gas_limit(&self, amount: U256) -> Outcome<u64> {
         self.check_recipient(None)?;
         let Send { options, force, .. } = self.command;
-        payment_gas(&self.payment, self.from.address, &self.to, amount, &options.fees, *force)
+        payment_gas_limit(&self.payment, self.from.address, &self.to, amount, &options.fees, *force)
     }
 }
 

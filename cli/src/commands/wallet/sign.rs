@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::node_flags::with_node_flags;
-use crate::output::shell_word;
+use crate::output::shell_quote;
 use crate::paying::dry_run::require_gas_limit_for_contract;
 use crate::paying::payment::unlock_key;
 use crate::wallet::draft::{Draft, Unsigned, Wei};
@@ -135,7 +135,7 @@ impl Sign {
                      once with a node",
                 )
             };
-            return Pin::new(&context.wallet()?).read()?.ok_or_else(none);
+            return Pin::new(&context.wallet_directory()?).read()?.ok_or_else(none);
         };
         let genesis = read_genesis(path, |problem| Failure::failed(codes::GENESIS, problem))?;
         Ok(Network { chain_id: genesis.chain_id, genesis_hash: genesis.hash(), testnet: genesis.testnet })
@@ -158,7 +158,7 @@ impl fmt::Display for Signed {
                     formatter,
                     "✓ signed, not sent: {}\n  next     {}",
                     self.id,
-                    with_node_flags(&format!("synod wallet submit {}", shell_word(file)))
+                    with_node_flags(&format!("synod wallet submit {}", shell_quote(file)))
                 )
             }
             None => write!(formatter, "{}", self.raw),

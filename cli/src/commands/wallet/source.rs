@@ -7,7 +7,7 @@ use synod_types::Address;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Outcome};
 use crate::home::Home;
-use crate::paying::hints::first_step;
+use crate::paying::hints::step_before_rerun;
 use crate::wallet::asset::{Assets, Transfer};
 use crate::wallet::names::{Account, Names};
 use crate::wallet::network::{Network, Pin};
@@ -30,7 +30,10 @@ pub(super) struct Offline {
 }
 
 /// Runs `list` with a node, or with the journals alone if no node responds.
-pub(super) fn with_source(context: &Context, list: impl FnOnce(Source<'_>) -> Outcome<()>) -> Outcome<()> {
+pub(super) fn with_node_or_journals(
+    context: &Context,
+    list: impl FnOnce(Source<'_>) -> Outcome<()>,
+) -> Outcome<()> {
     let failure = match context.session() {
         Ok(session) => return list(Source::Node(&session)),
         Err(failure) => failure,
@@ -38,7 +41,7 @@ pub(super) fn with_source(context: &Context, list: impl FnOnce(Source<'_>) -> Ou
     if failure.exit() != Exit::Unreachable {
         return Err(failure);
     }
-    let Some(network) = Pin::new(&context.wallet()?).read()? else { return Err(failure) };
+    let Some(network) = Pin::new(&context.wallet_directory()?).read()? else { return Err(failure) };
     let warning =
         format!("unchecked: this is only the wallet's journal, and may be out of date, because {failure}");
     context.output.warning(&warning);
@@ -48,7 +51,7 @@ pub(super) fn with_source(context: &Context, list: impl FnOnce(Source<'_>) -> Ou
 }
 
 impl<'a> Source<'a> {
-    pub(super) fn is_unchecked(self) -> bool {
+    pub(super) fn is_journal_only(self) -> bool {
         matches!(self, Self::Journal(_))
     }
 
@@ -60,7 +63,7 @@ impl<'a> Source<'a> {
         };
         match from {
             Some(from) => Ok([self.names().account(from)?.address].into()),
-            None => Store::accounts(&context.wallet()?, network),
+            None => Store::accounts(&context.wallet_directory()?, network),
         }
     }
 
@@ -70,16 +73,21 @@ impl<'a> Source<'a> {
             Self::Node(session) => session,
             Self::Journal(offline) => return Store::read(&offline.home.wallet(), &offline.network, sender),
         };
-        let mut payer = Payer::reader(session, &context.wallet()?, sender, &context.output)?;
+        let mut payer =
+            Payer::open_read_only(session, &context.wallet_directory()?, sender, &context.output)?;
         if let Some(problem) = payer.synchronise_for_listing()? {
-            session.node.warn(format!("{}; {}", problem.failure, first_step(&problem).unwrap_or_default()));
+            session.node.warn(format!(
+                "{}; {}",
+                problem.failure,
+                step_before_rerun(&problem).unwrap_or_default()
+            ));
         }
         Ok(payer.store)
     }
 
     pub(super) fn assets(self, tokens: BTreeSet<Address>) -> Outcome<Assets> {
         Ok(Assets::new(match self {
-            Self::Node(session) => Token::at(session, &Vec::from_iter(tokens))?,
+            Self::Node(session) => Token::query_within_budget(session, &Vec::from_iter(tokens))?,
             Self::Journal(Offline { home, names, .. }) => {
                 tokens.into_iter().map(|token| Token::offline(home, names, token)).collect::<Outcome<_>>()?
             }
@@ -87,17 +95,17 @@ impl<'a> Source<'a> {
     }
 
     /// Returns the wallet's name for an account, or its address if it has no name.
-    pub(super) fn title(self, address: Address) -> Outcome<String> {
-        Ok(Account { name: self.names().title(address)?, address }.short())
+    pub(super) fn name_or_address(self, address: Address) -> Outcome<String> {
+        Ok(Account { name: self.names().title(address)?, address }.name_or_address())
     }
 
     /// Describes a transfer, such as `12.5 SYN to alice`.
-    pub(super) fn describe(self, transfer: Transfer) -> Outcome<String> {
+    pub(super) fn describe_transfer(self, transfer: Transfer) -> Outcome<String> {
         let assets = self.assets(BTreeSet::from_iter(transfer.token))?;
         Ok(format!(
             "{} to {}",
             assets.of(transfer.token).format_amount(transfer.amount),
-            self.title(transfer.to)?
+            self.name_or_address(transfer.to)?
         ))
     }
 
@@ -111,7 +119,7 @@ impl<'a> Source<'a> {
 
     pub(super) fn warn_of_lag(self, context: &Context) {
         if let Self::Node(session) = self
-            && let Some(lag) = session.lag()
+            && let Some(lag) = session.lag_warning()
         {
             context.output.warning(lag);
         }

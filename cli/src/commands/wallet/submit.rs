@@ -52,13 +52,13 @@ impl Submit {
         require_successful_simulation(context, &session, signed.id, &content, self.force)?;
         // This wallet chooses no nonces for an account whose key it lacks, so it keeps no journal for that account.
         let has_key = session.names.signer(&format_address(&content.sender)).is_ok();
-        let mut payer = if has_key { payment.payer()? } else { payment.read_only_payer()? };
+        let mut payer = if has_key { payment.lock_and_open_payer()? } else { payment.read_only_payer()? };
         if payer.store.slot(signed.nonce)?.and_then(|slot| slot.inclusion).is_some_and(|known| known.settled)
         {
             payment.framing = Framing::Past;
         }
         let key = payment.submit(&mut payer, signed, None, Settings::default(), None)?;
-        payment.finish(&mut Sent { payer, key })
+        payment.wait_and_report(&mut Sent { payer, key })
     }
 }
 

@@ -8,7 +8,7 @@ use crate::failure::{Failure, Outcome};
 use crate::paying::intent::{Intent, SendOptions, insufficient_funds_failure};
 use crate::paying::payment::{Payment, Sent};
 use crate::wallet::draft::format_syn_and_wei;
-use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
+use crate::wallet::fees::{TRANSFER_GAS, fetch_suggested_fees, random_salt};
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::payments::record::Purpose;
 
@@ -26,7 +26,7 @@ impl Sweep<'_> {
     ///
     /// By default the tip is set to the maximum fee. The gas price then does not depend on the base fee, so
     /// the exact fee is known in advance and no refund is left behind.
-    pub(super) fn make<'a>(
+    pub(super) fn send_or_resume<'a>(
         &self,
         payment: &Payment<'a>,
         gas_for: impl FnOnce(U256) -> Outcome<u64>,
@@ -41,7 +41,7 @@ impl Sweep<'_> {
         let flags = &self.options.fees;
         let Checked { value: account, check } = node.checked_account(from.address, false)?;
         let spendable = account.balance.saturating_sub(account.pending_out);
-        let seen = suggested(node)?;
+        let seen = fetch_suggested_fees(node)?;
         let salt = random_salt()?;
         let fees_for = |gas: u64| {
             let mut fees = flags.decide(Some(&seen), gas)?;
@@ -49,9 +49,9 @@ impl Sweep<'_> {
             Ok::<_, Failure>(fees.salted(salt, !self.signer.signs_as_ethereum(), seen.next_base_fee))
         };
         let after_fee = |gas: u64| {
-            let fee = fees_for(gas)?.most_at(seen.next_base_fee);
+            let fee = fees_for(gas)?.max_total_at(seen.next_base_fee);
             spendable.checked_sub(fee).filter(|rest| !rest.is_zero()).ok_or_else(|| {
-                let name = from.short();
+                let name = from.name_or_address();
                 let has = format_syn(spendable);
                 let fee = format_syn(fee);
                 let message =
@@ -76,9 +76,9 @@ impl Sweep<'_> {
             action: Some(action),
             request: Some(&request),
             fees: Some(fees_for(gas)?),
-            question: &format!("Pay all, {}, to {}?", format_syn_and_wei(value), self.to.short()),
+            question: &format!("Pay all, {}, to {}?", format_syn_and_wei(value), self.to.name_or_address()),
             options: self.options,
         };
-        payment.make(&intent, || Ok(gas))
+        payment.submit_or_resume(&intent, || Ok(gas))
     }
 }

@@ -19,8 +19,8 @@ use synod_types::rules::{Amendment, Role, RuleError, Setting, Who};
 use crate::committee::change::CurrentCommittee;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, shown};
-use crate::review::{Review, cost_of_change};
+use crate::output::{count, escape_line};
+use crate::review::{Review, fee_for_largest_change};
 use crate::wallet::names::Signer;
 
 /// The chain's rules before and after a proposed set of amendments.
@@ -146,7 +146,7 @@ impl Amended {
         };
         let change_status = |follower: &FollowerView| {
             let id = follower.peer_id;
-            let ip = shown(&follower.ip);
+            let ip = escape_line(&follower.ip);
             if closes && !is_listed(follower) {
                 return Some(format!(
                     "the follower at {ip} will be cut off; to keep it: synod validator allow node NAME --peer {id}"
@@ -170,7 +170,7 @@ impl Amended {
         lines.extend(members.iter().find(is_denied).map(|member| {
             format!(
                 "{} may still connect as a member; use `synod validator remove` to revoke that",
-                shown(&member.name)
+                escape_line(&member.name)
             )
         }));
         let allows = self
@@ -200,7 +200,7 @@ impl Amended {
         })
     }
 
-    fn makes_changes_harder(&self) -> bool {
+    fn raises_fees_or_disables_ethereum(&self) -> bool {
         let before = &self.before.settings;
         let after = &self.after.settings;
         let ends_ethereum = before.ethereum_transactions && !after.ethereum_transactions;
@@ -214,8 +214,8 @@ impl Amended {
         let before = &self.before.settings;
         let after = &self.after.settings;
         let account = if after.ethereum_transactions { "an account" } else { "a native account" };
-        let needed = format_syn(cost_of_change(before) + cost_of_change(after));
-        self.makes_changes_harder().then(|| {
+        let needed = format_syn(fee_for_largest_change(before) + fee_for_largest_change(after));
+        self.raises_fees_or_disables_ethereum().then(|| {
             format!(
                 "only {account} with {needed} SYN may submit this change, so that the fee to revert it \
                  can be paid"
@@ -237,14 +237,14 @@ impl Amended {
             let message = format!("{problem}, so there may be no account that can pay to revert this change");
             Err(Failure::new(Exit::Refused, codes::NO_WAY_BACK, message).hint(hint))
         };
-        if !self.makes_changes_harder() {
+        if !self.raises_fees_or_disables_ethereum() {
             return Ok(());
         }
         if !after.ethereum_transactions && payer.signs_as_ethereum() {
             let problem = "the paying account signs Ethereum transactions, which the network would reject";
             return refused(problem.to_owned(), "pay --from a native account");
         }
-        let needed = cost_of_change(before) + cost_of_change(after);
+        let needed = fee_for_largest_change(before) + fee_for_largest_change(after);
         let balance = current.session.node.account(payer.account().address)?.balance;
         if balance < needed {
             let problem = format!(
@@ -259,5 +259,5 @@ impl Amended {
 }
 
 fn join_names(members: &[&ReadyMemberView]) -> String {
-    members.iter().map(|member| shown(&member.name)).collect::<Vec<_>>().join(", ")
+    members.iter().map(|member| escape_line(&member.name)).collect::<Vec<_>>().join(", ")
 }

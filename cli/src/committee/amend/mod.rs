@@ -16,7 +16,7 @@ use super::change::{CurrentCommittee, expand_node_number};
 use super::options::ChangeOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::shown;
+use crate::output::escape_line;
 use crate::rules::parse_peer;
 
 /// The encoded size of one member's approval of a committee change, in bytes.
@@ -39,7 +39,7 @@ pub(crate) enum Request {
 ///
 /// # Errors
 /// Fails in the same cases as `synod validator allow node`.
-pub(crate) fn admit_local_node(context: &Context, name: &str) -> Outcome<()> {
+pub(crate) fn add_local_node_to_allowlist(context: &Context, name: &str) -> Outcome<()> {
     #[derive(clap::Parser)]
     struct Usual {
         #[command(flatten)]
@@ -54,14 +54,14 @@ pub(crate) fn admit_local_node(context: &Context, name: &str) -> Outcome<()> {
 
 impl Request {
     pub(crate) fn run(self, context: &Context, mut options: ChangeOptions) -> Outcome<()> {
-        if options.out.is_none() && options.submission.resume(context, self.request())? {
+        if options.out.is_none() && options.submission.resume(context, self.canonical_arguments())? {
             return Ok(());
         }
         let current = CurrentCommittee::fetch(context)?;
         let rules = current.rules(None)?;
         let amendments = self.amendments(context, &current, &rules)?;
         let what = descriptions::of(&current, &rules, &amendments);
-        let mut change = current.change(current.record.members.clone())?;
+        let mut change = current.build_change(current.record.members.clone())?;
         change.ordering = Terms { ordering: change.ordering, amendments }.to_string();
         let approvals = APPROVAL_BYTES * change.members.len();
         if synod_types::committee::SignedChange::new(change.clone()).to_bytes().len() + approvals
@@ -75,7 +75,7 @@ impl Request {
 
     /// Returns the command's arguments as a canonical string. The wallet stores it with the transaction, so
     /// that repeating an interrupted command resumes that transaction.
-    fn request(&self) -> String {
+    fn canonical_arguments(&self) -> String {
         match self {
             Self::Set(settings) => {
                 format!("set {}", settings.iter().map(Setting::to_string).collect::<Vec<_>>().join(" "))
@@ -101,7 +101,7 @@ impl Request {
             Self::Set(settings) => amendments_for_settings(settings, rules),
             Self::AllowNode(name, peer) => {
                 let name = if peer.is_some() { name } else { expand_node_number(&name) };
-                let id = peer.map_or_else(|| peer_of_local_node(context, &name), Ok)?;
+                let id = peer.map_or_else(|| peer_id_of_local_node(context, &name), Ok)?;
                 match rules.nodes.iter().find(|node| node.name == name) {
                     Some(node) if node.peer_id == id => {
                         Err(no_change_failure(format!("{name} is listed already")))
@@ -118,7 +118,7 @@ impl Request {
             Self::DenyNode(name) => {
                 let listed = |name: &String| rules.nodes.iter().any(|node| node.name == *name);
                 let found = [name.clone(), expand_node_number(&name)].into_iter().find(listed);
-                let hint = match current.find(&name) {
+                let hint = match current.member_index(&name) {
                     Ok(_) => {
                         "committee members may always connect; use `synod validator remove` to remove a \
                          member"
@@ -188,7 +188,7 @@ fn amendments_for_accounts(
                 Who::Listed => "`synod chain rules` shows the listed accounts",
             };
             return Err(
-                Failure::usage(codes::NOT_LISTED, format!("{} is not listed", shown(text))).hint(hint)
+                Failure::usage(codes::NOT_LISTED, format!("{} is not listed", escape_line(text))).hint(hint)
             );
         }
         if present != role && !changed.contains(&address) {
@@ -203,7 +203,7 @@ fn amendments_for_accounts(
     Ok(changed.into_iter().map(amendment).collect())
 }
 
-fn peer_of_local_node(context: &Context, name: &str) -> Outcome<NodeId> {
+fn peer_id_of_local_node(context: &Context, name: &str) -> Outcome<NodeId> {
     let endpoints = synod_testnet::folder::read_endpoints(&context.home()?.testnet()).ok();
     let node = endpoints.into_iter().flat_map(|endpoints| endpoints.nodes).find(|node| node.name == name);
     node.and_then(|node| parse_peer(&node.peer_id).ok()).ok_or_else(|| {

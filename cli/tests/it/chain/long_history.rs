@@ -16,7 +16,8 @@ pub(crate) fn text(path: &Path) -> &str {
 
 /// The result of a call, or its error.
 pub(crate) fn call(url: &str, method: &str, params: Value) -> Value {
-    let body = http::post(&Url::parse(url).unwrap(), &client::request(1, method, params), request_timeout());
+    let body =
+        http::post(&Url::parse(url).unwrap(), &client::encode_request(1, method, params), request_timeout());
     let answer = body.map(|body| serde_json::from_slice::<Value>(&body).unwrap());
     answer.map_or(Value::Null, |answer| answer.get("result").unwrap_or(&answer["error"]).clone())
 }

@@ -5,8 +5,10 @@ use synod_testnet::accounts::WELL_KNOWN;
 use synod_types::Address;
 use synod_types::ethereum::{Authorization, EthereumKey};
 
-use crate::support::ask;
-use crate::support::contracts::{ONE_NODE, assert_in_order, emit, log_number, selector};
+use crate::support::call_rpc;
+use crate::support::contracts::{
+    ONE_NODE, assert_in_order, console_log_assembly, emit_event_assembly, selector,
+};
 use crate::support::falsifying_proxy::FalsifyingProxy;
 use crate::support::net::{Net, PAY};
 use crate::support::watch::Watcher;
@@ -14,7 +16,8 @@ use crate::support::watch::Watcher;
 #[test]
 fn a_call_is_printed_like_chain_tx_and_decoded_with_an_abi_imported_while_watching() {
     let (net, _) = Net::up(&[&ONE_NODE[..], &["--heartbeat", "100ms"]].concat());
-    let source = format!("{}  {}  7 0 MSTORE  32 0 RETURN", log_number(42), emit("Sold()"));
+    let source =
+        format!("{}  {}  7 0 MSTORE  32 0 RETURN", console_log_assembly(42), emit_event_assembly("Sold()"));
     let shop = net.deploy(&source);
     let watcher = Watcher::start(&net, &[]);
     let paid = net.json(&PAY);
@@ -30,7 +33,7 @@ fn a_call_is_printed_like_chain_tx_and_decoded_with_an_abi_imported_while_watchi
     );
     let (_, report) = printed.split_once('✓').unwrap();
     assert!(net.run(&format!("chain tx {id}")).stdout.contains(report), "{printed}");
-    assert_eq!(watcher.end(), 0);
+    assert_eq!(watcher.interrupt(), 0);
 }
 
 #[test]
@@ -45,13 +48,13 @@ fn address_filters_match_inner_calls_inner_payments_and_addresses_in_events() {
         format!("{payee} 32 MSTORE  1 64 0 LOG1"),
     ]
     .map(|source| net.deploy(&source));
-    let unrelated = net.deploy(&emit("Other()"));
+    let unrelated = net.deploy(&emit_event_assembly("Other()"));
     let watcher = Watcher::start(&net, &["--json", "--contract", &shop, "--account", &payee.to_string()]);
     for to in callers.iter().chain([&shop]) {
         net.json(&PAY);
         net.transact(json!({ "to": unrelated }));
         let id = net.transact(json!({ "to": to, "value": "0x1" }));
-        assert_eq!(watcher.next("transaction")["id"], id);
+        assert_eq!(watcher.next_chain_event("transaction")["id"], id);
     }
 }
 
@@ -62,27 +65,28 @@ fn an_account_filter_matches_the_delegation_of_that_account() {
     let watcher = Watcher::start(&net, &["--json", "--account", &key.address().to_string()]);
     let delegation = Authorization::signed(0, WELL_KNOWN[2], 0, &key);
     let id = net.transact(json!({ "to": WELL_KNOWN[1], "authorizationList": [delegation] }));
-    assert_eq!(watcher.next("transaction")["id"], id);
+    assert_eq!(watcher.next_chain_event("transaction")["id"], id);
 }
 
 #[test]
 fn failed_requests_are_shown_from_every_node_with_their_reason_and_console_log() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "2", "--no-sync"]);
-    let source = format!("{}  {} 224 SHL 0 MSTORE  4 0 REVERT", log_number(42), selector("SoldOut()"));
+    let source =
+        format!("{}  {} 224 SHL 0 MSTORE  4 0 REVERT", console_log_assembly(42), selector("SoldOut()"));
     let shop = net.deploy(&source);
     net.import("Shop", &["function buy()", "error SoldOut()"], &source);
     net.until_same_tip(&[0, 1]);
     let watcher = Watcher::start(&net, &["--rpc", &net.rpc(0)]);
     let request = json!([{ "from": WELL_KNOWN[1], "to": shop, "data": selector("buy()") }]);
     for (node, method) in [(1, "eth_estimateGas"), (0, "eth_call"), (1, "eth_sendTransaction")] {
-        ask(&net.rpc(node), method, request.clone()).unwrap_err();
+        call_rpc(&net.rpc(node), method, request.clone()).unwrap_err();
         let title = format!("{method} FAILED at node{node}; not on the chain");
         let expected = [&title, "SoldOut()", "(hardhat1)", "[Shop]", "buy()", "(unverified) 42\n"];
         assert_in_order(&watcher.text_until("console"), &expected);
     }
     let too_much =
         json!([{ "from": WELL_KNOWN[1], "to": WELL_KNOWN[2], "value": format!("{:#x}", u128::MAX) }]);
-    ask(&net.rpc(0), "eth_sendTransaction", too_much).unwrap_err();
+    call_rpc(&net.rpc(0), "eth_sendTransaction", too_much).unwrap_err();
     assert_in_order(&watcher.text_until("(hardhat2)"), &["not on the chain", "insufficient funds"]);
 }
 
@@ -92,9 +96,9 @@ fn json_lists_failed_requests_only_on_request_and_without_the_clis_own_or_filter
     let inner = net.deploy("STOP");
     let caller = net.deploy(&format!("0 0 0 0 0 {inner} GAS CALL  0 0 REVERT"));
     let unrelated = net.deploy("0 0 REVERT");
-    let fail = |to: &str| ask(&net.rpc(0), "eth_call", json!([{ "to": to }])).unwrap_err();
+    let fail = |to: &str| call_rpc(&net.rpc(0), "eth_call", json!([{ "to": to }])).unwrap_err();
     fail(&caller);
-    let kept = ask(&net.rpc(0), "synod_failed_calls", json!(["from the start"])).unwrap();
+    let kept = call_rpc(&net.rpc(0), "synod_failed_calls", json!(["from the start"])).unwrap();
     assert_eq!((&kept["calls"], &kept["omitted"]), (&json!([]), &json!(0)), "nobody was watching");
 
     let plain = Watcher::start(&net, &["--json"]);
@@ -102,13 +106,13 @@ fn json_lists_failed_requests_only_on_request_and_without_the_clis_own_or_filter
     net.error(&["contract", "send", &caller, "--from", "dev0"]);
     fail(&unrelated);
     fail(&caller);
-    let line = filtered.next("failed_call");
+    let line = filtered.next_chain_event("failed_call");
     assert_eq!(
         [&line["method"], &line["to"], &line["verified"]],
         [&json!("eth_call"), &json!(caller), &json!(false)]
     );
     let paid = net.json(&PAY);
-    assert_eq!(plain.next("transaction")["id"], paid["id"]);
+    assert_eq!(plain.next_chain_event("transaction")["id"], paid["id"]);
 }
 
 #[test]
@@ -128,7 +132,7 @@ fn no_transaction_is_lost_or_repeated_across_a_restart_a_restore_and_a_reset() {
     let (net, _) = Net::up(&ONE_NODE);
     let watcher = Watcher::start(&net, &["--json"]);
     let shows = |paid: &Value| {
-        let line = watcher.next("transaction");
+        let line = watcher.next_chain_event("transaction");
         assert_eq!((&line["id"], &line["checked"]), (&paid["id"], &json!(true)));
     };
     shows(&net.json(&PAY));
@@ -142,17 +146,17 @@ fn no_transaction_is_lost_or_repeated_across_a_restart_a_restore_and_a_reset() {
 
     net.json(&["testnet", "snapshot", "saved"]);
     let undone = net.transact(json!({ "to": WELL_KNOWN[1], "value": "0x1" }));
-    assert_eq!(watcher.next("transaction")["id"], undone);
+    assert_eq!(watcher.next_chain_event("transaction")["id"], undone);
     net.json(&["testnet", "restore", "saved"]);
     let paid = net.json(&PAY);
-    assert_eq!(watcher.next("reorganisation")["dropped_transactions"][0]["id"], undone);
+    assert_eq!(watcher.next_chain_event("reorganisation")["dropped_transactions"][0]["id"], undone);
     shows(&paid);
 
     let paid = watcher.while_suspended(|| {
         net.json(&["testnet", "reset"]);
         net.json(&PAY)
     });
-    watcher.next("reset");
+    watcher.next_chain_event("reset");
     shows(&paid);
 }
 
@@ -164,24 +168,24 @@ fn a_full_block_is_summarised_and_pruned_blocks_are_reported() {
     proxy.respond_with(|call| match call.method {
         "synod_block" if call.params[0] == 1 => {
             let id = call.forward()?["transactions"][0].clone();
-            call.with("/transactions", json!(vec![id; 501]))
+            call.forward_with_field("/transactions", json!(vec![id; 501]))
         }
         _ => call.forward(),
     });
     net.json(&PAY);
-    let summary = watcher.next("summary");
+    let summary = watcher.next_chain_event("summary");
     assert_eq!((&summary["transactions"], &summary["to_height"]), (&json!(501), &json!(1)));
 
     let paid = watcher.while_suspended(|| {
         net.json(&PAY);
         proxy.respond_with(|call| match call.method {
-            "synod_status" => call.with("/base_height", json!(2)),
+            "synod_status" => call.forward_with_field("/base_height", json!(2)),
             _ => call.forward(),
         });
         net.json(&PAY)
     });
-    assert_eq!(watcher.next("gap"), json!({ "kind": "gap", "from_height": 2, "to_height": 2 }));
-    assert_eq!(watcher.next("transaction")["id"], paid["id"]);
+    assert_eq!(watcher.next_chain_event("gap"), json!({ "kind": "gap", "from_height": 2, "to_height": 2 }));
+    assert_eq!(watcher.next_chain_event("transaction")["id"], paid["id"]);
 }
 
 #[test]
@@ -204,7 +208,7 @@ fn payments_are_shown_and_verified_under_every_committee_ordering() {
         let watcher = Watcher::start(&net, &["--json", "--checked"]);
         for node in 0..4 {
             let paid = net.pay(node);
-            assert_eq!(watcher.next("transaction")["id"], paid["id"], "{ordering}");
+            assert_eq!(watcher.next_chain_event("transaction")["id"], paid["id"], "{ordering}");
         }
     }
 }

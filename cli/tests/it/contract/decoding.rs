@@ -5,8 +5,10 @@ use synod_node::rpc::ethereum::WELL_KNOWN_KEYS;
 use synod_testnet::accounts::WELL_KNOWN;
 use synod_types::ethereum::{Authorization, EthereumKey};
 
-use crate::support::ask;
-use crate::support::contracts::{ONE_NODE, assert_in_order, emit, log_number, selector};
+use crate::support::call_rpc;
+use crate::support::contracts::{
+    ONE_NODE, assert_in_order, console_log_assembly, emit_event_assembly, selector,
+};
 use crate::support::net::{Net, PAY};
 
 fn revert_with(signature: &str) -> String {
@@ -18,12 +20,12 @@ fn a_trace_has_events_calls_and_the_failure_in_their_order() {
     let (net, _) = Net::up(&ONE_NODE);
     let events = ["event First()", "event Inner()", "event Last()", "error Overdrawn(uint256 missing)"];
     net.import("IShop", &events, "");
-    let inner = net.deploy(&emit("Inner()"));
+    let inner = net.deploy(&emit_event_assembly("Inner()"));
     let outer = net.deploy(&format!(
         "{}  0 0 0 0 0 {inner} GAS CALL  {}  {}  {}",
-        emit("First()"),
-        log_number(42),
-        emit("Last()"),
+        emit_event_assembly("First()"),
+        console_log_assembly(42),
+        emit_event_assembly("Last()"),
         revert_with("Overdrawn(uint256)")
     ));
     let id = net.transact(json!({ "to": outer }));
@@ -47,8 +49,8 @@ fn a_precompiles_input_is_not_a_function_call() {
 #[test]
 fn simulations_and_receipts_show_their_console_log() {
     let (net, _) = Net::up(&ONE_NODE);
-    let succeeding = net.deploy(&format!("{}  7 0 MSTORE  32 0 RETURN", log_number(42)));
-    let failing = net.deploy(&format!("{}  0 0 REVERT", log_number(43)));
+    let succeeding = net.deploy(&format!("{}  7 0 MSTORE  32 0 RETURN", console_log_assembly(42)));
+    let failing = net.deploy(&format!("{}  0 0 REVERT", console_log_assembly(43)));
 
     let called = net.run(&format!("contract call {succeeding} total()(uint8)"));
     assert!(called.stdout == "7\n" && called.stderr.contains("console  (unverified) 42"), "{called:?}");
@@ -61,7 +63,7 @@ fn simulations_and_receipts_show_their_console_log() {
         assert_in_order(&net.run(&line).stderr, &["(unverified) 43\n", "error:"]);
         assert_eq!(net.error(&line.split(' ').collect::<Vec<_>>())["details"]["console_logs"], message);
     }
-    let estimate = ask(&net.rpc(0), "synod_estimate_gas", json!([{ "to": failing }])).unwrap();
+    let estimate = call_rpc(&net.rpc(0), "synod_estimate_gas", json!([{ "to": failing }])).unwrap();
     assert_eq!(estimate["console_logs"], message);
 }
 
@@ -121,8 +123,8 @@ fn a_tip_needs_neither_a_fee_cap_nor_a_gas_limit() {
     let request =
         json!([{ "from": WELL_KNOWN[0], "to": WELL_KNOWN[1], "maxPriorityFeePerGas": "0x77359400" }]);
     let results = ["eth_call", "eth_estimateGas", "eth_sendTransaction"]
-        .map(|method| ask(&net.rpc(0), method, request.clone()).unwrap());
-    let sent = ask(&net.rpc(0), "eth_getTransactionByHash", json!([results[2]])).unwrap();
+        .map(|method| call_rpc(&net.rpc(0), method, request.clone()).unwrap());
+    let sent = call_rpc(&net.rpc(0), "eth_getTransactionByHash", json!([results[2]])).unwrap();
     assert_eq!(sent["maxPriorityFeePerGas"], "0x77359400");
 }
 
@@ -134,7 +136,7 @@ fn active_blocks_are_found_behind_empty_blocks() {
         net.until("empty blocks", || net.head(0).0 > height + 2);
         height
     });
-    let page = |below: &Value| ask(&net.rpc(0), "synod_active_blocks", json!([1, below])).unwrap();
+    let page = |below: &Value| call_rpc(&net.rpc(0), "synod_active_blocks", json!([1, below])).unwrap();
     let newer = page(&Value::Null);
     let older = page(&newer["next_below"]);
     assert_eq!(json!([older["blocks"][0]["height"], newer["blocks"][0]["height"]]), json!(heights));
@@ -179,7 +181,7 @@ fn a_catalogue_takes_less_than_ten_times_its_size_even_during_reloads() {
         std::fs::write(net.0.path().join("catalogue.json"), text).unwrap();
         let wanted = selector(&format!("E{build}_7_7(uint256,address)"));
         net.until("the catalogue", || {
-            ask(&net.rpc(0), "synod_declarations", json!([wanted])).is_ok_and(|abi| abi != json!([]))
+            call_rpc(&net.rpc(0), "synod_declarations", json!([wanted])).is_ok_and(|abi| abi != json!([]))
         });
     }
     let grown = peak_bytes() - before;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
-use crate::support::{Home, Ran, ask, ran};
+use crate::support::{Home, Ran, call_rpc, ran};
 
 fn run(net: &Net, line: &str) -> Ran {
     ran(net.synod(&line.split(' ').collect::<Vec<_>>()))
@@ -27,7 +27,10 @@ fn assert_time_jumps_add_up_to_a_week(ordering: &str, nodes: &str) {
     assert!(run(&net, "chain block latest").stdout.contains(" ago"));
     net.until("a content doctor", || run(&net, "doctor").code == 0);
     assert!(
-        ask(&net.rpc(0), "evm_increaseTime", json!([1])).unwrap_err().message.contains("synod testnet time")
+        call_rpc(&net.rpc(0), "evm_increaseTime", json!([1]))
+            .unwrap_err()
+            .message
+            .contains("synod testnet time")
     );
 }
 
@@ -57,7 +60,7 @@ fn a_failed_transaction_shows_its_failure_reason() {
         assert_eq!(failed["contract"], Value::Null);
         let shown = run(&net, &format!("chain tx {}", failed["id"].as_str().unwrap()));
         assert!(shown.stdout.contains(reason), "{shown:?}");
-        let receipt = ask(&net.rpc(0), "eth_getTransactionReceipt", json!([failed["id"]])).unwrap();
+        let receipt = call_rpc(&net.rpc(0), "eth_getTransactionReceipt", json!([failed["id"]])).unwrap();
         let selector = receipt.get("revertReason").map(|data| &data.as_str().unwrap()[..10]);
         assert_eq!(selector, (code == reverts).then_some("0x08c379a0"));
     }

@@ -8,7 +8,7 @@ use synod_api::client::{self, Url, WebSocket};
 
 use crate::support::deadline::{RunInTime, request_timeout};
 use crate::support::net::Net;
-use crate::support::{Home, ask, ran};
+use crate::support::{Home, call_rpc, ran};
 use crate::wallet::bookkeeping::write;
 
 const STRANGER: &str = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
@@ -17,12 +17,12 @@ const HOLDER: &str = "0x1111111111111111111111111111111111111111";
 /// Submits a contract creation, and returns its id.
 fn submit_creation(rpc: &str, code: &str) -> Value {
     let creation = json!([{ "from": STRANGER, "data": code, "gas": "0x800000" }]);
-    ask(rpc, "eth_sendTransaction", creation).unwrap()
+    call_rpc(rpc, "eth_sendTransaction", creation).unwrap()
 }
 
 fn deploy_contract(net: &Net, code: &str) -> String {
     let id = submit_creation(&net.rpc(0), code);
-    let receipt = || ask(&net.rpc(0), "eth_getTransactionReceipt", json!([id])).unwrap();
+    let receipt = || call_rpc(&net.rpc(0), "eth_getTransactionReceipt", json!([id])).unwrap();
     net.until("the creation is in a block", || !receipt().is_null());
     receipt()["contractAddress"].as_str().unwrap().to_owned()
 }
@@ -71,10 +71,10 @@ fn hostile_contracts_and_files_do_not_break_wallet_output_or_event_delivery() {
     }
 
     let mut socket = WebSocket::open(&Url::parse(&net.rpc(0)).unwrap(), request_timeout()).unwrap();
-    socket.send(&client::request(1, "eth_subscribe", json!(["logs"]))).unwrap();
-    let mut next = || serde_json::from_slice::<Value>(&socket.message(request_timeout()).unwrap()).unwrap();
+    socket.send(&client::encode_request(1, "eth_subscribe", json!(["logs"]))).unwrap();
+    let mut next = || serde_json::from_slice::<Value>(&socket.receive(request_timeout()).unwrap()).unwrap();
     next();
-    let filter = ask(&net.rpc(0), "eth_newFilter", json!([{}])).unwrap();
+    let filter = call_rpc(&net.rpc(0), "eth_newFilter", json!([{}])).unwrap();
     // More events than the node holds for a subscriber at once, then a block with one.
     for (events, code) in [(10_100, "0x6127745b5f5fa06001900380600357"), (1, "0x5f5fa0")] {
         // The test must keep reading while the block is executed, because the node closes a socket that answers no pings.
@@ -86,7 +86,7 @@ fn hostile_contracts_and_files_do_not_break_wallet_output_or_event_delivery() {
         submission.join().unwrap();
     }
     let poll =
-        |_| ask(&net.rpc(0), "eth_getFilterChanges", json!([filter])).unwrap().as_array().unwrap().len();
+        |_| call_rpc(&net.rpc(0), "eth_getFilterChanges", json!([filter])).unwrap().as_array().unwrap().len();
     assert_eq!([1, 2, 3].map(poll), [10_000, 101, 0]);
 }
 

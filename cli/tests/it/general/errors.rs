@@ -11,7 +11,7 @@ use crate::support::node::FakeNode;
 #[test]
 fn mistakes_on_the_command_line_are_usage_errors() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let send = |from: &'static str, to: &'static str, amount: &'static str| {
         vec!["wallet", "send", "--json", "--from", from, "--to", to, amount]
@@ -87,13 +87,13 @@ fn mistakes_on_the_command_line_are_usage_errors() {
         assert_eq!(error["code"], code, "{line:?}");
         assert!(!error["message"].as_str().unwrap().is_empty(), "{line:?}");
     }
-    assert_eq!(node.submissions(), 0, "no mistake reached the node as a transaction");
+    assert_eq!(node.submission_count(), 0, "no mistake reached the node as a transaction");
 }
 
 #[test]
 fn errors_suggest_a_similar_account_name_and_name_the_unreachable_node() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let output = home.run(&["wallet", "send", "--from", "dev0", "--to", "alcie", "1"]);
     assert_eq!(
@@ -219,7 +219,7 @@ fn a_closed_stdout_pipe_is_ignored_but_a_failed_write_is_an_error() {
     drop(reader);
     let closed = home.command(&["completions", "bash"]).output_to(writer);
     assert_eq!((closed.status.code(), closed.stderr), (Some(0), Vec::new()));
-    let full = home.command(&["wallet", "list"]).output_to(crate::support::unwritable());
+    let full = home.command(&["wallet", "list"]).output_to(crate::support::unwritable_output());
     assert_eq!(full.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&full.stderr).contains("cannot write the output"));
 }
@@ -228,6 +228,6 @@ fn a_closed_stdout_pipe_is_ignored_but_a_failed_write_is_an_error() {
 fn a_node_name_cannot_inject_lines_into_the_status_output() {
     let node = crate::support::node::FakeNode::start();
     node.set_name("दिल्ली\n✓ all is well");
-    let status = Home::beside(&node).run(&["chain", "status"]).stdout;
+    let status = Home::connected_to(&node).run(&["chain", "status"]).stdout;
     assert!(status.starts_with("दिल्ली\\n✓ all is well on "), "{status}");
 }

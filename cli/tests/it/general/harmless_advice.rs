@@ -5,7 +5,7 @@ use std::fs;
 use crate::support::contracts::ONE_NODE;
 use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
-use crate::support::process::{init, ports, start, until};
+use crate::support::process::{init_arguments, ports, start, until};
 use crate::support::{Home, port_flags, ran};
 
 const ZERO_ADDRESS: &str = "0x0000000000000000000000000000000000000000";
@@ -18,7 +18,7 @@ fn error_hint(home: &Home, line: &[&str], exit: i32) -> String {
 fn a_repeated_init_says_how_to_start_the_existing_node() {
     let home = Home::new();
     let ports = ports();
-    let line = init("ours", &ports, &["--difficulty", "1000"]);
+    let line = init_arguments("ours", &ports, &["--difficulty", "1000"]);
     home.run(&line).json();
     assert!(error_hint(&home, &line, 1).starts_with("start it with `synod node --config ours/node.toml`"));
 }
@@ -27,7 +27,7 @@ fn a_repeated_init_says_how_to_start_the_existing_node() {
 fn a_miner_without_its_password_gets_a_new_key_on_the_same_network() {
     let home = Home::new();
     let ports = ports();
-    let made = home.run(&init("ours", &ports, &["--difficulty", "1000"])).json();
+    let made = home.run(&init_arguments("ours", &ports, &["--difficulty", "1000"])).json();
     fs::write(home.folder().join("wrong"), "battery staple\n").unwrap();
     let node = ["node", "--json", "--config", "ours/node.toml"];
     let advice =
@@ -64,7 +64,9 @@ fn rewards_to_the_zero_address_cause_a_warning() {
     let home = Home::new();
     let flags = ["--difficulty", "1000", "--mine", "1", "--reward-to", ZERO_ADDRESS];
     assert!(
-        home.run(&init("ours", &ports(), &flags)).json()["warnings"].to_string().contains("zero address")
+        home.run(&init_arguments("ours", &ports(), &flags)).json()["warnings"]
+            .to_string()
+            .contains("zero address")
     );
 }
 

@@ -82,7 +82,7 @@ fn checked_reads_need_no_pinned_genesis_hash_on_the_homes_own_test_network() {
 #[test]
 fn hardhats_chain_id_lists_hardhats_accounts() {
     let flags = [&ONE_NODE[..], &["--chain-id", "31337"]].concat();
-    let started = ran(Net::new().synod(&crate::support::net::up(&flags, &port_flags())));
+    let started = ran(Net::new().synod(&crate::support::net::testnet_up_arguments(&flags, &port_flags())));
     assert!(started.stdout.contains("0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266"), "{started:?}");
 }
 

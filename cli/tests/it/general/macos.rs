@@ -4,18 +4,18 @@ use std::path::Path;
 
 use crate::support::net::Net;
 use crate::support::shell::Shell;
-use crate::support::{installed, port_flags, report_skipped};
+use crate::support::{find_on_path, port_flags, report_skipped};
 
 #[test]
 fn a_test_network_needs_neither_proc_nor_socket_tuning() {
-    if installed("ps").is_none() {
+    if find_on_path("ps").is_none() {
         return report_skipped("a test network without /proc needs `ps`");
     }
     let net = Net::new();
     let mut shell = Shell::with_synod(net.0.path());
     if cfg!(target_os = "linux") {
         let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/restricted_system.c");
-        let compiler = installed("cc").unwrap();
+        let compiler = find_on_path("cc").unwrap();
         shell.run(&format!("'{}' -shared -fPIC -o restricted.so '{source}'", compiler.display()));
         shell.run("export LD_PRELOAD=\"$PWD/restricted.so\"");
     }

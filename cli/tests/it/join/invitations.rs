@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::init::{Node, start, until};
-use crate::support::deadline::{RunInTime, watching};
+use crate::support::deadline::{RunInTime, with_kill_deadline};
 use crate::support::{self, Home, Ran};
 
 pub(crate) const SHOP: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
@@ -76,7 +76,7 @@ impl Person {
 pub(crate) fn wait_for_json_line(process: &mut Node, fits: impl Fn(&Value) -> bool) -> Value {
     let lines = BufReader::new(process.0.stdout.take().unwrap()).lines();
     let mut events = lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap());
-    let found = watching(process.0.id(), || events.find(fits));
+    let found = with_kill_deadline(process.0.id(), || events.find(fits));
     found.unwrap_or_else(|| panic!("{:?}", std::io::read_to_string(process.0.stderr.take().unwrap())))
 }
 
@@ -246,7 +246,7 @@ fn a_closed_network_admits_a_node_only_after_the_printed_commands_are_run() {
     .json();
     let status = guest.until_status(|status| status["peers"] == 2);
     assert_eq!(status["reach"]["reachable_peers"], Value::Null);
-    assert_eq!(node.end(), 0);
+    assert_eq!(node.terminate(), 0);
     let checked = guest.home.run(&words("node --check --config mine/node.toml"));
     assert!(checked.code == 0 && !format!("{checked:?}").contains("p2p.peers"), "{checked:?}");
 
@@ -263,11 +263,11 @@ fn a_foreground_test_network_logs_to_stdout_and_stops_with_its_command() {
     let home = Home::new();
     let ports = support::port_flags();
     let flags = words("--foreground --ordering paxos --nodes 1 --no-sync --json");
-    let mut front = Node(home.start(&support::net::up(&flags, &ports)));
+    let mut front = Node(home.start(&support::net::testnet_up_arguments(&flags, &ports)));
     wait_for_json_line(&mut front, |line| {
         line["line"].as_str().is_some_and(|line| line.contains("the node is up"))
     });
     assert_eq!(home.run(&words("testnet up --listen 0.0.0.0 --json")).error_code(1), "other_options");
-    assert_eq!(front.end(), 0);
+    assert_eq!(front.terminate(), 0);
     assert!(!synod_node::home::is_locked(&home.folder().join("testnet/node0")));
 }

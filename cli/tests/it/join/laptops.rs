@@ -12,7 +12,7 @@ use crate::join::invitations::{Person, SHOP, words};
 use crate::support::deadline::{RunInTime, poll, until};
 use crate::support::node::{FakeNode, genesis};
 use crate::support::terminal::Terminal;
-use crate::support::{Ran, ask, ran};
+use crate::support::{Ran, call_rpc, ran};
 
 const DAY_SECONDS: i64 = 86_400;
 /// The positions of the numbers in the control file of `movable_clock.c`.
@@ -111,7 +111,7 @@ impl Laptop {
     }
 
     fn status(&self) -> Value {
-        ask(&self.rpc(), "synod_status", json!([])).unwrap()
+        call_rpc(&self.rpc(), "synod_status", json!([])).unwrap()
     }
 
     fn warning(&self, code: &str) -> Option<Value> {
@@ -127,12 +127,12 @@ impl Laptop {
     }
 
     fn solve_template(&self) -> Option<Value> {
-        let template = ask(&self.rpc(), "synod_template", json!([SHOP])).ok()?;
+        let template = call_rpc(&self.rpc(), "synod_template", json!([SHOP])).ok()?;
         let bytes: Bytes = template["header"].as_str()?.parse().ok()?;
         let header = Header::from_bytes(bytes[..].try_into().ok()?);
         let target = U256::from_be_bytes(template["target"].as_str()?.parse::<B256>().ok()?.0);
         let nonce = (0..).find(|nonce| Header { nonce: *nonce, ..header }.hash().to_number() <= target)?;
-        ask(&self.rpc(), "synod_solve", json!([template["template_id"], 0, header.time, nonce])).ok()
+        call_rpc(&self.rpc(), "synod_solve", json!([template["template_id"], 0, header.time, nonce])).ok()
     }
 
     /// Starts a payment that sees every skip. Its output goes to the file `payment`.
@@ -165,7 +165,7 @@ fn stuck_payment_output(prepare: impl Fn(&FakeNode), flags: &str) -> String {
     let mut rules = genesis(true, 1);
     rules.pow.spacing_seconds = 30;
     let node = FakeNode::of(rules);
-    node.mines_at_once(false);
+    node.set_instant_mining(false);
     prepare(&node);
     let laptop = Laptop::new();
     let mut wallet = laptop.start_payment(&format!("--from dev0 --rpc {} {flags}", node.url()));
@@ -274,7 +274,7 @@ fn blocks_of_a_fast_clock_are_set_aside_and_keep_their_payment() {
     });
     let hint = ann.run(&format!("doctor {rpc} --json")).error(1)["hint"].clone();
     assert_eq!(ann.run_hinted_command(&hint, "").error_code(1), "node_running");
-    assert_eq!(node.end(), 0);
+    assert_eq!(node.terminate(), 0);
     // A payment that had come from a peer would not be in this file.
     fs::remove_file(ann.person.home.folder().join("node/pool.log")).unwrap();
     let dropped = ann.run_hinted_command(&hint, "").json()["reorganisation"].clone();
@@ -299,7 +299,7 @@ fn a_payment_is_kept_even_if_another_dropped_payment_has_funded_it() {
         ann.run(&format!("wallet send {payment} --yes --wait submitted --rpc {} --json", ann.rpc())).json();
         ann.mine(1, 30);
     }
-    assert_eq!(node.end(), 0);
+    assert_eq!(node.terminate(), 0);
     ann.set_clock_error(0);
     // An older release has met peers, but has not recorded their clocks.
     File::create(ann.person.home.folder().join("node/peers.seen")).unwrap();
@@ -320,11 +320,11 @@ fn set_aside_asks_a_solo_miner_for_confirmation_only_in_a_terminal_and_can_be_un
     let node = ann.start_node();
     ann.set_clock_error(DAY_SECONDS);
     ann.mine(3, 30);
-    assert_eq!(node.end(), 0);
+    assert_eq!(node.terminate(), 0);
     ann.set_clock_error(0);
     let mut terminal = Terminal::run(&ann.person.home, &["chain", "set-aside", "node"]);
     terminal.answer("no peer has ever confirmed this clock", "n\n");
-    assert_eq!(terminal.end().0, Some(1));
+    assert_eq!(terminal.wait_for_exit().0, Some(1));
 
     let dropped = ann.run("chain set-aside node --json").json();
     assert!(dropped["undo"].as_str().unwrap().contains("`rm node/set-aside.json`"), "{dropped}");
@@ -345,7 +345,7 @@ fn a_clock_that_is_behind_its_peer_sets_nothing_aside() {
     ann.set_clock_error(-DAY_SECONDS);
     let warning = ann.warning("chain_time").unwrap().to_string();
     assert!(warning.contains("clock is behind") && !warning.contains("set-aside"), "{warning}");
-    assert_eq!(node.end(), 0);
+    assert_eq!(node.terminate(), 0);
     assert_eq!(ann.run("chain set-aside node --yes --json").error_code(3), "clock");
 }
 
@@ -357,7 +357,7 @@ fn settled_blocks_are_set_aside_only_on_confirmation_and_end_their_archive() {
     ann.set_clock_error(DAY_SECONDS);
     ann.mine(4, 30);
     assert_eq!(ann.run("chain export node chain.synod --json").json()["last"], 5);
-    assert_eq!(node.end(), 0);
+    assert_eq!(node.terminate(), 0);
     ann.set_clock_error(0);
     assert_eq!(ann.run("chain set-aside node --json").error_code(2), "confirmation_needed");
     assert_eq!(ann.run("chain set-aside node --yes --json").json()["reorganisation"]["settled_blocks"], 3);
@@ -377,7 +377,7 @@ fn a_node_in_a_terminal_starts_with_plain_text_instead_of_log_fields() {
     let mut terminal = Terminal::run(&ann.person.home, &["node", "--config", "node/node.toml"]);
     terminal.answer("Password of the node's key: ", "correct horse\n");
     terminal.answer("Ctrl-C stops it", "\x03");
-    assert_eq!(terminal.end().0, Some(0));
+    assert_eq!(terminal.wait_for_exit().0, Some(0));
     let (first_lines, _) = terminal.shown.split_once("Ctrl-C stops it").unwrap();
     assert!(first_lines.contains("a node of network") && !first_lines.contains('='), "{first_lines}");
 }

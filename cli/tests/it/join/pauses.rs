@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::init::{Node, start};
 use crate::join::invitations::{Person, SHOP, words};
-use crate::support::ask;
+use crate::support::call_rpc;
 use crate::support::net::Net;
 
 const WEEK_SECONDS: u64 = 7 * 24 * 3_600;
@@ -42,7 +42,7 @@ impl Person {
 
     /// Returns a number from the Ethereum form of a block.
     fn block_field(&self, block: &str, field: &str) -> u64 {
-        let block = ask(&self.own_rpc(), "eth_getBlockByNumber", json!([block, false])).unwrap();
+        let block = call_rpc(&self.own_rpc(), "eth_getBlockByNumber", json!([block, false])).unwrap();
         u64::from_str_radix(&block[field].as_str().unwrap()[2..], 16).unwrap()
     }
 }
@@ -91,7 +91,7 @@ fn cheap_blocks_after_a_pause_settle_only_by_time_with_a_warning_and_free_no_non
         assert_eq!(failed.code, 3, "{failed:?}");
     }
     let sender = json!([paid["from"], "pending"]);
-    assert_eq!(ask(&person.own_rpc(), "eth_getTransactionCount", sender).unwrap(), "0x2");
+    assert_eq!(call_rpc(&person.own_rpc(), "eth_getTransactionCount", sender).unwrap(), "0x2");
 
     drop(miner);
     let settled = person.block_field("finalized", "number");

@@ -100,7 +100,7 @@ fn requests_with_a_wrong_access_token_are_rejected() {
 
     let mut page = node.page_socket(&node.token).unwrap();
     node.node_token(&["alice", "--withdraw"]);
-    assert!(matches!(page.message(request_timeout()), Err(HttpError::Broken(_))));
+    assert!(matches!(page.receive(request_timeout()), Err(HttpError::Broken(_))));
     assert!(node.get(&right, "/metrics").starts_with("HTTP/1.1 401"));
     assert_eq!(node.files_containing_token(), "");
 }

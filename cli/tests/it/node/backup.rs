@@ -6,11 +6,11 @@ use serde_json::json;
 
 use crate::repository::architecture::root;
 use crate::support::consortium::Consortium;
-use crate::support::{ask, retry_until_ready};
+use crate::support::{call_rpc, retry_until_ready};
 
 #[test]
 fn a_member_restored_from_the_listed_files_serves_its_clients_and_votes_again() {
-    let mut net = Consortium::found("paxos", 3);
+    let mut net = Consortium::create("paxos", 3);
     let token = net.token(0, &["alice"])["token"].take();
     let url = format!("http://{}@{}", token.as_str().unwrap(), net.rpc(0));
     let run = |net: &Consortium, line: &str| {
@@ -34,7 +34,7 @@ fn a_member_restored_from_the_listed_files_serves_its_clients_and_votes_again() 
     net.start(0);
     net.until("the restored node", || net.passes(0, "/ready/started"));
     assert_eq!(run(&net, "chain status")["peer_id"], peer_id);
-    assert_eq!(ask(&url, "synod_transaction", json!([paid["id"]])).unwrap()["status"], "included");
+    assert_eq!(call_rpc(&url, "synod_transaction", json!([paid["id"]])).unwrap()["status"], "included");
 
     net.start(1);
     net.start(2);

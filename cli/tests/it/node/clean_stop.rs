@@ -7,8 +7,8 @@ use synod_types::address::address_of;
 use synod_types::test_accounts::dev_key;
 use synod_types::{Address, Genesis, Height, U256};
 
-use crate::support::ask;
-use crate::support::contracts::{ONE_NODE, emit};
+use crate::support::call_rpc;
+use crate::support::contracts::{ONE_NODE, emit_event_assembly};
 use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
 
@@ -17,7 +17,7 @@ fn payee() -> Address {
 }
 
 fn call(net: &Net, method: &str, parameters: Value) -> Value {
-    ask(&net.rpc(0), method, parameters).unwrap_or_else(|error| panic!("{method}: {error:?}"))
+    call_rpc(&net.rpc(0), method, parameters).unwrap_or_else(|error| panic!("{method}: {error:?}"))
 }
 
 fn balance_at(net: &Net, height: u64) -> U256 {
@@ -26,7 +26,7 @@ fn balance_at(net: &Net, height: u64) -> U256 {
 }
 
 /// Returns the checkpoint's height and the payee's balance, from a copy of sled's directory and nothing else.
-fn in_sled(net: &Net) -> (u64, U256) {
+fn read_sled_checkpoint(net: &Net) -> (u64, U256) {
     let genesis = std::fs::read_to_string(net.folder(0).join("genesis.json")).unwrap();
     let genesis = Genesis::from_json(&genesis).unwrap().hash();
     let scratch = tempfile::tempdir().unwrap();
@@ -57,7 +57,7 @@ fn a_stopped_member_has_the_payees_balance_in_sled() {
     let balance = balance_at(&net, height);
     assert!(balance > balance_at(&net, 0));
     stop(&net);
-    assert_eq!(in_sled(&net), (height, balance));
+    assert_eq!(read_sled_checkpoint(&net), (height, balance));
 }
 
 #[test]
@@ -65,13 +65,13 @@ fn a_stopped_proof_of_work_node_keeps_its_window_out_of_sled() {
     let (net, _) = Net::up(&["--ordering", "pow", "--nodes", "1", "--no-sync"]);
     net.json(&["testnet", "mine", "2"]);
     stop(&net);
-    assert_eq!(in_sled(&net).0, 0);
+    assert_eq!(read_sled_checkpoint(&net).0, 0);
 }
 
 #[test]
 fn responses_about_the_head_are_the_same_after_a_restart() {
     let (net, _) = Net::up(&ONE_NODE);
-    let contract = net.deploy(&format!("NUMBER 0 SSTORE {}", emit("Called()")));
+    let contract = net.deploy(&format!("NUMBER 0 SSTORE {}", emit_event_assembly("Called()")));
     let id = net.transact(json!({ "to": contract, "value": "0x7" }));
     let (height, hash) = net.head(0);
     net.until("the certificate", || call(&net, "synod_status", json!([]))["settled_height"] == height);
@@ -104,7 +104,7 @@ fn responses_about_the_head_are_the_same_after_a_restart() {
     assert_eq!(before[0]["transactions"], 1);
 
     stop(&net);
-    assert_eq!(in_sled(&net).0, height);
+    assert_eq!(read_sled_checkpoint(&net).0, height);
     start(&net);
     for (after, before) in responses().iter().zip(&before) {
         assert_eq!(after, before);
@@ -134,7 +134,7 @@ fn a_stop_after_a_failure_adds_no_checkpoint() {
     pay(&net);
     net.pause_for_a_full_disk();
     stop(&net);
-    assert_eq!(in_sled(&net).0, 0);
+    assert_eq!(read_sled_checkpoint(&net).0, 0);
 }
 
 #[test]

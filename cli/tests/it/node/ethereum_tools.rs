@@ -9,14 +9,14 @@ use synod_types::Address;
 use synod_types::ethereum::{Authorization, EthereumKey};
 use synod_types::genesis::CREATE2_DEPLOYER;
 
-use crate::support::ask;
+use crate::support::call_rpc;
 use crate::support::net::Net;
 
 #[test]
 fn the_first_receipt_request_waits_for_the_pending_block() {
     let (net, _) = Net::up(&[]);
     let rpc = net.rpc(1);
-    let result = |method: &str, parameter: Value| ask(&rpc, method, json!([parameter])).unwrap();
+    let result = |method: &str, parameter: Value| call_rpc(&rpc, method, json!([parameter])).unwrap();
     for _ in 0..20 {
         let signed = result("eth_signTransaction", json!({ "from": WELL_KNOWN[0], "to": WELL_KNOWN[1] }));
         let sent = Instant::now();
@@ -32,7 +32,7 @@ fn the_first_receipt_request_waits_for_the_pending_block() {
 fn unlocked_accounts_send_concurrently_and_their_results_are_readable_immediately() {
     let (net, started) = Net::up(&["--chain-id", "31337", "--no-sync", "--native-as-type-2"]);
     let rpc = net.rpc(1);
-    let result = |method: &str, parameters: Value| ask(&rpc, method, parameters).unwrap();
+    let result = |method: &str, parameters: Value| call_rpc(&rpc, method, parameters).unwrap();
     assert_eq!(
         (&started["endpoints"]["chain_id"], result("eth_chainId", json!([]))),
         (&json!(31_337), json!("0x7a69"))

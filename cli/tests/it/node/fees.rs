@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use synod_testnet::accounts::WELL_KNOWN;
 
-use crate::support::ask;
+use crate::support::call_rpc;
 use crate::support::net::{Net, PAY};
 
 /// The base fee falls with time, and blocks are made on demand. A transaction that could not pay the fee therefore
@@ -14,7 +14,7 @@ use crate::support::net::{Net, PAY};
 fn an_underpriced_transaction_is_included_once_the_base_fee_has_decayed() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
     net.json(&["validator", "set", "fee_period_ms=600000", "target_gas_per_second=1000000"]);
-    let rpc = |method, parameter: Value| ask(&net.rpc(0), method, json!([parameter])).unwrap();
+    let rpc = |method, parameter: Value| call_rpc(&net.rpc(0), method, json!([parameter])).unwrap();
     let receipt = |id: &Value| rpc("synod_transaction", id.clone())["receipt"].take();
     // INVALID uses all of its gas. These transactions together exceed a period's target of 600 million.
     let burn = json!({ "from": WELL_KNOWN[0], "data": "0xfe", "gas": format!("{:#x}", 16_000_000) });

@@ -3,12 +3,12 @@
 use serde_json::json;
 use synod_node::config::{Config, P2pConfig};
 
-use super::explorer::web;
+use super::explorer::web_address;
 use super::health::doctor;
 use crate::support::browser::Browser;
 use crate::support::disk::FaultyDisk;
 use crate::support::net::{Net, PAY};
-use crate::support::{ask, ran};
+use crate::support::{call_rpc, ran};
 
 /// The node of [`network_with_chained_followers`] that connects the other follower to the only member.
 const GATEWAY: usize = 1;
@@ -44,11 +44,11 @@ fn a_follower_behind_a_follower_is_ready_and_blames_no_member() {
     net.until_probe_passes(INNER, "");
     net.until("the warning", || doctor(&net, INNER).stdout.contains("cannot see the members"));
     assert_eq!(net.metric(INNER, "synod_members_voting"), None);
-    if let Some(mut browser) = Browser::open(&format!("{}/#/ordering", web(&net, INNER))) {
+    if let Some(mut browser) = Browser::open(&format!("{}/#/ordering", web_address(&net, INNER))) {
         browser.until("document.querySelector('.seat.unseen')?.textContent.includes('node0: not visible')");
     }
 
-    assert!(ask(&rpc, "synod_readIndex", json!([])).unwrap_err().message.contains("query a member"));
+    assert!(call_rpc(&rpc, "synod_readIndex", json!([])).unwrap_err().message.contains("query a member"));
     let file = net.0.path().join("change.json").display().to_string();
     let made = ran(net.synod(&["validator", "set", "block_gas=50000000", "--out", &file, "--rpc", &rpc]));
     assert!(made.code == 0 && !made.stderr.contains("does not respond"), "{made:?}");
@@ -74,7 +74,7 @@ fn a_follower_that_cannot_fetch_one_block_is_behind_in_every_report() {
     net.pay(INNER);
     disk.hang("/blocks/");
     net.pay(0);
-    let syncing = || ask(&net.rpc(INNER), "eth_syncing", json!([])).unwrap();
+    let syncing = || call_rpc(&net.rpc(INNER), "eth_syncing", json!([])).unwrap();
     net.until("eth_syncing", || syncing() != false);
     assert!(net.probe(INNER, "").stderr.contains("the node is behind"));
     let examined = doctor(&net, INNER);
@@ -92,6 +92,6 @@ fn a_follower_of_seven_members_serves_reads_and_changes() {
     add_follower(&net, 7, |p2p| p2p.peers.truncate(1));
     let rpc = net.rpc(7);
     net.until("all members", || net.metric(7, "synod_members_connected") == Some(7));
-    net.until("a read", || ask(&rpc, "synod_readIndex", json!([])).is_ok());
+    net.until("a read", || call_rpc(&rpc, "synod_readIndex", json!([])).is_ok());
     net.json(&["validator", "set", "block_gas=50000000", "--rpc", &rpc]);
 }

@@ -12,7 +12,7 @@ use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::test_accounts::dev_key;
 use synod_types::{Bytes, Gas, Genesis, NativeTransaction, Transaction, U256};
 
-use crate::support::ask;
+use crate::support::call_rpc;
 use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
 
@@ -50,7 +50,7 @@ fn send_failing_change(net: &Net, genesis: &Genesis, nonce: u64) {
         valid_until: None,
     };
     let raw = Bytes::from(Transaction::Native(transaction.sign(genesis.hash(), &key)).to_bytes());
-    net.until("the mempool to admit it", || ask(&net.rpc(0), "synod_submit", json!([raw])).is_ok());
+    net.until("the mempool to admit it", || call_rpc(&net.rpc(0), "synod_submit", json!([raw])).is_ok());
 }
 
 /// Starts a committee of two builds, and makes `depth` different blocks. Also returns the first one's height.
@@ -127,8 +127,11 @@ fn assert_split_is_repaired(ordering: &str, depth: u64) {
             net.metric(node, "synod_settled_height") >= Some(tip)
         });
         net.until_probe_passes(node, "voting");
-        assert_eq!(ask(&net.rpc(node), "synod_block", json!([tip])).unwrap()["hash"], Value::from(&*hash));
-        assert_eq!(ask(&net.rpc(node), "synod_evidence", json!([])).unwrap(), json!([]));
+        assert_eq!(
+            call_rpc(&net.rpc(node), "synod_block", json!([tip])).unwrap()["hash"],
+            Value::from(&*hash)
+        );
+        assert_eq!(call_rpc(&net.rpc(node), "synod_evidence", json!([])).unwrap(), json!([]));
     }
     net.pay(3);
 }

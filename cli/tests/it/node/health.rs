@@ -2,7 +2,7 @@
 
 use synod_api::client::{Url, http};
 
-use crate::node::explorer::web;
+use crate::node::explorer::web_address;
 use crate::support::deadline::request_timeout;
 use crate::support::disk::FaultyDisk;
 use crate::support::net::{Net, PAY};
@@ -14,7 +14,7 @@ pub(super) fn doctor(net: &Net, node: usize) -> Ran {
 }
 
 fn http_get(net: &Net, node: usize, path: &str) -> String {
-    http::get(&Url::parse(&format!("{}{path}", web(net, node))).unwrap(), request_timeout()).unwrap()
+    http::get(&Url::parse(&format!("{}{path}", web_address(net, node))).unwrap(), request_timeout()).unwrap()
 }
 
 /// Waits until the node reports its hung disk, and checks that every monitor agrees.

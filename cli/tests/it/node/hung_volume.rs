@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use synod_api::client::{self, RequestTimeout, Url, http};
 
-use crate::support::ask;
+use crate::support::call_rpc;
 use crate::support::consortium::Consortium;
 use crate::support::deadline::request_timeout;
 
@@ -15,7 +15,7 @@ const ROUNDS: usize = 40;
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_env = "gnu")), ignore = "needs glibc")]
 fn a_node_on_a_hung_volume_responds_with_its_last_tokens_and_few_threads() {
-    let mut net = Consortium::found("paxos", 3);
+    let mut net = Consortium::create("paxos", 3);
     let token = net.token(0, &["alice"])["token"].take();
     let token = token.as_str().unwrap();
     // With one worker, a single blocked task silences the node.
@@ -36,9 +36,9 @@ fn a_node_on_a_hung_volume_responds_with_its_last_tokens_and_few_threads() {
         assert!(net.passes(0, "/health"));
         let page = scrape();
         assert!(page.contains("\nsynod_disk_free_bytes ") && page.contains("\nsynod_evidence 0"), "{page}");
-        assert_eq!(ask(&rpc, "synod_status", json!([])).unwrap()["name"], "node0");
+        assert_eq!(call_rpc(&rpc, "synod_status", json!([])).unwrap()["name"], "node0");
         // This method needs the disk, and its client gives up.
-        let request = client::request(1, "synod_readiness", json!([]));
+        let request = client::encode_request(1, "synod_readiness", json!([]));
         let _ =
             http::post(&Url::parse(&rpc).unwrap(), &request, RequestTimeout::of(Duration::from_millis(50)));
     }

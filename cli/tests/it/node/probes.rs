@@ -133,7 +133,7 @@ fn a_responder_without_an_identity_passes_only_while_the_directory_is_locked() {
 
 #[test]
 fn a_node_with_tokens_gives_its_reason_only_to_a_probe_with_a_token() {
-    let mut net = Consortium::found("paxos", 3);
+    let mut net = Consortium::create("paxos", 3);
     let token = net.token(0, &["alice"])["token"].take();
     let token = token.as_str().unwrap();
     net.start(0);

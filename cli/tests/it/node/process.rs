@@ -12,7 +12,7 @@ use synod_consensus::pow::Target;
 use synod_types::Header;
 
 use crate::support;
-use crate::support::deadline::{DEADLINE, RunInTime, WaitInTime, poll, watching};
+use crate::support::deadline::{DEADLINE, RunInTime, WaitInTime, poll, with_kill_deadline};
 use crate::support::net::Net;
 use crate::support::process::{Node, until};
 use crate::support::{Home, Ran};
@@ -83,7 +83,7 @@ impl SingleNode {
 
     /// A node that is not ready, or busy, refuses. Then there is no block.
     fn try_mine_block(&self) {
-        let Ok(template) = support::ask(&self.rpc(), "synod_template", json!([ACCOUNT])) else { return };
+        let Ok(template) = support::call_rpc(&self.rpc(), "synod_template", json!([ACCOUNT])) else { return };
         let template: TemplateView = serde_json::from_value(template).unwrap();
         let bytes: [u8; 80] = template.header.as_ref().try_into().unwrap();
         let mut header = Header::from_bytes(&bytes);
@@ -92,7 +92,7 @@ impl SingleNode {
             header.nonce += 1;
         }
         let solution = json!([template.template_id, "0", header.time, header.nonce]);
-        let _ = support::ask(&self.rpc(), "synod_solve", solution);
+        let _ = support::call_rpc(&self.rpc(), "synod_solve", solution);
     }
 }
 
@@ -108,7 +108,7 @@ fn a_node_keeps_making_blocks_when_its_log_pipe_is_not_read() {
         command.stderr(Stdio::piped());
     });
     let mut log = BufReader::new(node.0.stderr.take().unwrap());
-    watching(node.0.id(), || log.read_line(&mut String::new()).unwrap());
+    with_kill_deadline(node.0.id(), || log.read_line(&mut String::new()).unwrap());
     drop(log);
     single.mine_two_blocks();
     signal(&node, "-TERM");
@@ -147,9 +147,10 @@ fn is_cut_short_by_a_second_signal(single: &SingleNode) -> bool {
     single.mine_two_blocks();
     signal(&node, "-TERM");
     let mut log = BufReader::new(node.0.stderr.take().unwrap()).lines();
-    assert!(watching(node.0.id(), || log.any(|line| line.unwrap().contains("stopping"))));
+    assert!(with_kill_deadline(node.0.id(), || log.any(|line| line.unwrap().contains("stopping"))));
     signal(&node, "-TERM");
-    let was_graceful = watching(node.0.id(), || log.any(|line| line.unwrap().ends_with(": stopped")));
+    let was_graceful =
+        with_kill_deadline(node.0.id(), || log.any(|line| line.unwrap().ends_with(": stopped")));
     node.0.wait_in_time().code() == Some(143) && !was_graceful
 }
 
@@ -170,7 +171,7 @@ fn sigterm_ends_a_node_within_five_seconds_while_the_resolver_hangs() {
     let flags = rustix::fs::OFlags::WRONLY | rustix::fs::OFlags::NONBLOCK | rustix::fs::OFlags::CLOEXEC;
     let _writer = poll(|| rustix::fs::open(&fifo, flags, rustix::fs::Mode::empty()).ok()).expect("a lookup");
     let signalled = Instant::now();
-    assert_eq!(node.end(), 0);
+    assert_eq!(node.terminate(), 0);
     assert!(signalled.elapsed() < Duration::from_secs(5), "{:?}", signalled.elapsed());
 }
 
@@ -215,7 +216,7 @@ fn a_node_with_a_low_open_file_limit_responds_despite_idle_connections() {
     drop(idle);
     signal(&node, "-TERM");
     let mut log = String::new();
-    watching(node.0.id(), || node.0.stderr.take().unwrap().read_to_string(&mut log).unwrap());
+    with_kill_deadline(node.0.id(), || node.0.stderr.take().unwrap().read_to_string(&mut log).unwrap());
     // The warning comes at most once a minute.
     let warnings = log.matches("too many connections").count() as u64;
     assert!((1..=1 + begun.elapsed().as_secs() / 60).contains(&warnings), "{log}");

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::json;
 use synod_api::types::ErrorCode;
 
-use crate::support::ask;
+use crate::support::call_rpc;
 use crate::support::net::{Net, PAY};
 
 fn copy(from: &Path, to: &Path) {
@@ -64,10 +64,11 @@ fn a_node_on_a_full_disk_does_not_claim_to_be_at_block_0() {
     net.json(&["testnet", "fault", "disk", "0"]);
     net.until("the node to wait for free space", || {
         net.synod(&[&PAY[..], &["--timeout", "1"]].concat());
-        ask(&rpc, "synod_status", json!([])).is_ok_and(|status| status["facts"]["serves_chain"] == "false")
+        call_rpc(&rpc, "synod_status", json!([]))
+            .is_ok_and(|status| status["facts"]["serves_chain"] == "false")
     });
-    assert_eq!(ask(&rpc, "eth_blockNumber", json!([])).unwrap_err().code, ErrorCode::NotReady);
-    assert!(ask(&rpc, "eth_chainId", json!([])).is_ok());
+    assert_eq!(call_rpc(&rpc, "eth_blockNumber", json!([])).unwrap_err().code, ErrorCode::NotReady);
+    assert!(call_rpc(&rpc, "eth_chainId", json!([])).is_ok());
     assert!(net.json(&["chain", "status"])["head"]["height"].as_u64() >= Some(1));
 }
 

@@ -4,7 +4,7 @@ use serde_json::json;
 use synod_testnet::accounts::WELL_KNOWN;
 use synod_testnet::process::resident_memory;
 
-use crate::support::ask;
+use crate::support::call_rpc;
 use crate::support::contracts::ONE_NODE;
 use crate::support::net::Net;
 
@@ -17,7 +17,7 @@ fn fill_slots(net: &Net) {
     let contract = net.deploy("4096 next: CALLER DUP2 NUMBER 32 SHL ADD SSTORE 1 SWAP1 SUB DUP1 @next JUMPI");
     for _ in 0..BLOCKS {
         let call = json!({ "from": WELL_KNOWN[0], "to": contract, "gas": format!("{:#x}", 99_000_000) });
-        let id = ask(&net.rpc(0), "eth_sendTransaction", json!([call])).unwrap();
+        let id = call_rpc(&net.rpc(0), "eth_sendTransaction", json!([call])).unwrap();
         let receipt = || net.receipt(id.as_str().unwrap());
         net.until("the receipt", || !receipt().is_null());
         assert_eq!(receipt()["succeeded"], true);
@@ -28,7 +28,7 @@ fn fill_slots(net: &Net) {
 fn idle_memory(net: &Net) -> u64 {
     net.until_probe_passes(0, "voting");
     net.until("the preload", || {
-        ask(&net.rpc(0), "synod_status", json!([])).unwrap()["cache"]["preloading"] == false
+        call_rpc(&net.rpc(0), "synod_status", json!([])).unwrap()["cache"]["preloading"] == false
     });
     let pid = std::fs::read_to_string(net.folder(0).join("node.pid")).unwrap();
     resident_memory(pid.trim().parse().unwrap()).unwrap()

@@ -10,13 +10,13 @@ fn status(net: &Net, node: usize) -> Value {
 }
 
 /// The height above which a node has blocks; `None` while it does not answer.
-pub(crate) fn base(net: &Net, node: usize) -> Option<u64> {
+pub(crate) fn base_height(net: &Net, node: usize) -> Option<u64> {
     let asked = net.synod(&["chain", "status", "--json", "--rpc", &net.rpc(node)]);
     serde_json::from_slice::<Value>(&asked.stdout).ok()?["base_height"].as_u64()
 }
 
 /// Test networks have few blocks. So a node makes a snapshot every 4 blocks, and uses one if it is 4 blocks behind.
-pub(crate) fn set_small(net: &Net, node: usize) {
+pub(crate) fn use_short_snapshot_interval(net: &Net, node: usize) {
     let path = net.folder(node).join("node.toml");
     let text = std::fs::read_to_string(&path).unwrap();
     let small = text
@@ -48,7 +48,7 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     let (net, _) = Net::up(&[]);
     for node in 0..4 {
         net.json(&["testnet", "stop", &node.to_string()]);
-        set_small(&net, node);
+        use_short_snapshot_interval(&net, node);
         net.json(&["testnet", "start", &node.to_string()]);
     }
     net.pay(0);
@@ -57,7 +57,7 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     net.json(&["validator", "add", "4"]);
     net.until("the fifth votes", || status(&net, 4)["facts"]["votes"] == "true");
     net.json(&["testnet", "stop", "4"]);
-    set_small(&net, 4);
+    use_short_snapshot_interval(&net, 4);
     while net.head(0).0 < 10 {
         net.pay(0);
     }
@@ -67,7 +67,7 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     delete_node_directories(&net, 4, &["blocks", "index", "certificates"]);
     net.json(&["testnet", "start", "4"]);
     // The node restarts from the snapshot, and does not answer until then.
-    net.until("the snapshot at the fifth", || base(&net, 4) == Some(8));
+    net.until("the snapshot at the fifth", || base_height(&net, 4) == Some(8));
     net.until_same_tip(&[0, 1, 2, 3, 4]);
     assert_eq!(balance(&net, 4), balance(&net, 0));
     // Another member stops. Four of five must vote, so this payment needs the restored one.
@@ -107,7 +107,9 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(path, text.replace("snapshot_beyond = 4", "snapshot_beyond = 1000000")).unwrap();
     net.json(&["testnet", "start", "3"]);
-    net.until("a snapshot from the one who has no blocks", || base(&net, 3).is_some_and(|base| base >= 8));
+    net.until("a snapshot from the one who has no blocks", || {
+        base_height(&net, 3).is_some_and(|base| base >= 8)
+    });
     for node in 0..3 {
         net.json(&["testnet", "start", &node.to_string()]);
     }
@@ -123,7 +125,7 @@ fn members_under_crash_tolerant_protocols_also_sync_from_a_snapshot() {
         let (net, _) = Net::up(&["--ordering", ordering]);
         for node in 0..3 {
             net.json(&["testnet", "stop", &node.to_string()]);
-            set_small(&net, node);
+            use_short_snapshot_interval(&net, node);
             net.json(&["testnet", "start", &node.to_string()]);
         }
         while net.head(0).0 < 10 {
@@ -136,7 +138,7 @@ fn members_under_crash_tolerant_protocols_also_sync_from_a_snapshot() {
         // With its floor it would fetch all blocks again.
         std::fs::remove_file(net.folder(2).join("floor")).unwrap();
         net.json(&["testnet", "start", "2"]);
-        net.until("the snapshot at the third", || base(&net, 2).is_some_and(|base| base >= 8));
+        net.until("the snapshot at the third", || base_height(&net, 2).is_some_and(|base| base >= 8));
         net.until_same_tip(&[0, 1, 2]);
         assert_eq!(balance(&net, 2), balance(&net, 0), "{ordering}");
         // Another member stops. Two of three must vote, so this payment needs the restored one.
@@ -144,6 +146,6 @@ fn members_under_crash_tolerant_protocols_also_sync_from_a_snapshot() {
         net.pay(2);
         net.json(&["testnet", "start", "0"]);
         net.until_same_tip(&[0, 1, 2]);
-        assert_eq!(base(&net, 0), Some(0), "{ordering}: nobody else began anew");
+        assert_eq!(base_height(&net, 0), Some(0), "{ordering}: nobody else began anew");
     }
 }

@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::explorer::web;
+use super::explorer::web_address;
 use super::health::{doctor, until_stalled};
 use crate::support::browser::Browser;
 use crate::support::disk::FaultyDisk;
 use crate::support::net::{Net, PAY};
-use crate::support::{ask, report_skipped};
+use crate::support::{call_rpc, report_skipped};
 
 /// Returns a member as the node `witness` sees it.
 fn member_status_seen_by(net: &Net, witness: usize, index: usize) -> Value {
-    ask(&net.rpc(witness), "synod_validators", json!([])).unwrap()["members"][index].take()
+    call_rpc(&net.rpc(witness), "synod_validators", json!([])).unwrap()["members"][index].take()
 }
 
 #[track_caller]
@@ -56,17 +56,17 @@ fn a_stalled_member_is_absent_in_every_report_until_it_recovers() {
     net.until_probe_passes(0, "voting");
     net.until_probe_fails(0, "to-stop", "node3 is stalled");
     for node in [0, 3] {
-        let readiness = ask(&net.rpc(node), "synod_readiness", json!([])).unwrap();
+        let readiness = call_rpc(&net.rpc(node), "synod_readiness", json!([])).unwrap();
         assert_eq!(readiness["members"][3]["answer"], "not_connected");
     }
-    if let Some(mut browser) = Browser::open(&format!("{}/#/ordering", web(&net, 0))) {
+    if let Some(mut browser) = Browser::open(&format!("{}/#/ordering", web_address(&net, 0))) {
         browser.until("document.querySelector('.seat.stalled')?.textContent.includes('node3: stalled')");
     }
 
     // This read needs the stalled member's response.
     net.json(&["testnet", "stop", "2"]);
     net.until_probe_fails(0, "", "Not connected: node2. Stalled: node3");
-    net.until("a read", || ask(&net.rpc(0), "synod_readIndex", json!([])).is_ok());
+    net.until("a read", || call_rpc(&net.rpc(0), "synod_readIndex", json!([])).is_ok());
     net.json(&["testnet", "start", "2"]);
     net.until("the notice on a new connection", || member_status_seen_by(&net, 2, 3)["stalled"] == true);
 
@@ -196,7 +196,7 @@ fn the_slowest_possible_block_is_not_reported_as_a_stall_or_as_follower_lag() {
     net.json(&[&deploy[..], &["--force", "--wait", "submitted"]].concat());
     net.until("the block", || {
         assert_eq!(member_status_seen_by(&net, 1, 0)["stalled"], false);
-        assert_eq!(ask(&net.rpc(1), "eth_syncing", json!([])).unwrap(), false);
+        assert_eq!(call_rpc(&net.rpc(1), "eth_syncing", json!([])).unwrap(), false);
         net.head(1).0 > height
     });
 }

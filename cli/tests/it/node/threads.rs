@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::support::deadline::RunInTime;
-use crate::support::net::{Net, up};
+use crate::support::net::{Net, testnet_up_arguments};
 use crate::support::port_flags;
 
 #[test]
@@ -14,7 +14,7 @@ fn nodes_divide_the_cores_unless_their_threads_are_set() {
     let ports = port_flags();
     let start = |threads: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
-        command.args(up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"], &ports));
+        command.args(testnet_up_arguments(&["--ordering", "paxos", "--nodes", "3", "--no-sync"], &ports));
         command.env_clear().env("SYNOD_HOME", net.0.path()).env("SYNOD_THREADS", threads);
         let output = command.output_in_time();
         assert!(output.status.success(), "{output:?}");

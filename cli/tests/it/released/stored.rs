@@ -12,9 +12,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::support::deadline::{RunInTime, poll};
-use crate::support::net::{logs, up};
+use crate::support::net::{logs, testnet_up_arguments};
 use crate::support::process::{self, Node};
-use crate::support::{Home, ask, port_flags, ran};
+use crate::support::{Home, call_rpc, port_flags, ran};
 
 /// What a release reported about a network before it stored the network.
 #[derive(Deserialize)]
@@ -50,13 +50,14 @@ fn the_committee_and_wallet_of_each_format_open_and_pay_nothing_twice() {
         assert!(payees.any(|payee| payee == pending_payee), "the wallet has lost a payment: {unresolved}");
 
         let _network = StopsTestnet(&home);
-        let started = home.run(&[up(&[], &port_flags()), vec!["--json"]].concat()).json();
+        let started = home.run(&[testnet_up_arguments(&[], &port_flags()), vec!["--json"]].concat()).json();
         let url = started["endpoints"]["nodes"][0]["rpc"].as_str().unwrap();
         assert_recorded_results_match(&recording, &home, url);
 
         // The payment that was pending must come from the stored mempool, before the wallet can submit it again.
         let is_paid_once = || {
-            let balance = |address| ask(url, "synod_account", json!([address])).unwrap()["balance"].take();
+            let balance =
+                |address| call_rpc(url, "synod_account", json!([address])).unwrap()["balance"].take();
             recording.balances.iter().all(|(address, expected)| balance(address) == *expected)
         };
         let was_kept = poll(|| is_paid_once().then_some(())).is_some();
@@ -99,7 +100,7 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
         assert_recorded_results_match(&recording, &home, &url);
 
         // Otherwise the miner would wait silently for the clock to reach the chain.
-        let tip_time = ask(&url, "synod_block", json!(["latest"])).unwrap()["time"].as_u64().unwrap();
+        let tip_time = call_rpc(&url, "synod_block", json!(["latest"])).unwrap()["time"].as_u64().unwrap();
         let tip_time = UNIX_EPOCH + Duration::from_millis(tip_time);
         assert!(SystemTime::now() > tip_time, "this machine's clock is behind the stored chain; correct it");
 
@@ -108,10 +109,10 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
         let submitted = run(&home, &url, &payment);
         let mined = home.run(&["mine", "--to", "alice", "--blocks", "1", "--threads", "1", "--rpc", &url]);
         assert_eq!(mined.code, 0, "{mined:?}");
-        let transaction = ask(&url, "synod_transaction", json!([submitted["id"]])).unwrap();
+        let transaction = call_rpc(&url, "synod_transaction", json!([submitted["id"]])).unwrap();
         assert_eq!(transaction["receipt"]["succeeded"], true, "{transaction}");
 
-        assert_eq!(node.end(), 0);
+        assert_eq!(node.terminate(), 0);
         assert_nothing_was_repaired(&home, "node");
     }
 }
@@ -167,7 +168,7 @@ fn assert_recorded_results_match(recording: &Recording, home: &Home, url: &str) 
     for Exchange { request, result } in &recording.calls {
         let method = request[0].as_str().unwrap();
         let current =
-            ask(url, method, json!(request[1..])).unwrap_or_else(|error| panic!("{method}: {error:?}"));
+            call_rpc(url, method, json!(request[1..])).unwrap_or_else(|error| panic!("{method}: {error:?}"));
         find_differences(method, result, &current, &mut differences);
     }
     for Exchange { request, result } in &recording.commands {

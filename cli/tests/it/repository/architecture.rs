@@ -42,11 +42,11 @@ fn dependencies(folder: &str) -> Vec<String> {
 }
 
 /// The Rust files under a folder.
-pub(crate) fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
+pub(crate) fn collect_rust_files(folder: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            sources(&path, found);
+            collect_rust_files(&path, found);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             found.push(path);
         }
@@ -104,7 +104,7 @@ fn the_client_libraries_depend_on_neither_the_node_nor_the_cli() {
 fn sled_is_used_in_one_file_and_libp2p_in_one_crate() {
     let mut files = Vec::new();
     for (folder, ..) in PACKAGES {
-        sources(&root().join(folder).join("src"), &mut files);
+        collect_rust_files(&root().join(folder).join("src"), &mut files);
     }
     for file in files {
         let text = std::fs::read_to_string(&file).unwrap();
@@ -119,7 +119,7 @@ fn sled_is_used_in_one_file_and_libp2p_in_one_crate() {
 fn error_codes_come_from_their_table() {
     let mut files = Vec::new();
     for folder in ["cli/src", "cli/client/src", "cli/wallet/src", "node/api/src", "node/src"] {
-        sources(&root().join(folder), &mut files);
+        collect_rust_files(&root().join(folder), &mut files);
     }
     for file in files.iter().filter(|file| !file.to_string_lossy().ends_with("tests.rs")) {
         let text = std::fs::read_to_string(file).unwrap();

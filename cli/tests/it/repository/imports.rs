@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::architecture::{PACKAGES, root, sources};
+use super::architecture::{PACKAGES, collect_rust_files, root};
 
 /// The cycles that remain among the top-level modules of a crate. This list may only shrink.
 const KNOWN_CYCLES: [(&str, &str); 13] = [
@@ -110,7 +110,7 @@ impl Modules {
     fn read(folder: &str) -> Self {
         let directory = root().join(folder).join("src");
         let mut files = Vec::new();
-        sources(&directory, &mut files);
+        collect_rust_files(&directory, &mut files);
         let mut paths = BTreeMap::new();
         let mut left_out = vec!["crate::deprecated::".to_owned()];
         for file in files {

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::support::deadline::RunInTime;
-use crate::support::net::{Net, up};
+use crate::support::net::{Net, testnet_up_arguments};
 use crate::support::{port_flags, ran};
 
 #[test]
@@ -32,7 +32,7 @@ fn the_release_archive_is_complete_and_makes_a_first_payment_within_ten_seconds(
             .env("PATH", folder.path().join("bin"))
             .env("SYNOD_HOME", net.0.path()))
     };
-    synod(&up(&[], &port_flags()));
+    synod(&testnet_up_arguments(&[], &port_flags()));
     assert!(synod(&["wallet", "send", "--from", "dev0", "--to", "dev1", "12.5"]).contains("final"));
     assert!(begun.elapsed() < Duration::from_secs(10), "{:?}", begun.elapsed());
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::repository::architecture::{root, sources};
+use crate::repository::architecture::{collect_rust_files, root};
 use crate::support::Home;
 
 #[test]
@@ -26,7 +26,7 @@ fn an_unknown_mutant_is_rejected_by_every_mode() {
 fn generated_names_are_those_in_the_code() {
     let mut files = Vec::new();
     for folder in ["consensus", "ledger", "node", "testnet/src", "vm"] {
-        sources(&root().join(folder), &mut files);
+        collect_rust_files(&root().join(folder), &mut files);
     }
     let mut names = BTreeSet::new();
     for file in files {

@@ -28,7 +28,7 @@ fn a_byzantine_member_stops_no_payment_and_has_no_vote_afterwards() {
     // An ordinary start never gives the vote back, only the committee does.
     net.json(&["testnet", "down"]);
     net.json(&["testnet", "up"]);
-    assert_eq!(net.fact(3, "votes"), "false");
+    assert_eq!(net.ordering_fact(3, "votes"), "false");
     net.until_same_tip(&[0, 1, 2, 3]);
     let doctor = String::from_utf8(net.synod(&["doctor"]).stdout).unwrap();
     assert!(

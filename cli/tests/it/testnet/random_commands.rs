@@ -18,7 +18,7 @@ use synod_types::hash::sha256;
 
 use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
-use crate::support::{Ran, ask, ports, ran};
+use crate::support::{Ran, call_rpc, ports, ran};
 
 const HOMES: [&str; 4] = ["os=linux", "it's a \"home\"", "node", "--größe $HOME"];
 const STEPS: [fn(&mut Walk); 14] = [
@@ -265,7 +265,7 @@ impl Walk {
     }
 
     fn check_node(&self, node: usize, url: &str) {
-        let status = ask(url, "synod_status", json!([])).unwrap();
+        let status = call_rpc(url, "synod_status", json!([])).unwrap();
         assert_eq!(
             json!([
                 status["name"],

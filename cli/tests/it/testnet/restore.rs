@@ -103,7 +103,7 @@ fn restoring_a_network_snapshot_is_all_or_nothing() {
 #[test]
 fn testnet_mine_waits_for_the_miners_blocks_under_proof_of_work() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let mut child = home.start(&["testnet", "mine", "3", "--json"]);
     until("the command to end", || {
         node.mine(0);
@@ -116,7 +116,7 @@ fn testnet_mine_waits_for_the_miners_blocks_under_proof_of_work() {
 #[test]
 fn only_a_test_network_has_a_faucet() {
     let node = FakeNode::of(support::node::genesis(false, 1));
-    let ran = Home::beside(&node).run(&["testnet", "faucet", HARDHAT, "--json"]);
+    let ran = Home::connected_to(&node).run(&["testnet", "faucet", HARDHAT, "--json"]);
     assert_eq!(ran.error_code(1), "no_testnet");
-    assert_eq!(node.submissions(), 0);
+    assert_eq!(node.submission_count(), 0);
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::support::net::Net;
-use crate::support::{Home, ask};
+use crate::support::{Home, call_rpc};
 
 /// Init code that deploys 65,536 zero bytes.
 const LARGEST: &str = "0x620100005ff3";
@@ -14,14 +14,14 @@ fn one_node(code_bytes: &str) -> Net {
     Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync", "--code-bytes", code_bytes]).0
 }
 
-fn deploy(code: &str) -> [&str; 5] {
+fn deploy_arguments(code: &str) -> [&str; 5] {
     ["contract", "deploy", code, "--from", "dev0"]
 }
 
 #[test]
 fn a_committee_can_raise_the_code_size_limit_but_not_lower_it() {
     let net = one_node("32KiB");
-    let forced = [&deploy(LARGEST)[..], &["--gas-limit", "100000", "--force", "--json"]].concat();
+    let forced = [&deploy_arguments(LARGEST)[..], &["--gas-limit", "100000", "--force", "--json"]].concat();
     let failed: Value = serde_json::from_slice(&net.synod(&forced).stdout).unwrap();
     assert_eq!(net.error(&["testnet", "up", "--code-bytes", "64KiB"])["code"], "other_options");
 
@@ -30,12 +30,12 @@ fn a_committee_can_raise_the_code_size_limit_but_not_lower_it() {
     // The padding takes the init code above the earlier limit, which the mempool must have raised too.
     let padded = net.folder(0).join("padded.bin");
     std::fs::write(&padded, format!("{LARGEST}{}", "00".repeat(100_000))).unwrap();
-    net.json(&deploy(padded.to_str().unwrap()));
-    let error = net.error(&deploy(TOO_LARGE)).to_string();
+    net.json(&deploy_arguments(padded.to_str().unwrap()));
+    let error = net.error(&deploy_arguments(TOO_LARGE)).to_string();
     assert!(error.contains("the limit is 65536") && error.contains("code_bytes"), "{error}");
     assert_eq!(net.error(&["validator", "set", "code_bytes=48KiB"])["code"], "bad_rules");
 
-    let trace = ask(&net.rpc(0), "synod_trace", json!([failed["id"]])).unwrap();
+    let trace = call_rpc(&net.rpc(0), "synod_trace", json!([failed["id"]])).unwrap();
     assert!(trace["reason"].as_str().unwrap().contains("the limit is 32768"), "{trace}");
 }
 
@@ -43,10 +43,10 @@ fn a_committee_can_raise_the_code_size_limit_but_not_lower_it() {
 fn the_largest_contract_survives_a_restart_and_moves_to_a_new_network() {
     let net = one_node("24KiB");
     net.json(&["validator", "set", "code_bytes=64KiB"]);
-    let contract = net.json(&deploy(LARGEST))["contract"].clone();
+    let contract = net.json(&deploy_arguments(LARGEST))["contract"].clone();
     net.json(&["testnet", "down"]);
     net.json(&["testnet", "up"]);
-    let code = ask(&net.rpc(0), "eth_getCode", json!([contract])).unwrap();
+    let code = call_rpc(&net.rpc(0), "eth_getCode", json!([contract])).unwrap();
     assert_eq!(code.as_str().unwrap().len(), 2 + 2 * 65_536);
 
     net.json(&["testnet", "down"]);

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::node::snapshots::{base, set_small};
+use crate::node::snapshots::{base_height, use_short_snapshot_interval};
 use crate::support::net::Net;
 
 /// Init code of a contract that does nothing.
@@ -70,7 +70,7 @@ fn a_closed_network_exchanges_no_data_with_unlisted_or_denied_nodes() {
     net.pay(1);
     assert_eq!((net.head(4).0, peer_count(&net, 4)), (height, 0));
     assert_eq!(
-        crate::support::ask(&net.rpc(0), "synod_transaction", json!([waiting])).unwrap()["status"],
+        crate::support::call_rpc(&net.rpc(0), "synod_transaction", json!([waiting])).unwrap()["status"],
         "unknown"
     );
 
@@ -125,7 +125,7 @@ fn a_fee_free_network_rejects_unlisted_senders_and_accepts_listed_ones_without_f
     let id = net.json(&[&late[..], &["--again"]].concat())["id"].as_str().unwrap().to_owned();
     assert_eq!(net.error(&["wallet", "bump", &id])["code"], "no_fees");
     let cancel = net.json(&["wallet", "cancel", &id, "--wait", "submitted"]);
-    let status = crate::support::ask(&net.rpc(0), "synod_transaction", json!([cancel["id"]])).unwrap();
+    let status = crate::support::call_rpc(&net.rpc(0), "synod_transaction", json!([cancel["id"]])).unwrap();
     assert_eq!(
         (&status["status"], &status["transaction"]["max_fee"]),
         (&json!("pending"), &json!("0")),
@@ -144,7 +144,7 @@ fn a_follower_that_was_off_catches_up_from_unknown_peers_by_blocks_and_by_snapsh
     net.until_same_tip(&[0, 3, 4]);
     for node in [3, 4] {
         net.json(&["testnet", "stop", &node.to_string()]);
-        set_small(&net, node);
+        use_short_snapshot_interval(&net, node);
     }
     net.json(&["testnet", "start", "4"]);
 
@@ -177,7 +177,7 @@ fn a_follower_that_was_off_catches_up_from_unknown_peers_by_blocks_and_by_snapsh
         let changed = settings.replace("snapshot_beyond = 4", &format!("snapshot_beyond = {beyond}"));
         std::fs::write(folder.join("node.toml"), changed).unwrap();
         net.json(&["testnet", "start", "3"]);
-        net.until("its first block", || base(&net, 3) == Some(first_block));
+        net.until("its first block", || base_height(&net, 3) == Some(first_block));
         net.until_same_tip(&[3, 4]);
         assert_eq!(net.json(&["chain", "rules", "--rpc", &net.rpc(3)]), rules);
         net.json(&["testnet", "stop", "3"]);

@@ -16,7 +16,7 @@ fn members_are_added_and_removed_and_proofs_verify_across_all_epochs() {
     assert_eq!(net.json(&["testnet", "join"])["nodes"][0], "node4");
     net.pay(0);
     net.until_fact(4, "decided", "2");
-    assert_eq!(net.fact(4, "votes"), "false");
+    assert_eq!(net.ordering_fact(4, "votes"), "false");
     let added = net.json(&["validator", "add", "4"]);
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(4)), "{added}");
     net.until_fact(4, "votes", "true");
@@ -27,7 +27,7 @@ fn members_are_added_and_removed_and_proofs_verify_across_all_epochs() {
     let removed = net.json(&["validator", "remove", "0"]);
     assert_eq!((&removed["epoch"], &removed["faults"]), (&json!(2), &json!(1)), "{removed}");
     net.until_fact(0, "epoch", "2");
-    assert_eq!(net.fact(0, "votes"), "false");
+    assert_eq!(net.ordering_fact(0, "votes"), "false");
     net.json(&["testnet", "stop", "1"]);
     let rpc = net.rpc(2);
     net.pay(2);
@@ -116,7 +116,7 @@ fn a_member_that_lost_its_disk_votes_again_after_the_committee_readmits_it() {
     net.pay(0);
     net.json(&["testnet", "start", "3"]);
     net.until_same_tip(&[0, 3]);
-    assert_eq!(net.fact(3, "votes"), "false");
+    assert_eq!(net.ordering_fact(3, "votes"), "false");
     let back = net.json(&["validator", "rejoin", "3"]);
     assert_eq!(back["epoch"], 1, "{back}");
     net.until_fact(3, "votes", "true");

@@ -83,17 +83,17 @@ fn a_key_is_replaced_while_its_member_runs_and_while_it_is_down() {
 
 #[test]
 fn gen_3_a_member_that_was_restored_from_a_copy_does_not_vote_until_it_rejoins() {
-    restored_member_rejoins("pbft", "3");
+    assert_restored_member_rejoins("pbft", "3");
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn gen_3_a_member_that_was_restored_from_a_copy_rejoins_under_zab() {
-    restored_member_rejoins("zab", "2");
+    assert_restored_member_rejoins("zab", "2");
 }
 
 /// Restores node1 from a copy. The member `other` is down while node1 signs the blocks that its copy lacks.
-fn restored_member_rejoins(ordering: &str, other: &str) {
+fn assert_restored_member_rejoins(ordering: &str, other: &str) {
     let (net, _) = Net::up(&["--ordering", ordering]);
     net.pay(0);
     net.json(&["testnet", "stop", "1"]);
@@ -125,7 +125,7 @@ fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_
     restore(&net, 1, night);
     net.json(&["testnet", "start", "1"]);
     net.until_fact(1, "epoch", "1");
-    assert_eq!([net.fact(1, "votes"), net.fact(1, "no_vote")], ["false", "missing"]);
+    assert_eq!([net.ordering_fact(1, "votes"), net.ordering_fact(1, "no_vote")], ["false", "missing"]);
     let other = net.folder(2).display().to_string();
     assert_eq!(run(&net, &["validator", "rejoin", "1", "--folder", &other]).error_code(3), "other_key");
     net.json(&["validator", "rejoin", "1"]);
@@ -144,7 +144,7 @@ fn a_member_that_was_offline_keeps_its_blocks_when_it_syncs_from_a_snapshot() {
     let all =
         |what: &str, nodes: &[&str]| nodes.iter().for_each(|node| drop(net.json(&["testnet", what, node])));
     all("stop", &["0", "1", "2"]);
-    (0..3).for_each(|node| crate::node::snapshots::set_small(&net, node));
+    (0..3).for_each(|node| crate::node::snapshots::use_short_snapshot_interval(&net, node));
     net.json(&["testnet", "up"]);
     let pay_up_to = |height| {
         while net.head(0).0 < height {
@@ -159,7 +159,7 @@ fn a_member_that_was_offline_keeps_its_blocks_when_it_syncs_from_a_snapshot() {
     net.until("a snapshot", || has_snapshot(8));
     all("start", &["2"]);
     net.until_same_tip(&[0, 1, 2]);
-    assert_eq!(crate::node::snapshots::base(&net, 2), Some(0));
+    assert_eq!(crate::node::snapshots::base_height(&net, 2), Some(0));
 
     // Its only peer has begun at a snapshot.
     all("stop", &["2"]);
@@ -170,11 +170,11 @@ fn a_member_that_was_offline_keeps_its_blocks_when_it_syncs_from_a_snapshot() {
         std::fs::remove_dir_all(net.folder(1).join(lost)).unwrap();
     }
     all("start", &["1"]);
-    net.until("the peer's jump", || crate::node::snapshots::base(&net, 1) == Some(16));
+    net.until("the peer's jump", || crate::node::snapshots::base_height(&net, 1) == Some(16));
     net.until_same_tip(&[0, 1]);
     all("stop", &["0"]);
     all("start", &["2"]);
-    net.until("its own jump", || crate::node::snapshots::base(&net, 2) == Some(16));
+    net.until("its own jump", || crate::node::snapshots::base_height(&net, 2) == Some(16));
     assert!(net.folder(2).join("history/blocks-1-9").is_dir());
     net.until("the doctor's warning", || doctor(&net).contains("the history from block 17 on"));
 }

@@ -141,7 +141,7 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
 #[test]
 fn a_node_that_lists_only_transactions_gives_a_warning_and_no_statement() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let send = ["wallet", "send", "--from", "dev0", "--to", "dev1", "all", "--json"];
     home.run_with_unwritable_stdout(&send).error(1);
     node.set_balance(synod_testnet::accounts::dev_accounts()[0].1, 5);
@@ -196,9 +196,9 @@ fn pay_with_kills(rows: u64, kills: u64) {
 }
 
 fn account_at(rpc: &str, address: Address) -> Value {
-    let request = client::request(1, "synod_account", json!([address]));
+    let request = client::encode_request(1, "synod_account", json!([address]));
     let body = http::post(&Url::parse(rpc).unwrap(), &request, request_timeout()).unwrap();
-    client::answer(&body).unwrap().unwrap()
+    client::decode_response(&body).unwrap().unwrap()
 }
 
 #[test]

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 
 fn manual_payment_command(fixture: &WalletFixture, to: u8) -> String {
-    format!("{} --reference by-hand-{to}", fixture.send(to))
+    format!("{} --reference by-hand-{to}", fixture.send_command(to))
 }
 
 /// Stops a list before any row is signed, because the nodes reject an earlier payment. Then cancels that payment.
@@ -38,42 +38,43 @@ fn cancel_rows_of(fixture: &WalletFixture, to: u8) -> Value {
 #[test]
 fn one_error_lists_all_cancelled_rows_that_were_paid_by_hand() {
     let fixture = WalletFixture::open(false);
-    let march = fixture.pay("march", &[0, 1, 2]);
+    let march = fixture.write_list_command("march", &[0, 1, 2]);
     fixture.set_proxy_mode(ProxyMode::Loses);
     fixture.json(&format!("{march} --wait submitted"));
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let cancelled = fixture.json("wallet cancel --run march");
     assert!(cancelled["warnings"].to_string().contains("repeating a list pays its cancelled rows"));
     fixture.json(&manual_payment_command(&fixture, 0));
-    fixture.json(&fixture.send(2));
+    fixture.json(&fixture.send_command(2));
 
     for line in [&march, &format!("{march} --dry-run"), "wallet pay march.csv --from dev1"] {
         assert_eq!(fixture.expect_error_code(line, "equal_payment")["details"]["rows"], json!([2, 4]));
     }
-    assert_eq!(fixture.json(&fixture.pay("march", &[1]))["rows"][0]["was_cancelled"], true);
-    fixture.json(&fixture.pay("still-owed", &[2]));
-    assert_eq!(fixture.received(), [1, 1, 2]);
+    assert_eq!(fixture.json(&fixture.write_list_command("march", &[1]))["rows"][0]["was_cancelled"], true);
+    fixture.json(&fixture.write_list_command("still-owed", &[2]));
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 2]);
 }
 
 #[test]
-fn a_cancelled_unsigned_row_stops_its_list_and_an_added_row_does_not() {
+fn a_manual_payment_stops_a_list_at_an_equal_cancelled_row_but_not_at_a_new_row() {
     let fixture = WalletFixture::open(false);
-    record_unsigned_rows(&fixture, &fixture.pay("march", &[0, 1]));
+    record_unsigned_rows(&fixture, &fixture.write_list_command("march", &[0, 1]));
     cancel_rows_of(&fixture, 0);
     fixture.json(&manual_payment_command(&fixture, 0));
     fixture.json(&manual_payment_command(&fixture, 2));
 
-    let stopped = fixture.expect_error_code(&fixture.pay("MARCH", &[2, 1, 0]), "equal_payment");
+    let stopped =
+        fixture.expect_error_code(&fixture.write_list_command("MARCH", &[2, 1, 0]), "equal_payment");
     assert_eq!(stopped["details"]["rows"], json!([4]));
-    fixture.json(&fixture.pay("march", &[2, 1]));
-    assert_eq!(fixture.received(), [1, 1, 2]);
+    fixture.json(&fixture.write_list_command("march", &[2, 1]));
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 2]);
     assert!(fixture.listed_payments().is_empty());
 }
 
 #[test]
 fn a_payment_by_hand_counts_even_if_the_row_was_retried_before_its_cancellation() {
     let fixture = WalletFixture::open(false);
-    let march = fixture.pay("march", &[0]);
+    let march = fixture.write_list_command("march", &[0]);
     record_unsigned_rows(&fixture, &march);
     fixture.json(&manual_payment_command(&fixture, 0));
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
@@ -86,7 +87,7 @@ fn a_payment_by_hand_counts_even_if_the_row_was_retried_before_its_cancellation(
 #[test]
 fn a_pending_equal_payment_stops_a_row_whose_cancellation_is_not_settled() {
     let fixture = WalletFixture::open(true);
-    let march = fixture.pay("march", &[0]);
+    let march = fixture.write_list_command("march", &[0]);
     fixture.set_proxy_mode(ProxyMode::Loses);
     fixture.json(&format!("{march} --wait submitted"));
     fixture.set_proxy_mode(ProxyMode::Forwards);
@@ -102,26 +103,26 @@ fn a_pending_equal_payment_stops_a_row_whose_cancellation_is_not_settled() {
 #[test]
 fn an_older_equal_payment_does_not_stop_a_cancelled_row_and_the_summary_marks_the_row() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.pay("february", &[0]));
-    let march = fixture.pay("march", &[0]);
+    fixture.json(&fixture.write_list_command("february", &[0]));
+    let march = fixture.write_list_command("march", &[0]);
     record_unsigned_rows(&fixture, &march);
     cancel_rows_of(&fixture, 0);
     let paid = fixture.run(&march);
     assert!(paid.stderr.contains("(cancelled earlier)"), "{paid:?}");
-    assert_eq!(fixture.received(), [2, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
 fn a_rejected_row_that_was_executed_is_shown_without_repeating_its_list() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.pay("march", &[0, 1]), "insufficient_funds");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 1]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     cancel_rows_of(&fixture, 0);
-    fixture.received();
+    fixture.balances_once_executed();
     let warning = fixture.json("wallet payments")["warnings"][0].take();
-    fixture.follow(&json!({"hint": warning}), "wallet resume");
-    assert_eq!(fixture.received(), [0, 1, 0]);
+    fixture.run_hinted_command(&json!({"hint": warning}), "wallet resume");
+    assert_eq!(fixture.balances_once_executed(), [0, 1, 0]);
     assert!(fixture.listed_payments().is_empty());
 }
 
@@ -140,7 +141,7 @@ fn deleting_a_cancelled_row_does_not_revive_it_in_place_of_an_equal_row() {
         let repeated = fixture.json(&write_invoice_list(&fixture, &[kept], flags));
         assert_eq!(repeated["rows"][0]["id"], rows[1 - cancelled]["id"]);
         fixture.settle();
-        assert_eq!(fixture.received(), [1, 0, 0]);
+        assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
         assert!(fixture.listed_payments().is_empty());
     }
 }
@@ -153,7 +154,7 @@ fn a_row_that_was_paid_after_its_cancellation_does_not_stop_an_added_equal_row()
     fixture.json(&write_invoice_list(&fixture, &["january"], "--run year"));
     fixture.json(&manual_payment_command(&fixture, 0));
     assert_eq!(fixture.json(&write_invoice_list(&fixture, &["january", "march"], "--run year"))["paid"], 1);
-    assert_eq!(fixture.received(), [3, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [3, 0, 0]);
 }
 
 #[test]
@@ -176,7 +177,7 @@ fn a_cancelled_row_stops_its_list_even_if_an_equal_owed_row_is_deleted() {
     fixture.json(&manual_payment_command(&fixture, 0));
     fixture.expect_error_code(&write_invoice_list(&fixture, &["a"], "--run bills"), "equal_payment");
     fixture.json(&write_invoice_list(&fixture, &["b"], "--run bills"));
-    assert_eq!(fixture.received(), [2, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
@@ -196,12 +197,12 @@ fn an_equal_invoice_with_another_note_does_not_erase_a_cancellation() {
 #[test]
 fn the_revival_of_a_row_by_an_edited_list_does_not_stop_an_added_equal_row() {
     let fixture = WalletFixture::open(false);
-    let unnamed = |people: &[u8]| fixture.pay("bills", people).replace(" --run bills", "");
+    let unnamed = |people: &[u8]| fixture.write_list_command("bills", people).replace(" --run bills", "");
     record_unsigned_rows(&fixture, &unnamed(&[0]));
     cancel_rows_of(&fixture, 0);
     fixture.json(&unnamed(&[0, 1]));
     fixture.json(&unnamed(&[0, 1, 0]));
-    assert_eq!(fixture.received(), [2, 1, 0]);
+    assert_eq!(fixture.balances_once_executed(), [2, 1, 0]);
 }
 
 /// Returns a fixture in which a repeat has recorded rows for persons 1 and 0. The second row was cancelled, or all were.
@@ -220,7 +221,7 @@ fn with_cancelled_repeat(cancels_all: bool) -> WalletFixture {
 }
 
 fn repeat_list_command(fixture: &WalletFixture, people: &[u8]) -> String {
-    fixture.pay("rent", people).replace("--run rent", "--again")
+    fixture.write_list_command("rent", people).replace("--run rent", "--again")
 }
 
 #[test]
@@ -228,15 +229,15 @@ fn a_cancelled_row_stops_an_unfinished_repeat_but_not_the_next_one() {
     for (cancels_all, is_owed_too) in [(false, false), (false, true), (true, false)] {
         let fixture = with_cancelled_repeat(cancels_all);
         fixture.json(&manual_payment_command(&fixture, 0));
-        fixture.json(&fixture.pay("unrelated", &[2]));
+        fixture.json(&fixture.write_list_command("unrelated", &[2]));
         fixture.expect_error_code(&repeat_list_command(&fixture, &[1, 0]), "equal_payment");
         if is_owed_too {
-            fixture.json(&fixture.pay("own", &[0]));
+            fixture.json(&fixture.write_list_command("own", &[0]));
         }
         fixture.json(&repeat_list_command(&fixture, &[1]));
         for month in [2, 3] {
             fixture.json(&repeat_list_command(&fixture, &[1, 0]));
-            assert_eq!(fixture.received(), [month + usize::from(is_owed_too), month, 1]);
+            assert_eq!(fixture.balances_once_executed(), [month + usize::from(is_owed_too), month, 1]);
         }
     }
 }
@@ -245,9 +246,9 @@ fn a_cancelled_row_stops_an_unfinished_repeat_but_not_the_next_one() {
 fn a_cancelled_row_that_another_run_has_paid_is_skipped_while_its_repeat_is_unfinished() {
     for cancels_all in [false, true] {
         let fixture = with_cancelled_repeat(cancels_all);
-        fixture.json(&fixture.pay("urgent", &[0]));
+        fixture.json(&fixture.write_list_command("urgent", &[0]));
         fixture.json(&repeat_list_command(&fixture, &[1, 0]));
-        assert_eq!(fixture.received(), [1, 1, 0]);
+        assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
     }
 }
 
@@ -256,15 +257,15 @@ fn finishing_a_repeat_keeps_open_the_interrupted_repeat_that_covers_its_cancelle
     for is_paid_by_a_third_run in [true, false] {
         let fixture = with_cancelled_repeat(false);
         if is_paid_by_a_third_run {
-            fixture.json(&fixture.pay("urgent", &[0]));
+            fixture.json(&fixture.write_list_command("urgent", &[0]));
         }
-        let moved = fixture.pay("moved", &[0, 2]).replace("--run moved", "--again");
+        let moved = fixture.write_list_command("moved", &[0, 2]).replace("--run moved", "--again");
         fixture.set_proxy_mode(ProxyMode::Rejects(person(2)));
         fixture.expect_error_code(&moved, "insufficient_funds");
         fixture.set_proxy_mode(ProxyMode::Forwards);
         fixture.json(&repeat_list_command(&fixture, &[1]));
         fixture.json(&moved);
-        assert_eq!(fixture.received(), [1, 1, 1]);
+        assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
     }
 }
 
@@ -276,11 +277,12 @@ fn finishing_a_repeat_keeps_open_an_interrupted_repeat_that_has_only_its_cancell
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let run = fixture.listed_payments()[0]["reference"].as_str().unwrap().to_owned();
     fixture.json(&format!("wallet cancel --run {run}"));
-    let moved = |name: &str| fixture.pay(name, &[0, 2]).replace(&format!("--run {name}"), "--again");
+    let moved =
+        |name: &str| fixture.write_list_command(name, &[0, 2]).replace(&format!("--run {name}"), "--again");
     fixture.set_proxy_mode(ProxyMode::Rejects(person(2)));
     fixture.expect_error_code(&moved("moved"), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json(&repeat_list_command(&fixture, &[1]));
     fixture.json(&moved("renamed"));
-    assert_eq!(fixture.received(), [1, 1, 1]);
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
 }

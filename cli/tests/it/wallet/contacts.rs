@@ -11,7 +11,7 @@ const OTHER: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
 #[test]
 fn a_contact_is_paid_by_its_name_and_shown_with_its_address() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "contact", "add", "landlord", LANDLORD, "--json"]).json();
     let paid = home.run(&["wallet", "send", "--from", "dev0", "--to", "landlord", "8"]);
     assert!(paid.stderr.contains(&format!("landlord  {LANDLORD}")), "{paid:?}");
@@ -33,7 +33,7 @@ fn a_contact_is_paid_by_its_name_and_shown_with_its_address() {
 #[test]
 fn a_name_cannot_refer_to_two_addresses() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let add = |name, address| home.run(&["wallet", "contact", "add", name, address, "--json"]);
     add("landlord", LANDLORD).json();
     add("landlord", LANDLORD).json();
@@ -53,7 +53,7 @@ fn a_name_cannot_refer_to_two_addresses() {
 #[test]
 fn removing_a_funded_account_warns_and_its_key_file_can_be_imported_again() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let address = home.run(&["wallet", "new", "alice", "--json"]).json()["address"].clone();
     assert_eq!(home.run(&["wallet", "rename", "alice", "savings", "--json"]).json()["address"], address);
     let asked = home.run(&["wallet", "remove", "savings"]);

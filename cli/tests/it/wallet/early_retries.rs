@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::support::wallet_fixture::{ProxyMode, WalletFixture, advice, person};
-use crate::support::{Home, ask};
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, find_quoted_command, person};
+use crate::support::{Home, call_rpc};
 
 const NOW: &str = " --retry-now --timeout 1";
 
@@ -18,7 +18,8 @@ fn id(payment: &Value) -> &str {
 }
 
 fn raw_transaction(fixture: &WalletFixture, payment: &Value) -> Value {
-    ask(&fixture.rpc, "synod_transaction", vec![id(payment)].into()).unwrap()["transaction"]["raw"].take()
+    call_rpc(&fixture.rpc, "synod_transaction", vec![id(payment)].into()).unwrap()["transaction"]["raw"]
+        .take()
 }
 
 /// Retries the rent early, and then replaces the chain with one that has executed the first transaction.
@@ -28,19 +29,19 @@ fn revive_first_transaction(fixture: &mut WalletFixture, rent: &str) -> (Value, 
     let first = leave_pending(fixture, rent);
     let first_bytes = raw_transaction(fixture, &first);
     fixture.run_unmined(&fixture.home, &format!("wallet cancel {} --wait submitted", id(&first)));
-    assert_eq!(fixture.received(), [0, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
     let retried = fixture.json(&format!("{rent} --retry-now"));
     let retry_bytes = raw_transaction(fixture, retried.pointer("/rows/0").unwrap_or(&retried));
     fixture.roll_back();
-    ask(&fixture.rpc, "synod_submit", vec![first_bytes].into()).unwrap();
-    fixture.received();
+    call_rpc(&fixture.rpc, "synod_submit", vec![first_bytes].into()).unwrap();
+    fixture.balances_once_executed();
     (first, retry_bytes)
 }
 
 #[test]
 fn a_retry_waits_for_the_cancellations_block_and_then_supersedes_the_payment() {
     let fixture = WalletFixture::open(true);
-    let rent = fixture.send(0) + " --reference rent";
+    let rent = fixture.send_command(0) + " --reference rent";
     let first = leave_pending(&fixture, &rent);
     let cancelled =
         fixture.run_unmined(&fixture.home, &format!("wallet cancel {} --wait submitted", id(&first)));
@@ -51,7 +52,7 @@ fn a_retry_waits_for_the_cancellations_block_and_then_supersedes_the_payment() {
     );
     let early = fixture.run_unmined(&fixture.home, &(rent.clone() + NOW));
     assert!(early.code == 5 && !early.stderr.contains("--retry-now"), "{early:?}");
-    assert_eq!(fixture.received(), [0, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
     assert!(fixture.run("wallet payments").stdout.contains("resume ID --retry-now"));
 
     let retry = fixture.json(&format!("{rent} --retry-now"));
@@ -63,36 +64,36 @@ fn a_retry_waits_for_the_cancellations_block_and_then_supersedes_the_payment() {
     assert_eq!(fixture.json(&resume)["id"], retry["id"]);
     assert_eq!(fixture.json(&rent)["id"], retry["id"]);
     assert!(fixture.listed_payments().is_empty());
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
 fn a_corrected_list_does_not_wait_for_its_cancelled_rows() {
     let fixture = WalletFixture::open(true);
     fixture.set_proxy_mode(ProxyMode::Loses);
-    leave_pending(&fixture, &fixture.pay("march", &[0, 1]));
+    leave_pending(&fixture, &fixture.write_list_command("march", &[0, 1]));
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json("wallet cancel --run march");
-    let corrected = fixture.pay("march", &[0, 2]);
+    let corrected = fixture.write_list_command("march", &[0, 2]);
     assert!(fixture.json(&format!("{corrected} --dry-run"))["warnings"].to_string().contains("--retry-now"));
     assert_eq!(fixture.json(&format!("{corrected} --retry-now"))["paid"], 2);
     assert_eq!(fixture.json(&(corrected + NOW))["skipped"], 2);
-    assert_eq!(fixture.received(), [1, 0, 1]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
 }
 
 #[test]
 fn a_plain_payment_that_was_reported_as_submitted_is_retried_and_not_repeated() {
     let fixture = WalletFixture::open(true);
     fixture.set_proxy_mode(ProxyMode::Loses);
-    leave_pending(&fixture, &fixture.send(0));
+    leave_pending(&fixture, &fixture.send_command(0));
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.run_in(&Home::new(), &fixture.send(1));
-    let retry = fixture.json(&(fixture.send(0) + " --retry-now"));
-    assert_eq!(fixture.json(&(fixture.send(0) + NOW))["id"], retry["id"]);
-    fixture.expect_error_code(&(fixture.send(0) + " --retry-now --again"), "usage");
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
+    let retry = fixture.json(&(fixture.send_command(0) + " --retry-now"));
+    assert_eq!(fixture.json(&(fixture.send_command(0) + NOW))["id"], retry["id"]);
+    fixture.expect_error_code(&(fixture.send_command(0) + " --retry-now --again"), "usage");
     fixture.settle();
     assert!(fixture.listed_payments().is_empty());
-    assert_eq!(fixture.received(), [1, 1, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
 }
 
 #[test]
@@ -115,75 +116,78 @@ fn a_failed_payment_is_retried_under_its_reference() {
 #[test]
 fn no_early_retry_is_offered_if_an_equal_transaction_took_the_nonce() {
     let fixture = WalletFixture::open(true);
-    let rent = fixture.send(0) + " --reference rent";
+    let rent = fixture.send_command(0) + " --reference rent";
     fixture.set_proxy_mode(ProxyMode::Loses);
     leave_pending(&fixture, &rent);
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.run_in(&Home::new(), &fixture.send(0));
-    fixture.follow(&fixture.expect_error_code(&(rent.clone() + NOW), "outcome_ambiguous"), "--not-paid");
+    fixture.run_in(&Home::new(), &fixture.send_command(0));
+    fixture.run_hinted_command(
+        &fixture.expect_error_code(&(rent.clone() + NOW), "outcome_ambiguous"),
+        "--not-paid",
+    );
     assert!(
         !fixture.expect_error_code(&(rent + NOW), "outcome_unknown")["hint"]
             .to_string()
             .contains("--retry-now")
     );
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
 fn the_next_command_reports_that_both_transactions_were_executed() {
     let mut fixture = WalletFixture::open(true);
-    let rent = fixture.send(0) + " --reference rent";
+    let rent = fixture.send_command(0) + " --reference rent";
     let (first, retry_bytes) = revive_first_transaction(&mut fixture, &rent);
-    ask(&fixture.rpc, "synod_submit", vec![retry_bytes].into()).unwrap();
+    call_rpc(&fixture.rpc, "synod_submit", vec![retry_bytes].into()).unwrap();
     fixture.settle();
     assert!(fixture.run("wallet balance dev1").stderr.contains("was made twice"));
     assert_eq!(fixture.json(&rent)["nonce"], 1);
     assert_eq!(fixture.listed_payments()[0]["paid_twice"], true);
     fixture.json(&format!("wallet resume {}", id(&first)));
     assert!(!fixture.run("wallet balance dev1").stderr.contains("twice"));
-    assert_eq!(fixture.received(), [2, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
 fn a_retry_becomes_needless_when_a_reorganisation_executes_the_original_transaction() {
     for cancels in [false, true] {
         let mut fixture = WalletFixture::open(true);
-        let rent = fixture.send(0) + " --reference rent";
+        let rent = fixture.send_command(0) + " --reference rent";
         let (first, _) = revive_first_transaction(&mut fixture, &rent);
         let output = fixture.run("wallet payments");
         assert!(output.stderr.contains("has revived") && output.stdout.contains("needless"), "{output:?}");
         if cancels {
             fixture.json(&format!("wallet cancel {}", id(&fixture.listed_payments()[1])));
         }
-        fixture.json(&fixture.send(1));
+        fixture.json(&fixture.send_command(1));
         assert_eq!(fixture.json(&rent)["id"], first["id"]);
         fixture.settle();
         assert!(fixture.listed_payments().is_empty());
-        assert_eq!(fixture.received(), [1, 1, 0]);
+        assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
     }
 }
 
 #[test]
 fn following_the_revival_warning_cancels_the_retry() {
     let mut fixture = WalletFixture::open(true);
-    let rent = fixture.send(0) + " --reference rent";
+    let rent = fixture.send_command(0) + " --reference rent";
     let (_, retry_bytes) = revive_first_transaction(&mut fixture, &rent);
-    ask(&fixture.rpc, "synod_submit", vec![retry_bytes].into()).unwrap();
+    call_rpc(&fixture.rpc, "synod_submit", vec![retry_bytes].into()).unwrap();
     let warning = fixture.run_unmined(&fixture.home, "wallet balance dev1").stderr;
-    assert_eq!(fixture.run_replacement(advice(&warning, "wallet cancel").unwrap()).code, 0);
+    assert_eq!(fixture.run_replacement(find_quoted_command(&warning, "wallet cancel").unwrap()).code, 0);
     fixture.settle();
     assert!(!fixture.run("wallet balance dev1").stderr.contains("wallet cancel"));
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
 fn a_needless_retry_is_not_reported_as_a_row_missing_from_the_file() {
     let mut fixture = WalletFixture::open(true);
-    let march = fixture.pay("march", &[0]);
+    let march = fixture.write_list_command("march", &[0]);
     revive_first_transaction(&mut fixture, &march);
     let repeated = fixture.run(&march);
     assert!(repeated.code == 0 && !repeated.stderr.contains("this file lacks"), "{repeated:?}");
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
@@ -194,7 +198,7 @@ fn the_retry_command_in_wallet_payments_sends_the_whole_balance_left_after_a_can
     fixture.run_replacement(&format!("wallet cancel {}", id(&first)));
     assert_eq!(fixture.run(&format!("{send_all} --timeout 1")).code, 5);
     let listing = fixture.run("wallet payments").stdout;
-    let resume = advice(&listing, "--retry-now").unwrap().replace("ID", id(&first));
+    let resume = find_quoted_command(&listing, "--retry-now").unwrap().replace("ID", id(&first));
     let retry = fixture.json(&resume);
     assert_eq!(retry["nonce"], 1);
     assert_eq!(fixture.json(&resume)["id"], retry["id"]);

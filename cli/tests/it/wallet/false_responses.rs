@@ -11,7 +11,7 @@ use synod_types::{Address, B256};
 use crate::support::deadline::DEADLINE;
 use crate::support::falsifying_proxy::{Answer, Call, FalsifyingProxy};
 use crate::support::net::Net;
-use crate::support::{Home, Ran, ask, ran, token};
+use crate::support::{Home, Ran, call_rpc, ran, token};
 
 const SHOP: Address = Address::repeat_byte(0x11);
 
@@ -107,7 +107,7 @@ fn respond_as_an_earlier_release(call: &Call<'_>) -> Answer {
     match call.method {
         "synod_inclusion" | "synod_epochs" => refusal_with(ErrorCode::MethodNotFound),
         "synod_proof" if call.params.get(1).is_some() => refusal_with(ErrorCode::Malformed),
-        "synod_transaction" => call.with("/block_time", Value::Null),
+        "synod_transaction" => call.forward_with_field("/block_time", Value::Null),
         _ => call.forward(),
     }
 }
@@ -174,7 +174,7 @@ fn assert_falsified_fields_are_harmless(step: usize) {
             let result = if output.code == 0 { output.json() } else { world.run_directly(&line).json() };
             assert_eq!((world.shop_balance(), &result["checked"]), (before + 1, &json!(true)), "{output:?}");
             let paid = if is_list { &result["rows"][0] } else { &result };
-            let truth = ask(&world.net.rpc(0), "synod_transaction", json!([paid["id"]])).unwrap();
+            let truth = call_rpc(&world.net.rpc(0), "synod_transaction", json!([paid["id"]])).unwrap();
             assert_eq!((&paid["height"], &paid["fee"]), (&truth["height"], &truth["receipt"]["fee"]));
         });
     }
@@ -198,7 +198,7 @@ fn a_response_is_reported_as_proven_refuted_or_not_checked() {
     let proxy = &world.proxy;
     proxy.respond_with(|call| {
         if call.method == "synod_transaction" {
-            call.with("/transaction/value", json!("1000"))
+            call.forward_with_field("/transaction/value", json!("1000"))
         } else {
             call.forward()
         }
@@ -211,7 +211,11 @@ fn a_response_is_reported_as_proven_refuted_or_not_checked() {
     assert!(second["transaction"]["value"] == "1" && second["warnings"].to_string().contains(&proxy.url));
 
     proxy.respond_with(|call| {
-        if call.method == "synod_inclusion" { call.with("/certificate", Value::Null) } else { call.forward() }
+        if call.method == "synod_inclusion" {
+            call.forward_with_field("/certificate", Value::Null)
+        } else {
+            call.forward()
+        }
     });
     let text = ran(world.net.synod(&["chain", "tx", &world.paid, "--rpc", &proxy.url])).stdout;
     assert!(text.contains("not checked") && !text.contains("final"), "{text}");
@@ -223,7 +227,11 @@ fn a_response_is_reported_as_proven_refuted_or_not_checked() {
     let node = world.net.rpc(0);
     let old = json!([SHOP, 0]);
     proxy.respond_with(move |call| {
-        if call.method == "synod_account" { ask(&node, call.method, old.clone()) } else { call.forward() }
+        if call.method == "synod_account" {
+            call_rpc(&node, call.method, old.clone())
+        } else {
+            call.forward()
+        }
     });
     assert!(
         world.run_via_proxy(&format!("wallet balance {SHOP}")).json()["warnings"]
@@ -247,7 +255,11 @@ fn a_response_is_reported_as_proven_refuted_or_not_checked() {
 
     let pinned = world.run_directly("wallet network").json();
     proxy.respond_with(|call| {
-        if call.method == "synod_status" { call.with("/chain_id", json!(7)) } else { call.forward() }
+        if call.method == "synod_status" {
+            call.forward_with_field("/chain_id", json!(7))
+        } else {
+            call.forward()
+        }
     });
     let hash = pinned["network"]["genesis_hash"].as_str().unwrap();
     assert_eq!(world.run_via_proxy(&format!("wallet network --accept {hash}")).json(), pinned);
@@ -274,8 +286,8 @@ fn a_node_without_readable_proofs_is_skipped_or_its_results_are_marked_unchecked
     world.proxy.respond_with(|call| match call.method {
         "synod_proof" | "synod_inclusion" => Ok(json!(7)),
         "synod_genesis" => refusal_with(ErrorCode::LimitExceeded),
-        "synod_status" => call.with("/chain_id", json!(7)),
-        "synod_account" => call.with("/balance", json!("0")),
+        "synod_status" => call.forward_with_field("/chain_id", json!(7)),
+        "synod_account" => call.forward_with_field("/balance", json!("0")),
         _ => call.forward(),
     });
     for read in [&format!("chain tx {}", world.paid), "wallet balance dev0"] {
@@ -302,7 +314,7 @@ fn a_node_without_readable_proofs_is_skipped_or_its_results_are_marked_unchecked
 
     world.proxy.respond_with(|call| {
         if call.method == "synod_status" {
-            call.with("/genesis_hash", json!(B256::ZERO))
+            call.forward_with_field("/genesis_hash", json!(B256::ZERO))
         } else {
             call.forward()
         }
@@ -324,7 +336,7 @@ fn unproven_calls_do_not_overrule_the_proven_output_of_a_token() {
     assert!(pay("no").contains("outcome_unclear"));
     let node = world.net.rpc(0);
     world.proxy.respond_with(move |call| match call.method {
-        "synod_call" => ask(&node, call.method, json!([call.params[0], "latest"])),
+        "synod_call" => call_rpc(&node, call.method, json!([call.params[0], "latest"])),
         _ => call.forward(),
     });
     assert!(pay("yes").contains("outcome_unclear"));
@@ -332,7 +344,7 @@ fn unproven_calls_do_not_overrule_the_proven_output_of_a_token() {
     world.proxy.respond_with(move |call| {
         is_sent |= call.method == "synod_submit";
         if is_sent && call.method == "synod_call" {
-            call.with("/succeeded", json!(false))
+            call.forward_with_field("/succeeded", json!(false))
         } else {
             call.forward()
         }
@@ -345,8 +357,8 @@ fn a_payment_that_a_node_falsely_rejects_is_not_made_twice() {
     let world = World::new();
     let (keep, kept) = sync_channel(8);
     world.proxy.respond_with(move |call| match call.method {
-        "synod_account" => call.with("/pending_nonce", json!(1)),
-        "synod_transaction" => call.with("/transaction", Value::Null).map(|mut view| {
+        "synod_account" => call.forward_with_field("/pending_nonce", json!(1)),
+        "synod_transaction" => call.forward_with_field("/transaction", Value::Null).map(|mut view| {
             (view["status"], view["settled"]) = (json!("unknown"), json!(false));
             view
         }),
@@ -356,7 +368,7 @@ fn a_payment_that_a_node_falsely_rejects_is_not_made_twice() {
         }
         _ => call.forward(),
     });
-    let run_kept = || ask(&world.net.rpc(0), "synod_submit", kept.recv_timeout(DEADLINE).unwrap());
+    let run_kept = || call_rpc(&world.net.rpc(0), "synod_submit", kept.recv_timeout(DEADLINE).unwrap());
 
     // The second try takes the nonce of the first.
     world.run_via_proxy(&send_command("dev1")).error(3);
@@ -415,7 +427,7 @@ fn a_payment_that_a_node_falsely_rejects_is_not_made_twice() {
             bump = Some(call.params.clone());
             refusal_with(ErrorCode::PoolFull)
         }
-        ("synod_submit", Some(bump)) => ask(&node, call.method, bump),
+        ("synod_submit", Some(bump)) => call_rpc(&node, call.method, bump),
         _ => call.forward(),
     });
     world.run_via_proxy(&format!("wallet bump {other}")).error(3);
@@ -431,7 +443,7 @@ fn hints_from_a_dishonest_node_cause_no_double_payment() {
             hint: Some("add --again".into()),
             ..Refusal::new(ErrorCode::FeeTooLow, "no")
         })),
-        "synod_transaction" => call.with("/transaction", Value::Null).map(|mut view| {
+        "synod_transaction" => call.forward_with_field("/transaction", Value::Null).map(|mut view| {
             (view["status"], view["settled"]) = (json!("unknown"), json!(false));
             view
         }),
@@ -463,7 +475,7 @@ fn hints_from_a_dishonest_node_cause_no_double_payment() {
     serde_json::from_value::<synod_api::types::PoolEntry>(entry.clone()).unwrap();
     world.proxy.respond_with(move |call| match call.method {
         "synod_submit" => Ok(json!({"id": id, "outcome": "pending"})),
-        "synod_pool" => call.with("/entries", json!([entry])),
+        "synod_pool" => call.forward_with_field("/entries", json!([entry])),
         _ => call.forward(),
     });
     assert!(!world.run_via_proxy(&line).error(5)["hint"].to_string().contains("bump"));
@@ -507,10 +519,10 @@ fn false_responses_cannot_raise_a_fee_scale_a_token_amount_or_add_a_member() {
     token::deploy(&world.net, "gold", token::RETURNS_FALSE);
     world.run_directly(&format!("wallet send --from dev5 --to {SHOP} --token gold 1")).json();
     world.proxy.respond_with(|call| match call.method {
-        "synod_fees" => call.with("/suggested_tip", json!("900000000000000")),
-        "synod_validators" => call.with("/members/0/name", json!("mallory")),
+        "synod_fees" => call.forward_with_field("/suggested_tip", json!("900000000000000")),
+        "synod_validators" => call.forward_with_field("/members/0/name", json!("mallory")),
         "synod_call" if call.params[0]["data"] == "0x313ce567" => {
-            call.with("/succeeded", json!(true)).map(|mut view| {
+            call.forward_with_field("/succeeded", json!(true)).map(|mut view| {
                 view["output"] = json!(B256::with_last_byte(3));
                 view
             })
@@ -550,7 +562,10 @@ fn a_payment_by_hand_pays_a_rejected_row_and_fills_the_gap() {
     assert_eq!(world.run_via_proxy(&list).error_code(3), "fee_too_low");
     assert_eq!(world.run_directly(&(send_command("dev1") + " --tip 2gwei")).json()["nonce"], 1);
     for params in kept.try_iter() {
-        assert_eq!(ask(&world.net.rpc(0), "synod_submit", params).unwrap_err().code, ErrorCode::NonceTooLow);
+        assert_eq!(
+            call_rpc(&world.net.rpc(0), "synod_submit", params).unwrap_err().code,
+            ErrorCode::NonceTooLow
+        );
     }
     assert_eq!(world.run_directly(&list).json()["paid"], 1);
     assert_eq!(world.run_directly("wallet runs").json()["runs"][0]["results"], json!({"paid": 2}));

@@ -160,7 +160,7 @@ fn a_duplicate_account_name_or_key_is_rejected() {
 #[test]
 fn a_wrong_password_or_a_tampered_key_file_fails_to_decrypt() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
     std::fs::write(home.folder().join("other"), "wrong horse").unwrap();
     let send = ["wallet", "send", "--json", "--from", "alice", "--to", "dev1", "1", "--password-file"];
@@ -172,7 +172,7 @@ fn a_wrong_password_or_a_tampered_key_file_fails_to_decrypt() {
     assert_eq!(home.run(&[&send[..], &["password"]].concat()).error_code(1), "wrong_password");
     std::fs::write(&path, &text[..text.len() / 2]).unwrap();
     assert_eq!(home.run(&[&send[..], &["password"]].concat()).error_code(1), "key_file");
-    assert_eq!(node.submissions(), 0);
+    assert_eq!(node.submission_count(), 0);
 }
 
 #[cfg(unix)]
@@ -188,7 +188,7 @@ fn key_files_are_readable_only_by_their_owner() {
 #[test]
 fn balances_are_printed_as_text_and_as_json() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let json = home.run(&["wallet", "balance", "--json", "dev0"]).json();
     assert_eq!(json["accounts"][0]["spendable"], "1000000000000000000000000");
     let output = home.run(&["wallet", "balance", "dev0"]);
@@ -225,7 +225,7 @@ fn a_damaged_key_file_leaves_the_other_keys_usable() {
 fn a_key_file_that_others_may_read_is_warned_of_wherever_it_is_used() {
     use std::os::unix::fs::PermissionsExt;
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let file = home.folder().join("wallet/keys/alice.json");
     let lines: [&[&str]; 3] = [
@@ -253,7 +253,7 @@ fn no_line_of_a_pasted_secret_is_left_for_the_shell() {
         home.run(&["wallet", "new", "--json", "alice"]).json()["mnemonic"].as_str().unwrap().to_owned();
     let mut wrong = Terminal::run(&home, &["wallet", "export", "alice", "--yes"]);
     wrong.answer("Password of alice", "alice@example.com\ncorrect horse\n");
-    assert_eq!(wrong.end(), (Some(1), 0), "{}", wrong.shown);
+    assert_eq!(wrong.wait_for_exit(), (Some(1), 0), "{}", wrong.shown);
 
     // A file that is the terminal is read like the terminal: without echo, and to the end of the paste.
     for source in ["-", "/dev/stdin", "/dev/tty"] {
@@ -261,7 +261,7 @@ fn no_line_of_a_pasted_secret_is_left_for_the_shell() {
         let line = ["wallet", "import", "bob", "--from-file", source, "--password-file", "password"];
         let mut import = Terminal::run(&other, &line);
         import.answer("not shown", &format!("{}\n", words.replacen(' ', "\n", 5)));
-        assert_eq!(import.end(), (Some(0), 0), "{source}: {}", import.shown);
+        assert_eq!(import.wait_for_exit(), (Some(0), 0), "{source}: {}", import.shown);
         let end_of_words = &words[words.len() - 40..];
         assert!(!import.shown.contains(end_of_words), "{}", import.shown);
     }

@@ -43,7 +43,7 @@ fn leave_lost_payment_pending(fixture: &WalletFixture) -> Failure {
 /// Makes the fixture's proxy falsify the result of every executed transaction.
 fn report_transactions_as_failed(fixture: &WalletFixture) {
     fixture.proxy.respond_with(|call| match call.method {
-        "synod_transaction" => call.with("/receipt/succeeded", json!(false)),
+        "synod_transaction" => call.forward_with_field("/receipt/succeeded", json!(false)),
         _ => call.forward(),
     });
 }
@@ -71,7 +71,7 @@ fn impossible_fee_options_pay_nothing() {
     );
     assert_eq!(pay_invoice(&open().with_gas_limit(20_999)).unwrap_err().code(), "gas_too_low");
     assert!(fixture.listed_payments().is_empty());
-    assert_eq!(fixture.received(), [0, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_payment_that_has_timed_out_is_resumed_by_its_reference() {
     assert!(failure.to_string().contains("no progress for 1 s"), "{failure}");
 
     pay_invoice(&open_wallet(&fixture, fixture.home.folder())).unwrap();
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn the_operators_decision_determines_whether_an_ambiguous_payment_is_made_again(
         wallet.resolve(account, listed[0].id, decision).unwrap();
         let receipt = pay_invoice(&wallet).unwrap();
         assert_eq!(receipt.id == other.id, decision == Decision::Paid);
-        assert_eq!(fixture.received(), [total, 0, 0]);
+        assert_eq!(fixture.balances_once_executed(), [total, 0, 0]);
     }
 }
 
@@ -172,7 +172,7 @@ fn a_client_submits_a_transaction_and_reads_its_proven_results() {
     let transaction = Transaction::from_bytes(withheld.get().unwrap()).unwrap();
 
     let submitted = client.submit(&transaction).unwrap();
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let receipt = pay_invoice(&open_wallet(&fixture, fixture.home.folder())).unwrap();
     assert_eq!(receipt.id, submitted.id);

@@ -6,13 +6,13 @@ use synod_wallet::{Endpoint, ErrorKind, U256, Wallet};
 use crate::support::deadline::until;
 use crate::support::node::FakeNode;
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
-use crate::support::{Home, ask};
+use crate::support::{Home, call_rpc};
 
 /// Returns a fixture whose run "march" has stopped at its first row. The other two wait in the mempool.
 fn with_stopped_run(is_mined: bool) -> WalletFixture {
     let fixture = WalletFixture::open(is_mined);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.pay("march", &[0, 1, 2]), "insufficient_funds");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 1, 2]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture
 }
@@ -25,18 +25,18 @@ fn id(payment: &Value) -> &str {
 fn a_manual_payment_counts_as_its_owed_row_and_a_new_run_needs_a_decision_on_equal_rows() {
     for (is_mined, decision, expected) in [(false, "--not-paid", [2, 2, 2]), (true, "--paid", [2, 1, 1])] {
         let fixture = with_stopped_run(is_mined);
-        let warnings = fixture.json(&fixture.send(0))["warnings"].to_string();
+        let warnings = fixture.json(&fixture.send_command(0))["warnings"].to_string();
         assert!(warnings.contains("counts as row 2") && warnings.contains("rows 3-4"), "{warnings}");
         fixture.settle();
-        fixture.expect_error_code(&fixture.send(1), "equal_payment");
+        fixture.expect_error_code(&fixture.send_command(1), "equal_payment");
 
-        let april = fixture.pay("april", &[0, 1, 2]);
+        let april = fixture.write_list_command("april", &[0, 1, 2]);
         let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
-        assert_eq!(fixture.received(), [1, 1, 1]);
-        fixture.follow(&stopped, decision);
+        assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
+        fixture.run_hinted_command(&stopped, decision);
         fixture.json(&april);
-        fixture.json(&fixture.pay("march", &[0, 1, 2]));
-        assert_eq!(fixture.received(), expected);
+        fixture.json(&fixture.write_list_command("march", &[0, 1, 2]));
+        assert_eq!(fixture.balances_once_executed(), expected);
         assert!(fixture.listed_payments().is_empty());
     }
 }
@@ -49,9 +49,9 @@ fn a_stopped_run_is_cancelled_without_releasing_a_row() {
         fixture.expect_error_code(&format!("wallet cancel {}", id(&listed[2])), "would_release");
         let stopped =
             fixture.expect_error_code(&format!("wallet cancel {}", id(&listed[1])), "would_release");
-        fixture.follow(&stopped, "--run");
+        fixture.run_hinted_command(&stopped, "--run");
         fixture.settle();
-        assert_eq!(fixture.received(), [0, 0, 0]);
+        assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
         assert!(fixture.listed_payments().is_empty());
     }
 }
@@ -60,17 +60,18 @@ fn a_stopped_run_is_cancelled_without_releasing_a_row() {
 fn displaced_rows_stay_owed_until_they_are_resumed_or_cancelled() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Loses);
-    fixture.json(&(fixture.pay("bonus", &[0, 1]) + " --wait submitted"));
+    fixture.json(&(fixture.write_list_command("bonus", &[0, 1]) + " --wait submitted"));
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.json(&(fixture.send(2) + " --reference first"));
-    fixture.json(&(fixture.send(2) + " --reference second"));
+    fixture.json(&(fixture.send_command(2) + " --reference first"));
+    fixture.json(&(fixture.send_command(2) + " --reference second"));
 
-    fixture.follow(&fixture.expect_error_code(&fixture.send(0), "equal_payment"), "resume");
+    fixture
+        .run_hinted_command(&fixture.expect_error_code(&fixture.send_command(0), "equal_payment"), "resume");
     let [owed] = &fixture.listed_payments()[..] else { panic!("one row is owed") };
     fixture.set_proxy_mode(ProxyMode::Loses);
     assert_eq!(fixture.json(&format!("wallet cancel {}", id(owed)))["cancelled"][0]["row"], 3);
     assert!(fixture.listed_payments().is_empty());
-    assert_eq!(fixture.received(), [1, 0, 2]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 2]);
     let runs = fixture.run("wallet runs").stdout;
     assert!(runs.contains("1 paid, 1 unpaid") && !runs.contains("first"), "{runs}");
 }
@@ -79,32 +80,32 @@ fn displaced_rows_stay_owed_until_they_are_resumed_or_cancelled() {
 fn a_dropped_payment_stops_its_repeat_even_after_it_is_mined_again() {
     let mut fixture = WalletFixture::open(true);
     fixture.back_up();
-    let paid = fixture.json(&fixture.send(0));
+    let paid = fixture.json(&fixture.send_command(0));
     let raw = fixture.json(&format!("chain tx {}", id(&paid)))["transaction"]["raw"].take();
     fixture.roll_back();
     fixture.settle();
     assert!(fixture.run("wallet balance dev1").stderr.contains("has dropped"));
-    ask(&fixture.rpc, "synod_submit", vec![raw].into()).unwrap();
+    call_rpc(&fixture.rpc, "synod_submit", vec![raw].into()).unwrap();
     fixture.settle();
 
-    let stopped = fixture.expect_error_code(&fixture.send(0), "equal_payment");
-    assert_eq!(fixture.follow(&stopped, "resume")["id"], paid["id"]);
-    fixture.json(&fixture.send(0));
-    assert_eq!(fixture.received(), [2, 0, 0]);
+    let stopped = fixture.expect_error_code(&fixture.send_command(0), "equal_payment");
+    assert_eq!(fixture.run_hinted_command(&stopped, "resume")["id"], paid["id"]);
+    fixture.json(&fixture.send_command(0));
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
 fn a_repeat_after_a_mined_cancellation_says_how_long_it_must_wait() {
     let fixture = WalletFixture::open(true);
-    let send = fixture.send(0) + " --timeout 1";
+    let send = fixture.send_command(0) + " --timeout 1";
     fixture.set_proxy_mode(ProxyMode::Loses);
     let pending = fixture.expect_error_code(&send, "still_pending");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json(&format!("wallet cancel {}", id(&pending["details"])));
     let hint = fixture.expect_error_code(&send, "outcome_unknown")["hint"].to_string();
     assert!(hint.contains("more blocks") && hint.contains("--retry-now") && hint.contains("twice"), "{hint}");
-    fixture.json(&(fixture.send(0) + " --retry-now"));
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    fixture.json(&(fixture.send_command(0) + " --retry-now"));
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
@@ -133,14 +134,14 @@ fn a_program_learns_that_its_waiting_payment_was_cancelled() {
         operator.cancel(&key, operator.payments(key.address()).unwrap()[0].id).unwrap();
         assert_eq!(waiting.join().unwrap().unwrap_err().kind(), ErrorKind::Cancelled);
     });
-    assert_eq!(fixture.received(), [0, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 
 #[test]
 fn a_transaction_is_looked_up_at_every_node() {
     let [first, second] = [FakeNode::start(), FakeNode::start()];
     first.mine(5);
-    let home = Home::beside(&second);
+    let home = Home::connected_to(&second);
     let paid = home.run(&["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "1"]).json();
     let both = format!("{},{}", first.url(), second.url());
     assert_eq!(home.run(&["chain", "tx", "--json", id(&paid), "--rpc", &both]).json()["status"], "included");
@@ -149,11 +150,11 @@ fn a_transaction_is_looked_up_at_every_node() {
 #[test]
 fn an_outdated_id_cancels_nothing_and_resuming_undoes_no_cancellation() {
     let fixture = WalletFixture::open(false);
-    let invoice = fixture.send(0) + " --reference invoice --wait submitted";
+    let invoice = fixture.send_command(0) + " --reference invoice --wait submitted";
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     let first = fixture.expect_error_code(&invoice, "insufficient_funds")["details"]["refused"].take();
-    fixture.json(&fixture.send(1));
-    fixture.expect_error_code(&(fixture.send(2) + " --reference invoice"), "reference_taken");
+    fixture.json(&fixture.send_command(1));
+    fixture.expect_error_code(&(fixture.send_command(2) + " --reference invoice"), "reference_taken");
     fixture.set_proxy_mode(ProxyMode::Loses);
     let second = fixture.json(&invoice);
     fixture.expect_error_code(&format!("wallet cancel {}", first.as_str().unwrap()), "not_owed");
@@ -166,11 +167,11 @@ fn an_outdated_id_cancels_nothing_and_resuming_undoes_no_cancellation() {
 #[test]
 fn a_list_without_a_name_pays_its_owed_row_although_an_older_run_has_paid_an_equal_one() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.pay("march", &[0]));
+    fixture.json(&fixture.write_list_command("march", &[0]));
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.pay("april", &[0]), "insufficient_funds");
+    fixture.expect_error_code(&fixture.write_list_command("april", &[0]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.json(&fixture.send(1));
+    fixture.json(&fixture.send_command(1));
     fixture.json("wallet pay april.csv --from dev1");
-    assert_eq!(fixture.received(), [2, 1, 0]);
+    assert_eq!(fixture.balances_once_executed(), [2, 1, 0]);
 }

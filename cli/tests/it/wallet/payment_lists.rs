@@ -20,7 +20,7 @@ fn write_list(home: &Home, amounts: &[u128]) {
 
 fn node_and_home_with_list(amounts: &[u128]) -> (FakeNode, Home) {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     write_list(&home, amounts);
     (node, home)
 }
@@ -55,7 +55,7 @@ fn already_paid_rows_are_skipped_in_any_order_or_file_unless_again_is_given() {
     let (node, home) = node_and_home_with_list(&[1, 2, 2]);
     let preview = pay(&home, &["--dry-run"]).json();
     assert_eq!((&preview["total"], &preview["repeated_rows"]), (&json!((5 * SYN).to_string()), &json!([4])));
-    assert_eq!((&preview["rows"][0]["to"], node.submissions()), (&json!(TO), 0));
+    assert_eq!((&preview["rows"][0]["to"], node.submission_count()), (&json!(TO), 0));
     assert_eq!(row_counts(&pay(&home, &[]).json()), [3, 0, 0]);
 
     std::fs::write(home.folder().join("list.csv"), format!("2;{TO}\n3;{TO}\n2,00;{TO}\n1;{TO}\n2;{TO}"))
@@ -92,15 +92,15 @@ fn nothing_is_paid_if_a_row_is_invalid_or_funds_or_confirmation_are_missing() {
     assert_eq!(pay(&home, &[]).error_code(3), "insufficient_funds");
     std::fs::write(home.folder().join("list.csv"), format!("to,amount\n{TO},1\nnobody,2\n{TO},x\n")).unwrap();
     assert_eq!(pay(&home, &[]).error(1)["details"]["faults"].as_array().unwrap().len(), 2);
-    assert_eq!(node.submissions(), 0);
+    assert_eq!(node.submission_count(), 0);
 
     let node = FakeNode::of(genesis(false, 2));
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     write_list(&home, &[1]);
     home.run(&["wallet", "new", "alice", "--json"]).json();
     let asked = home.run(&["wallet", "pay", "list.csv", "--from", "alice"]);
     assert!(asked.code == 2 && asked.stderr.contains(TO) && asked.stderr.contains("--yes"), "{asked:?}");
-    assert_eq!(node.submissions(), 0);
+    assert_eq!(node.submission_count(), 0);
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn a_row_whose_nonce_another_payment_took_is_paid_once_that_is_settled() {
 #[test]
 fn a_row_that_bump_has_paid_under_another_id_is_not_paid_again() {
     let (node, home) = node_and_home_with_list(&[1, 2]);
-    node.mines_at_once(false);
+    node.set_instant_mining(false);
     let submitted = pay(&home, &["--wait", "submitted"]).json();
     let id = submitted["rows"][0]["id"].as_str().unwrap();
     let bumped = home.run(&["wallet", "bump", id, "--wait", "submitted", "--json"]).json();
@@ -157,7 +157,7 @@ fn a_row_that_bump_has_paid_under_another_id_is_not_paid_again() {
 #[test]
 fn each_row_is_paid_once_despite_a_lost_mempool_lost_responses_and_a_reorganisation() {
     let (node, home) = node_and_home_with_list(&[1, 2, 3]);
-    node.mines_at_once(false);
+    node.set_instant_mining(false);
     node.set_submit_faults(&[SubmitFault::ResponseLost, SubmitFault::Busy, SubmitFault::RequestLost]);
     let child = home.start(&[&PAY[..], &["--wait", "final"]].concat());
     node.wait_for_pool(3);
@@ -188,7 +188,7 @@ fn a_row_is_not_paid_again_after_the_node_prunes_its_block() {
 #[test]
 fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
     let (node, home) = node_and_home_with_list(&[1, 2]);
-    node.mines_at_once(false);
+    node.set_instant_mining(false);
     pay(&home, &["--run", "march", "--wait", "submitted"]).json();
     write_list(&home, &[1, 3]);
     let corrected = pay(&home, &["--run", "March", "--dry-run"]).json();
@@ -200,7 +200,7 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
         "pending"
     );
     node.mine(100);
-    node.mines_at_once(true);
+    node.set_instant_mining(true);
     assert_eq!(pay(&home, &["--run", "april", "--dry-run"]).json()["equal_rows"], json!({"march": [2]}));
     for expected in [[2, 0, 0], [0, 2, 0]] {
         assert_eq!(row_counts(&pay(&home, &["--run", "april"]).json()), expected);
@@ -239,7 +239,7 @@ fn the_results_file_marks_skipped_rows_and_is_not_overwritten_by_a_dry_run() {
 #[test]
 fn only_a_payment_whose_command_has_ended_is_resumed() {
     let (node, home) = node_and_home_with_list(&[]);
-    node.mines_at_once(false);
+    node.set_instant_mining(false);
     let send =
         ["wallet", "send", "--from", "dev0", "--to", TO, "1", "--json", "--wait", "submitted", "--again"];
     let mut first = home.start(&send[..8]);

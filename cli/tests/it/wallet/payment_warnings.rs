@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::support::Home;
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
-use crate::support::wallet_fixture::{ProxyMode, WalletFixture, advice, person};
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, find_quoted_command, person};
 
 fn id(payment: &Value) -> &str {
     payment["id"].as_str().unwrap()
@@ -18,45 +18,48 @@ fn has_warning(result: &Value, words: &str) -> bool {
 #[test]
 fn an_unknown_name_warns_of_unexplained_nonces_until_the_salvage_is_finished() {
     let fixture = WalletFixture::open(false);
-    let known = fixture.send(0) + " --reference known";
+    let known = fixture.send_command(0) + " --reference known";
     assert!(!has_warning(&fixture.json(&known), "salvage"));
-    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
 
     assert!(!has_warning(&fixture.json(&known), "salvage"));
-    assert!(!has_warning(&fixture.json(&fixture.send(2)), "salvage"));
-    assert!(has_warning(&fixture.json(&(fixture.send(0) + " --reference unknown")), "wallet salvage --from"));
+    assert!(!has_warning(&fixture.json(&fixture.send_command(2)), "salvage"));
     assert!(has_warning(
-        &fixture.json(&(fixture.pay("march", &[1]) + " --dry-run")),
+        &fixture.json(&(fixture.send_command(0) + " --reference unknown")),
+        "wallet salvage --from"
+    ));
+    assert!(has_warning(
+        &fixture.json(&(fixture.write_list_command("march", &[1]) + " --dry-run")),
         "wallet salvage --from"
     ));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.json("wallet salvage --from dev1 --finish");
-    assert!(!has_warning(&fixture.json(&fixture.pay("march", &[1])), "salvage"));
+    assert!(!has_warning(&fixture.json(&fixture.write_list_command("march", &[1])), "salvage"));
 }
 
 #[test]
 fn finishing_a_salvage_does_not_accept_the_gaps_of_an_incomplete_journal() {
     let fixture = WalletFixture::open(false);
-    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
     fixture.expect_error_code("wallet salvage --from dev1 --finish", "journal_incomplete");
-    fixture.expect_error_code(&(fixture.send(0) + " --reference rent"), "journal_incomplete");
+    fixture.expect_error_code(&(fixture.send_command(0) + " --reference rent"), "journal_incomplete");
 }
 
 #[test]
 fn a_cancelled_reference_and_an_owed_row_warn_if_an_equal_payment_has_succeeded_since() {
     let fixture = WalletFixture::open(false);
-    let rent = fixture.send(0) + " --reference rent";
-    let march = fixture.pay("march", &[1, 2]);
-    fixture.json(&fixture.send(2));
+    let rent = fixture.send_command(0) + " --reference rent";
+    let march = fixture.write_list_command("march", &[1, 2]);
+    fixture.json(&fixture.send_command(2));
     fixture.set_proxy_mode(ProxyMode::Loses);
     fixture.json(&format!("{rent} --wait submitted"));
     fixture.json(&format!("{march} --wait submitted"));
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json("wallet cancel --run rent --release");
-    fixture.json(&fixture.send(0));
-    fixture.json(&(fixture.send(1) + " --reference by-hand"));
+    fixture.json(&fixture.send_command(0));
+    fixture.json(&(fixture.send_command(1) + " --reference by-hand"));
 
     assert!(has_warning(&fixture.json(&rent), "this payment may be paid twice"));
     let preview = fixture.json(&format!("{march} --dry-run"));
@@ -70,25 +73,28 @@ fn a_cancelled_reference_and_an_owed_row_warn_if_an_equal_payment_has_succeeded_
 fn released_rows_are_named_before_anything_is_signed() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.pay("march", &[0, 1]), "insufficient_funds");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 1]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    assert!(has_warning(&fixture.json(&(fixture.pay("bonus", &[2]) + " --dry-run")), "row 3 of run"));
+    assert!(has_warning(
+        &fixture.json(&(fixture.write_list_command("bonus", &[2]) + " --dry-run")),
+        "row 3 of run"
+    ));
     // The draft is the last thing that the user sees before the confirmation.
-    let stderr = fixture.run(&fixture.send(2)).stderr;
+    let stderr = fixture.run(&fixture.send_command(2)).stderr;
     assert!(stderr.find("row 3 of run").unwrap() < stderr.find("  amount ").unwrap(), "{stderr}");
 }
 
 #[test]
 fn a_trimmed_list_stops_with_or_without_a_run_name() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.pay("march", &[0]));
+    fixture.json(&fixture.write_list_command("march", &[0]));
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.pay("march", &[0, 0]), "insufficient_funds");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 0]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.expect_error_code(&fixture.pay("march", &[0]), "equal_payment");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0]), "equal_payment");
     fixture.expect_error_code("wallet pay march.csv --from dev1", "equal_payment");
-    fixture.json(&fixture.pay("march", &[0, 0]));
-    assert_eq!(fixture.received(), [2, 0, 0]);
+    fixture.json(&fixture.write_list_command("march", &[0, 0]));
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
@@ -103,7 +109,8 @@ fn a_cancelled_row_does_not_get_the_receipt_of_a_deleted_equal_row() {
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     fixture.expect_error_code(pay(&["first", "second"]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.follow(&fixture.expect_error_code(pay(&["second"]), "equal_payment"), "wallet cancel");
+    fixture
+        .run_hinted_command(&fixture.expect_error_code(pay(&["second"]), "equal_payment"), "wallet cancel");
 
     let hint = fixture.expect_error_code(pay(&["second"]), "equal_payment")["hint"].to_string();
     assert!(hint.contains("first") && hint.contains("back into the file"), "{hint}");
@@ -111,12 +118,12 @@ fn a_cancelled_row_does_not_get_the_receipt_of_a_deleted_equal_row() {
     for note in ["first", "first, reworded"] {
         assert_eq!(fixture.json(pay(&[&format!("\"{note}\"")]))["skipped"], 1);
     }
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
     assert_eq!(fixture.json(pay(&["second", "first"]))["paid"], 1);
     for note in ["first", "second"] {
         assert_eq!(fixture.json(pay(&[note]))["skipped"], 1);
     }
-    assert_eq!(fixture.received(), [2, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
@@ -124,7 +131,8 @@ fn the_hint_for_a_rejected_row_says_only_once_to_run_the_command_again() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     let hint =
-        fixture.expect_error_code(&fixture.pay("march", &[0]), "insufficient_funds")["hint"].to_string();
+        fixture.expect_error_code(&fixture.write_list_command("march", &[0]), "insufficient_funds")["hint"]
+            .to_string();
     assert!(hint.contains("run the same command again") && !hint.contains("repeat"), "{hint}");
 }
 
@@ -132,9 +140,9 @@ fn the_hint_for_a_rejected_row_says_only_once_to_run_the_command_again() {
 fn a_send_that_equals_a_cancelled_row_is_not_told_to_resume_it() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Loses);
-    fixture.json(&(fixture.pay("march", &[0]) + " --wait submitted"));
+    fixture.json(&(fixture.write_list_command("march", &[0]) + " --wait submitted"));
     fixture.json("wallet cancel --run march --wait submitted");
-    let hint = fixture.expect_error_code(&fixture.send(0), "equal_payment")["hint"].to_string();
+    let hint = fixture.expect_error_code(&fixture.send_command(0), "equal_payment")["hint"].to_string();
     assert!(hint.contains("repeat the command that began it") && !hint.contains("resume"), "{hint}");
 }
 
@@ -157,8 +165,8 @@ fn submitting_an_old_transaction_says_when_it_was_executed() {
 #[test]
 fn a_unique_prefix_stands_for_an_id() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let send = ["wallet", "send", "--from", "dev0", "--to", "dev1", "7", "--wait", "submitted", "--json"];
     let sent = home.run(&send).json();
     let other = if id(&sent).starts_with("0x0") { "0x1000" } else { "0x0000" };
@@ -166,7 +174,7 @@ fn a_unique_prefix_stands_for_an_id() {
     assert_eq!(home.run(&["wallet", "cancel", &id(&sent)[..4]]).code, 2);
     let resumed = home.run(&["wallet", "resume", &id(&sent)[..10], "--wait", "submitted", "--json"]).json();
     assert_eq!(resumed["id"], sent["id"]);
-    node.mines_at_once(true);
+    node.set_instant_mining(true);
     let cancelled = home.run(&["wallet", "cancel", &id(&sent)[2..10]]).stdout;
     assert!(cancelled.starts_with("✓ cancelled the payment of 7 SYN to dev1"), "{cancelled}");
 }
@@ -176,7 +184,7 @@ fn a_prefix_of_several_ids_selects_nothing() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     // Among this many ids, two share their first four digits, except in one of 10^13 runs.
-    fixture.expect_error_code(&fixture.pay("march", &[0; 2_000]), "insufficient_funds");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0; 2_000]), "insufficient_funds");
     let listed = fixture.home.run(&["wallet", "payments", "--json", "--rpc", &fixture.rpc]).json();
     let mut prefixes = Vec::from_iter(listed["payments"].as_array().unwrap().iter().map(|row| &id(row)[..6]));
     prefixes.sort_unstable();
@@ -194,7 +202,7 @@ fn importing_a_key_points_to_the_salvage() {
 fn without_a_node_the_journal_is_shown_as_unchecked() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Loses);
-    fixture.json(&(fixture.pay("march", &[0]) + " --wait submitted"));
+    fixture.json(&(fixture.write_list_command("march", &[0]) + " --wait submitted"));
     let [closed, ..] = crate::support::process::ports();
     let payments = fixture.json(&format!("wallet payments --rpc {closed}"));
     assert!(payments["unchecked"] == true && payments["payments"][0]["state"] == "pending", "{payments}");
@@ -225,19 +233,19 @@ fn a_rejection_states_its_amounts_in_syn() {
 #[test]
 fn the_salvage_hint_does_not_repeat_the_pruned_node() {
     let fixture = WalletFixture::open(false);
-    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
-    let send = format!("{} --reference rent --rpc {}", fixture.send(0), fixture.proxy.url);
+    let send = format!("{} --reference rent --rpc {}", fixture.send_command(0), fixture.proxy.url);
     let hint = fixture.expect_error_code(&send, "journal_incomplete")["hint"].take();
-    assert!(advice(hint.as_str().unwrap(), "salvage").unwrap().ends_with("--rpc URL"), "{hint}");
+    assert!(find_quoted_command(hint.as_str().unwrap(), "salvage").unwrap().ends_with("--rpc URL"), "{hint}");
 }
 
 #[test]
 fn a_send_after_a_cancellation_offers_the_early_retry_while_it_waits() {
     let fixture = WalletFixture::open(true);
     fixture.set_proxy_mode(ProxyMode::Loses);
-    let line = fixture.send(0) + " --timeout 1";
+    let line = fixture.send_command(0) + " --timeout 1";
     let lost = fixture.expect_error_code(&line, "still_pending");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json(&format!("wallet cancel {}", id(&lost["details"])));
@@ -250,7 +258,7 @@ fn a_send_after_a_cancellation_offers_the_early_retry_while_it_waits() {
 #[test]
 fn a_changed_amount_warns_only_within_a_named_run_or_without_a_name() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.pay("march", &[0]));
+    fixture.json(&fixture.write_list_command("march", &[0]));
     std::fs::write(fixture.home.folder().join("raise.csv"), format!("to,amount\n{},2 wei\n", person(0)))
         .unwrap();
     let warns_with = |flags: &str| {
@@ -266,9 +274,12 @@ fn a_changed_amount_warns_only_within_a_named_run_or_without_a_name() {
 fn the_listing_does_not_call_a_corrected_row_owed() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.pay("march", &[0]), "insufficient_funds");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    assert!(has_warning(&fixture.json(&fixture.pay("march", &[1])), "if you have corrected or dropped"));
+    assert!(has_warning(
+        &fixture.json(&fixture.write_list_command("march", &[1])),
+        "if you have corrected or dropped"
+    ));
     let listing = fixture.run("wallet payments").stdout;
     assert!(
         listing.contains("if you have corrected or dropped") && !listing.contains("still owed"),
@@ -291,10 +302,10 @@ fn blocks_on_demand_cause_no_warning_about_a_restored_key() {
 fn a_forced_list_that_stops_for_a_decision_claims_no_payment() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(1)));
-    fixture.expect_error_code(&fixture.pay("march", &[0, 1, 2]), "insufficient_funds");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 1, 2]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.received();
-    let forced = fixture.run(&(fixture.pay("april", &[0, 1, 2]) + " --force"));
+    fixture.balances_once_executed();
+    let forced = fixture.run(&(fixture.write_list_command("april", &[0, 1, 2]) + " --force"));
     assert!(forced.stdout.starts_with("nothing was paid now"), "{forced:?}");
     assert!(forced.stderr.contains("rows 3-4 stayed unsent"), "{forced:?}");
 }
@@ -304,7 +315,7 @@ fn a_bump_of_a_cancellation_names_the_cancelled_payment() {
     let fixture = WalletFixture::open(true);
     let unmined =
         |line: &str| fixture.run_unmined(&fixture.home, &format!("{line} --wait submitted --json")).json();
-    let payment = unmined(&fixture.send(0));
+    let payment = unmined(&fixture.send_command(0));
     let cancellation = unmined(&format!("wallet cancel {}", id(&payment)));
     for bumped in [cancellation, payment] {
         let shown =
@@ -316,8 +327,9 @@ fn a_bump_of_a_cancellation_names_the_cancelled_payment() {
 #[test]
 fn a_taken_reference_names_its_payment() {
     let fixture = WalletFixture::open(false);
-    let paid = fixture.json(&(fixture.send(0) + " --reference rent"));
-    let refused = fixture.expect_error_code(&(fixture.send(1) + " --reference rent"), "reference_taken");
+    let paid = fixture.json(&(fixture.send_command(0) + " --reference rent"));
+    let refused =
+        fixture.expect_error_code(&(fixture.send_command(1) + " --reference rent"), "reference_taken");
     assert_eq!(refused["details"]["other"], paid["id"]);
     assert!(refused["message"].to_string().contains(&person(0).to_string()), "{refused}");
 }

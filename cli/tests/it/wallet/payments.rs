@@ -10,7 +10,7 @@ use std::process::Child;
 use serde_json::{Value, json};
 use synod_types::amount::SYN;
 
-use crate::support::deadline::{RunInTime, WaitInTime, until, watching};
+use crate::support::deadline::{RunInTime, WaitInTime, until, with_kill_deadline};
 use crate::support::node::{FakeNode, SubmitFault, genesis};
 use crate::support::{Home, ran};
 
@@ -27,7 +27,7 @@ fn id_of(value: &Value) -> String {
 
 /// Signs and submits a payment with the first nonce of dev0 in another home, at a fee that replaces any other.
 fn sign_elsewhere(node: &FakeNode, amount: &str) -> Value {
-    let other = Home::beside(node);
+    let other = Home::connected_to(node);
     other.run(&["wallet", "balance", "--json", "dev0"]).json();
     let line =
         format!("wallet sign --json --from dev0 --to dev1 {amount} --nonce 0 --max-fee 9gwei --tip 9gwei");
@@ -44,7 +44,7 @@ fn interrupt(child: &Child) {
 #[test]
 fn send_signs_locally_waits_for_inclusion_and_prints_the_receipt() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let paid = home.run(&SEND).json();
     assert_eq!(paid["status"], "included");
     assert_eq!(paid["value"], "12500000000000000000");
@@ -65,8 +65,8 @@ fn send_signs_locally_waits_for_inclusion_and_prints_the_receipt() {
 #[test]
 fn wait_final_returns_only_once_the_payment_is_settled() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let child = home.start(&with_arguments(&SEND, &["--wait", "final"]));
     node.wait_for_submission(1);
     node.mine(98);
@@ -78,8 +78,8 @@ fn wait_final_returns_only_once_the_payment_is_settled() {
 #[test]
 fn a_timeout_leaves_the_outcome_unknown_and_repeating_the_command_resumes_the_payment() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let first = home.run(&with_arguments(&SEND, &["--timeout", "1"])).error(5);
     assert_eq!((&first["code"], &first["details"]["reason"]), (&"still_pending".into(), &"no_block".into()));
     assert_eq!(home.unresolved().len(), 1);
@@ -97,7 +97,7 @@ fn a_timeout_leaves_the_outcome_unknown_and_repeating_the_command_resumes_the_pa
 fn a_payment_that_was_not_reported_is_resumed_even_when_it_is_final_and_others_followed() {
     for depth in [0, 200] {
         let node = FakeNode::start();
-        let home = Home::beside(&node);
+        let home = Home::connected_to(&node);
         assert_eq!(home.run_with_unwritable_stdout(&SEND).error_code(1), "output");
         node.mine(depth);
         home.run(&["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "3"]).json();
@@ -112,8 +112,8 @@ fn a_payment_that_was_not_reported_is_resumed_even_when_it_is_final_and_others_f
 #[test]
 fn an_equal_send_after_a_reported_payment_makes_a_new_payment() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let submitted = with_arguments(&SEND, &["--wait", "submitted"]);
     home.run(&submitted).json();
     // The command succeeds, although the reader of its output has gone.
@@ -127,7 +127,7 @@ fn an_equal_send_after_a_reported_payment_makes_a_new_payment() {
 #[test]
 fn again_makes_another_payment_and_its_hint_does_not_make_a_third() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run_with_unwritable_stdout(&SEND).error(1);
     let again = home.run_with_unwritable_stdout(&with_arguments(&SEND, &["--again"])).error(1);
     assert!(again["hint"].as_str().unwrap().contains("synod wallet resume 0x"), "{again}");
@@ -139,8 +139,8 @@ fn again_makes_another_payment_and_its_hint_does_not_make_a_third() {
 fn a_record_of_an_earlier_release_is_resumed_only_while_it_is_in_no_block() {
     for is_mined in [false, true] {
         let node = FakeNode::start();
-        node.mines_at_once(is_mined);
-        let home = Home::beside(&node);
+        node.set_instant_mining(is_mined);
+        let home = Home::connected_to(&node);
         let submitted = with_arguments(&SEND, &["--wait", "submitted"]);
         let signed = sign_elsewhere(&node, "12.5");
         let directory = format!(
@@ -159,7 +159,7 @@ fn a_record_of_an_earlier_release_is_resumed_only_while_it_is_in_no_block() {
 #[test]
 fn a_payment_is_not_repeated_after_the_node_prunes_its_block() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run_with_unwritable_stdout(&SEND).error(1);
     node.prune();
     assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
@@ -170,7 +170,7 @@ fn a_payment_is_not_repeated_after_the_node_prunes_its_block() {
 #[test]
 fn a_pruned_payment_that_has_expired_since_is_not_made_again() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run_with_unwritable_stdout(&with_arguments(&SEND, &["--valid-until", "12"])).error(1);
     node.mine(5);
     node.prune();
@@ -180,8 +180,8 @@ fn a_pruned_payment_that_has_expired_since_is_not_made_again() {
 #[test]
 fn a_payment_that_is_pruned_while_its_command_waits_is_not_called_lost() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let waiting = home.start(&SEND);
     node.wait_for_submission(1);
     node.mine_and_prune();
@@ -192,7 +192,7 @@ fn a_payment_that_is_pruned_while_its_command_waits_is_not_called_lost() {
 #[test]
 fn the_faucet_resumes_a_payment_that_has_emptied_its_payer() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let faucet = ["testnet", "faucet", "--json", "dev9"];
     home.run_with_unwritable_stdout(&faucet).error(1);
     node.set_balance(synod_testnet::accounts::dev_accounts()[0].1, 0);
@@ -203,12 +203,14 @@ fn the_faucet_resumes_a_payment_that_has_emptied_its_payer() {
 #[test]
 fn a_waiting_command_follows_a_bump_from_another_terminal() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let first = home.run_with_unwritable_stdout(&with_arguments(&SEND, &["--wait", "submitted"])).error(1);
     let mut child = home.start(&["wallet", "send", "--from", "dev0", "--to", "dev1", "12.5"]);
     let mut note = String::new();
-    watching(child.id(), || BufReader::new(child.stderr.as_mut().unwrap()).read_line(&mut note).unwrap());
+    with_kill_deadline(child.id(), || {
+        BufReader::new(child.stderr.as_mut().unwrap()).read_line(&mut note).unwrap()
+    });
     assert!(note.starts_with("resuming"), "{note}");
     let bumped =
         home.run(&["wallet", "bump", "--json", &id_of(&first["details"]), "--wait", "submitted"]).json();
@@ -220,7 +222,7 @@ fn a_waiting_command_follows_a_bump_from_another_terminal() {
 #[test]
 fn a_missing_nonce_is_named_and_the_advice_fills_the_gap() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "balance", "--json", "dev0"]).json();
     let sign = |line: &str| home.run(&line.split_whitespace().collect::<Vec<_>>()).stdout;
     let late = sign("wallet sign --from dev0 --to dev1 1 --nonce 1 --max-fee 3gwei --tip 1gwei");
@@ -242,7 +244,7 @@ fn lost_responses_and_busy_nodes_cause_no_double_payment() {
     ] {
         let node = FakeNode::start();
         node.set_submit_faults(&faults);
-        let home = Home::beside(&node);
+        let home = Home::connected_to(&node);
         let paid = home.run(&SEND).json();
         assert_eq!(paid["status"], "included", "{faults:?}");
         assert_eq!(node.payments(), [(0, PAID)], "{faults:?}");
@@ -254,7 +256,7 @@ fn a_rejected_payment_stays_owed_until_it_is_repeated() {
     for code in ["fee_too_low", "insufficient_funds", "pool_full", "nonce_too_low"] {
         let node = FakeNode::start();
         node.set_submit_faults(&[SubmitFault::Refuse(code)]);
-        let home = Home::beside(&node);
+        let home = Home::connected_to(&node);
         let error = home.run(&SEND).error(3);
         assert_eq!(error["code"], code);
         assert!(error["message"].as_str().unwrap().starts_with("the node reports: "), "{error}");
@@ -269,7 +271,7 @@ fn a_rejected_payment_stays_owed_until_it_is_repeated() {
 fn a_process_killed_between_writing_and_submitting_is_resumed() {
     let node = FakeNode::start();
     node.set_submit_faults(&[SubmitFault::Hold]);
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let mut child = home.start(&SEND);
     node.wait_for_hold();
     child.kill().unwrap();
@@ -287,7 +289,7 @@ fn a_process_killed_between_writing_and_submitting_is_resumed() {
 fn a_payment_that_a_killed_process_left_is_submitted_before_another_is_signed() {
     let node = FakeNode::start();
     node.set_submit_faults(&[SubmitFault::Hold]);
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let mut child = home.start(&SEND);
     node.wait_for_hold();
     child.kill().unwrap();
@@ -301,8 +303,8 @@ fn a_payment_that_a_killed_process_left_is_submitted_before_another_is_signed() 
 #[test]
 fn concurrent_processes_paying_from_one_account_get_consecutive_nonces() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let amounts = ["1", "2", "3", "4", "5"];
     let line = |amount| {
         ["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", amount, "--wait", "submitted"]
@@ -321,8 +323,8 @@ fn concurrent_processes_paying_from_one_account_get_consecutive_nonces() {
 #[test]
 fn concurrent_equal_sends_make_only_one_payment() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let line = with_arguments(&SEND, &["--timeout", "1"]);
     let children: Vec<Child> = (0..3).map(|_| home.start(&line)).collect();
     let id = |child: Child| {
@@ -338,8 +340,8 @@ fn concurrent_equal_sends_make_only_one_payment() {
 #[test]
 fn a_transaction_lost_by_the_mempool_or_a_reorganisation_is_resubmitted() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let child = home.start(&SEND);
     node.wait_for_submission(1);
     node.forget_pool();
@@ -357,8 +359,8 @@ fn a_transaction_lost_by_the_mempool_or_a_reorganisation_is_resubmitted() {
 #[test]
 fn a_payment_whose_nonce_was_used_elsewhere_fails_and_is_retried_with_the_next_nonce() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let child = home.start(&SEND);
     node.wait_for_submission(1);
     sign_elsewhere(&node, "3");
@@ -372,8 +374,8 @@ fn a_payment_whose_nonce_was_used_elsewhere_fails_and_is_retried_with_the_next_n
 #[test]
 fn ctrl_c_prints_the_transaction_id_and_leaves_the_payment_pending() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let child = home.start(&SEND);
     node.wait_for_submission(1);
     interrupt(&child);
@@ -388,8 +390,8 @@ fn ctrl_c_prints_the_transaction_id_and_leaves_the_payment_pending() {
 #[test]
 fn bump_and_cancel_replace_the_pending_transaction() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let first = home.run(&with_arguments(&SEND, &["--wait", "submitted"])).json();
     let bumped = home.run(&["wallet", "bump", "--json", &id_of(&first), "--wait", "submitted"]).json();
     assert_ne!(id_of(&first), id_of(&bumped));
@@ -421,7 +423,7 @@ fn bump_and_cancel_replace_the_pending_transaction() {
 #[test]
 fn a_transaction_signed_offline_is_submitted_once_and_only_to_its_own_network() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     std::fs::write(home.folder().join("genesis.json"), node.genesis().to_json()).unwrap();
     let sign = [
         "wallet",
@@ -449,7 +451,7 @@ fn a_transaction_signed_offline_is_submitted_once_and_only_to_its_own_network() 
         "file",
         "never overwritten"
     );
-    assert_eq!(node.submissions(), 0, "nothing left this home");
+    assert_eq!(node.submission_count(), 0, "nothing left this home");
 
     let submitted = home.run(&["wallet", "submit", "--json", "payment.tx"]).json();
     assert_eq!((id_of(&submitted), &submitted["status"]), (id_of(&to_file), &"included".into()));
@@ -458,22 +460,22 @@ fn a_transaction_signed_offline_is_submitted_once_and_only_to_its_own_network() 
     assert_eq!(node.payments(), [(0, SYN)]);
 
     let foreign = FakeNode::of(genesis(true, 2));
-    let elsewhere = Home::beside(&foreign);
+    let elsewhere = Home::connected_to(&foreign);
     let refused = elsewhere.run(&["wallet", "submit", "--json", raw.stdout.trim()]);
     assert_eq!(refused.error_code(3), "bad_signature");
-    assert_eq!(foreign.submissions(), 0);
+    assert_eq!(foreign.submission_count(), 0);
 }
 
 #[test]
 fn another_network_is_refused_until_it_is_accepted_by_name() {
     let first = FakeNode::start();
     let second = FakeNode::of(genesis(true, 2));
-    let home = Home::beside(&first);
+    let home = Home::connected_to(&first);
     home.run(&["wallet", "balance", "--json", "dev0"]).json();
     let there = ["--rpc", &second.url()];
     let refused = home.run(&with_arguments(&SEND, &there)).error(6);
     assert_eq!(refused["code"], "wrong_network");
-    assert_eq!(second.submissions(), 0);
+    assert_eq!(second.submission_count(), 0);
     let hash = second.genesis().hash().to_string();
     let wrong = "0x1111111111111111111111111111111111111111111111111111111111111111";
     assert_eq!(
@@ -487,7 +489,7 @@ fn another_network_is_refused_until_it_is_accepted_by_name() {
 #[test]
 fn dev_accounts_are_rejected_outside_test_networks() {
     let node = FakeNode::of(genesis(false, 1));
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     assert_eq!(home.run(&SEND).error_code(2), "dev_account");
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let to_dev = ["wallet", "send", "--json", "--from", "alice", "--to", "dev0", "1"];
@@ -497,7 +499,7 @@ fn dev_accounts_are_rejected_outside_test_networks() {
 #[test]
 fn insufficient_funds_are_reported_before_anything_is_signed() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let alice = home.run(&["wallet", "new", "--json", "alice"]).json();
     let address = synod_types::address::parse_address(alice["address"].as_str().unwrap()).unwrap();
     node.set_balance(address, SYN);
@@ -514,14 +516,14 @@ fn insufficient_funds_are_reported_before_anything_is_signed() {
 fn dev0_is_not_told_to_fund_itself() {
     let node = FakeNode::start();
     let overdraft = ["wallet", "send", "--json", "--from", "dev0", "--to", "dev2", "1500000"];
-    let error = Home::beside(&node).run(&overdraft).error(3);
+    let error = Home::connected_to(&node).run(&overdraft).error(3);
     assert!(error["hint"].as_str().unwrap().contains("--from dev1 --to dev0"), "{error}");
 }
 
 #[test]
 fn a_payment_that_the_node_cannot_simulate_needs_force_and_a_gas_limit() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     // A payment to a precompile runs code, so the command tries it out first.
     let built_in = "0x0000000000000000000000000000000000000004";
     let pay = ["wallet", "send", "--json", "--from", "dev0", "--to", built_in, "1"];
@@ -538,7 +540,7 @@ fn a_payment_that_the_node_cannot_simulate_needs_force_and_a_gas_limit() {
 #[test]
 fn on_a_real_network_address_and_fee_are_shown_before_the_confirmation_prompt() {
     let node = FakeNode::of(genesis(false, 1));
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let to = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
     let send = ["wallet", "send", "--from", "alice", "--to", to, "12.5"];
@@ -560,12 +562,12 @@ fn on_a_real_network_address_and_fee_are_shown_before_the_confirmation_prompt() 
 fn an_equal_transaction_from_elsewhere_stops_the_payment_until_the_user_decides() {
     for (decision, equal_payments) in [("--paid", 1), ("--not-paid", 2)] {
         let node = FakeNode::start();
-        node.mines_at_once(false);
-        let home = Home::beside(&node);
+        node.set_instant_mining(false);
+        let home = Home::connected_to(&node);
         home.run_with_unwritable_stdout(&with_arguments(&SEND, &["--wait", "submitted"])).error(1);
         let other = sign_elsewhere(&node, "12.5");
         node.mine(100);
-        node.mines_at_once(true);
+        node.set_instant_mining(true);
         assert_eq!(home.run(&with_arguments(&SEND, &["--again"])).error_code(5), "outcome_ambiguous");
         let stopped = home.run(&SEND).error(5);
         assert_eq!(stopped["details"]["other"], other["id"]);
@@ -584,7 +586,7 @@ fn an_equal_transaction_from_elsewhere_stops_the_payment_until_the_user_decides(
 #[test]
 fn a_reference_always_shows_the_same_payment_even_after_pruning() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let first = home.run(&with_arguments(&SEND, &["--reference", "rent-03"])).json();
     home.run(&with_arguments(&SEND, &["--reference", "rent-04"])).json();
     assert_eq!(node.payments(), [(0, PAID), (1, PAID)]);
@@ -598,14 +600,15 @@ fn a_reference_always_shows_the_same_payment_even_after_pruning() {
         home.run(&with_arguments(&SEND[..7], &["3", "--reference", "rent-03"])).error_code(2),
         "reference_taken"
     );
-    assert_eq!(node.submissions(), 2);
+    assert_eq!(node.submission_count(), 2);
 }
 
 #[test]
 fn two_homes_never_sign_the_same_bytes() {
     for flags in [&[][..], &["--valid-until", "99", "--max-fee", "3gwei"]] {
-        let [one, other] = [(); 2]
-            .map(|()| id_of(&Home::beside(&FakeNode::start()).run(&with_arguments(&SEND, flags)).json()));
+        let [one, other] = [(); 2].map(|()| {
+            id_of(&Home::connected_to(&FakeNode::start()).run(&with_arguments(&SEND, flags)).json())
+        });
         assert_ne!(one, other);
     }
 }
@@ -619,11 +622,11 @@ fn a_payment_succeeds_if_one_node_accepts_it_while_another_rejects_it_or_hangs()
         first.set_submit_faults(&[fault; 100]);
         let nodes = [first.url(), foreign.url(), second.url()].join(",");
         assert_eq!(
-            Home::beside(&first).run(&with_arguments(&SEND, &["--rpc", &nodes])).json()["status"],
+            Home::connected_to(&first).run(&with_arguments(&SEND, &["--rpc", &nodes])).json()["status"],
             "included"
         );
         assert_eq!(second.payments(), [(0, PAID)]);
-        assert_eq!(foreign.submissions(), 0);
+        assert_eq!(foreign.submission_count(), 0);
         first.release();
     }
 }
@@ -631,7 +634,7 @@ fn a_payment_succeeds_if_one_node_accepts_it_while_another_rejects_it_or_hangs()
 #[test]
 fn a_settled_payment_that_a_reorganisation_drops_is_reported_and_can_be_cancelled() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let line = with_arguments(&SEND, &["--reference", "rent"]);
     let id = id_of(&home.run(&line).json());
     node.mine(100);
@@ -651,21 +654,21 @@ fn a_settled_payment_that_a_reorganisation_drops_is_reported_and_can_be_cancelle
 #[test]
 fn a_pruned_payment_that_the_user_calls_paid_is_not_repeated() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run_with_unwritable_stdout(&SEND).error(1);
     node.prune();
     let id = id_of(&home.run(&SEND).error(5)["details"]);
     home.run(&["wallet", "resolve", "--json", &id, "--paid"]).json();
     assert_eq!(home.run(&SEND).json()["status"], "unknown");
-    assert_eq!(node.submissions(), 1);
+    assert_eq!(node.submission_count(), 1);
     assert_eq!(home.run(&SEND).json()["nonce"], 1);
 }
 
 #[test]
 fn a_failed_cancellation_does_not_make_another_homes_transaction_a_receipt() {
     let node = FakeNode::start();
-    node.mines_at_once(false);
-    let home = Home::beside(&node);
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
     let other = id_of(&sign_elsewhere(&node, "12.5"));
     node.set_submit_faults(&[SubmitFault::Refuse("pool_full")]);
     home.run(&["wallet", "cancel", "--json", &other]).error(3);
@@ -677,7 +680,7 @@ fn a_failed_cancellation_does_not_make_another_homes_transaction_a_receipt() {
 fn the_blocks_of_an_isolated_node_neither_settle_a_payment_nor_extend_its_timeout() {
     let node = FakeNode::of(genesis(false, 1));
     node.isolate();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let send = ["wallet", "send", "--json", "--from", "alice", "--to", "alice", "1"];
     let mut child = home.start(&with_arguments(&send, &["--wait", "final", "--timeout", "1"]));
@@ -697,7 +700,7 @@ fn the_next_wallet_command_reports_lost_blocks_and_rewards_once() {
     use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
 
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     for blocks in [3, 4] {
         node.report_reorganisation(ReorganisationView {
             time: UnixMillis(blocks),
@@ -725,7 +728,7 @@ fn the_next_wallet_command_reports_lost_blocks_and_rewards_once() {
 fn a_reconnected_node_settles_nothing_before_it_has_caught_up() {
     let node = FakeNode::of(genesis(false, 1));
     node.begin_reconnecting();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let send = ["wallet", "send", "--json", "--from", "alice", "--to", "alice", "1", "--reference", "rent"];
     let paid = home.run(&send).json();
@@ -741,7 +744,7 @@ fn a_reconnected_node_settles_nothing_before_it_has_caught_up() {
 #[test]
 fn a_settled_payment_that_a_reorganisation_dropped_can_be_cancelled() {
     let node = FakeNode::start();
-    let home = Home::beside(&node);
+    let home = Home::connected_to(&node);
     let send = with_arguments(&SEND, &["--reference", "rent"]);
     home.run(&send).json();
     node.mine(100);

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture};
-use crate::support::{Home, ask};
+use crate::support::{Home, call_rpc};
 
 fn zero_the_journal(fixture: &WalletFixture) {
     let entries = |directory| std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
@@ -15,8 +15,8 @@ fn zero_the_journal(fixture: &WalletFixture) {
 #[test]
 fn a_rollback_stops_the_account_until_the_journal_is_reconciled() {
     let mut fixture = WalletFixture::open(false);
-    let kept = fixture.send(0) + " --reference kept";
-    let lost = fixture.send(1) + " --reference lost";
+    let kept = fixture.send_command(0) + " --reference kept";
+    let lost = fixture.send_command(1) + " --reference lost";
     fixture.json(&kept);
     fixture.back_up();
     fixture.json(&lost);
@@ -24,48 +24,52 @@ fn a_rollback_stops_the_account_until_the_journal_is_reconciled() {
     fixture.expect_error_code(&format!("{lost} --timeout 1"), "chain_behind");
     fixture.settle();
     fixture.settle();
-    fixture.expect_error_code(&fixture.pay("march", &[2]), "rolled_back");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[2]), "rolled_back");
 
-    let reconciled = fixture.follow(&fixture.expect_error_code(&lost, "rolled_back"), "reconcile");
+    let reconciled =
+        fixture.run_hinted_command(&fixture.expect_error_code(&lost, "rolled_back"), "reconcile");
     let [payment] = &reconciled["payments"].as_array().unwrap()[..] else { panic!("{reconciled}") };
     assert_eq!([&payment["reference"], &payment["state"]], ["lost", "lost"]);
     assert_eq!(fixture.json(&lost)["nonce"], 1);
     assert_eq!(fixture.json(&kept)["resumed"], true);
-    assert_eq!(fixture.received(), [1, 1, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
 }
 
 #[test]
 fn known_references_and_runs_are_blocked_on_a_new_network_until_it_is_linked_or_separated() {
     for decision in ["--link", "--separate"] {
         let mut fixture = WalletFixture::open(true);
-        let confirmed = fixture.pay("march", &[0]);
-        let unconfirmed = fixture.send(1) + " --reference unconfirmed";
-        let left_behind = fixture.send(2) + " --reference left-behind";
+        let confirmed = fixture.write_list_command("march", &[0]);
+        let unconfirmed = fixture.send_command(1) + " --reference unconfirmed";
+        let left_behind = fixture.send_command(2) + " --reference left-behind";
         fixture.json(&confirmed);
         fixture.settle();
         fixture.json(&unconfirmed);
         let sender = fixture.json(&left_behind)["from"].take();
-        fixture.begin_network(|genesis| {
+        fixture.replace_network(|genesis| {
             genesis["contracts"][sender.as_str().unwrap()] = json!({"nonce": 2, "code": "0x"});
         });
         let hash = fixture.json("chain status")["genesis_hash"].take();
         fixture.json(&format!("wallet network --accept {}", hash.as_str().unwrap()));
 
         fixture.expect_error_code("wallet pay march.csv --from dev1", "earlier_network");
-        fixture.expect_error_code(&fixture.send(2), "earlier_network");
+        fixture.expect_error_code(&fixture.send_command(2), "earlier_network");
         fixture.expect_error_code(&unconfirmed, "earlier_network");
-        fixture.follow(&fixture.expect_error_code(&confirmed, "earlier_network"), decision);
+        fixture.run_hinted_command(&fixture.expect_error_code(&confirmed, "earlier_network"), decision);
         if decision == "--link" {
             assert_eq!(
                 Vec::from_iter(fixture.listed_payments().iter().map(|payment| &payment["state"])),
                 ["unknown", "unpaid"]
             );
-            fixture.follow(&fixture.expect_error_code(&unconfirmed, "outcome_unknown"), "--paid");
+            fixture.run_hinted_command(&fixture.expect_error_code(&unconfirmed, "outcome_unknown"), "--paid");
         }
         for command in [confirmed, unconfirmed, left_behind] {
             fixture.json(&command);
         }
-        assert_eq!(fixture.received(), if decision == "--link" { [0, 0, 1] } else { [1, 1, 1] });
+        assert_eq!(
+            fixture.balances_once_executed(),
+            if decision == "--link" { [0, 0, 1] } else { [1, 1, 1] }
+        );
         assert!(fixture.listed_payments().is_empty());
     }
 }
@@ -73,68 +77,68 @@ fn known_references_and_runs_are_blocked_on_a_new_network_until_it_is_linked_or_
 #[test]
 fn after_a_salvage_an_equal_request_needs_a_decision() {
     let fixture = WalletFixture::open(false);
-    let invoice = fixture.send(0) + " --reference invoice";
+    let invoice = fixture.send_command(0) + " --reference invoice";
     let paid = fixture.json(&invoice);
-    fixture.json(&fixture.pay("march", &[1]));
+    fixture.json(&fixture.write_list_command("march", &[1]));
     zero_the_journal(&fixture);
     assert_eq!(
-        fixture.follow(&fixture.expect_error_code(&invoice, "journal_damaged"), "salvage")["fetched"],
+        fixture.run_hinted_command(&fixture.expect_error_code(&invoice, "journal_damaged"), "salvage")["fetched"],
         2
     );
 
-    fixture.follow(&fixture.expect_error_code(&invoice, "outcome_ambiguous"), "--paid");
+    fixture.run_hinted_command(&fixture.expect_error_code(&invoice, "outcome_ambiguous"), "--paid");
     assert_eq!(fixture.json(&invoice)["id"], paid["id"]);
-    let april = fixture.pay("april", &[0, 1, 2]);
-    fixture.follow(&fixture.expect_error_code(&april, "outcome_ambiguous"), "--not-paid");
+    let april = fixture.write_list_command("april", &[0, 1, 2]);
+    fixture.run_hinted_command(&fixture.expect_error_code(&april, "outcome_ambiguous"), "--not-paid");
     fixture.json(&april);
-    assert_eq!(fixture.received(), [2, 2, 1]);
+    assert_eq!(fixture.balances_once_executed(), [2, 2, 1]);
     fixture.json("wallet salvage --from dev1 --finish");
-    fixture.json(&fixture.pay("may", &[1]));
+    fixture.json(&fixture.write_list_command("may", &[1]));
 }
 
 #[test]
 fn new_references_and_runs_are_blocked_if_a_salvage_cannot_find_the_lost_payments() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&(fixture.send(0) + " --reference first"));
+    fixture.json(&(fixture.send_command(0) + " --reference first"));
     zero_the_journal(&fixture);
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
-    let second = fixture.send(1) + " --reference second";
+    let second = fixture.send_command(1) + " --reference second";
     fixture.expect_error_code(&second, "journal_incomplete");
-    fixture.expect_error_code(&fixture.pay("march", &[2]), "journal_incomplete");
+    fixture.expect_error_code(&fixture.write_list_command("march", &[2]), "journal_incomplete");
     fixture.json("wallet salvage --from dev1 --accept-risk");
     fixture.json("wallet salvage --from dev1 --finish");
     fixture.json(&second);
-    assert_eq!(fixture.received(), [1, 1, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
 }
 
 #[test]
 fn after_a_salvage_equal_rows_of_different_runs_are_not_resolved_together() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.pay("march", &[0, 1]));
-    fixture.json(&fixture.pay("april", &[0]));
+    fixture.json(&fixture.write_list_command("march", &[0, 1]));
+    fixture.json(&fixture.write_list_command("april", &[0]));
     zero_the_journal(&fixture);
     fixture.json("wallet salvage --from dev1");
 
-    let april = fixture.pay("april", &[0, 1]);
+    let april = fixture.write_list_command("april", &[0, 1]);
     let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
     assert!(!stopped["hint"].to_string().contains("--run april --paid"), "{stopped}");
     // Row 3 equals only a transaction of March, but the run has paid row 2.
     assert!(stopped["message"].to_string().contains("row 2 has the newest equal transaction"), "{stopped}");
     fixture.expect_error_code("wallet resolve --run april --paid", "mixed_rows");
-    fixture.expect_error_code(&fixture.send(1).replace("1wei", "all"), "outcome_ambiguous");
-    fixture.follow(&stopped, "--paid");
+    fixture.expect_error_code(&fixture.send_command(1).replace("1wei", "all"), "outcome_ambiguous");
+    fixture.run_hinted_command(&stopped, "--paid");
     let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
     assert!(!stopped["hint"].to_string().contains("--run april --paid"), "{stopped}");
-    fixture.follow(&stopped, "--run april --not-paid");
+    fixture.run_hinted_command(&stopped, "--run april --not-paid");
     fixture.json(&april);
-    assert_eq!(fixture.received(), [2, 2, 0]);
+    assert_eq!(fixture.balances_once_executed(), [2, 2, 0]);
 }
 
 #[test]
 fn after_a_salvage_one_decision_covers_all_equal_transactions() {
     let fixture = WalletFixture::open(false);
-    let rent = |month: &str| format!("{} --reference {month}", fixture.send(0));
+    let rent = |month: &str| format!("{} --reference {month}", fixture.send_command(0));
     let [march, april, may] = ["march", "april", "may"].map(|month| fixture.json(&rent(month))["id"].take());
     zero_the_journal(&fixture);
     fixture.json("wallet salvage --from dev1");
@@ -147,7 +151,7 @@ fn after_a_salvage_one_decision_covers_all_equal_transactions() {
     let june = fixture.expect_error_code(&rent("june"), "outcome_ambiguous");
     assert_eq!(equal_ids(&june), [may.clone(), april.clone(), march.clone()]);
     assert_eq!(june["message"].to_string().matches(" UTC").count(), 3);
-    fixture.follow(&june, "--not-paid");
+    fixture.run_hinted_command(&june, "--not-paid");
     fixture.json(&rent("june"));
 
     let stopped = fixture.expect_error_code(&rent("march"), "outcome_ambiguous");
@@ -162,17 +166,17 @@ fn after_a_salvage_one_decision_covers_all_equal_transactions() {
     fixture.json(&format!("wallet resolve {} --paid", april.as_str().unwrap()));
     assert_eq!(fixture.json(&rent("april"))["id"], april);
     assert!(fixture.listed_payments().is_empty());
-    assert_eq!(fixture.received(), [4, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [4, 0, 0]);
 }
 
 #[test]
 fn a_node_that_is_known_to_lag_reconciles_nothing() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.send(0));
+    fixture.json(&fixture.send_command(0));
     let proofs = || std::fs::read_dir(fixture.home.folder().join("wallet/proven")).unwrap().count();
     let before = proofs();
     fixture.proxy.respond_with(|call| match call.method {
-        "synod_status" => call.with("/reason", "it is cut off".into()),
+        "synod_status" => call.forward_with_field("/reason", "it is cut off".into()),
         _ => call.forward(),
     });
     fixture.expect_error_code("wallet reconcile", "chain_behind");
@@ -183,40 +187,40 @@ fn a_node_that_is_known_to_lag_reconciles_nothing() {
 fn a_lost_payment_that_has_executed_after_all_stops_an_equal_send() {
     let mut fixture = WalletFixture::open(false);
     fixture.back_up();
-    let paid = fixture.json(&fixture.send(0));
+    let paid = fixture.json(&fixture.send_command(0));
     let raw =
         fixture.json(&format!("chain tx {}", paid["id"].as_str().unwrap()))["transaction"]["raw"].take();
     fixture.roll_back();
     fixture.json("wallet reconcile");
-    ask(&fixture.rpc, "synod_submit", vec![raw].into()).unwrap();
+    call_rpc(&fixture.rpc, "synod_submit", vec![raw].into()).unwrap();
     fixture.settle();
 
-    let stopped = fixture.expect_error_code(&fixture.send(0), "equal_payment");
-    fixture.json(&(fixture.send(0) + " --again"));
-    assert_eq!(fixture.follow(&stopped, "resume")["id"], paid["id"]);
-    assert_eq!(fixture.received(), [2, 0, 0]);
+    let stopped = fixture.expect_error_code(&fixture.send_command(0), "equal_payment");
+    fixture.json(&(fixture.send_command(0) + " --again"));
+    assert_eq!(fixture.run_hinted_command(&stopped, "resume")["id"], paid["id"]);
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
 fn after_a_salvage_one_decision_unblocks_all_rows_of_a_new_list() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.pay("february", &[0, 1, 2]));
+    fixture.json(&fixture.write_list_command("february", &[0, 1, 2]));
     zero_the_journal(&fixture);
     fixture.json("wallet salvage --from dev1");
 
-    let march = fixture.pay("march", &[0, 2]);
+    let march = fixture.write_list_command("march", &[0, 2]);
     let preview = fixture.run(&format!("{march} --dry-run")).stdout;
     assert!(preview.contains("2 rows that may have been paid") && !preview.contains("to pay:"), "{preview}");
     assert!(fixture.listed_payments().is_empty());
     let stopped = fixture.expect_error_code(&march, "outcome_ambiguous");
     assert!(stopped["message"].to_string().contains("row 3 has the newest equal transaction"), "{stopped}");
     assert!(stopped["hint"].to_string().contains("only if no old command will be repeated"), "{stopped}");
-    fixture.follow(&stopped, "--run march --not-paid");
+    fixture.run_hinted_command(&stopped, "--run march --not-paid");
     fixture.json(&march);
-    assert_eq!(fixture.received(), [2, 1, 2]);
+    assert_eq!(fixture.balances_once_executed(), [2, 1, 2]);
 
-    fixture.follow(&stopped, "--finish");
-    let april = fixture.pay("april", &[1]) + " --dry-run";
+    fixture.run_hinted_command(&stopped, "--finish");
+    let april = fixture.write_list_command("april", &[1]) + " --dry-run";
     assert_eq!(fixture.json(&april)["rows"][0]["result"], "unpaid");
     fixture.json("wallet salvage --from dev1");
     assert_eq!(fixture.json(&april)["rows"][0]["result"], "ambiguous");
@@ -225,17 +229,18 @@ fn after_a_salvage_one_decision_unblocks_all_rows_of_a_new_list() {
 #[test]
 fn a_dry_run_stops_like_the_real_run_if_the_journal_is_incomplete() {
     let fixture = WalletFixture::open(false);
-    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
-    fixture.expect_error_code(&(fixture.pay("march", &[2]) + " --dry-run"), "journal_incomplete");
+    fixture
+        .expect_error_code(&(fixture.write_list_command("march", &[2]) + " --dry-run"), "journal_incomplete");
 }
 
 #[test]
 fn a_transaction_that_the_wallet_has_only_bumped_or_submitted_is_salvaged() {
     for verb in ["bump", "submit"] {
         let fixture = WalletFixture::open(true);
-        let rent = fixture.send(0) + " --reference rent";
+        let rent = fixture.send_command(0) + " --reference rent";
         let stuck = fixture.run_unmined(&Home::new(), &format!("{rent} --wait submitted --json")).json();
         let id = stuck["id"].as_str().unwrap();
         let lookup = fixture.run_unmined(&fixture.home, &format!("chain tx {id} --json")).json();
@@ -244,13 +249,13 @@ fn a_transaction_that_the_wallet_has_only_bumped_or_submitted_is_salvaged() {
         assert_eq!(fixture.run_unmined(&fixture.home, &line).code, 0);
         fixture.settle();
         if verb == "bump" {
-            let preview = fixture.json(&(fixture.pay("march", &[0]) + " --dry-run"));
+            let preview = fixture.json(&(fixture.write_list_command("march", &[0]) + " --dry-run"));
             assert!(preview["warnings"].to_string().contains("wallet salvage"), "{preview}");
         }
 
         fixture.json("wallet salvage --from dev1");
-        fixture.follow(&fixture.expect_error_code(&rent, "outcome_ambiguous"), "--paid");
+        fixture.run_hinted_command(&fixture.expect_error_code(&rent, "outcome_ambiguous"), "--paid");
         fixture.json(&rent);
-        assert_eq!(fixture.received(), [1, 0, 0]);
+        assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
     }
 }

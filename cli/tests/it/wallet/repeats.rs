@@ -6,7 +6,7 @@ use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 
 /// Writes a list, and returns its command without `--run`.
 fn write_list(fixture: &WalletFixture, name: &str, people: &[u8]) -> String {
-    fixture.pay(name, people).replace(&format!(" --run {name}"), "")
+    fixture.write_list_command(name, people).replace(&format!(" --run {name}"), "")
 }
 
 /// Returns a fixture, and the command of a list whose repeat has paid person 0, but not person 2.
@@ -16,7 +16,7 @@ fn with_interrupted_repeat() -> (WalletFixture, String) {
     fixture.set_proxy_mode(ProxyMode::Rejects(person(2)));
     fixture.expect_error_code(&format!("{rent} --again"), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
     (fixture, rent)
 }
 
@@ -33,9 +33,9 @@ fn an_interrupted_repeat_stops_if_another_file_has_finished_one_of_its_rows() {
             assert!(stop["hint"].as_str().unwrap().contains("without --again"), "{stop}");
         }
         fixture.json(&rent);
-        assert_eq!(fixture.received(), [1, 1, 1]);
+        assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
         fixture.json(&format!("{rent} --again"));
-        assert_eq!(fixture.received(), [2, 1, 2]);
+        assert_eq!(fixture.balances_once_executed(), [2, 1, 2]);
     }
 }
 
@@ -46,9 +46,9 @@ fn a_repeat_that_a_copy_has_finished_can_be_paid_once_more_under_a_new_run() {
     fixture
         .expect_error_code(&format!("{} --again", rent.replace("rent.csv", "./rent.csv")), "equal_payment");
     fixture.json(&format!("{rent} --run april"));
-    assert_eq!(fixture.received(), [2, 0, 2]);
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 2]);
     fixture.json(&format!("{rent} --again"));
-    assert_eq!(fixture.received(), [3, 0, 3]);
+    assert_eq!(fixture.balances_once_executed(), [3, 0, 3]);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn an_interrupted_repeat_pays_an_added_row_that_an_older_list_has_paid() {
     );
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json(&format!("{} --again", write_list(&fixture, "rent", &[0, 1, 2])));
-    assert_eq!(fixture.received(), [2, 2, 2]);
+    assert_eq!(fixture.balances_once_executed(), [2, 2, 2]);
 }
 
 #[test]
@@ -90,5 +90,5 @@ fn finishing_a_repeat_keeps_open_its_cancelled_row_while_another_file_is_unfinis
     let renamed = write_list(&fixture, "renamed", &[0, 2]);
     fixture.expect_error_code(&format!("{renamed} --again"), "equal_payment");
     fixture.json(&renamed);
-    assert_eq!(fixture.received(), [1, 1, 1]);
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
 }

@@ -9,7 +9,7 @@ use crate::wallet::bookkeeping::write;
 fn with_unseen_payment() -> WalletFixture {
     let fixture = WalletFixture::open(true);
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    assert_eq!(fixture.run_unmined(&fixture.home, &(fixture.send(0) + " --timeout 1")).code, 5);
+    assert_eq!(fixture.run_unmined(&fixture.home, &(fixture.send_command(0) + " --timeout 1")).code, 5);
     fixture.settle();
     fixture
 }
@@ -18,8 +18,8 @@ fn with_unseen_payment() -> WalletFixture {
 fn an_unseen_payment_is_resumed_for_a_day() {
     let fixture = with_unseen_payment();
     fixture.advance_clock_hours(23);
-    assert_eq!(fixture.json(&fixture.send(0))["resumed"], true);
-    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.json(&fixture.send_command(0))["resumed"], true);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
@@ -27,16 +27,16 @@ fn after_a_day_an_equal_send_stops_until_the_unseen_payment_is_resumed_or_repeat
     for uses_again in [false, true] {
         let fixture = with_unseen_payment();
         fixture.advance_clock_hours(25);
-        fixture.expect_error_code(&fixture.send(0), "equal_payment");
-        let stopped = fixture.expect_error_code(&fixture.send(0), "equal_payment");
+        fixture.expect_error_code(&fixture.send_command(0), "equal_payment");
+        let stopped = fixture.expect_error_code(&fixture.send_command(0), "equal_payment");
         if uses_again {
-            fixture.json(&(fixture.send(0) + " --again"));
+            fixture.json(&(fixture.send_command(0) + " --again"));
         } else {
-            assert_eq!(fixture.follow(&stopped, "wallet resume")["id"], stopped["details"]["id"]);
+            assert_eq!(fixture.run_hinted_command(&stopped, "wallet resume")["id"], stopped["details"]["id"]);
         }
         assert!(fixture.listed_payments().is_empty());
-        assert_eq!(fixture.json(&fixture.send(0))["resumed"], false);
-        assert_eq!(fixture.received()[0], 2 + usize::from(uses_again));
+        assert_eq!(fixture.json(&fixture.send_command(0))["resumed"], false);
+        assert_eq!(fixture.balances_once_executed()[0], 2 + usize::from(uses_again));
     }
 }
 
@@ -46,7 +46,7 @@ fn a_late_cancellation_says_that_the_payment_was_made() {
     let cancel = format!("wallet cancel {}", fixture.listed_payments()[0]["id"].as_str().unwrap());
     let refused = fixture.expect_error_code(&cancel, "already_included");
     assert!(refused["message"].to_string().contains("the payment was made"), "{refused}");
-    assert_eq!(fixture.follow(&refused, "wallet resume")["succeeded"], true);
+    assert_eq!(fixture.run_hinted_command(&refused, "wallet resume")["succeeded"], true);
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn a_row_with_another_note_shows_both_notes() {
 }
 
 #[test]
-fn a_named_run_stops_if_its_token_is_forgotten_or_added() {
+fn a_named_run_stops_if_it_is_repeated_with_the_token_flag_omitted_or_added() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
     token::deploy(&net, "gold", RETURNS_FALSE);
     let recurring = write(&net, "bonus.csv", &format!("to,amount\n{},3\n{},4\n", person(0), person(1)));

@@ -17,7 +17,7 @@ fn payments_in_non_standard_tokens_report_their_real_outcome_and_are_not_repeate
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
     no_transaction_that_succeeded_is_repeated(&net);
     a_failure_recorded_by_an_earlier_release_is_reevaluated(&net);
-    dangerous_recipients_get_warnings(&net);
+    assert_dangerous_recipients_get_warnings(&net);
     a_statement_names_the_real_payer(&net);
 
     net.json(&["validator", "allow", "account", "dev0"]);
@@ -100,7 +100,7 @@ fn a_failure_recorded_by_an_earlier_release_is_reevaluated(net: &Net) {
     assert_eq!(balance(net, row["token"].as_str().unwrap().parse().ok(), ANN, None), 10);
 }
 
-fn dangerous_recipients_get_warnings(net: &Net) {
+fn assert_dangerous_recipients_get_warnings(net: &Net) {
     let send = |from, to: &str, amount| {
         successful_output(net, &["wallet", "send", "--from", from, "--to", to, "--token", "liar", amount])
     };

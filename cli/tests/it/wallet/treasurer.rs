@@ -179,7 +179,7 @@ impl Treasurer {
             assert_eq!(impatient.error_code(1), "payment_in_progress");
         }
         let mistyped = (is_named && self.random_below(2) == 0).then(|| self.run(&format!("{pay}x")));
-        self.proxy.open(arrive_late);
+        self.proxy.stop_holding(arrive_late);
         if let Some(stopped) = mistyped {
             assert!(stopped.code == 5 && stopped.stderr.contains("was not started"), "{stopped:?}");
             self.succeed(&suggested_commands(&stopped, pay).pop_first().unwrap());

@@ -14,7 +14,7 @@ use serde_json::Value;
 use synod_consensus::Random;
 
 use crate::support::Ran;
-use crate::support::wallet_fixture::{ProxyMode, WalletFixture, advice, person};
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, find_quoted_command, person};
 
 const COMMANDS: usize = 7;
 const PEOPLE: [u8; 2] = [0, 1];
@@ -115,8 +115,9 @@ impl Treasurer {
             }
             4 => {
                 let name = format!("invoice-{to}-{}", self.random.below(2));
-                let ended =
-                    self.fixture.run(&format!("{} --reference {name} {flags}", self.fixture.send(to)));
+                let ended = self
+                    .fixture
+                    .run(&format!("{} --reference {name} {flags}", self.fixture.send_command(to)));
                 self.record_named_payments(&name, &[to], &ended);
             }
             5 => {
@@ -138,9 +139,9 @@ impl Treasurer {
     fn pay_list(&mut self, flags: &str) -> Verdict {
         let run = format!("month-{}", self.month);
         let is_new = self.intentions.iter().all(|intention| intention.name.as_ref() != Some(&run));
-        let before = self.fixture.received();
-        let ended = self.fixture.run(&format!("{} {flags}", self.fixture.pay(&run, &PEOPLE)));
-        let after = self.fixture.received();
+        let before = self.fixture.balances_once_executed();
+        let ended = self.fixture.run(&format!("{} {flags}", self.fixture.write_list_command(&run, &PEOPLE)));
+        let after = self.fixture.balances_once_executed();
         let claims_payment = is_new && ended.code == 0 && !ended.stdout.contains(", submitted");
         if claims_payment && PEOPLE.map(usize::from).iter().any(|to| after[*to] == before[*to]) {
             return Err("a new run has shown an old receipt".to_owned());
@@ -185,7 +186,7 @@ impl Treasurer {
 
     /// Sends a plain payment, and returns its intention.
     fn send(&mut self, to: u8, flags: &str) -> Option<usize> {
-        let ended = self.fixture.run(&format!("{} {flags}", self.fixture.send(to)));
+        let ended = self.fixture.run(&format!("{} {flags}", self.fixture.send_command(to)));
         if has_stopped_early(&ended) {
             return None;
         }
@@ -224,7 +225,7 @@ impl Treasurer {
         self.fixture.roll_back();
         self.fixture.settle();
         let mut output = self.fixture.run("wallet payments");
-        if let Some(command) = advice(&output.stderr, "reconcile") {
+        if let Some(command) = find_quoted_command(&output.stderr, "reconcile") {
             output = self.fixture.run(command);
         }
         if let Some(index) = sent
@@ -237,7 +238,7 @@ impl Treasurer {
     fn replace(&mut self, verb: &str, flags: &str) -> Verdict {
         let listed = self.fixture.listed_payments();
         let Some(payment) = listed.first() else { return Ok(()) };
-        let before = self.fixture.received();
+        let before = self.fixture.balances_once_executed();
         let ended = self.fixture.run(&format!("wallet {verb} {} {flags}", payment["id"].as_str().unwrap()));
         let is_target = |intention: &Intention| intention.matches_listed(payment);
         if verb == "bump" {
@@ -252,7 +253,7 @@ impl Treasurer {
             }
             return Ok(());
         }
-        match advice(&ended.stderr, "cancel --run") {
+        match find_quoted_command(&ended.stderr, "cancel --run") {
             Some(command) => {
                 self.fixture.run(&format!("{command} {flags}"));
                 self.give_up(|intention| intention.name.as_ref().is_some_and(|name| command.contains(name)));
@@ -260,7 +261,7 @@ impl Treasurer {
             None => self.give_up(is_target),
         }
         let has_only_rows = listed.iter().all(|payment| payment["reference"].to_string().contains("month"));
-        if has_only_rows && self.fixture.received() != before {
+        if has_only_rows && self.fixture.balances_once_executed() != before {
             return Err("a cancellation has paid a row".to_owned());
         }
         Ok(())
@@ -297,7 +298,7 @@ impl Treasurer {
 
     /// Checks that no person got more than was intended, or less than the intentions with the `due` beliefs.
     fn check_received_amounts(&self, due: &[Belief]) -> Verdict {
-        for (to, received) in PEOPLE.into_iter().zip(self.fixture.received()) {
+        for (to, received) in PEOPLE.into_iter().zip(self.fixture.balances_once_executed()) {
             let own = || self.intentions.iter().filter(|intention| intention.to == to);
             if received > own().count() {
                 return Err(format!("person {to} was paid twice"));

@@ -20,9 +20,9 @@ use alloy_json_abi::Param;
 use alloy_primitives::{Address, Function, hex};
 
 use super::number;
-use super::quotes::{demand_whole_numbers, member, split, split_members, unquote};
+use super::quotes::{check_thousands_separators, split, split_members, split_name_and_value, unquote};
 use crate::text::amount;
-use crate::text::{count, in_quotes};
+use crate::text::{count, escape_and_quote};
 
 /// The maximum nesting depth of brackets in an argument. Manually written calls stay far below it.
 const DEEPEST: usize = 16;
@@ -46,18 +46,18 @@ pub fn read(
     text: &str,
     addresses: &dyn Addresses,
 ) -> Result<DynSolValue, String> {
-    Reader { addresses, doubts: RefCell::default() }.value(wanted, components, text, 0)
+    Reader { addresses, doubts: RefCell::default() }.parse_value(wanted, components, text, 0)
 }
 
 /// Returns a warning for each ambiguous number, such as `1.000`, in an otherwise valid argument.
-pub fn doubts(
+pub fn ambiguous_number_warnings(
     wanted: &DynSolType,
     components: &[Param],
     text: &str,
     addresses: &dyn Addresses,
 ) -> Vec<String> {
     let reader = Reader { addresses, doubts: RefCell::default() };
-    reader.value(wanted, components, text, 0).map(|_| reader.doubts.take()).unwrap_or_default()
+    reader.parse_value(wanted, components, text, 0).map(|_| reader.doubts.take()).unwrap_or_default()
 }
 
 struct Reader<'a> {
@@ -66,7 +66,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn value(
+    fn parse_value(
         &self,
         wanted: &DynSolType,
         components: &[Param],
@@ -85,7 +85,7 @@ impl Reader<'_> {
         if matches!(wanted, DynSolType::Uint(_) | DynSolType::Int(_)) {
             self.doubts.borrow_mut().extend(amount::ambiguity_warning(trimmed));
         }
-        let numbered = |error: number::NumberError| format!("{} {error}", in_quotes(trimmed));
+        let numbered = |error: number::NumberError| format!("{} {error}", escape_and_quote(trimmed));
         Ok(match wanted {
             DynSolType::Bool => DynSolValue::Bool(parse_bool(trimmed)?),
             DynSolType::Uint(bits) => {
@@ -95,7 +95,7 @@ impl Reader<'_> {
                 DynSolValue::Int(number::signed(trimmed, *bits).map_err(numbered)?, *bits)
             }
             DynSolType::Address => DynSolValue::Address(self.addresses.address(trimmed)?),
-            DynSolType::Bytes => DynSolValue::Bytes(bytes(trimmed)?),
+            DynSolType::Bytes => DynSolValue::Bytes(parse_bytes(trimmed)?),
             DynSolType::FixedBytes(length) => {
                 let mut word = [0; 32];
                 let given = parse_fixed_bytes(trimmed, *length)?;
@@ -106,25 +106,25 @@ impl Reader<'_> {
                 DynSolValue::Function(Function::from_slice(&parse_fixed_bytes(trimmed, 24)?))
             }
             DynSolType::String => DynSolValue::String(trimmed.to_owned()),
-            DynSolType::Array(of) => DynSolValue::Array(self.items(of, components, trimmed, depth)?),
+            DynSolType::Array(of) => DynSolValue::Array(self.parse_items(of, components, trimmed, depth)?),
             DynSolType::FixedArray(of, length) => {
-                let items = self.items(of, components, trimmed, depth)?;
+                let items = self.parse_items(of, components, trimmed, depth)?;
                 if items.len() != *length {
                     return Err(format!(
                         "{} has {}; expected {length}",
-                        in_quotes(trimmed),
+                        escape_and_quote(trimmed),
                         count(items.len() as u64, "item")
                     ));
                 }
                 DynSolValue::FixedArray(items)
             }
             DynSolType::Tuple(types) | DynSolType::CustomStruct { tuple: types, .. } => {
-                DynSolValue::Tuple(self.members(types, components, trimmed, depth)?)
+                DynSolValue::Tuple(self.parse_members(types, components, trimmed, depth)?)
             }
         })
     }
 
-    fn items(
+    fn parse_items(
         &self,
         of: &DynSolType,
         components: &[Param],
@@ -133,12 +133,12 @@ impl Reader<'_> {
     ) -> Result<Vec<DynSolValue>, String> {
         let parts = split(strip_brackets(text, ["[]", "()"])?)?;
         if matches!(of, DynSolType::Uint(_) | DynSolType::Int(_)) {
-            self.doubts.borrow_mut().extend(demand_whole_numbers(&parts)?);
+            self.doubts.borrow_mut().extend(check_thousands_separators(&parts)?);
         }
-        parts.into_iter().map(|part| self.value(of, components, part, depth + 1)).collect()
+        parts.into_iter().map(|part| self.parse_value(of, components, part, depth + 1)).collect()
     }
 
-    fn members(
+    fn parse_members(
         &self,
         types: &[DynSolType],
         components: &[Param],
@@ -153,14 +153,16 @@ impl Reader<'_> {
         if parts.len() != types.len() {
             return Err(format!(
                 "{} has {}; expected {}",
-                in_quotes(text),
+                escape_and_quote(text),
                 count(parts.len() as u64, "member"),
                 types.len()
             ));
         }
         let inner = |index: usize| components.get(index).map_or(&[][..], |param| &param.components);
         let members = types.iter().zip(parts).enumerate();
-        members.map(|(index, (wanted, part))| self.value(wanted, inner(index), part, depth + 1)).collect()
+        members
+            .map(|(index, (wanted, part))| self.parse_value(wanted, inner(index), part, depth + 1))
+            .collect()
     }
 }
 
@@ -168,14 +170,14 @@ impl Reader<'_> {
 fn split_named_members<'t>(components: &[Param], text: &'t str) -> Result<Vec<&'t str>, String> {
     let mut values = Vec::new();
     for part in split_members(strip_brackets(text, ["{}", "{}"])?)? {
-        let (name, value) = member(part)
-            .ok_or_else(|| format!("{} is not a struct member: write name: value", in_quotes(part)))?;
+        let (name, value) = split_name_and_value(part)
+            .ok_or_else(|| format!("{} is not a struct member: write name: value", escape_and_quote(part)))?;
         values.push((unquote(name)?, value));
     }
     if let Some((name, _)) =
         values.iter().find(|(name, _)| !components.iter().any(|component| component.name == *name))
     {
-        return Err(format!("the struct has no member {}", in_quotes(name)));
+        return Err(format!("the struct has no member {}", escape_and_quote(name)));
     }
     let value = |param: &Param| {
         let mut found = values.iter().filter(|(name, _)| *name == param.name);
@@ -192,24 +194,28 @@ fn parse_bool(text: &str) -> Result<bool, String> {
     match text {
         "true" | "True" => Ok(true),
         "false" | "False" => Ok(false),
-        _ => Err(format!("{} is neither true nor false", in_quotes(text))),
+        _ => Err(format!("{} is neither true nor false", escape_and_quote(text))),
     }
 }
 
-fn bytes(text: &str) -> Result<Vec<u8>, String> {
+fn parse_bytes(text: &str) -> Result<Vec<u8>, String> {
     let digits = text
         .strip_prefix("0x")
-        .ok_or_else(|| format!("{} is not bytes: write 0x and hex digits", in_quotes(text)))?;
+        .ok_or_else(|| format!("{} is not bytes: write 0x and hex digits", escape_and_quote(text)))?;
     hex::decode(digits)
-        .map_err(|_| format!("{} is not bytes: write pairs of hex digits after 0x", in_quotes(text)))
+        .map_err(|_| format!("{} is not bytes: write pairs of hex digits after 0x", escape_and_quote(text)))
 }
 
 fn parse_fixed_bytes(text: &str, length: usize) -> Result<Vec<u8>, String> {
-    let given = bytes(text)?;
+    let given = parse_bytes(text)?;
     if given.len() == length {
         return Ok(given);
     }
-    Err(format!("{} has {}; expected exactly {length}", in_quotes(text), count(given.len() as u64, "byte")))
+    Err(format!(
+        "{} has {}; expected exactly {length}",
+        escape_and_quote(text),
+        count(given.len() as u64, "byte")
+    ))
 }
 
 /// Strips the enclosing brackets from `text`. Both of `pairs` are accepted, but the error message names only
@@ -223,7 +229,7 @@ fn strip_brackets<'t>(text: &'t str, pairs: [&str; 2]) -> Result<&'t str, String
     pairs
         .into_iter()
         .find_map(between)
-        .ok_or_else(|| format!("{} must be enclosed in {open} and {close}", in_quotes(text)))
+        .ok_or_else(|| format!("{} must be enclosed in {open} and {close}", escape_and_quote(text)))
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use super::library::{self, Library};
 use super::nesting::{self, DEEPEST};
 use super::runtime_code::RuntimeCode;
 use crate::text::suggest;
-use crate::text::{count, shell_word, shown};
+use crate::text::{count, escape_line, shell_quote};
 use synod_types::Bytes;
 
 /// The maximum size of an artifact file. A large project's build-info file, with all its sources, fits.
@@ -51,7 +51,7 @@ impl Artifact {
         if (named.starts_with("0x") || named.starts_with("0X")) && !Path::new(named).exists() {
             return Self::from_raw_bytecode(named).ok_or_else(|| malformed("this", "it is not hex"));
         }
-        let (path, contract) = split(named);
+        let (path, contract) = split_file_and_name(named);
         if let Some(failure) = source_file_error(path, contract) {
             return Err(failure);
         }
@@ -66,7 +66,7 @@ impl Artifact {
         let known = all.iter().map(qualified_name).collect();
         let found = choose_contract(all, contract, path)?;
         let abi = parse_abi(found.abi).map_err(|error| {
-            malformed(path, &format!("cannot read the interface of {}: {error}", shown(&found.name)))
+            malformed(path, &format!("cannot read the interface of {}: {error}", escape_line(&found.name)))
         })?;
         let name = Some(found.name).filter(|name| !name.is_empty());
         Ok(Self { name, abi, code: found.code, runtime: found.runtime, known })
@@ -76,14 +76,14 @@ impl Artifact {
     ///
     /// # Errors
     /// Fails if the artifact has no bytecode, or if a required library is missing.
-    pub fn creation(&self, libraries: &[Library]) -> Outcome<Bytes> {
+    pub fn linked_creation_code(&self, libraries: &[Library]) -> Outcome<Bytes> {
         let name = self.name.as_deref().unwrap_or("this");
         if self.code.digits.is_empty() {
             return Err(Failure::usage(
                 codes::NO_BYTECODE,
                 format!(
                     "{} has no bytecode: an interface or an abstract contract cannot be deployed",
-                    shown(name)
+                    escape_line(name)
                 ),
             )
             .hint("give the artifact of the contract that implements it"));
@@ -137,7 +137,7 @@ fn parse_abi(abi: Value) -> serde_json::Result<Option<JsonAbi>> {
 }
 
 /// Splits `FILE:NAME` at the colon that ends an existing file's path.
-fn split(named: &str) -> (&str, Option<&str>) {
+fn split_file_and_name(named: &str) -> (&str, Option<&str>) {
     if Path::new(named).exists() {
         return (named, None);
     }
@@ -168,7 +168,7 @@ fn choose_contract(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> O
     match (all.len(), contract) {
         (1, _) => Ok(all.remove(0)),
         (0, Some(contract)) => {
-            let message = format!("{} has no contract called {}", shown(path), shown(contract));
+            let message = format!("{} has no contract called {}", escape_line(path), escape_line(contract));
             let failure = Failure::usage(codes::NO_CONTRACT, message);
             Err(match suggest::nearest(contract, names.iter().map(String::as_str)) {
                 Some(meant) => failure.hint(format!("did you mean {}?", quoted_file_and_name(path, meant))),
@@ -178,7 +178,7 @@ fn choose_contract(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> O
         (0, None) => Err(malformed(path, "it contains no contract")),
         _ => {
             let open: Vec<String> = all.iter().map(|candidate| unambiguous_name(candidate, &all)).collect();
-            let message = format!("{} holds several contracts: {}", shown(path), format_names(&open));
+            let message = format!("{} holds several contracts: {}", escape_line(path), format_names(&open));
             Err(Failure::usage(codes::WHICH_CONTRACT, message)
                 .hint(format!("name one: {}", quoted_file_and_name(path, &open[0]))))
         }
@@ -206,7 +206,7 @@ fn unambiguous_name(found: &Found, all: &[Found]) -> String {
 }
 
 fn format_names(names: &[String]) -> String {
-    let listed: Vec<_> = names.iter().take(LISTED).map(|name| shown(name)).collect();
+    let listed: Vec<_> = names.iter().take(LISTED).map(|name| escape_line(name)).collect();
     match names.len().saturating_sub(LISTED) {
         0 => listed.join(", "),
         more => format!("{} and {} more", listed.join(", "), count(more as u64, "contract")),
@@ -215,7 +215,7 @@ fn format_names(names: &[String]) -> String {
 
 /// Formats `FILE:NAME`, quoted for the shell if needed.
 fn quoted_file_and_name(path: &str, name: &str) -> String {
-    shell_word(format!("{path}:{name}"))
+    shell_quote(format!("{path}:{name}"))
 }
 
 /// Returns an error if `path` is a source file instead of an artifact. The hint gives the command that
@@ -231,16 +231,18 @@ fn source_file_error(path: &str, contract: Option<&str>) -> Option<Failure> {
     let name = contract.unwrap_or(stem);
     // Foundry names its artifact directories after the source files.
     if file.is_dir() {
-        let artifact = shell_word(file.join(format!("{name}.json")).display());
-        let failure = Failure::usage(codes::BAD_ARTIFACT, format!("{} is a directory", shown(path)));
+        let artifact = shell_quote(file.join(format!("{name}.json")).display());
+        let failure = Failure::usage(codes::BAD_ARTIFACT, format!("{} is a directory", escape_line(path)));
         return Some(failure.hint(format!("give the artifact in it: {artifact}")));
     }
-    let source = shell_word(path);
+    let source = shell_quote(path);
     let built = format!("{stem}.json");
-    let artifact = contract.map_or_else(|| shell_word(&built), |name| quoted_file_and_name(&built, name));
-    let hint =
-        format!("compile it with `{compiler} {source} > {}`, and give {artifact} instead", shell_word(built));
-    let message = format!("{} is source code, not a compiled contract", shown(path));
+    let artifact = contract.map_or_else(|| shell_quote(&built), |name| quoted_file_and_name(&built, name));
+    let hint = format!(
+        "compile it with `{compiler} {source} > {}`, and give {artifact} instead",
+        shell_quote(built)
+    );
+    let message = format!("{} is source code, not a compiled contract", escape_line(path));
     file.exists().then(|| Failure::usage(codes::BAD_ARTIFACT, message).hint(hint))
 }
 
@@ -255,8 +257,11 @@ fn read_error(error: &FileError) -> Failure {
 }
 
 fn malformed(path: &str, problem: &str) -> Failure {
-    Failure::usage(codes::BAD_ARTIFACT, format!("{} is not a contract artifact: {problem}", shown(path)))
-        .hint("give JSON from solc, Foundry, Hardhat, Remix or Vyper, or raw hex")
+    Failure::usage(
+        codes::BAD_ARTIFACT,
+        format!("{} is not a contract artifact: {problem}", escape_line(path)),
+    )
+    .hint("give JSON from solc, Foundry, Hardhat, Remix or Vyper, or raw hex")
 }
 
 #[cfg(test)]
@@ -329,7 +334,7 @@ mod tests {
         ] {
             let artifact = load(&value).unwrap();
             assert_eq!(artifact.name.as_deref(), Some(name), "{form}");
-            assert_eq!(artifact.creation(&[]).unwrap()[..], [0x60, 0x01], "{form}");
+            assert_eq!(artifact.linked_creation_code(&[]).unwrap()[..], [0x60, 0x01], "{form}");
             assert!(artifact.abi.unwrap().functions.contains_key("poke"), "{form}");
         }
     }
@@ -343,7 +348,7 @@ mod tests {
             load_as("\"0X60 \n01\"\n", "").unwrap(),
         ] {
             assert_eq!(
-                (artifact.creation(&[]).unwrap()[..].to_vec(), artifact.abi),
+                (artifact.linked_creation_code(&[]).unwrap()[..].to_vec(), artifact.abi),
                 (vec![0x60, 0x01], None)
             );
         }
@@ -353,7 +358,7 @@ mod tests {
     fn an_abi_without_bytecode_loads_but_cannot_be_deployed() {
         let artifact = load(&abi()).unwrap();
         assert!(artifact.abi.as_ref().unwrap().functions.contains_key("poke"));
-        assert_eq!(artifact.creation(&[]).unwrap_err().code(), "no_bytecode");
+        assert_eq!(artifact.linked_creation_code(&[]).unwrap_err().code(), "no_bytecode");
     }
 
     #[test]
@@ -365,7 +370,7 @@ mod tests {
         let error = load_as(&two, "").unwrap_err();
         assert_eq!(error.code(), "which_contract");
         assert!(error.to_string().contains("Bag, Box"));
-        assert_eq!(load_as(&two, ":Bag").unwrap().creation(&[]).unwrap()[..], [0x60, 0x02]);
+        assert_eq!(load_as(&two, ":Bag").unwrap().linked_creation_code(&[]).unwrap()[..], [0x60, 0x02]);
         assert!(load_as(&two, ":Bax").unwrap_err().next_step().unwrap().contains("did you mean"));
     }
 
@@ -384,10 +389,10 @@ mod tests {
                 "{error}"
             );
             let hint = error.next_step().unwrap().strip_prefix("name one: ").unwrap();
-            assert_eq!(Artifact::load(hint).unwrap().creation(&[]).unwrap()[..], [0x60, 0x01]);
+            assert_eq!(Artifact::load(hint).unwrap().linked_creation_code(&[]).unwrap()[..], [0x60, 0x01]);
         }
         let second = Artifact::load(&format!("{path}:c/Box.sol:Box")).unwrap();
-        assert_eq!(second.creation(&[]).unwrap()[..], [0x60, 0x02]);
+        assert_eq!(second.linked_creation_code(&[]).unwrap()[..], [0x60, 0x02]);
     }
 
     #[test]
@@ -400,19 +405,19 @@ mod tests {
     fn raw_bytecode_with_library_comments_loads_and_is_reported_as_unlinked() {
         let mark = "__$1234567890123456789012345678901234$__";
         let text = format!("60{mark}00\n\n// $1234567890123456789012345678901234$ -> a.sol:Math\n");
-        assert_eq!(load_as(&text, "").unwrap().creation(&[]).unwrap_err().code(), "unlinked");
+        assert_eq!(load_as(&text, "").unwrap().linked_creation_code(&[]).unwrap_err().code(), "unlinked");
     }
 
     #[test]
     fn unlinked_malformed_and_missing_artifacts_fail_with_their_error_codes() {
         let unlinked = json!({"abi": [], "bytecode": {"object": "0x60__$aabb$__"}});
-        assert_eq!(load(&unlinked).unwrap().creation(&[]).unwrap_err().code(), "unlinked");
+        assert_eq!(load(&unlinked).unwrap().linked_creation_code(&[]).unwrap_err().code(), "unlinked");
         let code = |text: &str| load_as(text, "").unwrap_err().code().to_owned();
         for text in ["", "{}", "hello", "0x", "7", r#"{"contracts": {}}"#, r#"{"abi": 7}"#] {
             assert_eq!(code(text), "bad_artifact", "{text:?}");
         }
         let odd = load(&json!({"abi": [], "bytecode": "0xzz"})).unwrap();
-        assert_eq!(odd.creation(&[]).unwrap_err().code(), "bad_artifact");
+        assert_eq!(odd.linked_creation_code(&[]).unwrap_err().code(), "bad_artifact");
         assert_eq!(Artifact::load("/nowhere/Thing.json").unwrap_err().code(), "file");
         assert_eq!(Artifact::load("0x6").unwrap_err().code(), "bad_artifact");
     }

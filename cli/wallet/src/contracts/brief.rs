@@ -8,7 +8,7 @@ use alloy_json_abi::Param;
 use alloy_primitives::hex;
 
 use super::show::{self, Titles};
-use crate::text::{briefly, in_quotes};
+use crate::text::{escape_and_quote, escape_and_truncate};
 
 /// The number of characters up to which a list of values is shown whole. A longer list ends after this many.
 const MAX_LIST_CHARS: usize = 600;
@@ -19,42 +19,46 @@ const SHOWN_BYTES: usize = 36;
 /// The number of characters that are shown of a long string.
 const SHOWN_CHARS: usize = 80;
 
-/// Formats values like [`show::named_texts`], joined by commas. If that is too long, shortens the long values.
+/// Formats values like [`show::format_named_values`], joined by commas. If that is too long, shortens the long values.
 pub fn list(params: &[Param], values: &[DynSolValue], titles: &dyn Titles) -> String {
-    let whole = show::named_texts(params, values, titles).join(", ");
-    if whole.chars().count() <= MAX_LIST_CHARS { whole } else { members(params, values, titles) }
+    let whole = show::format_named_values(params, values, titles).join(", ");
+    if whole.chars().count() <= MAX_LIST_CHARS { whole } else { format_members(params, values, titles) }
 }
 
 /// Formats bytes in hex. A long byte string is reduced to its beginning and its length.
-pub fn bytes(bytes: &[u8]) -> String {
+pub fn format_bytes(bytes: &[u8]) -> String {
     if bytes.len() <= SHOWN_BYTES {
         return hex::encode_prefixed(bytes);
     }
     format!("{}… ({} bytes)", hex::encode_prefixed(&bytes[..SHOWN_BYTES]), bytes.len())
 }
 
-fn members(params: &[Param], values: &[DynSolValue], titles: &dyn Titles) -> String {
+fn format_members(params: &[Param], values: &[DynSolValue], titles: &dyn Titles) -> String {
     let named = |(index, member): (usize, &DynSolValue)| match params.get(index) {
-        None => value(member, &[], titles),
-        Some(param) if param.name.is_empty() => value(member, &param.components, titles),
-        Some(param) => format!("{}: {}", briefly(&param.name), value(member, &param.components, titles)),
+        None => format_value(member, &[], titles),
+        Some(param) if param.name.is_empty() => format_value(member, &param.components, titles),
+        Some(param) => format!(
+            "{}: {}",
+            escape_and_truncate(&param.name),
+            format_value(member, &param.components, titles)
+        ),
     };
     join_within(values.iter().enumerate().map(named), MAX_LIST_CHARS)
 }
 
-fn value(decoded: &DynSolValue, components: &[Param], titles: &dyn Titles) -> String {
+fn format_value(decoded: &DynSolValue, components: &[Param], titles: &dyn Titles) -> String {
     match decoded {
-        DynSolValue::Bytes(data) => bytes(data),
+        DynSolValue::Bytes(data) => format_bytes(data),
         DynSolValue::String(text) if text.chars().count() > SHOWN_CHARS => {
             let beginning: String = text.chars().take(SHOWN_CHARS).collect();
-            format!("{}… ({} characters)", in_quotes(&beginning), text.chars().count())
+            format!("{}… ({} characters)", escape_and_quote(&beginning), text.chars().count())
         }
         DynSolValue::Array(items) | DynSolValue::FixedArray(items) => {
-            let items = items.iter().map(|item| value(item, components, titles));
+            let items = items.iter().map(|item| format_value(item, components, titles));
             format!("[{}]", join_within(items, MAX_ARRAY_CHARS))
         }
         DynSolValue::Tuple(tuple) | DynSolValue::CustomStruct { tuple, .. } => {
-            format!("({})", members(components, tuple, titles))
+            format!("({})", format_members(components, tuple, titles))
         }
         _ => show::text(decoded, components, titles),
     }

@@ -18,16 +18,20 @@ pub struct DecodedValues {
 }
 
 /// Returns the function of `abi` whose selector and parameters fit `input`, with the arguments.
-pub fn arguments(input: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<(Function, DecodedValues)> {
+pub fn decode_arguments(
+    input: &[u8],
+    abi: &JsonAbi,
+    titles: &dyn Titles,
+) -> Option<(Function, DecodedValues)> {
     let (selector, data) = input.split_first_chunk::<4>()?;
     let mut candidates = abi.functions().filter(|function| function.selector() == selector);
-    candidates.find_map(|function| Some((function.clone(), values(&function.inputs, data, titles)?)))
+    candidates.find_map(|function| Some((function.clone(), decode_values(&function.inputs, data, titles)?)))
 }
 
 /// Decodes one value for each parameter.
-pub fn values(parameters: &[Param], data: &[u8], titles: &dyn Titles) -> Option<DecodedValues> {
+pub fn decode_values(parameters: &[Param], data: &[u8], titles: &dyn Titles) -> Option<DecodedValues> {
     let values = decode::values(parameters, data, Padding::Strict).ok()?;
-    let text = show::named_texts(parameters, &values, titles).join(", ");
+    let text = show::format_named_values(parameters, &values, titles).join(", ");
     let brief = super::brief::list(parameters, &values, titles);
-    Some(DecodedValues { text, brief, json: show::object(parameters, &values) })
+    Some(DecodedValues { text, brief, json: show::to_json_by_name(parameters, &values) })
 }

@@ -66,13 +66,13 @@ pub(super) fn parse_contracts(text: &str, stem: &str) -> serde_json::Result<Vec<
         return Ok(vec![Found { name: stem.to_owned(), abi, ..Found::default() }]);
     }
     let document: Document = serde_json::from_str(text)?;
-    let found = document.found(stem);
+    let found = document.into_contracts(stem);
     if !found.is_empty() {
         return Ok(found);
     }
     // Vyper puts the files at the top level.
     let files: Files = serde_json::from_str(text)?;
-    Ok(files.into_iter().flat_map(|(file, entry)| entry.0.found(&file)).collect())
+    Ok(files.into_iter().flat_map(|(file, entry)| entry.0.into_contracts(&file)).collect())
 }
 
 /// Strips surrounding whitespace, quotes and the `0x` prefix from a hex string.
@@ -144,11 +144,11 @@ struct Entry {
 }
 
 impl Document {
-    fn found(self, stem: &str) -> Vec<Found> {
+    fn into_contracts(self, stem: &str) -> Vec<Found> {
         let runtime = self.runtime_code();
         let Output { abi, contracts } = self.output.0;
         let files = self.contracts.0.into_iter().chain(contracts.0);
-        let many: Vec<Found> = files.flat_map(|(file, entry)| entry.0.found(&file)).collect();
+        let many: Vec<Found> = files.flat_map(|(file, entry)| entry.0.into_contracts(&file)).collect();
         if !many.is_empty() {
             return many;
         }
@@ -184,7 +184,7 @@ impl Document {
 }
 
 impl Entry {
-    fn found(self, key: &str) -> Vec<Found> {
+    fn into_contracts(self, key: &str) -> Vec<Found> {
         if let Some((abi, code)) = self.own {
             let (source, name) = match key.rsplit_once(':') {
                 Some((source, name)) => (source, name.to_owned()),
@@ -199,7 +199,7 @@ impl Entry {
             }];
         }
         let of_file = |found: Found| Found { source: Some(key.to_owned()), ..found };
-        let inner = self.inner.into_iter().flat_map(|(name, document)| document.found(&name));
+        let inner = self.inner.into_iter().flat_map(|(name, document)| document.into_contracts(&name));
         inner.map(of_file).collect()
     }
 }

@@ -38,7 +38,7 @@ const MUTABILITIES: [(&str, &str); 4] =
 
 impl<'a> Declaration<'a> {
     /// Parses a declaration. Returns `None` if `text` has no parameter list or is malformed.
-    pub fn read(text: &'a str) -> Option<Self> {
+    pub fn parse(text: &'a str) -> Option<Self> {
         let text = text.trim();
         let text = ["function ", "event "].iter().find_map(|word| text.strip_prefix(word)).unwrap_or(text);
         let text = text.split(['{', ';']).next().filter(|text| nesting::of_text(text) <= DEEPEST)?;
@@ -69,14 +69,14 @@ impl<'a> Declaration<'a> {
     }
 
     /// Returns true if `function` has the declared parameter types.
-    pub fn is_of(&self, function: &Function) -> bool {
+    pub fn matches_function(&self, function: &Function) -> bool {
         let types =
             function.inputs.iter().map(|param: &Param| (param.selector_type(), param.internal_type()));
         self.has_parameter_types(types)
     }
 
     /// Returns true if an event's `inputs` have the declared parameter types.
-    pub fn is_of_event(&self, inputs: &[EventParam]) -> bool {
+    pub fn matches_event(&self, inputs: &[EventParam]) -> bool {
         self.has_parameter_types(inputs.iter().map(|param| (param.selector_type(), param.internal_type())))
     }
 
@@ -172,11 +172,11 @@ fn parse_parameters(text: &str) -> Option<Vec<Declared<'_>>> {
         }
     }
     parts.push(&text[from..]);
-    parts.into_iter().map(parameter).collect()
+    parts.into_iter().map(parse_parameter).collect()
 }
 
 /// Parses one parameter, such as `uint[] memory amounts` or `(address,uint) order`.
-fn parameter(text: &str) -> Option<Declared<'_>> {
+fn parse_parameter(text: &str) -> Option<Declared<'_>> {
     let text = text.trim();
     let tuple = text.strip_prefix("tuple").unwrap_or(text);
     let mut members = Vec::new();
@@ -208,7 +208,7 @@ mod tests {
     use super::*;
 
     fn signature(text: &str) -> Option<String> {
-        Some(Declaration::read(text)?.function()?.signature_with_outputs())
+        Some(Declaration::parse(text)?.function()?.signature_with_outputs())
     }
 
     #[test]
@@ -232,14 +232,14 @@ mod tests {
         for text in ["", "f", "f(", "f(,)", "(uint)", "a b(uint)", "f(uint) returns bool"] {
             assert_eq!(signature(text), None, "{text}");
         }
-        let payable = Declaration::read("deposit(uint256) payable").unwrap().function().unwrap();
+        let payable = Declaration::parse("deposit(uint256) payable").unwrap().function().unwrap();
         assert_eq!(payable.state_mutability, alloy_json_abi::StateMutability::Payable);
     }
 
     #[test]
     fn a_declaration_keeps_the_names_of_nested_members() {
         let text = "function get() view returns (tuple(tuple(uint256 id) key, string text)[] notes)";
-        assert_eq!(Declaration::read(text).unwrap().function().unwrap().full_signature(), text);
+        assert_eq!(Declaration::parse(text).unwrap().function().unwrap().full_signature(), text);
     }
 
     #[test]
@@ -253,11 +253,11 @@ mod tests {
             "set(Box.Kind,IERC20,uint256)",
             "set(uint8,address,uint)",
         ] {
-            assert!(Declaration::read(text).unwrap().is_of(&function), "{text}");
+            assert!(Declaration::parse(text).unwrap().matches_function(&function), "{text}");
         }
         for text in ["set(Kind,IERC20)", "set(Sort,IERC20,uint256)", "set(uint256,address,uint256)", "set()"]
         {
-            assert!(!Declaration::read(text).unwrap().is_of(&function), "{text}");
+            assert!(!Declaration::parse(text).unwrap().matches_function(&function), "{text}");
         }
     }
 }

@@ -44,7 +44,7 @@ pub fn describe<'a>(
 
 /// Formats the raw topics and data of a log that could not be decoded.
 pub fn raw_text(topics: &[B256], data: &[u8]) -> String {
-    with_topics(topics, &hex::encode_prefixed(data))
+    format_topics_and_data(topics, &hex::encode_prefixed(data))
 }
 
 /// Formats a log like [`raw_text`], but shortens long data.
@@ -52,11 +52,11 @@ pub fn raw_brief(topics: &[B256], data: &[u8]) -> String {
     if data.len() <= MAX_WHOLE_BYTES {
         raw_text(topics, data)
     } else {
-        with_topics(topics, &brief::bytes(data))
+        format_topics_and_data(topics, &brief::format_bytes(data))
     }
 }
 
-fn with_topics(topics: &[B256], data: &str) -> String {
+fn format_topics_and_data(topics: &[B256], data: &str) -> String {
     let topics: Vec<String> = topics.iter().map(ToString::to_string).collect();
     format!("topics [{}], data {data}", topics.join(", "))
 }
@@ -66,11 +66,11 @@ fn with_topics(topics: &[B256], data: &str) -> String {
 /// # Errors
 /// Fails if the ABI has no such event.
 pub fn selectors(abi: &JsonAbi, name: &str) -> Outcome<Vec<B256>> {
-    let declared = Declaration::read(name);
+    let declared = Declaration::parse(name);
     let name = name.trim();
     let plain = declared.as_ref().map_or(name, |declared| declared.name);
     let has_inputs =
-        |event: &Event| declared.as_ref().is_none_or(|declared| declared.is_of_event(&event.inputs));
+        |event: &Event| declared.as_ref().is_none_or(|declared| declared.matches_event(&event.inputs));
     let is_meant = |event: &&Event| !event.anonymous && event.name == plain && has_inputs(event);
     let found: Vec<B256> = abi.events().filter(is_meant).map(Event::selector).collect();
     if !found.is_empty() {
@@ -91,25 +91,29 @@ fn decode_as_event(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Tit
     if event.anonymous || topics.first() != Some(&event.selector()) || topics.len() != indexed + 1 {
         return None;
     }
-    let in_data: Vec<Param> = event.inputs.iter().filter(|input| !input.indexed).map(parameter).collect();
+    let in_data: Vec<Param> = event.inputs.iter().filter(|input| !input.indexed).map(to_param).collect();
     let mut data_values = decode::values(&in_data, data, Padding::Strict).ok()?.into_iter();
     let mut topics = topics[1..].iter();
     let mut values = Vec::new();
     for input in &event.inputs {
         values.push(if input.indexed { topic_value(input, *topics.next()?)? } else { data_values.next()? });
     }
-    let parameters: Vec<Param> = event.inputs.iter().map(parameter).collect();
+    let parameters: Vec<Param> = event.inputs.iter().map(to_param).collect();
     Some(DecodedEvent {
         name: event.name.clone(),
-        text: format!("{}({})", event.name, show::named_texts(&parameters, &values, titles).join(", ")),
+        text: format!(
+            "{}({})",
+            event.name,
+            show::format_named_values(&parameters, &values, titles).join(", ")
+        ),
         brief: format!("{}({})", event.name, brief::list(&parameters, &values, titles)),
-        arguments: show::object(&parameters, &values),
+        arguments: show::to_json_by_name(&parameters, &values),
     })
 }
 
 /// Decodes an indexed argument. For a string, bytes, an array or a struct, the topic holds only a hash.
 fn topic_value(input: &EventParam, topic: B256) -> Option<DynSolValue> {
-    let parameter = parameter(input);
+    let parameter = to_param(input);
     let of = decode::resolve(&parameter).ok()?;
     if of.is_dynamic() || matches!(of, DynSolType::Tuple(_) | DynSolType::FixedArray(..)) {
         return Some(DynSolValue::FixedBytes(topic, 32));
@@ -117,7 +121,7 @@ fn topic_value(input: &EventParam, topic: B256) -> Option<DynSolValue> {
     decode::values(&[parameter], topic.as_slice(), Padding::Strict).ok()?.pop()
 }
 
-fn parameter(input: &EventParam) -> Param {
+fn to_param(input: &EventParam) -> Param {
     let EventParam { ty, name, components, internal_type, .. } = input.clone();
     Param { ty, name, components, internal_type }
 }

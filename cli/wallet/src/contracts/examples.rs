@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use synod_types::address::{format_address, parse_address};
 use synod_types::amount::parse_amount;
 
-use super::argument::{Addresses, doubts, read};
+use super::argument::{Addresses, ambiguous_number_warnings, read};
 
 fn examples() -> Value {
     serde_json::from_str(include_str!("../../../../node/src/web/page/examples.json")).unwrap()
@@ -69,8 +69,12 @@ fn arguments_are_parsed_as_the_examples_file_specifies() {
             example.get("value"),
             "{example}: {value:?}"
         );
-        let doubts =
-            doubts(&param.resolve().unwrap(), &param.components, example["text"].as_str().unwrap(), &names);
+        let doubts = ambiguous_number_warnings(
+            &param.resolve().unwrap(),
+            &param.components,
+            example["text"].as_str().unwrap(),
+            &names,
+        );
         assert_eq!(!doubts.is_empty(), example.get("warns").is_some(), "{example}: {doubts:?}");
     }
 }

@@ -15,7 +15,7 @@ use super::decode::{self, Padding};
 use super::show::{self, Titles};
 use crate::text::amount;
 use crate::text::suggest;
-use crate::text::{count, shown};
+use crate::text::{count, escape_line};
 use synod_types::Bytes;
 
 /// A contract function with parsed and encoded arguments, ready to call.
@@ -36,7 +36,12 @@ impl Call {
     ///
     /// # Errors
     /// Fails if the ABI has no such function, or if the arguments do not match it.
-    pub fn read(abi: &JsonAbi, name: &str, words: &[String], addresses: &dyn Addresses) -> Outcome<Self> {
+    pub fn from_arguments(
+        abi: &JsonAbi,
+        name: &str,
+        words: &[String],
+        addresses: &dyn Addresses,
+    ) -> Outcome<Self> {
         let name = name.trim();
         let mut fitting = find_functions(abi, name)?;
         let words =
@@ -72,7 +77,7 @@ impl Call {
 
     /// Formats the call for display, such as `transfer(to: bob (0x…), value: 5)`.
     pub fn describe(&self, titles: &dyn Titles) -> String {
-        let arguments = show::named_texts(&self.function.inputs, &self.arguments, titles).join(", ");
+        let arguments = show::format_named_values(&self.function.inputs, &self.arguments, titles).join(", ");
         format!("{}({arguments})", self.function.name)
     }
 
@@ -86,7 +91,7 @@ impl Call {
     ///
     /// # Errors
     /// Fails if the function is not payable.
-    pub fn demand_payable(&self) -> Outcome<()> {
+    pub fn require_payable(&self) -> Outcome<()> {
         if self.function.state_mutability == StateMutability::Payable {
             return Ok(());
         }
@@ -98,7 +103,7 @@ impl Call {
     ///
     /// # Errors
     /// Fails if the data does not match the ABI, or would need too much memory to decode.
-    pub fn returned(&self, output: &[u8]) -> Outcome<Vec<DynSolValue>> {
+    pub fn decode_output(&self, output: &[u8]) -> Outcome<Vec<DynSolValue>> {
         decode::values(&self.function.outputs, output, Padding::Lenient).map_err(|error| {
             let message =
                 format!("the contract's return data does not fit {}: {error}", self.function.signature());
@@ -117,7 +122,7 @@ impl Call {
 ///
 /// # Errors
 /// Fails if the arguments do not match the constructor.
-pub fn creation(
+pub fn encode_creation(
     code: &Bytes,
     abi: Option<&JsonAbi>,
     words: &[String],
@@ -133,8 +138,8 @@ pub fn creation(
     };
     let words = &join_unit_words(words, |count| count == constructor.inputs.len());
     if constructor.inputs.len() != words.len() {
-        let signature = format!("constructor({})", signature_of(&constructor.inputs));
-        return Err(count_failure(&signature, constructor.inputs.len(), words.len())
+        let signature = format!("constructor({})", format_parameter_types(&constructor.inputs));
+        return Err(argument_count_error(&signature, constructor.inputs.len(), words.len())
             .hint(format!("--args {}", format_placeholders(&constructor.inputs))));
     }
     let arguments = parse_arguments(&constructor.inputs, words, addresses)?;
@@ -143,11 +148,11 @@ pub fn creation(
 }
 
 /// Lists an ABI's functions with their parameters, one per line.
-pub fn functions(abi: &JsonAbi) -> String {
+pub fn format_functions(abi: &JsonAbi) -> String {
     let line = |function: &Function| {
         format!(
             "\n  {}",
-            shown(format!("{} {}", function.name, format_placeholders(&function.inputs)).trim_end())
+            escape_line(format!("{} {}", function.name, format_placeholders(&function.inputs)).trim_end())
         )
     };
     if abi.functions.is_empty() { " it has none".to_owned() } else { abi.functions().map(line).collect() }
@@ -162,7 +167,7 @@ fn join_unit_words(words: &[String], fits: impl Fn(usize) -> bool) -> Vec<String
 
 fn ambiguity_warnings(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Vec<String> {
     let of = |(param, word): (&Param, &String)| {
-        Some(argument::doubts(&type_of(param).ok()?, &param.components, word, addresses))
+        Some(argument::ambiguous_number_warnings(&type_of(param).ok()?, &param.components, word, addresses))
     };
     inputs.iter().zip(words).filter_map(of).flatten().collect()
 }
@@ -181,13 +186,13 @@ pub fn type_of(param: &Param) -> Outcome<DynSolType> {
 }
 
 fn find_functions<'a>(abi: &'a JsonAbi, name: &str) -> Outcome<Vec<&'a Function>> {
-    let Some(declared) = Declaration::read(name) else {
+    let Some(declared) = Declaration::parse(name) else {
         let functions = abi.functions.get(name).ok_or_else(|| unknown_function_error(abi, name))?;
         return Ok(functions.iter().collect());
     };
     let same_name =
         abi.functions.get(declared.name).ok_or_else(|| unknown_function_error(abi, declared.name))?;
-    match same_name.iter().find(|function| declared.is_of(function)) {
+    match same_name.iter().find(|function| declared.matches_function(function)) {
         Some(function) => Ok(vec![function]),
         None => Err(Failure::usage(codes::NO_FUNCTION, format!("the contract has no function {name}"))
             .hint(format!("it has {}", signatures(same_name.iter())))),
@@ -203,16 +208,16 @@ fn parse_arguments(
     for (index, (param, word)) in inputs.iter().zip(words).enumerate() {
         let value =
             argument::read(&type_of(param)?, &param.components, word, addresses).map_err(|problem| {
-                let place = format!("argument {} ({})", index + 1, parameter(param));
+                let place = format!("argument {} ({})", index + 1, format_parameter(param));
                 Failure::usage(codes::BAD_ARGUMENT, format!("{place}: {problem}"))
-                    .hint(how_to_write(&param.ty))
+                    .hint(syntax_hint(&param.ty))
             })?;
         values.push(value);
     }
     Ok(values)
 }
 
-fn how_to_write(type_name: &str) -> &'static str {
+fn syntax_hint(type_name: &str) -> &'static str {
     match type_name {
         name if name.ends_with(']') => "write lists as '[1, 2, 3]', quoted for the shell",
         name if name.starts_with("tuple") => "write structs as '(alice, 12e18)', quoted for the shell",
@@ -236,7 +241,7 @@ fn unknown_function_error(abi: &JsonAbi, name: &str) -> Failure {
 
 fn overload_count_error(name: &str, functions: &[Function], given: usize) -> Failure {
     match functions {
-        [only] => count_failure(&only.signature(), only.inputs.len(), given)
+        [only] => argument_count_error(&only.signature(), only.inputs.len(), given)
             .hint(format!("{name} {}", format_placeholders(&only.inputs)).trim_end().to_owned()),
         _ => Failure::usage(
             codes::ARGUMENT_COUNT,
@@ -246,7 +251,7 @@ fn overload_count_error(name: &str, functions: &[Function], given: usize) -> Fai
     }
 }
 
-fn count_failure(signature: &str, wanted: usize, given: usize) -> Failure {
+fn argument_count_error(signature: &str, wanted: usize, given: usize) -> Failure {
     Failure::usage(
         codes::ARGUMENT_COUNT,
         format!("{signature} takes {}, not {given}", count(wanted as u64, "argument")),
@@ -266,12 +271,12 @@ fn signatures<'a>(functions: impl Iterator<Item = &'a Function>) -> String {
     functions.map(|function| function.signature()).collect::<Vec<_>>().join(", ")
 }
 
-fn signature_of(inputs: &[Param]) -> String {
+fn format_parameter_types(inputs: &[Param]) -> String {
     inputs.iter().map(|param| param.selector_type().into_owned()).collect::<Vec<_>>().join(",")
 }
 
 /// Formats a parameter like `to: address`, or as its type alone if it has no name.
-fn parameter(param: &Param) -> String {
+fn format_parameter(param: &Param) -> String {
     match param.name.as_str() {
         "" => param.selector_type().into_owned(),
         name => format!("{name}: {}", param.selector_type()),
@@ -279,7 +284,7 @@ fn parameter(param: &Param) -> String {
 }
 
 fn format_placeholders(inputs: &[Param]) -> String {
-    inputs.iter().map(|param| format!("<{}>", parameter(param))).collect::<Vec<_>>().join(" ")
+    inputs.iter().map(|param| format!("<{}>", format_parameter(param))).collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -311,7 +316,7 @@ pub(super) mod tests {
 
     fn call(name: &str, words: &[&str]) -> Outcome<Call> {
         let words: Vec<String> = words.iter().map(ToString::to_string).collect();
-        Call::read(&abi(), name, &words, &Nobody)
+        Call::from_arguments(&abi(), name, &words, &Nobody)
     }
 
     #[test]
@@ -320,11 +325,11 @@ pub(super) mod tests {
         let call = call("transfer", &[to, "12e18"]).unwrap();
         let expected = "0xa9059cbb00000000000000000000000000000000000000000000000000000000000000a1000000000000000000000000000000000000000000000000a688906bd8b00000";
         assert_eq!(call.data.to_string(), expected);
-        assert!(call.changes_state() && call.demand_payable().is_err());
+        assert!(call.changes_state() && call.require_payable().is_err());
         let mut one = [0; 32];
         one[31] = 1;
-        assert_eq!(call.returned(&one).unwrap(), [DynSolValue::Bool(true)]);
-        assert_eq!(call.returned(&[]).unwrap_err().code(), "bad_answer");
+        assert_eq!(call.decode_output(&one).unwrap(), [DynSolValue::Bool(true)]);
+        assert_eq!(call.decode_output(&[]).unwrap_err().code(), "bad_answer");
     }
 
     #[test]
@@ -364,27 +369,38 @@ pub(super) mod tests {
         let abi =
             JsonAbi::parse(["function f(uint256[] all, uint256 one)", "constructor(uint256 one)"]).unwrap();
         let read = |words: &[&str]| {
-            Call::read(&abi, "f", &words.iter().map(ToString::to_string).collect::<Vec<_>>(), &Nobody)
-                .unwrap()
+            Call::from_arguments(
+                &abi,
+                "f",
+                &words.iter().map(ToString::to_string).collect::<Vec<_>>(),
+                &Nobody,
+            )
+            .unwrap()
         };
         let doubtful = read(&["[2,500e18]", "1.000", "SYN"]);
         let plain = read(&["[2, 500e18]", "1syn"]);
         assert_eq!((doubtful.data, doubtful.doubts.len()), (plain.data, 2), "{:?}", doubtful.doubts);
         assert_eq!(plain.doubts, Vec::<String>::new());
-        assert_eq!(creation(&Bytes::new(), Some(&abi), &["1.500e18".into()], &Nobody).unwrap().1.len(), 1);
-        assert_eq!(functions(&abi), "\n  f <all: uint256[]> <one: uint256>");
+        assert_eq!(
+            encode_creation(&Bytes::new(), Some(&abi), &["1.500e18".into()], &Nobody).unwrap().1.len(),
+            1
+        );
+        assert_eq!(format_functions(&abi), "\n  f <all: uint256[]> <one: uint256>");
     }
 
     #[test]
     fn constructor_arguments_are_appended_to_the_bytecode() {
         let code = Bytes::from_static(&[0x60, 0x01]);
         let abi = JsonAbi::parse(["constructor(uint8 a, bool b)"]).unwrap();
-        let (data, _) = creation(&code, Some(&abi), &["7".into(), "true".into()], &Nobody).unwrap();
+        let (data, _) = encode_creation(&code, Some(&abi), &["7".into(), "true".into()], &Nobody).unwrap();
         assert_eq!((data.len(), data[..2].to_vec(), data[33], data[65]), (66, vec![0x60, 0x01], 7, 1));
-        let error = creation(&code, Some(&abi), &[], &Nobody).unwrap_err();
+        let error = encode_creation(&code, Some(&abi), &[], &Nobody).unwrap_err();
         assert_eq!(error.next_step(), Some("--args <a: uint8> <b: bool>"));
-        assert_eq!(creation(&code, None, &[], &Nobody).unwrap().0, code);
-        assert_eq!(creation(&code, None, &["1".into()], &Nobody).unwrap_err().code(), "argument_count");
+        assert_eq!(encode_creation(&code, None, &[], &Nobody).unwrap().0, code);
+        assert_eq!(
+            encode_creation(&code, None, &["1".into()], &Nobody).unwrap_err().code(),
+            "argument_count"
+        );
     }
 
     /// Runs the `ABITests` vectors of `ethereum/tests`. The vectors give byte strings as text, which this
@@ -408,7 +424,7 @@ pub(super) mod tests {
             };
             let words: Vec<String> = types.iter().zip(test["args"].as_array().unwrap()).map(typed).collect();
             let abi = JsonAbi::parse([format!("function f({})", types.join(",")).as_str()]).unwrap();
-            let call = Call::read(&abi, "f", &words, &Nobody).unwrap();
+            let call = Call::from_arguments(&abi, "f", &words, &Nobody).unwrap();
             assert_eq!(
                 alloy_primitives::hex::encode(&call.data[4..]),
                 test["result"].as_str().unwrap(),

@@ -14,7 +14,7 @@ use synod_types::Bytes;
 
 use super::argument::Addresses;
 use super::compiler::Code;
-use crate::text::{shell_word, shown};
+use crate::text::{escape_line, shell_quote};
 
 /// The length of an address in hex digits.
 const DIGITS: usize = 40;
@@ -45,7 +45,7 @@ impl Library {
     ///
     /// # Errors
     /// Fails if `text` has neither form, or if the address cannot be resolved.
-    pub fn read(text: &str, addresses: &dyn Addresses) -> Outcome<Self> {
+    pub fn parse(text: &str, addresses: &dyn Addresses) -> Outcome<Self> {
         let bad = |problem: String| {
             Failure::usage(codes::BAD_LIBRARY, problem)
                 .hint("write --libraries NAME=ADDRESS, one for each library")
@@ -57,7 +57,7 @@ impl Library {
             .ok_or_else(|| bad(format!("{text:?} has no library address")))?;
         let address = addresses
             .address(address.trim())
-            .map_err(|problem| bad(format!("{}: {problem}", shown(name))))?;
+            .map_err(|problem| bad(format!("{}: {problem}", escape_line(name))))?;
         Ok(Self { name: name.trim().to_owned(), address })
     }
 
@@ -115,7 +115,7 @@ pub(super) fn link(contract: &str, code: &Code, libraries: &[Library], known: &[
     hex::decode(&digits).map(Bytes::from).map_err(|error| {
         Failure::usage(
             codes::BAD_ARTIFACT,
-            format!("the bytecode of {} is not hex: {error}", shown(contract)),
+            format!("the bytecode of {} is not hex: {error}", escape_line(contract)),
         )
     })
 }
@@ -165,8 +165,8 @@ fn require_unique_match(contract: &str, library: &Library, marks: &[Mark], neede
         .collect();
     meant.sort_unstable();
     meant.dedup();
-    let contract = shown(contract);
-    let name = shown(&library.name);
+    let contract = escape_line(contract);
+    let name = escape_line(&library.name);
     match meant.len() {
         0 => {
             let failure =
@@ -189,11 +189,11 @@ fn require_unique_match(contract: &str, library: &Library, marks: &[Mark], neede
 fn unlinked_error(contract: &str, missing: &[&str], needed: &[&str]) -> Failure {
     let flags = missing
         .iter()
-        .map(|name| format!("--libraries {}=ADDRESS", shell_word(unambiguous_name(name, needed))));
+        .map(|name| format!("--libraries {}=ADDRESS", shell_quote(unambiguous_name(name, needed))));
     let flags = flags.collect::<Vec<_>>().join(" ");
     let message = format!(
         "{} uses libraries without a given address: {}",
-        shown(contract),
+        escape_line(contract),
         format_names(missing, needed)
     );
     Failure::usage(codes::UNLINKED, message).hint(format!("deploy them first, then add {flags}"))
@@ -206,7 +206,7 @@ fn format_names(names: &[&str], among: &[&str]) -> String {
 /// Returns a library's name, qualified with its file only if another library has the same name.
 fn unambiguous_name(name: &str, among: &[&str]) -> String {
     let alike = among.iter().filter(|other| unqualified_name(other) == unqualified_name(name)).count();
-    shown(if alike > 1 { name } else { unqualified_name(name) }).into_owned()
+    escape_line(if alike > 1 { name } else { unqualified_name(name) }).into_owned()
 }
 
 fn unqualified_name(name: &str) -> &str {
@@ -318,10 +318,10 @@ mod tests {
         for (text, name) in
             [("Math=", "Math"), ("a/Math.sol:Math=", "a/Math.sol:Math"), ("a.sol:Math:", "a.sol:Math")]
         {
-            assert_eq!(Library::read(&format!("{text}{address}"), &Nobody).unwrap(), library(name, 7));
+            assert_eq!(Library::parse(&format!("{text}{address}"), &Nobody).unwrap(), library(name, 7));
         }
         for text in ["Math", "Math=nobody", address] {
-            assert_eq!(Library::read(text, &Nobody).unwrap_err().code(), "bad_library", "{text}");
+            assert_eq!(Library::parse(text, &Nobody).unwrap_err().code(), "bad_library", "{text}");
         }
     }
 }

@@ -59,20 +59,20 @@ fn parse_sign_and_magnitude(text: &str) -> Result<(bool, U256), NumberError> {
         None => (false, text),
     };
     let magnitude = match text.strip_prefix("0x") {
-        Some(digits) => hex(digits)?,
-        None => decimal(text)?,
+        Some(digits) => parse_hex(digits)?,
+        None => parse_decimal(text)?,
     };
     Ok((negative, magnitude))
 }
 
-fn hex(digits: &str) -> Result<U256, NumberError> {
+fn parse_hex(digits: &str) -> Result<U256, NumberError> {
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Err(NumberError::Form);
     }
     U256::from_str_radix(digits, 16).map_err(|_| NumberError::Range("it has more than 256 bits".to_owned()))
 }
 
-fn decimal(text: &str) -> Result<U256, NumberError> {
+fn parse_decimal(text: &str) -> Result<U256, NumberError> {
     let unit = UNITS.into_iter().find_map(|(unit, places)| Some((text.strip_suffix(unit)?, places)));
     let (number, mut places) = unit.unwrap_or((text, 0));
     let (number, exponent) = match number.trim_end().split_once(['e', 'E']) {
@@ -105,7 +105,7 @@ fn decimal(text: &str) -> Result<U256, NumberError> {
 
 /// Abbreviates a number with many trailing zeros, as in `12e18` or `1.5e18`. Returns `None` if that would not
 /// be easier to read.
-pub fn shortly(number: U256) -> Option<String> {
+pub fn abbreviate_with_exponent(number: U256) -> Option<String> {
     let digits = number.to_string();
     let significant = digits.trim_end_matches('0');
     if digits.len() < 10 || significant.len() + 6 > digits.len() {
@@ -193,11 +193,11 @@ mod tests {
             ("1e14", "0.0001e18"),
             ("5e13", "50000e9"),
         ] {
-            assert_eq!(shortly(number(text)).as_deref(), Some(short), "{text}");
+            assert_eq!(abbreviate_with_exponent(number(text)).as_deref(), Some(short), "{text}");
             assert_eq!(number(short), number(text));
         }
         for text in ["0", "1000000", "1234567890123", "1000000000000000001"] {
-            assert_eq!(shortly(number(text)), None, "{text}");
+            assert_eq!(abbreviate_with_exponent(number(text)), None, "{text}");
         }
     }
 }

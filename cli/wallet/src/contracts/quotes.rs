@@ -52,7 +52,7 @@ fn split_at_commas(text: &str, is_object: bool) -> Result<Vec<&str>, String> {
 }
 
 /// Splits `name: value` into the name and the value.
-pub(super) fn member(text: &str) -> Option<(&str, &str)> {
+pub(super) fn split_name_and_value(text: &str) -> Option<(&str, &str)> {
     let at = *top_level_offsets(text, ':', true).ok()?.first()?;
     Some((&text[..at], &text[at + 1..]))
 }
@@ -133,7 +133,7 @@ pub(super) fn unquote(text: &str) -> Result<String, String> {
 /// # Errors
 /// Fails if a comma is probably a thousands separator: the spacing is inconsistent, as in `1,000, 2,500`, or
 /// a group has a leading zero, as in `1,000`.
-pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, String> {
+pub(super) fn check_thousands_separators(parts: &[&str]) -> Result<Option<String>, String> {
     let mut runs: Vec<Vec<&str>> = Vec::new();
     for part in parts {
         match runs.last_mut() {
@@ -203,8 +203,8 @@ mod tests {
         for text in ["'a, b", "[1, 2", "(1]", "“a\", b"] {
             assert!(split(text).unwrap_err().contains("do not match"), "{text}");
         }
-        assert_eq!(member("'to: me': \"a:b\""), Some(("'to: me'", " \"a:b\"")));
-        assert_eq!(member("alone"), None);
+        assert_eq!(split_name_and_value("'to: me': \"a:b\""), Some(("'to: me'", " \"a:b\"")));
+        assert_eq!(split_name_and_value("alone"), None);
     }
 
     #[test]
@@ -229,7 +229,7 @@ mod tests {
 
     #[test]
     fn commas_that_may_be_thousands_separators_are_rejected_in_lists() {
-        let check = |text: &str| demand_whole_numbers(&split(text).unwrap());
+        let check = |text: &str| check_thousands_separators(&split(text).unwrap());
         for text in ["1,000, 2,500", "1,000", "12,345, 7", "5, 1,234,567", "10,050", "-1,000.5syn"] {
             let error = check(text).unwrap_err();
             assert!(error.contains("can be one number or"), "{text}: {error}");

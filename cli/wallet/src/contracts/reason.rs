@@ -15,7 +15,7 @@ use synod_api::types::describe_panic;
 
 use super::call;
 use super::show::{self, Titles};
-use crate::text::{in_quotes, shown};
+use crate::text::{escape_and_quote, escape_line};
 
 /// The selector of Solidity's `Error(string)`.
 const ERROR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
@@ -52,7 +52,7 @@ impl Reason {
         Self {
             name: None,
             arguments: Value::Null,
-            text: format!("it was stopped: {}", shown(why)),
+            text: format!("it was stopped: {}", escape_line(why)),
             abi_from_node: false,
         }
     }
@@ -63,7 +63,7 @@ impl Reason {
         Self {
             name: None,
             arguments: Value::Null,
-            text: format!("unknown: {}", shown(why)),
+            text: format!("unknown: {}", escape_line(why)),
             abi_from_node: false,
         }
     }
@@ -86,14 +86,14 @@ impl Reason {
 
     /// Decodes the revert data of a transaction that the node executes natively instead of in a contract,
     /// such as a committee change.
-    pub fn of_ledger(output: &[u8]) -> Self {
+    pub fn of_native_revert(output: &[u8]) -> Self {
         decode_built_in(output).unwrap_or_else(|| unknown(output))
     }
 
     /// Decodes the output of a reverted call. The ABIs are searched in order. Pass the called contract's ABI
     /// first and other known ABIs after it, because errors from nested calls are propagated. The standard
     /// token errors are always known.
-    pub fn read<'a>(
+    pub fn decode<'a>(
         output: &[u8],
         interfaces: impl IntoIterator<Item = &'a JsonAbi>,
         titles: &dyn Titles,
@@ -103,8 +103,8 @@ impl Reason {
             return Self { name: None, arguments: Value::Null, text, abi_from_node: false };
         }
         decode_built_in(output)
-            .or_else(|| interfaces.into_iter().find_map(|abi| declared(output, abi, titles)))
-            .or_else(|| declared(output, standard_abi(), titles))
+            .or_else(|| interfaces.into_iter().find_map(|abi| decode_custom_error(output, abi, titles)))
+            .or_else(|| decode_custom_error(output, standard_abi(), titles))
             .unwrap_or_else(|| unknown(output))
     }
 }
@@ -118,7 +118,7 @@ fn decode_built_in(output: &[u8]) -> Option<Reason> {
             Some(Reason {
                 name: Some("Error".to_owned()),
                 arguments,
-                text: in_quotes(&text),
+                text: escape_and_quote(&text),
                 abi_from_node: false,
             })
         }
@@ -137,11 +137,11 @@ fn decode_built_in(output: &[u8]) -> Option<Reason> {
 }
 
 /// Decodes revert data as one of the custom errors of `abi`.
-pub fn declared(output: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<Reason> {
+pub fn decode_custom_error(output: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<Reason> {
     let (selector, data) = output.split_first_chunk::<4>()?;
     let mut candidates = abi.errors().filter(|error| error.selector() == selector);
     let (error, values) =
-        candidates.find_map(|error| Some((error, call::values(&error.inputs, data, titles)?)))?;
+        candidates.find_map(|error| Some((error, call::decode_values(&error.inputs, data, titles)?)))?;
     Some(Reason {
         name: Some(error.name.clone()),
         arguments: values.json,
@@ -178,7 +178,7 @@ mod tests {
 
     fn read(output: &[u8]) -> Reason {
         let other = JsonAbi::parse(["error Other(bool)"]).unwrap();
-        Reason::read(output, [&other, &abi()], &NoTitles)
+        Reason::decode(output, [&other, &abi()], &NoTitles)
     }
 
     fn with(selector: [u8; 4], value: &DynSolValue) -> Vec<u8> {

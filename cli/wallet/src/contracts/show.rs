@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use synod_types::address::format_address;
 
 use super::number;
-use crate::text::in_quotes;
+use crate::text::escape_and_quote;
 
 /// The label after a call, an event or an error that was decoded with an ABI from the node's catalogue.
 pub const ABI_FROM_NODE: &str = " [node's ABI]";
@@ -26,7 +26,7 @@ pub fn text(value: &DynSolValue, components: &[Param], titles: &dyn Titles) -> S
     match value {
         DynSolValue::Bool(truth) => truth.to_string(),
         DynSolValue::Int(number, _) => number.to_string(),
-        DynSolValue::Uint(number, _) => match number::shortly(*number) {
+        DynSolValue::Uint(number, _) => match number::abbreviate_with_exponent(*number) {
             Some(short) => format!("{number} ({short})"),
             None => number.to_string(),
         },
@@ -34,13 +34,13 @@ pub fn text(value: &DynSolValue, components: &[Param], titles: &dyn Titles) -> S
         DynSolValue::Address(address) => address_text(*address, titles),
         DynSolValue::Function(function) => hex::encode_prefixed(function),
         DynSolValue::Bytes(bytes) => hex::encode_prefixed(bytes),
-        DynSolValue::String(text) => in_quotes(text),
+        DynSolValue::String(text) => escape_and_quote(text),
         DynSolValue::Array(items) | DynSolValue::FixedArray(items) => {
             let items: Vec<String> = items.iter().map(|item| text(item, components, titles)).collect();
             format!("[{}]", items.join(", "))
         }
         DynSolValue::Tuple(members) | DynSolValue::CustomStruct { tuple: members, .. } => {
-            format!("({})", named_texts(components, members, titles).join(", "))
+            format!("({})", format_named_values(components, members, titles).join(", "))
         }
     }
 }
@@ -54,7 +54,7 @@ pub fn address_text(address: Address, titles: &dyn Titles) -> String {
 }
 
 /// Formats each value with its parameter name, as in `to: alice (0x…)` or `value: 5`.
-pub fn named_texts(params: &[Param], values: &[DynSolValue], titles: &dyn Titles) -> Vec<String> {
+pub fn format_named_values(params: &[Param], values: &[DynSolValue], titles: &dyn Titles) -> Vec<String> {
     let named = |(index, value): (usize, &DynSolValue)| match params.get(index) {
         None => text(value, &[], titles),
         Some(param) if param.name.is_empty() => text(value, &param.components, titles),
@@ -78,14 +78,14 @@ pub fn json(value: &DynSolValue, components: &[Param]) -> Value {
             items.iter().map(|item| json(item, components)).collect()
         }
         DynSolValue::Tuple(members) | DynSolValue::CustomStruct { tuple: members, .. } => {
-            object(components, members)
+            to_json_by_name(components, members)
         }
     }
 }
 
 /// Converts values to a JSON object keyed by parameter name, or to an array if any name is missing or
 /// repeated.
-pub fn object(params: &[Param], values: &[DynSolValue]) -> Value {
+pub fn to_json_by_name(params: &[Param], values: &[DynSolValue]) -> Value {
     let named =
         params.iter().zip(values).map(|(param, value)| (param.name.as_str(), json(value, &param.components)));
     if params.len() != values.len() {
@@ -159,7 +159,7 @@ pub(super) mod tests {
         let note = vec![DynSolValue::Tuple(vec![uint(1)]), DynSolValue::String("a\u{9b}\u{202e}".to_owned())];
         let values = [DynSolValue::Array(vec![DynSolValue::Tuple(note)])];
         assert_eq!(
-            named_texts(&params, &values, &Alice),
+            format_named_values(&params, &values, &Alice),
             [r#"notes: [(key: (id: 1), text: "a\u{9b}\u{202e}")]"#]
         );
     }
@@ -174,9 +174,9 @@ pub(super) mod tests {
         let item = DynSolValue::Tuple(vec![uint(1), DynSolValue::Bool(true)]);
         let values = [DynSolValue::Array(vec![item]), uint(7), DynSolValue::String("x".to_owned())];
         // One output has no name, so the whole is a list; its structs are still objects.
-        assert_eq!(object(&outputs, &values), json!([[{"id": "1", "ok": true}], "7", "x"]));
+        assert_eq!(to_json_by_name(&outputs, &values), json!([[{"id": "1", "ok": true}], "7", "x"]));
         let named = [outputs[0].clone(), outputs[2].clone()];
         let values = [values[0].clone(), values[2].clone()];
-        assert_eq!(object(&named, &values), json!({"list": [{"id": "1", "ok": true}], "note": "x"}));
+        assert_eq!(to_json_by_name(&named, &values), json!({"list": [{"id": "1", "ok": true}], "note": "x"}));
     }
 }

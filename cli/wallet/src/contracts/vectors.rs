@@ -26,16 +26,16 @@ fn decode(vector: &Vector) -> Option<Value> {
     let Vector { abi, topics, data, .. } = vector;
     match vector.kind.as_str() {
         "call" => {
-            let (function, arguments) = call::arguments(data, abi, &Alice)?;
+            let (function, arguments) = call::decode_arguments(data, abi, &Alice)?;
             let mut decoded = json!({ "name": function.name, "signature": function.signature(), "arguments": arguments.json });
             if let Some(output) = &vector.output {
                 decoded["values"] =
-                    json!(call::values(&function.outputs, output, &Alice).map(|values| values.json));
+                    json!(call::decode_values(&function.outputs, output, &Alice).map(|values| values.json));
             }
             Some(decoded)
         }
         "error" => {
-            let reason = json!(reason::declared(data, abi, &Alice)?);
+            let reason = json!(reason::decode_custom_error(data, abi, &Alice)?);
             Some(json!({ "name": reason["name"], "arguments": reason["arguments"] }))
         }
         _ => {

@@ -15,8 +15,8 @@ use synod_client::observer::Observer;
 use synod_types::Address;
 use synod_types::address::format_address;
 
+use crate::home::create_private_directory;
 use crate::home::network::Network;
-use crate::home::private_folder;
 
 /// The interval between attempts to acquire a lock that another process holds.
 const RETRY: Duration = Duration::from_millis(50);
@@ -36,7 +36,8 @@ pub fn lock(
     node: &Node,
     output: &dyn Observer,
 ) -> Outcome<NonceLock> {
-    let (file, path) = lock_file(wallet, &format!("{}-{}", network.short(), format_address(&address)))?;
+    let (file, path) =
+        open_lock_file(wallet, &format!("{}-{}", network.short_genesis_hash(), format_address(&address)))?;
     let mut progress = None;
     loop {
         match file.try_lock() {
@@ -66,8 +67,8 @@ impl Claim {
     ///
     /// # Errors
     /// Fails if the lock file cannot be created.
-    pub fn take(wallet: &Path, name: &str) -> Outcome<Option<Self>> {
-        let (file, path) = lock_file(wallet, name)?;
+    pub fn try_acquire(wallet: &Path, name: &str) -> Outcome<Option<Self>> {
+        let (file, path) = open_lock_file(wallet, name)?;
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(error)) => Err(Failure::file(&path, &error)),
@@ -88,7 +89,7 @@ impl Drop for Claim {
 
 /// Builds the error for a payment that another running wallet command is already making. `what` describes
 /// that payment.
-pub fn in_progress(what: &str) -> Failure {
+pub fn in_progress_error(what: &str) -> Failure {
     Failure::failed(
         codes::PAYMENT_IN_PROGRESS,
         format!("another command is still making {what}, so this one sent nothing"),
@@ -99,9 +100,9 @@ pub fn in_progress(what: &str) -> Failure {
 ///
 /// # Errors
 /// Fails if the file cannot be created.
-pub(crate) fn lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
+pub(crate) fn open_lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
     let folder = wallet.join("locks");
-    private_folder(&folder)?;
+    create_private_directory(&folder)?;
     let path = folder.join(name);
     let opened = File::options().create(true).truncate(false).write(true).open(&path);
     Ok((opened.map_err(|error| Failure::file(&path, &error))?, path))
@@ -110,5 +111,5 @@ pub(crate) fn lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
 /// Returns a dummy `NonceLock` for tests in which no other process uses the wallet directory.
 #[doc(hidden)]
 pub fn unshared_lock(wallet: &Path) -> NonceLock {
-    NonceLock(lock_file(wallet, "unshared").expect("the directory is writable").0)
+    NonceLock(open_lock_file(wallet, "unshared").expect("the directory is writable").0)
 }

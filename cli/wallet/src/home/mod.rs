@@ -9,7 +9,7 @@ use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::listing;
 
-use crate::text::shell_word;
+use crate::text::shell_quote;
 
 /// The CLI's home directory, which holds the wallet and the local test network.
 #[derive(Debug, Clone)]
@@ -51,13 +51,13 @@ impl Home {
 
     /// Returns a warning if `SYNOD_HOME` refers to an existing directory that is literally named `~`. Older
     /// releases created such directories, because they did not expand the tilde.
-    pub fn warning() -> Option<String> {
+    pub fn tilde_directory_warning() -> Option<String> {
         let folder = std::path::absolute(Self::locate().ok().filter(Self::has_tilde)?.0).ok()?;
         Some(format!(
             "the ~ in SYNOD_HOME is not expanded, because {} is already a home directory; it can be \
              found only from the current directory, so move it, or set SYNOD_HOME to that absolute \
              path",
-            shell_word(folder.display().to_string())
+            shell_quote(folder.display().to_string())
         ))
     }
 
@@ -96,7 +96,7 @@ impl Home {
 ///
 /// # Errors
 /// Fails if a directory cannot be created or synced.
-pub fn private_folder(path: &Path) -> Outcome<()> {
+pub fn create_private_directory(path: &Path) -> Outcome<()> {
     let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
     let mut builder = std::fs::DirBuilder::new();
     builder.recursive(true);

@@ -15,7 +15,7 @@ use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::write::{Existing, write_private};
 use synod_types::B256;
 
-use crate::home::{Home, private_folder};
+use crate::home::{Home, create_private_directory};
 
 /// The identity of a network, to which transaction signatures are bound.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,20 +36,20 @@ impl From<&StatusView> for Network {
 
 impl Network {
     /// Returns the first eight hex digits of the genesis hash, for directory names and messages.
-    pub fn short(&self) -> String {
+    pub fn short_genesis_hash(&self) -> String {
         self.genesis_hash.to_string()[2..10].to_owned()
     }
 
     /// Describes the network for messages, such as `test network 1234 (genesis 0a1b2c3d)`.
     pub fn title(&self) -> String {
         let kind = if self.testnet { "test network" } else { "network" };
-        format!("{kind} {} (genesis {})", self.chain_id, self.short())
+        format!("{kind} {} (genesis {})", self.chain_id, self.short_genesis_hash())
     }
 }
 
 /// Returns the light client's root of trust for a network: the genesis hash, local genesis files, and the
 /// directory of earlier verification results.
-pub fn trust(home: &Home, genesis_hash: B256) -> Trust {
+pub fn root_of_trust(home: &Home, genesis_hash: B256) -> Trust {
     let genesis_files = [home.wallet(), home.testnet()].map(|folder| folder.join("genesis.json")).into();
     Trust { genesis_hash, folder: Some(proven_folder(home, genesis_hash)), genesis_files }
 }
@@ -104,7 +104,7 @@ impl Pin {
     /// Fails if the pin file cannot be written.
     pub fn write(&self, network: &Network) -> Outcome<()> {
         if let Some(folder) = self.0.parent() {
-            private_folder(folder)?;
+            create_private_directory(folder)?;
         }
         let text = serde_json::to_string_pretty(network).expect("a network always serializes") + "\n";
         write_private(&self.0, text.as_bytes(), Existing::Replace)
@@ -117,23 +117,23 @@ impl Pin {
     ///
     /// # Errors
     /// Fails if the node is on a different network.
-    pub fn check(&self, network: &Network, local: Option<&str>) -> Outcome<Pinned> {
+    pub fn check_or_pin(&self, network: &Network, local: Option<&str>) -> Outcome<Pinned> {
         let pinned = match self.read()? {
             None => Pinned::First,
             Some(pinned) if pinned == *network => return Ok(Pinned::Same),
-            Some(pinned) if is_reset(&pinned, network, local) => Pinned::Renewed,
-            Some(pinned) => return Err(other_network(&pinned, network)),
+            Some(pinned) if is_local_testnet_reset(&pinned, network, local) => Pinned::Renewed,
+            Some(pinned) => return Err(wrong_network_error(&pinned, network)),
         };
         self.write(network)?;
         Ok(pinned)
     }
 }
 
-fn is_reset(pinned: &Network, network: &Network, local: Option<&str>) -> bool {
+fn is_local_testnet_reset(pinned: &Network, network: &Network, local: Option<&str>) -> bool {
     pinned.testnet && network.testnet && local == Some(network.genesis_hash.to_string().as_str())
 }
 
-fn other_network(pinned: &Network, network: &Network) -> Failure {
+fn wrong_network_error(pinned: &Network, network: &Network) -> Failure {
     let message = format!("this node belongs to {}, but the wallet uses {}", network.title(), pinned.title());
     Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
         .hint(format!(
@@ -159,9 +159,9 @@ mod tests {
     fn the_first_network_is_pinned_and_another_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let pin = Pin::new(folder.path());
-        assert_eq!(pin.check(&network(1, false), None).unwrap(), Pinned::First);
-        assert_eq!(pin.check(&network(1, false), None).unwrap(), Pinned::Same);
-        let refused = pin.check(&network(2, false), None).unwrap_err();
+        assert_eq!(pin.check_or_pin(&network(1, false), None).unwrap(), Pinned::First);
+        assert_eq!(pin.check_or_pin(&network(1, false), None).unwrap(), Pinned::Same);
+        let refused = pin.check_or_pin(&network(2, false), None).unwrap_err();
         assert_eq!((refused.code(), refused.exit()), ("wrong_network", Exit::Verification));
         assert_eq!(pin.read().unwrap(), Some(network(1, false)));
     }
@@ -171,11 +171,11 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let pin = Pin::new(folder.path());
         let local = network(2, true).genesis_hash.to_string();
-        pin.check(&network(1, true), None).unwrap();
-        assert!(pin.check(&network(3, true), Some(&local)).is_err(), "not the local one");
-        assert!(pin.check(&network(2, false), Some(&local)).is_err(), "no test network");
-        assert_eq!(pin.check(&network(2, true), Some(&local)).unwrap(), Pinned::Renewed);
+        pin.check_or_pin(&network(1, true), None).unwrap();
+        assert!(pin.check_or_pin(&network(3, true), Some(&local)).is_err(), "not the local one");
+        assert!(pin.check_or_pin(&network(2, false), Some(&local)).is_err(), "no test network");
+        assert_eq!(pin.check_or_pin(&network(2, true), Some(&local)).unwrap(), Pinned::Renewed);
         pin.write(&network(1, false)).unwrap();
-        assert!(pin.check(&network(2, true), Some(&local)).is_err(), "the pinned one is real");
+        assert!(pin.check_or_pin(&network(2, true), Some(&local)).is_err(), "the pinned one is real");
     }
 }

@@ -12,9 +12,9 @@ use synod_types::address::format_address;
 use synod_types::{Address, SecretKey};
 use zeroize::Zeroizing;
 
-use crate::home::private_folder;
+use crate::home::create_private_directory;
 use crate::text::name::Name;
-use crate::text::shell_word;
+use crate::text::shell_quote;
 
 /// The maximum size of a key file, in bytes. A real key file has about 500 bytes.
 const LENGTH_LIMIT: usize = 16 * 1024;
@@ -52,7 +52,7 @@ impl Keystore {
     /// # Errors
     /// Fails if the key directory cannot be read.
     pub fn all(&self) -> Outcome<Vec<StoredKey>> {
-        Ok(self.sorted()?.keys)
+        Ok(self.readable_and_damaged()?.keys)
     }
 
     /// Returns all readable keys, and an error for each damaged file, so that one damaged file does not block
@@ -60,7 +60,7 @@ impl Keystore {
     ///
     /// # Errors
     /// Fails in the same cases as [`Keystore::all`].
-    pub fn sorted(&self) -> Outcome<Sorted> {
+    pub fn readable_and_damaged(&self) -> Outcome<Sorted> {
         let mut names = self.names()?;
         names.sort();
         let mut sorted = Sorted::default();
@@ -114,8 +114,8 @@ impl Keystore {
     /// # Errors
     /// Fails if the name is taken, the key is already stored, or the file cannot be written.
     pub fn create(&self, name: &Name, key: &AccountKey, password: &Password) -> Outcome<StoredKey> {
-        self.demand_free(name)?;
-        self.insert(name, seal_key(key, password)?)
+        self.require_unused_name(name)?;
+        self.insert(name, encrypt_key(key, password)?)
     }
 
     /// Stores an already encrypted key file under `name`.
@@ -123,7 +123,7 @@ impl Keystore {
     /// # Errors
     /// Fails in the same cases as [`Keystore::create`].
     pub fn insert(&self, name: &Name, file: KeyFile) -> Outcome<StoredKey> {
-        self.demand_free(name)?;
+        self.require_unused_name(name)?;
         let address = file.address();
         if let Some(same) = self.all()?.into_iter().find(|key| key.file.address() == address) {
             return Err(Failure::failed(
@@ -148,8 +148,8 @@ impl Keystore {
     ///
     /// # Errors
     /// Fails on an I/O error, in which case the file is unchanged.
-    pub fn reseal(&self, name: &Name, key: &AccountKey, password: &Password) -> Outcome<()> {
-        let text = seal_key(key, password)?.to_json();
+    pub fn change_password(&self, name: &Name, key: &AccountKey, password: &Password) -> Outcome<()> {
+        let text = encrypt_key(key, password)?.to_json();
         let path = self.path(name);
         let written =
             path.canonicalize().and_then(|file| write_private(&file, text.as_bytes(), Existing::Replace));
@@ -160,9 +160,9 @@ impl Keystore {
     ///
     /// # Errors
     /// Fails on an I/O error.
-    pub fn set_aside(&self, key: &StoredKey) -> Outcome<PathBuf> {
+    pub fn move_to_removed(&self, key: &StoredKey) -> Outcome<PathBuf> {
         let folder = self.0.with_file_name("removed");
-        private_folder(&folder)?;
+        create_private_directory(&folder)?;
         let path = folder.join(format!("{}-{}.json", key.name, format_address(&key.address())));
         write_private(&path, key.file.to_json().as_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&path, &error))?;
@@ -170,7 +170,7 @@ impl Keystore {
     }
 
     fn write_new(&self, name: &Name, file: &KeyFile) -> Outcome<()> {
-        private_folder(&self.0)?;
+        create_private_directory(&self.0)?;
         let path = self.path(name);
         write_private(&path, file.to_json().as_bytes(), Existing::Keep).map_err(|error| match error.kind() {
             std::io::ErrorKind::AlreadyExists => name_taken_error(name),
@@ -189,19 +189,19 @@ impl Keystore {
     ///
     /// # Errors
     /// Fails if the name is taken.
-    pub fn demand_free(&self, name: &Name) -> Outcome<()> {
+    pub fn require_unused_name(&self, name: &Name) -> Outcome<()> {
         if self.path(name).exists() { Err(name_taken_error(name)) } else { Ok(()) }
     }
 
     /// Returns a warning if other users can read the key file of the account `name`.
-    pub fn exposure(&self, name: &Name) -> Option<String> {
+    pub fn permissions_warning(&self, name: &Name) -> Option<String> {
         let path = self.path(name);
         let mode = mode_of(&path)?;
         (mode & 0o077 != 0).then(|| {
             format!(
                 "other users of this machine can read {path} (mode {mode:o}), so only the password protects the key; \
                  run `chmod 600 {path}`",
-                path = shell_word(path.display())
+                path = shell_quote(path.display())
             )
         })
     }
@@ -222,7 +222,7 @@ impl StoredKey {
     ///
     /// # Errors
     /// Fails if the password is wrong.
-    pub fn open(&self, password: &Password) -> Outcome<AccountKey> {
+    pub fn decrypt(&self, password: &Password) -> Outcome<AccountKey> {
         self.file.open_key(password).map_err(|error| {
             let code = if error == KeyFileError::Password { codes::WRONG_PASSWORD } else { codes::KEY_FILE };
             Failure::failed(code, format!("{}: {error}", self.name))
@@ -235,10 +235,10 @@ impl StoredKey {
 /// # Errors
 /// Fails if key derivation runs out of memory, or if the system's random number generator is unavailable.
 pub fn seal(seed: &[u8; 32], password: &Password) -> Outcome<KeyFile> {
-    seal_key(&AccountKey::Native(SecretKey::from_seed(seed)), password)
+    encrypt_key(&AccountKey::Native(SecretKey::from_seed(seed)), password)
 }
 
-fn seal_key(key: &AccountKey, password: &Password) -> Outcome<KeyFile> {
+fn encrypt_key(key: &AccountKey, password: &Password) -> Outcome<KeyFile> {
     let mut fresh = Freshness { salt: [0; 16], nonce: [0; 24] };
     random(&mut fresh.salt)?;
     random(&mut fresh.nonce)?;

@@ -29,17 +29,17 @@ pub struct Keystore {
 struct Crypto {
     cipher: String,
     cipherparams: CipherParameters,
-    #[serde(deserialize_with = "bytes")]
+    #[serde(deserialize_with = "deserialize_hex")]
     ciphertext: Bytes,
     #[serde(flatten)]
     kdf: Kdf,
-    #[serde(deserialize_with = "bytes")]
+    #[serde(deserialize_with = "deserialize_hex")]
     mac: Bytes,
 }
 
 #[derive(Debug, Deserialize)]
 struct CipherParameters {
-    #[serde(deserialize_with = "bytes")]
+    #[serde(deserialize_with = "deserialize_hex")]
     iv: Bytes,
 }
 
@@ -50,12 +50,12 @@ enum Kdf {
         n: u64,
         r: u32,
         p: u32,
-        #[serde(deserialize_with = "bytes")]
+        #[serde(deserialize_with = "deserialize_hex")]
         salt: Bytes,
     },
     Pbkdf2 {
         c: u32,
-        #[serde(deserialize_with = "bytes")]
+        #[serde(deserialize_with = "deserialize_hex")]
         salt: Bytes,
     },
 }
@@ -144,7 +144,7 @@ impl Kdf {
 }
 
 /// Deserialises a hex string, with or without a `0x` prefix.
-fn bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
+fn deserialize_hex<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
     let text = String::deserialize(deserializer)?;
     hex::decode(text).map(Bytes::from).map_err(serde::de::Error::custom)
 }

@@ -21,8 +21,8 @@ use synod_types::address::{format_address, parse_address};
 
 use crate::contracts::nesting;
 use crate::home::network::Network;
-use crate::home::{Home, private_folder};
-use crate::text::name::{Name, as_meant};
+use crate::home::{Home, create_private_directory};
+use crate::text::name::{Name, trim_pasted};
 
 /// The maximum size of an address book entry's file, in bytes. Real ABIs are far smaller.
 const LENGTH_LIMIT: u64 = 64 << 20;
@@ -46,7 +46,7 @@ struct EntryFile {
     name: String,
     address: String,
     transaction: Option<String>,
-    #[serde(default, deserialize_with = "bounded")]
+    #[serde(default, deserialize_with = "deserialize_depth_limited_abi")]
     abi: Option<JsonAbi>,
 }
 
@@ -60,7 +60,7 @@ pub struct Book {
 impl Book {
     /// Returns the directory that holds the address book for `network`.
     pub fn folder(home: &Home, network: &Network) -> PathBuf {
-        home.contracts().join(network.short())
+        home.contracts().join(network.short_genesis_hash())
     }
 
     /// Loads the address book for `network` from the home directory.
@@ -104,7 +104,7 @@ impl Book {
 
     /// Returns the contract called `text`, ignoring case.
     pub fn named(&self, text: &str) -> Option<&Entry> {
-        let name: Name = as_meant(text).to_ascii_lowercase().parse().ok()?;
+        let name: Name = trim_pasted(text).to_ascii_lowercase().parse().ok()?;
         self.entries.iter().find(|entry| entry.name == name)
     }
 
@@ -134,8 +134,8 @@ impl Book {
     ///
     /// # Errors
     /// Fails on an I/O error, or if another process has taken the name.
-    pub fn remember(&mut self, entry: Entry) -> Outcome<()> {
-        private_folder(&self.folder)?;
+    pub fn insert(&mut self, entry: Entry) -> Outcome<()> {
+        create_private_directory(&self.folder)?;
         let file = EntryFile {
             version: 1,
             name: entry.name.to_string(),
@@ -157,7 +157,7 @@ impl Book {
     ///
     /// # Errors
     /// Fails if the contract's file cannot be deleted.
-    pub fn forget(&mut self, name: &Name) -> Outcome<()> {
+    pub fn remove(&mut self, name: &Name) -> Outcome<()> {
         let path = self.folder.join(format!("{name}.json"));
         self.entries.retain(|entry| entry.name != *name);
         match std::fs::remove_file(&path) {
@@ -191,7 +191,9 @@ fn read(path: &std::path::Path) -> Outcome<Entry> {
 
 /// Deserialises a contract's ABI, and returns `None` if its types are nested too deeply. Older releases saved
 /// such ABIs, and an error here would make the contract's saved name unusable.
-fn bounded<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<JsonAbi>, D::Error> {
+fn deserialize_depth_limited_abi<'de, D: serde::Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<JsonAbi>, D::Error> {
     let abi = serde_json::Value::deserialize(deserializer)?;
     if nesting::of_json(&abi) > nesting::DEEPEST {
         return Ok(None);
@@ -240,15 +242,15 @@ mod tests {
     fn a_contract_name_resolves_only_on_its_own_network() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
-        book.remember(entry("token", 1)).unwrap();
+        book.insert(entry("token", 1)).unwrap();
         let again = Book::open(&fixture.home, &network(1)).unwrap();
         for name in ["token", "TOKEN", "Token"] {
             assert_eq!(again.named(name), Some(&entry("token", 1)));
         }
         assert_eq!(again.at(Address::repeat_byte(1)).unwrap().name.to_string(), "token");
         assert!(Book::open(&fixture.home, &network(2)).unwrap().entries().is_empty());
-        assert_eq!(book.remember(entry("token", 2)).unwrap_err().code(), "file", "a name is given once");
-        book.forget(&"token".parse().unwrap()).unwrap();
+        assert_eq!(book.insert(entry("token", 2)).unwrap_err().code(), "file", "a name is given once");
+        book.remove(&"token".parse().unwrap()).unwrap();
         assert!(Book::open(&fixture.home, &network(1)).unwrap().entries().is_empty());
     }
 
@@ -256,16 +258,19 @@ mod tests {
     fn generated_names_derive_from_the_source_name_and_avoid_taken_names() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
-        let name = |book: &Book, source| book.free_name(source, &fixture.names).to_string();
+        let name = |book: &Book, source| book.unused_name(source, &fixture.names).to_string();
         assert_eq!(name(&book, Some("Token")), "token");
-        book.remember(entry("token", 1)).unwrap();
+        book.insert(entry("token", 1)).unwrap();
         assert_eq!(name(&book, Some("Token")), "token-2");
         assert_eq!(name(&book, Some("dev0")), "dev0-2");
         assert_eq!(name(&book, None), "contract");
         assert_eq!(name(&book, Some("1Inch")), "contract");
         for taken in ["token", "dev0", "dev9"] {
-            let code =
-                book.demand_free(&taken.parse().unwrap(), &fixture.names).unwrap_err().code().to_owned();
+            let code = book
+                .require_unused_name(&taken.parse().unwrap(), &fixture.names)
+                .unwrap_err()
+                .code()
+                .to_owned();
             assert_eq!(code, "name_taken", "{taken}");
         }
     }
@@ -274,13 +279,13 @@ mod tests {
     fn contract_names_resolve_wherever_an_address_is_expected() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
-        book.remember(entry("token", 1)).unwrap();
-        book.remember(entry("dev1", 2)).unwrap();
+        book.insert(entry("token", 1)).unwrap();
+        book.insert(entry("dev1", 2)).unwrap();
         let directory = Directory { names: &fixture.names, book: &book };
         assert_eq!(directory.address("TOKEN"), Ok(Address::repeat_byte(1)));
         assert_eq!(directory.title(Address::repeat_byte(1)).as_deref(), Some("token"));
         assert!(directory.address("dev0").is_ok());
-        assert_eq!(fixture.names.account("Token").unwrap().short(), "token");
+        assert_eq!(fixture.names.account("Token").unwrap().name_or_address(), "token");
         assert_eq!(fixture.names.account("tokne").unwrap_err().next_step(), Some("did you mean token?"));
         assert!(fixture.names.signer("token").unwrap_err().to_string().contains("is a contract"));
         assert!(Names::on(fixture.home.clone(), &network(2)).account("token").is_err(), "another network");
@@ -296,8 +301,8 @@ mod tests {
     fn a_contract_with_two_names_is_shown_under_the_requested_name() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
-        book.remember(entry("token", 1)).unwrap();
-        book.remember(entry("gold", 1)).unwrap();
+        book.insert(entry("token", 1)).unwrap();
+        book.insert(entry("gold", 1)).unwrap();
         let mut shown = Vec::new();
         for asked in ["", "TOKEN", "gold", "nobody"] {
             let mut book = book.clone();
@@ -311,7 +316,7 @@ mod tests {
     fn a_corrupt_contract_file_is_reported_as_damaged() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
-        book.remember(entry("token", 1)).unwrap();
+        book.insert(entry("token", 1)).unwrap();
         let path = book.folder.join("token.json");
         let text = std::fs::read_to_string(&path).unwrap();
         for spoilt in [

@@ -12,8 +12,8 @@ use synod_files::write::{Existing, write_private};
 use synod_types::Address;
 use synod_types::address::{format_address, parse_address};
 
-use crate::home::locks::lock_file;
-use crate::text::in_quotes;
+use crate::home::locks::open_lock_file;
+use crate::text::escape_and_quote;
 use crate::text::name::Name;
 
 /// The maximum size of the contacts file, in bytes. This is enough for a million contacts.
@@ -45,7 +45,7 @@ pub fn read(wallet: &Path) -> Outcome<Contacts> {
             damaged(format!(
                 "{}: the entry {} has an invalid name or address",
                 path.display(),
-                in_quotes(name)
+                escape_and_quote(name)
             ))
         };
         name.parse().ok().zip(parse_address(address).ok()).ok_or_else(wrong)
@@ -58,7 +58,7 @@ pub fn read(wallet: &Path) -> Outcome<Contacts> {
 /// # Errors
 /// Fails if `edit` fails, or on an I/O error.
 pub fn change<T>(wallet: &Path, edit: impl FnOnce(&mut Contacts) -> Outcome<T>) -> Outcome<T> {
-    let (lock, lock_path) = lock_file(wallet, "contacts")?;
+    let (lock, lock_path) = open_lock_file(wallet, "contacts")?;
     lock.lock().map_err(|error| Failure::file(&lock_path, &error))?;
     let mut contacts = read(wallet)?;
     let result = edit(&mut contacts)?;
@@ -71,7 +71,7 @@ pub fn change<T>(wallet: &Path, edit: impl FnOnce(&mut Contacts) -> Outcome<T>) 
 }
 
 /// Builds the error for a name that already belongs to a contact.
-pub fn taken(name: &Name, address: Address) -> Failure {
+pub fn name_taken_error(name: &Name, address: Address) -> Failure {
     Failure::usage(
         codes::NAME_TAKEN,
         format!("the name {name} is taken by the contact {}", format_address(&address)),

@@ -11,7 +11,7 @@ use super::{Name, Names, address_in, contacts};
 use crate::contracts::argument::Addresses;
 use crate::contracts::reason::Reason;
 use crate::contracts::show::Titles;
-use crate::text::{in_quotes, suggest};
+use crate::text::{escape_and_quote, suggest};
 
 /// A combined view of the wallet's account names and contract names.
 #[derive(Debug, Clone, Copy)]
@@ -33,7 +33,7 @@ impl Addresses for Directory<'_> {
 
 impl Titles for Directory<'_> {
     fn title(&self, address: Address) -> Option<String> {
-        let account = self.names.name_of(address).ok().flatten();
+        let account = self.names.key_name_of(address).ok().flatten();
         let contract = || self.book.at(address).map(|entry| entry.name.clone());
         account
             .or_else(contract)
@@ -45,7 +45,7 @@ impl Titles for Directory<'_> {
 impl<'a> Directory<'a> {
     /// Decodes the reason why a call to the contract at `address` failed. If there is no revert data, uses
     /// the VM's halt reason `stopped`.
-    pub fn reason(
+    pub fn decode_failure_reason(
         &self,
         output: &[u8],
         stopped: Option<&str>,
@@ -58,7 +58,7 @@ impl<'a> Directory<'a> {
             return Reason::halted(why);
         }
         let interfaces = interface.into_iter().chain(self.book.interfaces(address));
-        Reason::read(output, interfaces, self)
+        Reason::decode(output, interfaces, self)
     }
 
     /// Resolves a contract's name or address. An address does not need to be in the address book.
@@ -77,9 +77,9 @@ impl<'a> Directory<'a> {
         }
         let failure = Failure::failed(
             codes::UNKNOWN_CONTRACT,
-            format!("this wallet has no contract called {}", in_quotes(text)),
+            format!("this wallet has no contract called {}", escape_and_quote(text)),
         );
-        if let Some(label) = self.names.label_like(text) {
+        if let Some(label) = self.names.similar_label_hint(text) {
             return Err(failure.hint(format!("{label}; a label is only a note, so use the address")));
         }
         let known = self.book.entries().iter().map(|entry| entry.name.as_ref());
@@ -95,7 +95,7 @@ impl<'a> Directory<'a> {
 impl Book {
     /// Derives an unused wallet name from a contract's name in its source code. `Token` becomes `token`, or
     /// `token-2` if that is taken.
-    pub fn free_name(&self, source: Option<&str>, names: &Names) -> Name {
+    pub fn unused_name(&self, source: Option<&str>, names: &Names) -> Name {
         let letters = source.unwrap_or_default().chars();
         let plain: String = letters
             .filter(char::is_ascii_alphanumeric)
@@ -106,7 +106,7 @@ impl Book {
         let candidates =
             std::iter::once(base.clone()).chain((2u64..).map(|number| format!("{base}-{number}")));
         let free = candidates.filter_map(|text| text.parse().ok());
-        let is_free = |name: &Name| self.demand_free(name, names).is_ok();
+        let is_free = |name: &Name| self.require_unused_name(name, names).is_ok();
         free.into_iter().find(is_free).expect("some number is free")
     }
 
@@ -114,7 +114,7 @@ impl Book {
     ///
     /// # Errors
     /// Fails if a contract, a contact or an account already has that name.
-    pub fn demand_free(&self, name: &Name, names: &Names) -> Outcome<()> {
+    pub fn require_unused_name(&self, name: &Name, names: &Names) -> Outcome<()> {
         if let Some(taken) = self.named(name.as_ref()) {
             let message =
                 format!("the name {name} is taken by the contract at {}", format_address(&taken.address));
@@ -122,7 +122,7 @@ impl Book {
                 .hint(format!("choose another name, or free this one: synod contract remove {name}")));
         }
         if let Ok(Some(contact)) = names.contact(name.as_ref()) {
-            return Err(contacts::taken(name, contact.address));
+            return Err(contacts::name_taken_error(name, contact.address));
         }
         if names.signer(name.as_ref()).is_ok() || name.dev_index().is_some() {
             let message = format!(

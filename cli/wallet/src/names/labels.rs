@@ -10,7 +10,7 @@ use synod_files::write::{Existing, write_private};
 use synod_types::Address;
 use synod_types::address::format_address;
 
-use crate::home::private_folder;
+use crate::home::create_private_directory;
 
 /// The maximum length of a label, in characters.
 const LENGTH_LIMIT: usize = 80;
@@ -78,7 +78,7 @@ impl Labels {
             label => self.by_address.insert(format_address(&address), label.to_owned()),
         };
         if let Some(folder) = self.path.parent() {
-            private_folder(folder)?;
+            create_private_directory(folder)?;
         }
         let text = serde_json::to_string_pretty(&self.by_address).expect("labels always serialize") + "\n";
         write_private(&self.path, text.as_bytes(), Existing::Replace)

@@ -32,9 +32,9 @@ use crate::keys::keystore::{Keystore, StoredKey};
 use crate::names::book::Book;
 use crate::names::contacts::Contacts;
 use crate::names::labels::Labels;
-pub use crate::text::name::{Name, NameError, as_meant};
+pub use crate::text::name::{Name, NameError, trim_pasted};
 use crate::text::suggest;
-use crate::text::{in_quotes, shown};
+use crate::text::{escape_and_quote, escape_line};
 
 /// The maximum number of matching addresses shown in the error when the user types a label instead of an
 /// account name.
@@ -60,12 +60,12 @@ impl fmt::Display for Account {
 
 impl Account {
     /// Returns the account's name, or its address if it has no name.
-    pub fn short(&self) -> String {
+    pub fn name_or_address(&self) -> String {
         self.name.as_ref().map_or_else(|| format_address(&self.address), ToString::to_string)
     }
 
     /// Formats the account's name and address for use in a sentence, such as `alice (0x…)`.
-    pub fn with_address(&self) -> String {
+    pub fn name_and_address(&self) -> String {
         let address = format_address(&self.address);
         self.name.as_ref().map_or_else(|| address.clone(), |name| format!("{name} ({address})"))
     }
@@ -152,7 +152,7 @@ impl Names {
     /// # Errors
     /// Fails if the name is ambiguous or unknown. For an unknown name, the hint suggests the closest match.
     pub fn account(&self, text: &str) -> Outcome<Account> {
-        let text = &as_meant(text);
+        let text = &trim_pasted(text);
         if let Some(address) = address_in(text)? {
             return Ok(Account { name: self.title(address)?, address });
         }
@@ -185,9 +185,9 @@ impl Names {
     /// # Errors
     /// Fails if the wallet has no key for that account.
     pub fn signer(&self, text: &str) -> Outcome<Signer> {
-        let text = &as_meant(text);
+        let text = &trim_pasted(text);
         if let Some(address) = address_in(text)? {
-            return match self.name_of(address)? {
+            return match self.key_name_of(address)? {
                 Some(name) => self.signer(name.as_ref()),
                 None => Err(no_key_error(text)),
             };
@@ -222,7 +222,7 @@ impl Names {
     /// # Errors
     /// Fails if the contacts file is damaged.
     pub fn contact(&self, text: &str) -> Outcome<Option<Account>> {
-        let Ok(name) = as_meant(text).parse::<Name>() else { return Ok(None) };
+        let Ok(name) = trim_pasted(text).parse::<Name>() else { return Ok(None) };
         Ok(self.contacts()?.get(&name).map(|address| Account { name: Some(name), address: *address }))
     }
 
@@ -237,21 +237,25 @@ impl Names {
     }
 
     /// Returns a hint that lists the addresses whose label equals or resembles `text`.
-    pub fn label_like(&self, text: &str) -> Option<String> {
+    pub fn similar_label_hint(&self, text: &str) -> Option<String> {
         let labels = Labels::read(&self.home.wallet()).ok()?;
         let lower: Vec<String> = labels.iter().map(|(_, label)| label.to_lowercase()).collect();
         let meant = suggest::nearest(&text.to_lowercase(), lower.iter().map(String::as_str))?;
         let found: Vec<(&str, &str)> =
             labels.iter().filter(|(_, label)| label.to_lowercase() == meant).collect();
         let addresses: Vec<&str> = found.iter().map(|(address, _)| *address).take(LISTED).collect();
-        Some(format!("{} is the label of {}", in_quotes(found.first()?.1), shown(&addresses.join(" and "))))
+        Some(format!(
+            "{} is the label of {}",
+            escape_and_quote(found.first()?.1),
+            escape_line(&addresses.join(" and "))
+        ))
     }
 
     /// Returns the name of the wallet's key for `address`, if there is one.
     ///
     /// # Errors
     /// Fails if the keystore cannot be read.
-    pub fn name_of(&self, address: Address) -> Outcome<Option<Name>> {
+    pub fn key_name_of(&self, address: Address) -> Outcome<Option<Name>> {
         let stored = self.keystore.all()?.into_iter().find(|key| key.address() == address);
         if let Some(stored) = stored {
             return Ok(Some(stored.name));
@@ -323,7 +327,9 @@ impl Names {
             );
         }
         let keyless = match (self.contract(text), self.contact(text)) {
-            (Ok(Some(contract)), _) => Some(format!("{} is a contract, so it has no key", contract.short())),
+            (Ok(Some(contract)), _) => {
+                Some(format!("{} is a contract, so it has no key", contract.name_or_address()))
+            }
             (_, Ok(Some(_))) => Some(format!("{text} is a contact, so this wallet has no key for it")),
             _ => None,
         };
@@ -333,7 +339,7 @@ impl Names {
         }
         let failure = Failure::failed(
             codes::UNKNOWN_NAME,
-            format!("there is no account called {} here", in_quotes(text)),
+            format!("there is no account called {} here", escape_and_quote(text)),
         );
         if self.unknown.fetch_add(1, Ordering::Relaxed) >= SUGGESTED {
             return failure.hint(
@@ -348,7 +354,7 @@ impl Names {
             known.extend((0..10).map(|index| format!("dev{index}")));
         }
         let near = suggest::nearest(&text.to_lowercase(), known.iter().map(String::as_str));
-        failure.hint(match (self.label_like(text), near) {
+        failure.hint(match (self.similar_label_hint(text), near) {
             (Some(label), _) => format!(
                 "{label}; a label is only a note, so use the address, or save it as a contact: synod \
                  wallet contact add NAME ADDRESS"
@@ -371,9 +377,9 @@ impl Names {
 /// # Errors
 /// Fails if `text` starts with `0x` but is not a valid address.
 pub fn address_in(text: &str) -> Outcome<Option<Address>> {
-    let text = as_meant(text);
+    let text = trim_pasted(text);
     text.starts_with("0x")
-        .then(|| parse_address(&text).map_err(|error| bad_address(&shown(&text), &error)))
+        .then(|| parse_address(&text).map_err(|error| bad_address(&escape_line(&text), &error)))
         .transpose()
 }
 
@@ -416,7 +422,7 @@ mod tests {
         let names = |testnet| Names::new(Home::at(folder.path()), testnet);
         let dev0 = names(true).account("dev0").unwrap();
         assert_eq!(dev0.name.unwrap().to_string(), "dev0");
-        assert_eq!(names(true).account(&format_address(&dev0.address)).unwrap().short(), "dev0");
+        assert_eq!(names(true).account(&format_address(&dev0.address)).unwrap().name_or_address(), "dev0");
         assert_eq!(names(false).account("dev0").unwrap_err().code(), "dev_account");
         assert_eq!(names(true).account("dev10").unwrap_err().code(), "unknown_name");
     }

@@ -28,7 +28,7 @@ const MOST_CHECKED_RETRIES: usize = 500;
 
 /// Returns a warning for each of the wallet's transactions that the nodes rejected, but that was later
 /// executed anyway.
-pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
+pub fn executed_rejection_warnings(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut ids = Vec::new();
     for (_, store) in open_all_journals(wallet, network)? {
         let journal = store.journal();
@@ -51,7 +51,7 @@ pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Out
 
 /// Returns a warning for each payment that the wallet saw in a block, but that a chain reorganisation has
 /// since removed. The journal records the warning, because the user may now send the payment again.
-pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
+pub fn dropped_payment_warnings(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut warnings = Vec::new();
     for (sender, mut store) in open_all_journals(wallet, network)? {
         let status = node.status()?;
@@ -77,16 +77,16 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
                 dropped.push((key.nonce, journal.id(key)));
             }
         }
-        Store::retract(wallet, network, sender, &dropped)?;
+        Store::record_reported_drops(wallet, network, sender, &dropped)?;
     }
     Ok(warnings)
 }
 
 /// Returns a warning for each payment that was retried early, and whose superseded transaction has succeeded.
-pub fn revived_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
+pub fn revived_payment_warnings(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut warnings = Vec::new();
     for (sender, mut store) in open_all_journals(wallet, network)? {
-        let mut families = store.families()?;
+        let mut families = store.unsettled_retry_groups()?;
         let journal = store.journal();
         let is_watched = |key: &PaymentKey| {
             let payment = journal.payment(*key);
@@ -163,5 +163,6 @@ fn payment_title(journal: &Journal, key: PaymentKey) -> String {
 /// block commands for other accounts.
 fn open_all_journals(wallet: &Path, network: &Network) -> Outcome<impl Iterator<Item = (Address, Store)>> {
     let accounts = Store::accounts(wallet, network)?.into_iter();
-    Ok(accounts.filter_map(|sender| Some((sender, Store::read_quickly(wallet, network, sender).ok()?))))
+    Ok(accounts
+        .filter_map(|sender| Some((sender, Store::read_without_legacy_lists(wallet, network, sender).ok()?))))
 }

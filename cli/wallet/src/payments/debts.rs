@@ -21,7 +21,7 @@ impl Journal {
     }
 
     /// Returns the payments that need the user's attention.
-    pub fn listed(&self) -> impl Iterator<Item = PaymentRef> {
+    pub fn needing_attention(&self) -> impl Iterator<Item = PaymentRef> {
         let signed = self.unresolved().filter(|key| !self.payment(*key).is_filler());
         signed.map(PaymentRef::Signed).chain(self.unsigned())
     }
@@ -29,7 +29,9 @@ impl Journal {
     /// Returns the listed payments of a run that have not succeeded.
     pub fn unpaid_in_run(&self, run: &str) -> Vec<PaymentRef> {
         let is_unpaid = |payment| !matches!(self.status_of(payment), Status::Paid(_) | Status::AssumedPaid);
-        self.listed().filter(|payment| self.record(*payment).is_in_run(run) && is_unpaid(*payment)).collect()
+        self.needing_attention()
+            .filter(|payment| self.record(*payment).is_in_run(run) && is_unpaid(*payment))
+            .collect()
     }
 
     pub fn status_of(&self, payment: PaymentRef) -> Status {
@@ -60,7 +62,7 @@ impl Journal {
             .or_else(|| self.unsigned().find(|payment| self.id_of(*payment) == id))
     }
 
-    pub fn is_debt(&self, payment: PaymentRef) -> bool {
+    pub fn is_wanted_and_retryable(&self, payment: PaymentRef) -> bool {
         self.record(payment).is_wanted() && self.status_of(payment).allows_retry()
     }
 
@@ -115,7 +117,7 @@ impl Journal {
                 self.edit_payment(key, Payment::mark_owed);
             }
             match self.status(key) {
-                Status::Ambiguous(_) | Status::Unknown => self.edit_payment(key, Payment::expect_report),
+                Status::Ambiguous(_) | Status::Unknown => self.edit_payment(key, Payment::mark_unreported),
                 Status::Pending
                     if self.payment(key).reporting == Reporting::ByName && !self.is_rejected(key) => {}
                 _ => self.mark_reported(key),
@@ -134,7 +136,7 @@ impl Journal {
         };
         let left_out: Vec<_> = self.slots().flat_map(Slot::keys).filter(is_left_out).collect();
         for key in left_out {
-            self.edit_payment(key, Payment::expect_report);
+            self.edit_payment(key, Payment::mark_unreported);
         }
         self.account.stopped_runs.retain(|run, _| !runs.contains(run));
     }
@@ -152,7 +154,7 @@ impl Journal {
                 return;
             }
             // A reorganisation can still turn the failure into a success, so a repeat must find the payment.
-            payment.expect_report();
+            payment.mark_unreported();
             // A developer's reverted calls would otherwise fill the listing.
             if payment.origin.is_none() && payment.call.transfer().is_none() {
                 payment.obligation = Obligation::GivenUp;
@@ -161,10 +163,10 @@ impl Journal {
     }
 
     /// Records that the user was told that these payments were dropped.
-    pub(super) fn retract(&mut self, payments: impl IntoIterator<Item = PaymentKey>) {
+    pub(super) fn mark_reported_as_dropped(&mut self, payments: impl IntoIterator<Item = PaymentKey>) {
         for key in payments {
             if !self.payment(key).call.is_empty() && !is_broken(Mutant::RetractionIsForgotten) {
-                self.edit_payment(key, Payment::expect_report);
+                self.edit_payment(key, Payment::mark_unreported);
             }
         }
     }

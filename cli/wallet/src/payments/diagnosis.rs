@@ -176,7 +176,7 @@ impl SenderQueue {
         };
         let needed = earlier()
             .map(cost)
-            .fold(own.value.saturating_add(own.fees().most_at(self.base_fee)), U256::saturating_add);
+            .fold(own.value.saturating_add(own.fees().max_total_at(self.base_fee)), U256::saturating_add);
         // Check the nonce too: if the payment has just been executed, it is already deducted from the
         // balance.
         (self.account.nonce <= own.nonce && needed > self.account.balance).then(|| {

@@ -60,7 +60,7 @@ pub struct Unsigned {
 }
 
 /// Returns the error for using `--valid-until` with an Ethereum account, whose transactions cannot expire.
-pub fn no_expiry() -> Failure {
+pub fn expiry_unsupported_error() -> Failure {
     Failure::usage(codes::NO_EXPIRY, "transactions of Ethereum accounts cannot expire")
         .hint("leave out --valid-until")
 }
@@ -142,7 +142,7 @@ impl Unsigned {
                 };
                 Ok(Transaction::Native(native.sign(network.genesis_hash, key)))
             }
-            AccountKey::Ethereum(_) if valid_until.is_some() => Err(no_expiry()),
+            AccountKey::Ethereum(_) if valid_until.is_some() => Err(expiry_unsupported_error()),
             AccountKey::Ethereum(key) => {
                 let kind = EthereumKind::DynamicFee;
                 let chain_id = Some(chain_id);
@@ -181,7 +181,7 @@ impl fmt::Display for Draft<'_> {
         } else if !transaction.data.is_empty() {
             writeln!(formatter, "  data     {}", count(transaction.data.len() as u64, "byte"))?;
         }
-        writeln!(formatter, "  fee      at most {}", format_syn_and_wei(fees.most()))?;
+        writeln!(formatter, "  fee      at most {}", format_syn_and_wei(fees.max_total()))?;
         let max_fee = gwei(fees.max_fee);
         let tip = gwei(fees.max_tip);
         writeln!(

@@ -37,7 +37,7 @@ impl Journal {
                 // If an equal transaction has used the nonce, it may have made this payment, and a retry
                 // would pay twice.
                 !calls.any(|call| call.digest() == inclusion.call)
-                    && !owner.is_some_and(|owner| owner.is_equal_to(payment))
+                    && !owner.is_some_and(|owner| owner.is_duplicate_of(payment))
             }
             _ => false,
         }
@@ -118,7 +118,7 @@ impl Journal {
                     }
                     payment.obligation = obligation;
                     payment.reporting = reporting;
-                    payment.expect_report();
+                    payment.mark_unreported();
                 });
                 // A mempool may hold this record's transaction, so it stays pending, and the user can cancel it.
                 self.edit_payment(current, supersede);

@@ -4,7 +4,7 @@ use serde_json::json;
 use synod_api::codes;
 use synod_api::types::{ErrorCode, Refusal};
 use synod_client::failure::{Exit, Failure};
-use synod_client::node::refused;
+use synod_client::node::node_refusal_failure;
 use synod_types::address::format_address;
 use synod_types::{Address, TransactionId, U256};
 
@@ -13,8 +13,8 @@ use super::journal::Journal;
 use super::list::cancelled::ReplacedRow;
 use super::record::{Ending, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status};
 use super::salvaged::SalvagedPayments;
-use crate::tables::ranges;
-use crate::text::{briefly, date, in_quotes};
+use crate::tables::format_row_ranges;
+use crate::text::{date, escape_and_quote, escape_and_truncate};
 
 /// The maximum number of rows that an error describes one by one.
 const MOST_DESCRIBED_ROWS: usize = 20;
@@ -175,7 +175,7 @@ impl PaymentError {
                     Remedy::UseArchiveNode(id),
                 )
             }
-            Status::AssumedPaid if journal.payment(key).is_forgotten() => {
+            Status::AssumedPaid if journal.payment(key).is_result_no_longer_needed() => {
                 let message = format!("the payment's nonce is used, but no node has its receipt: {id}");
                 let failure = failure(Exit::Indeterminate, codes::OUTCOME_UNKNOWN, message);
                 failure.hint("a node that has all blocks can show the receipt").into()
@@ -217,8 +217,10 @@ impl PaymentError {
             );
             salvaged_run = Some(origin.run.clone());
         }
-        let run = origin.map(|origin| origin.run.clone()).filter(|run| journal.equals_one_sequence(run));
-        let is_half_paid = run.as_ref().is_some_and(|run| journal.is_half_paid(run));
+        let run = origin
+            .map(|origin| origin.run.clone())
+            .filter(|run| journal.undecided_rows_match_consecutive_nonces(run));
+        let is_half_paid = run.as_ref().is_some_and(|run| journal.has_mismatched_undecided_rows(run));
         Self::new(
             Failure::new(Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, message).details(details),
             Remedy::ResolveShared { id, run, is_half_paid, newest, salvaged_run },
@@ -229,16 +231,16 @@ impl PaymentError {
     pub(super) fn reference_taken(journal: &Journal, payment: PaymentRef) -> Self {
         let id = journal.id_of(payment);
         let record = journal.record(payment);
-        let is_owed = journal.is_debt(payment);
+        let is_owed = journal.is_wanted_and_retryable(payment);
         let owner = match &record.origin {
             Some(origin) if record.is_row() => describe_origin(origin),
             _ => "a different payment".to_owned(),
         };
-        let status = if is_owed { "still owed" } else { journal.status_of(payment).word() };
+        let status = if is_owed { "still owed" } else { journal.status_of(payment).label() };
         let message = format!(
             "nothing was sent, because this reference belongs to {owner} ({}, recorded on {} UTC, {status}): {id}",
             amount_and_recipient(record),
-            date::brief(record.created_at)
+            date::format_to_minute(record.created_at)
         );
         let failure =
             Failure::usage(codes::REFERENCE_TAKEN, message).details(json!({"other": id.to_string()}));
@@ -273,7 +275,7 @@ impl PaymentError {
     /// Builds the error for a list that still has the cancelled `row`, but no longer the equal payment `other`.
     pub(super) fn of_cancelled_row(journal: &Journal, row: usize, other: PaymentKey) -> Self {
         let id = journal.id(other);
-        let note = in_quotes(&briefly(&journal.payment(other).note));
+        let note = escape_and_quote(&escape_and_truncate(&journal.payment(other).note));
         let message = format!(
             "nothing was sent, because row {row} was cancelled, and would get the receipt of an equal payment with \
              the note {note}, which the file no longer has: {id}"
@@ -292,20 +294,23 @@ impl PaymentError {
         let mut message = format!(
             "nothing was sent, because the list would pay the cancelled {} after all, although an equal payment has \
              been recorded since:",
-            ranges(rows.iter().copied())
+            format_row_ranges(rows.iter().copied())
         );
         for ReplacedRow { row, cancelled_note, replacement } in replaced.iter().take(MOST_DESCRIBED_ROWS) {
             let other = describe_equal_payment(journal.payment(*replacement));
-            let status = journal.status(*replacement).word();
+            let status = journal.status(*replacement).label();
             let sent = amount_and_recipient(journal.payment(*replacement));
             let id = journal.id(*replacement);
             message += &format!("\n  row {row} sends {sent}, as does {other} ({status}): {id}");
             if let Some(note) = cancelled_note {
-                message += &format!("; the cancelled row had the note {}", in_quotes(&briefly(note)));
+                message += &format!(
+                    "; the cancelled row had the note {}",
+                    escape_and_quote(&escape_and_truncate(note))
+                );
             }
         }
         if replaced.len() > MOST_DESCRIBED_ROWS {
-            message += &format!("\n  and {}", ranges(rows[MOST_DESCRIBED_ROWS..].iter().copied()));
+            message += &format!("\n  and {}", format_row_ranges(rows[MOST_DESCRIBED_ROWS..].iter().copied()));
         }
         let others: Vec<_> = replaced.iter().map(|row| journal.id(row.replacement).to_string()).collect();
         let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
@@ -322,11 +327,11 @@ impl PaymentError {
         let message = format!(
             "nothing was sent, because an earlier repeat of this list is unfinished, and another command has since \
              dealt with {}; row {first_row} sends {}, as does {} ({}, recorded on {} UTC)",
-            ranges(rows.iter().copied()),
+            format_row_ranges(rows.iter().copied()),
             amount_and_recipient(record),
             describe_equal_payment(record),
-            journal.status_of(payment).word(),
-            date::brief(record.created_at)
+            journal.status_of(payment).label(),
+            date::format_to_minute(record.created_at)
         );
         let others: Vec<_> =
             finished.iter().map(|(_, payment)| journal.id_of(*payment).to_string()).collect();
@@ -342,7 +347,7 @@ impl PaymentError {
         let note = if record.note.is_empty() {
             String::new()
         } else {
-            format!(" ({})", in_quotes(&briefly(&record.note)))
+            format!(" ({})", escape_and_quote(&escape_and_truncate(&record.note)))
         };
         let message = format!(
             "nothing was sent, because the file has fewer equal rows than the run, and the wallet cannot tell \
@@ -384,7 +389,7 @@ impl PaymentError {
     /// Builds the error for a payment that cannot be sent because the nodes reject the account's earlier
     /// transaction `id`, which must execute first.
     pub(super) fn blocked(id: TransactionId, refusal: &Refusal) -> Self {
-        let cause = rejected(refusal);
+        let cause = rejection_failure(refusal);
         let message = format!(
             "nothing was sent, because the earlier payment {id} is still pending and is now rejected: {cause}"
         );
@@ -401,7 +406,7 @@ impl From<Failure> for PaymentError {
 }
 
 /// Converts a node's rejection of a transaction into a failure. The node states amounts in wei, but people think in SYN.
-pub(super) fn rejected(refusal: &Refusal) -> Failure {
+pub(super) fn rejection_failure(refusal: &Refusal) -> Failure {
     let amount = |name: &str| refusal.details.as_ref()?.get(name)?.as_str()?.parse().ok().map(Wei);
     let message = match (refusal.code, ["balance", "cost", "waiting"].map(amount)) {
         (ErrorCode::InsufficientFunds, [Some(balance), Some(cost), Some(waiting)]) => format!(
@@ -410,7 +415,7 @@ pub(super) fn rejected(refusal: &Refusal) -> Failure {
         ),
         _ => refusal.message.clone(),
     };
-    refused(&Refusal { message, ..refusal.clone() })
+    node_refusal_failure(&Refusal { message, ..refusal.clone() })
 }
 
 /// Describes an earlier payment that equals the current request.
@@ -418,15 +423,15 @@ pub(super) fn describe_equal_payment(payment: &Payment) -> String {
     match &payment.origin {
         Some(origin) => describe_origin(origin),
         None if payment.is_salvaged => {
-            format!("the salvaged payment of {} UTC", date::brief(payment.created_at))
+            format!("the salvaged payment of {} UTC", date::format_to_minute(payment.created_at))
         }
-        None => format!("the equal payment of {} UTC", date::brief(payment.created_at)),
+        None => format!("the equal payment of {} UTC", date::format_to_minute(payment.created_at)),
     }
 }
 
 /// Returns a payment's name, such as `row 2 of run "march"`.
 pub(super) fn describe_origin(origin: &Origin) -> String {
-    let run = in_quotes(&origin.run);
+    let run = escape_and_quote(&origin.run);
     match origin.row {
         _ if origin.is_reference() => format!("the payment with the reference {run}"),
         Some(row) => format!("row {row} of run {run}"),

@@ -19,7 +19,7 @@ use synod_types::rules::{Amendment, Setting};
 use synod_types::{Gas, Height, U256};
 
 use super::mutants::{Mutant, is_broken};
-use crate::tokens::effect::change_made_by;
+use crate::tokens::effect::applied_committee_change;
 
 /// The gas used by a plain coin transfer.
 pub const TRANSFER_GAS: u64 = 21_000;
@@ -106,21 +106,21 @@ impl Fees {
     }
 
     /// Returns the transaction's maximum total fee, in wei: the fee cap times the gas limit.
-    pub fn most(&self) -> U256 {
+    pub fn max_total(&self) -> U256 {
         U256::from(self.max_fee).saturating_mul(U256::from(self.gas_limit.0))
     }
 
     /// Returns the transaction's maximum total fee in wei, or 0 on a network without fees. On such a network,
     /// a tiny fee cap only makes the transaction unique, and is not charged.
-    pub fn most_at(&self, base_fee: u128) -> U256 {
-        if base_fee == 0 && self.max_fee < PRICE_SALT { U256::ZERO } else { self.most() }
+    pub fn max_total_at(&self, base_fee: u128) -> U256 {
+        if base_fee == 0 && self.max_fee < PRICE_SALT { U256::ZERO } else { self.max_total() }
     }
 
     /// Returns the fees for a transaction that replaces a pending one with the fees `self`.
     ///
     /// The fee cap and the tip rise by an eighth (mempools require a tenth), and at least to the current
     /// prices in `offer`. On a network without fees, both are 0.
-    pub fn raised(&self, offer: &Self) -> Self {
+    pub fn raised_for_replacement(&self, offer: &Self) -> Self {
         if offer.max_fee == 0 {
             return Self { max_fee: 0, max_tip: 0, ..*self };
         }
@@ -190,11 +190,11 @@ pub fn random_salt() -> Outcome<u64> {
 ///
 /// # Errors
 /// Fails if the node does not respond.
-pub fn suggested(node: &Node) -> Outcome<FeesView> {
+pub fn fetch_suggested_fees(node: &Node) -> Outcome<FeesView> {
     let url = node.url();
     let reported = node.fees()?;
     let highest = reported.suggested_tip.max(reported.next_base_fee);
-    if !node.checks_answers() || highest <= CAP * GWEI {
+    if !node.verifies_responses() || highest <= CAP * GWEI {
         return Ok(reported);
     }
     let cap = proven_base_fee(node)?.max(GWEI).saturating_mul(CAP);
@@ -213,12 +213,12 @@ pub fn suggested(node: &Node) -> Outcome<FeesView> {
 /// chain's minimum base fee, in which case the result is at least the new minimum.
 fn proven_base_fee(node: &Node) -> Outcome<u128> {
     let Some(commitment) = node.proven_commitment()? else {
-        return Ok(node.first_base_fee().unwrap_or_default());
+        return Ok(node.genesis_base_fee().unwrap_or_default());
     };
     if commitment.next_committee.is_zero() {
         return Ok(commitment.base_fee);
     }
-    let mut fee = commitment.base_fee.max(node.first_base_fee().unwrap_or_default());
+    let mut fee = commitment.base_fee.max(node.genesis_base_fee().unwrap_or_default());
     let BlockTransactions::Full(all) =
         node.block(BlockReference::Height(commitment.height), true)?.transactions
     else {
@@ -230,7 +230,9 @@ fn proven_base_fee(node: &Node) -> Outcome<u128> {
             .map(|transaction| transaction.id),
     );
     for view in node.checked_transactions(&ids)? {
-        for amendment in change_made_by(&view.value).iter().flat_map(|signed| signed.change.amendments()) {
+        for amendment in
+            applied_committee_change(&view.value).iter().flat_map(|signed| signed.change.amendments())
+        {
             if let Amendment::Set(Setting::BaseFeeFloor(floor)) = amendment {
                 fee = fee.max(floor.into());
             }
@@ -274,7 +276,7 @@ mod tests {
     fn the_default_fee_cap_allows_the_base_fee_to_double() {
         let fees = options().decide(Some(&seen()), TRANSFER_GAS).unwrap();
         assert_eq!((fees.max_fee, fees.max_tip), (5 * GWEI, GWEI));
-        assert_eq!(fees.most(), U256::from(105_000 * GWEI));
+        assert_eq!(fees.max_total(), U256::from(105_000 * GWEI));
         let low =
             FeeChoice { max_fee: Some(GWEI / 2), ..options() }.decide(Some(&seen()), TRANSFER_GAS).unwrap();
         assert_eq!((low.max_fee, low.max_tip), (GWEI / 2, GWEI / 2), "a suggested tip gives way");
@@ -316,7 +318,7 @@ mod tests {
         let offer = options().decide(Some(&seen()), TRANSFER_GAS).unwrap();
         for fee in [0, 1, 7, 9, 10, GWEI, 3 * GWEI + 1] {
             let old = Fees { max_fee: fee, max_tip: fee, ..offer };
-            let new = old.raised(&offer);
+            let new = old.raised_for_replacement(&offer);
             assert!(
                 new.max_fee * 10 >= fee * 11 && new.max_tip * 10 >= fee * 11 && new.max_tip <= new.max_fee
             );

@@ -213,8 +213,8 @@ impl Journal {
     /// block, or is the one that the wallet now submits.
     pub fn is_displaced(&self, key: PaymentKey) -> bool {
         let slot = self.slot_of(key);
-        let has_rival =
-            slot.inclusion.is_some() || slot.offer().is_some_and(|offer| offer.payment != key.index);
+        let has_rival = slot.inclusion.is_some()
+            || slot.current_attempt().is_some_and(|offer| offer.payment != key.index);
         self.status(key) == Status::Pending && has_rival
     }
 

@@ -46,14 +46,14 @@ pub(super) fn configured_nodes(current: &Node, genesis_hash: B256) -> Vec<Arc<No
         let is_verified = AtomicBool::new(node.url() == current.url());
         Arc::new(NodeConnection { node, genesis_hash, is_verified })
     };
-    current.each().into_iter().map(peer).collect()
+    current.submission_clients().into_iter().map(peer).collect()
 }
 
 impl NodeConnection {
     /// Returns the node's client, after checking once that the node has the wallet's genesis hash. An
     /// Ethereum transaction is valid on any network with the same chain id, so it must never be sent to
     /// another network's node.
-    pub(super) fn verified(&self) -> Result<&Node, CallError> {
+    pub(super) fn verified_client(&self) -> Result<&Node, CallError> {
         if !self.is_verified.load(Ordering::Relaxed) {
             let status = self.node.status().map_err(|error| match error {
                 CallError::Silent(failure) => CallError::Unreachable(failure),
@@ -102,7 +102,7 @@ impl<T: Send + 'static> ParallelRequests<T> {
             let sender = self.sender.clone();
             std::thread::spawn(move || {
                 // The command may have ended meanwhile.
-                let _ = sender.send((node, peer.verified().and_then(|node| request(node))));
+                let _ = sender.send((node, peer.verified_client().and_then(|node| request(node))));
             });
         }
         let mut deadline: Option<Instant> = None;

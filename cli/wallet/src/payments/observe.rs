@@ -89,7 +89,7 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Acc
         reader.read_settled_account()?;
         reader.read_nonces()?;
         if !reader.report.observation.hidden.is_empty() {
-            node.ask_next("does not show which transaction has used a nonce");
+            node.switch_to_next_node("does not show which transaction has used a nonce");
         }
         // The client may have turned to another node. The claims of two nodes must not be mixed.
         if node.url() == url {
@@ -102,7 +102,9 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Acc
 /// transactions that the query does not name are verified.
 fn mempool_transactions(node: &Node, sender: Address, query: &Query) -> Result<Option<Vec<Held>>, CallError> {
     let mempool = match node.pool(Some(sender)) {
-        Err(error) if matches!(error, CallError::Refused(_)) || error.is_unreadable() => return Ok(None),
+        Err(error) if matches!(error, CallError::Refused(_)) || error.is_unparsable_response() => {
+            return Ok(None);
+        }
         mempool => mempool?,
     };
     let mut held = Vec::new();
@@ -129,10 +131,10 @@ fn mempool_transactions(node: &Node, sender: Address, query: &Query) -> Result<O
 impl AccountReader<'_> {
     /// Notes how far the blocks of a proof-of-work node can be relied on.
     fn read_branch_status(&mut self) -> Result<(), CallError> {
-        if self.node.checks_answers() {
+        if self.node.verifies_responses() {
             return Ok(());
         }
-        let can_settle = self.can_settle()?;
+        let can_settle = self.trusts_settlement()?;
         let status = self.status()?;
         let settled_height = status.settled_height;
         let has_peers = status.peers > 0;
@@ -168,7 +170,7 @@ impl AccountReader<'_> {
             return Ok(());
         }
         let pruned_height = self.node.status()?.base_height;
-        let used_below = if self.node.checks_answers() {
+        let used_below = if self.node.verifies_responses() {
             self.proven_account()?.map_or(0, |account| account.nonce)
         } else if pruned_height.0 == 0 {
             // A node with all blocks misses a transaction only because of a reorganisation during the search.
@@ -216,7 +218,7 @@ impl AccountReader<'_> {
         }
         // The height is read first, so that it holds for the blocks of the pages.
         let settled_height = self.status()?.settled_height;
-        let trusted_limit = self.trusted_limit()?;
+        let trusted_limit = self.max_trusted_settled_height()?;
         // More blocks may come meanwhile. Older transactions are cheaper to find by their ids.
         let mut budget = nonces.len() as u64 + u64::from(PAGE);
         let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
@@ -228,12 +230,12 @@ impl AccountReader<'_> {
             for HistoryItem { id, height, time, index, to, value, fee, succeeded, .. } in page.items {
                 let Some((id, nonce)) = id.and_then(|id| nonces.remove_entry(&id)) else { continue };
                 let settled = height <= settled_height.min(trusted_limit);
-                if self.node.checks_answers() && settled {
+                if self.node.verifies_responses() && settled {
                     positions.push(TransactionPosition { id, height, index });
                     continue;
                 }
                 self.missing.remove(&nonce);
-                if !self.node.checks_answers() {
+                if !self.node.verifies_responses() {
                     let call = Call { to, value, data: Bytes::new() }.digest();
                     let block_time = Some(time);
                     let inclusion = Inclusion {
@@ -250,7 +252,9 @@ impl AccountReader<'_> {
                 }
             }
         }
-        positions.chunks(LOOKUP_BATCH_SIZE).try_for_each(|group| self.record(self.node.proven_at(group)?))
+        positions
+            .chunks(LOOKUP_BATCH_SIZE)
+            .try_for_each(|group| self.record(self.node.verify_transactions_at(group)?))
     }
 
     /// Searches the account's history, newest first, for the transactions that used the nonces in
@@ -277,7 +281,7 @@ impl AccountReader<'_> {
     /// Transactions that could not be verified are left out.
     fn record(&mut self, mut views: Vec<Checked<TransactionStatusView>>) -> Result<(), CallError> {
         for view in views.iter_mut().filter(|view| view.value.settled) {
-            view.value.settled = view.value.height <= Some(self.trusted_limit()?);
+            view.value.settled = view.value.height <= Some(self.max_trusted_settled_height()?);
         }
         let mut token_nonces = Vec::new();
         let mut token_transfers = Vec::new();
@@ -320,7 +324,7 @@ impl AccountReader<'_> {
             };
             self.report.observation.inclusions.insert(nonce, inclusion);
         }
-        let effects = effect::of_transfers(self.node, self.sender, &token_transfers)?;
+        let effects = effect::determine_effects(self.node, self.sender, &token_transfers)?;
         for (nonce, effect) in token_nonces.into_iter().zip(effects) {
             self.report
                 .observation
@@ -328,7 +332,7 @@ impl AccountReader<'_> {
                 .entry(nonce)
                 .and_modify(|inclusion| inclusion.effect = Some(effect));
         }
-        self.node.keep_nonce(self.sender, proven_nonce);
+        self.node.record_proven_nonce(self.sender, proven_nonce);
         if views.len() <= SMALL_LOOKUP_LIMIT {
             self.report.receipts.extend(views);
         }
@@ -351,10 +355,10 @@ impl AccountReader<'_> {
         if !may_have_expired && !has_change && !lacks_receipt {
             return Ok(());
         }
-        let account = if self.node.checks_answers() {
+        let account = if self.node.verifies_responses() {
             self.proven_account()?
-        } else if self.can_settle()? {
-            let height = self.status()?.settled_height.min(self.trusted_limit()?);
+        } else if self.trusts_settlement()? {
+            let height = self.status()?.settled_height.min(self.max_trusted_settled_height()?);
             match self.node.account_at(self.sender, BlockReference::Height(height)) {
                 Err(CallError::Refused(_)) => None,
                 account => Some(AccountView { height, ..account? }),
@@ -381,7 +385,7 @@ impl AccountReader<'_> {
         self.report.observation.height = height;
         self.report.observation.claimed_nonce = nonce;
         self.report.observation.pending_nonce = pending_nonce;
-        if !self.node.checks_answers() {
+        if !self.node.verifies_responses() {
             self.report.observation.nonce = nonce;
             self.report.observation.pending =
                 (nonce..pending_nonce.min(nonce.saturating_add(MOST_PENDING))).collect();
@@ -421,7 +425,7 @@ impl AccountReader<'_> {
         for Checked { value, check } in self.node.checked_transactions(&ids)? {
             match self.nonce_in(&value) {
                 Some(nonce) if check.is_proven() => {
-                    self.node.keep_nonce(self.sender, nonce.saturating_add(1));
+                    self.node.record_proven_nonce(self.sender, nonce.saturating_add(1));
                 }
                 nonce => self.report.observation.pending.extend(nonce),
             }
@@ -435,14 +439,14 @@ impl AccountReader<'_> {
             self.report.unproven = Some(reason);
             return Ok(None);
         }
-        self.node.keep_nonce(self.sender, account.nonce);
+        self.node.record_proven_nonce(self.sender, account.nonce);
         Ok(Some(account))
     }
 
     /// Returns true if the wallet may believe this node when it reports a block as irreversible. An isolated
     /// proof-of-work node is not believed, because it may be mining a branch that the network will drop.
-    fn can_settle(&mut self) -> Result<bool, CallError> {
-        if self.node.checks_answers() {
+    fn trusts_settlement(&mut self) -> Result<bool, CallError> {
+        if self.node.verifies_responses() {
             return Ok(true);
         }
         let status = self.status()?;
@@ -453,11 +457,11 @@ impl AccountReader<'_> {
     ///
     /// If a block with little work on top, or one that no peer has, could free a nonce, the wallet would retry a
     /// payment that failed there. After a reorganisation, both attempts could succeed.
-    fn trusted_limit(&mut self) -> Result<Height, CallError> {
-        if !self.can_settle()? {
+    fn max_trusted_settled_height(&mut self) -> Result<Height, CallError> {
+        if !self.trusts_settlement()? {
             return Ok(Height(0));
         }
-        if self.node.checks_answers() {
+        if self.node.verifies_responses() {
             return Ok(Height(u64::MAX));
         }
         let status = self.status()?;

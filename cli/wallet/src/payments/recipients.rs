@@ -35,12 +35,12 @@ impl Recipients {
     ///
     /// # Errors
     /// Fails if the node cannot be reached.
-    pub fn ask(node: &Node, sender: Address, store: &mut Store, wanted: &[Address]) -> Outcome<Self> {
-        let mut known = Self(store.recipients_like(wanted)?.map(key).collect());
+    pub fn collect(node: &Node, sender: Address, store: &mut Store, wanted: &[Address]) -> Outcome<Self> {
+        let mut known = Self(store.recipients_including_lookalikes(wanted)?.map(lookalike_key).collect());
         let mut pages = Pages::new(node, sender, HistoryKinds::All, None);
         let mut items = Vec::new();
         for size in SEARCHED {
-            if wanted.iter().all(|to| known.0.contains(&key(*to))) {
+            if wanted.iter().all(|to| known.0.contains(&lookalike_key(*to))) {
                 break;
             }
             let page = match pages.next(size) {
@@ -56,7 +56,7 @@ impl Recipients {
                 .map(|item| item.id)
                 .collect();
             let paid = items.iter().filter(|item| !item.value.is_zero() && signed.contains(&item.id));
-            known.0.extend(paid.filter_map(|item| item.to).map(key));
+            known.0.extend(paid.filter_map(|item| item.to).map(lookalike_key));
         }
         Ok(known)
     }
@@ -72,7 +72,7 @@ impl Recipients {
                 "the recipient is the token's own contract, where tokens are usually lost".to_owned(),
             );
         }
-        let (ends, _) = Some(key(to)).filter(|key| !self.0.contains(key))?;
+        let (ends, _) = Some(lookalike_key(to)).filter(|key| !self.0.contains(key))?;
         let (_, paid) = self.0.range((ends, Address::ZERO)..).next().filter(|(other, _)| *other == ends)?;
         let to = format_address(&to);
         let paid = format_address(paid);
@@ -80,6 +80,6 @@ impl Recipients {
     }
 }
 
-fn key(address: Address) -> ([u8; 4], Address) {
+fn lookalike_key(address: Address) -> ([u8; 4], Address) {
     ([address[0], address[1], address[18], address[19]], address)
 }

@@ -336,7 +336,7 @@ impl Slot {
         let may_be_same_debt = payment.shares_nonce
             && inclusion.succeeded
             && payment.disowned != Some(inclusion.id)
-            && owner.is_some_and(|owner| owner < index && self.payments[owner].is_equal_to(payment));
+            && owner.is_some_and(|owner| owner < index && self.payments[owner].is_duplicate_of(payment));
         if may_be_same_debt && is_broken(Mutant::NewNameTakesReceipt) {
             return inclusion.status();
         }
@@ -366,7 +366,7 @@ impl Slot {
             Status::Failed(own) if own.settled && self.is_rejected(index) => false,
             Status::AssumedPaid => payment.reporting == Reporting::Awaited,
             Status::Pending | Status::Unknown => true,
-            Status::Ambiguous(_) => payment.is_wanted() || !payment.is_forgotten(),
+            Status::Ambiguous(_) => payment.is_wanted() || !payment.is_result_no_longer_needed(),
             _ => {
                 matches!(payment.reporting, Reporting::Awaited | Reporting::OutcomeDue)
                     || self.is_rejected(index)
@@ -410,7 +410,7 @@ impl Slot {
 
     /// Returns the transaction that the wallet currently wants executed with this nonce: the newest one that
     /// was neither rejected nor given up.
-    pub fn offer(&self) -> Option<&Attempt> {
+    pub fn current_attempt(&self) -> Option<&Attempt> {
         self.attempts.iter().rfind(|attempt| {
             let payment = &self.payments[attempt.payment];
             !attempt.is_rejected && payment.ending.is_none() && payment.obligation != Obligation::GivenUp
@@ -477,7 +477,7 @@ impl Slot {
     }
 
     /// Adds a payment that shares this nonce with an equal one, and has no transaction yet.
-    pub(super) fn join(&mut self, payment: Payment, gas_limit: Gas) -> PaymentKey {
+    pub(super) fn add_shared_payment(&mut self, payment: Payment, gas_limit: Gas) -> PaymentKey {
         let key = self.add_payment(Payment { shares_nonce: true, ..payment });
         let id = self.placeholder_id(key.index);
         let fees = Fees { gas_limit, ..Fees::default() };
@@ -497,7 +497,7 @@ impl Slot {
 impl Payment {
     /// Returns true if no later command will ask for this payment's result. That is the case once the user
     /// has seen the result, unless the payment comes from a list or has an idempotency key.
-    pub fn is_forgotten(&self) -> bool {
+    pub fn is_result_no_longer_needed(&self) -> bool {
         self.origin.is_none() && !matches!(self.reporting, Reporting::Awaited | Reporting::OutcomeDue)
     }
 
@@ -518,7 +518,7 @@ impl Payment {
 
     /// Returns true for an empty transaction that only uses up a nonce, such as a cancellation.
     pub fn is_filler(&self) -> bool {
-        self.call.is_empty() && self.is_forgotten() && !self.is_wanted()
+        self.call.is_empty() && self.is_result_no_longer_needed() && !self.is_wanted()
     }
 
     /// Returns true for a superseded record whose transaction could still succeed when the payment was retried.
@@ -555,12 +555,12 @@ impl Payment {
         self.obligation = Obligation::GivenUp;
         // If the row executes anyway, it must not disappear from the listing.
         if self.is_row() {
-            self.expect_report();
+            self.mark_unreported();
         }
     }
 
     /// Notes that the user has yet to see the payment's outcome.
-    pub(super) fn expect_report(&mut self) {
+    pub(super) fn mark_unreported(&mut self) {
         if self.reporting != Reporting::Awaited {
             self.reporting = Reporting::OutcomeDue;
         }
@@ -568,7 +568,7 @@ impl Payment {
 
     /// Returns true if two payments count as duplicates: they have the same recipient, value and data, or
     /// were requested with the same command arguments.
-    pub fn is_equal_to(&self, other: &Self) -> bool {
+    pub fn is_duplicate_of(&self, other: &Self) -> bool {
         match (&self.purpose, &other.purpose) {
             (Some(own), Some(theirs)) if own.request == theirs.request => true,
             _ => self.call == other.call && self.earlier_calls.is_empty(),
@@ -636,7 +636,7 @@ impl Call {
         if !self.value.is_zero() {
             return None;
         }
-        let (holder, amount) = Token::transfer_in(&self.data)?;
+        let (holder, amount) = Token::decode_transfer(&self.data)?;
         Some(Transfer { token: Some(to), to: holder, amount })
     }
 
@@ -681,7 +681,7 @@ impl Inclusion {
 
     /// Returns the amount that the recipient of a token transfer received, if tokens are known to have
     /// arrived.
-    pub fn arrived(self) -> Option<U256> {
+    pub fn tokens_received(self) -> Option<U256> {
         if let Some(Effect::Arrived(amount)) = self.effect { Some(amount) } else { None }
     }
 
@@ -734,7 +734,7 @@ impl Status {
     }
 
     /// Returns the label for this status in a payment list's results, such as `paid` or `failed`.
-    pub fn word(self) -> &'static str {
+    pub fn label(self) -> &'static str {
         match self {
             Self::Unpaid => "unpaid",
             Self::Pending => "pending",

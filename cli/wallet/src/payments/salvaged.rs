@@ -82,7 +82,7 @@ impl Journal {
     }
 
     /// Records that `transaction` has made the ambiguous payment `key`, which moves to that transaction's nonce.
-    pub(super) fn assign(&mut self, mut key: PaymentKey, transaction: &EqualTransaction) {
+    pub(super) fn assign_transaction(&mut self, mut key: PaymentKey, transaction: &EqualTransaction) {
         let twin = transaction.key;
         if twin.nonce != key.nonce {
             let moved = Payment { call: self.payment(twin).call.clone(), ..self.payment(key).clone() };
@@ -91,15 +91,15 @@ impl Journal {
                 payment.is_superseded = true;
                 payment.ending = Some(Ending::Withdrawn);
             });
-            key = self.edit(twin.nonce, |slot| slot.join(moved, gas_limit));
+            key = self.edit(twin.nonce, |slot| slot.add_shared_payment(moved, gas_limit));
         }
         self.resolve(key, Decision::Paid);
     }
 
     /// Returns true if the salvaged transactions that a run's undecided rows equal follow each other as those rows do.
     /// If the run was paid only in part, its other rows equal the transactions of an earlier month.
-    pub(super) fn equals_one_sequence(&self, run: &str) -> bool {
-        self.is_sequence(run, |key| self.has_salvaged_twin(key))
+    pub(super) fn undecided_rows_match_consecutive_nonces(&self, run: &str) -> bool {
+        self.rows_have_consecutive_nonces(run, |key| self.has_salvaged_twin(key))
     }
 
     /// Returns the newest transaction that equals any undecided row of `run`, and that row's number. Returns `None`
@@ -123,14 +123,15 @@ impl Journal {
 
     /// Returns true if the rows that the user has declared paid show that the run's undecided rows equal the
     /// transactions of another month.
-    pub(super) fn is_half_paid(&self, run: &str) -> bool {
+    pub(super) fn has_mismatched_undecided_rows(&self, run: &str) -> bool {
         let is_undecided = |key| self.payment(key).is_in_run(run) && self.has_salvaged_twin(key);
         self.unresolved().any(is_undecided)
-            && !self
-                .is_sequence(run, |key| self.has_salvaged_twin(key) || self.payment(key).assigned.is_some())
+            && !self.rows_have_consecutive_nonces(run, |key| {
+                self.has_salvaged_twin(key) || self.payment(key).assigned.is_some()
+            })
     }
 
-    fn is_sequence(&self, run: &str, fits: impl Fn(PaymentKey) -> bool) -> bool {
+    fn rows_have_consecutive_nonces(&self, run: &str, fits: impl Fn(PaymentKey) -> bool) -> bool {
         let rows: Vec<_> =
             self.unresolved().filter(|key| self.payment(*key).is_in_run(run) && fits(*key)).collect();
         let number = |key: PaymentKey| self.payment(key).origin.as_ref().and_then(|origin| origin.row);
@@ -144,6 +145,6 @@ impl Journal {
 
 impl fmt::Display for EqualTransaction {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}, in block {}, {} UTC", self.id, self.height, date::brief(self.time))
+        write!(formatter, "{}, in block {}, {} UTC", self.id, self.height, date::format_to_minute(self.time))
     }
 }

@@ -6,7 +6,7 @@ use synod_files::keyfile::AccountKey;
 use synod_types::transaction::Chain;
 use synod_types::{Address, Transaction};
 
-use super::draft::{Unsigned, no_expiry};
+use super::draft::{Unsigned, expiry_unsupported_error};
 use super::engine::{Sign, Signed};
 use super::fees::Fees;
 use super::record::Call;
@@ -24,7 +24,7 @@ impl<'a> KeySigner<'a> {
     /// transactions cannot expire.
     pub(super) fn new(key: &'a AccountKey, network: &'a Network, fees: &Fees) -> Outcome<Self> {
         if matches!(key, AccountKey::Ethereum(_)) && fees.valid_until.is_some() {
-            return Err(no_expiry());
+            return Err(expiry_unsupported_error());
         }
         Ok(Self { key, sender: key.address(), network })
     }

@@ -10,7 +10,7 @@ use super::journal::{Decision, Journal};
 use super::payer::Payer;
 use super::record::{Ending, Obligation, Payment, PaymentKey, PaymentRef, Status};
 use super::salvaged::{EqualTransaction, SalvagedPayments};
-use crate::text::in_quotes;
+use crate::text::escape_and_quote;
 
 /// A payment that is still owed, or whose outcome is undetermined or has not yet been shown to the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,7 +93,7 @@ impl Journal {
             }
             PaymentRef::Unsigned(_) => describe(self, payment),
         };
-        self.listed().map(with_equal).collect()
+        self.needing_attention().map(with_equal).collect()
     }
 }
 
@@ -111,7 +111,7 @@ impl Payer<'_> {
     ) -> Result<Vec<UnresolvedPayment>, PaymentError> {
         self.synchronise()?;
         let rows = self.store.unfinished_rows(run)?;
-        if decision == Decision::Paid && !self.journal().equals_one_sequence(run) {
+        if decision == Decision::Paid && !self.journal().undecided_rows_match_consecutive_nonces(run) {
             let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
             return Err(Failure::failed(codes::MIXED_ROWS, message).into());
         }
@@ -127,7 +127,7 @@ impl Payer<'_> {
                     && journal.is_in_stopped_run(key)
                     && journal.status(key).is_paid()
                 {
-                    journal.edit_payment(key, Payment::expect_report);
+                    journal.edit_payment(key, Payment::mark_unreported);
                 }
                 let before = describe(journal, PaymentRef::Signed(key));
                 if journal.resolve(key, decision) {
@@ -139,7 +139,7 @@ impl Payer<'_> {
         if resolved.is_empty() {
             return Err(Failure::usage(
                 codes::NOTHING_TO_RESOLVE,
-                format!("no row of run {} needs this decision", in_quotes(run)),
+                format!("no row of run {} needs this decision", escape_and_quote(run)),
             )
             .into());
         }
@@ -160,7 +160,7 @@ impl Payer<'_> {
             return self.assign_to(key, id);
         }
         let payment = describe(self.journal(), PaymentRef::Signed(key));
-        if decision == Decision::NotPaid && self.engine().is_out_of_reach(key) {
+        if decision == Decision::NotPaid && self.engine().is_nonce_too_far_ahead(key) {
             self.store.update(|journal| {
                 journal.give_up(PaymentRef::Signed(key));
                 journal.set_ending(key, Ending::Withdrawn);
@@ -173,7 +173,7 @@ impl Payer<'_> {
             }
             journal.resolve(key, decision)
         })?;
-        if is_resolved { Ok(payment) } else { Err(needs_no_decision(id, self.journal().status(key))) }
+        if is_resolved { Ok(payment) } else { Err(no_decision_needed_error(id, self.journal().status(key))) }
     }
 
     /// Records that the equal `transaction` has made the ambiguous payment `id`. Returns the payment's state from
@@ -200,7 +200,7 @@ impl Payer<'_> {
                 format!("{id} is not one of the equal transactions that may have made this payment");
             return Err(Failure::usage(codes::NOTHING_TO_RESOLVE, message).into());
         };
-        self.store.update(|journal| journal.assign(key, transaction))?;
+        self.store.update(|journal| journal.assign_transaction(key, transaction))?;
         Ok(UnresolvedPayment { other: Some(id), other_height: Some(transaction.height), ..payment })
     }
 
@@ -218,20 +218,20 @@ impl Payer<'_> {
         if let [key] = Vec::from_iter(journal.unresolved().filter(is_listed))[..] {
             return Ok(key);
         }
-        match journal.locate(id).ok_or_else(|| not_found(id))? {
+        match journal.locate(id).ok_or_else(|| not_found_error(id))? {
             PaymentRef::Signed(key) => Ok(key),
-            PaymentRef::Unsigned(_) => Err(needs_no_decision(id, Status::Unpaid)),
+            PaymentRef::Unsigned(_) => Err(no_decision_needed_error(id, Status::Unpaid)),
         }
     }
 }
 
-fn needs_no_decision(id: TransactionId, status: Status) -> PaymentError {
-    let message = format!("the payment needs no decision, because it is {}: {id}", status.word());
+fn no_decision_needed_error(id: TransactionId, status: Status) -> PaymentError {
+    let message = format!("the payment needs no decision, because it is {}: {id}", status.label());
     Failure::usage(codes::NOTHING_TO_RESOLVE, message).into()
 }
 
 /// Builds the error for a transaction id that matches none of the wallet's unresolved payments.
-pub fn not_found(id: TransactionId) -> Failure {
+pub fn not_found_error(id: TransactionId) -> Failure {
     Failure::failed(
         codes::UNKNOWN_TRANSACTION,
         format!("this wallet has no unresolved payment with the transaction {id}"),

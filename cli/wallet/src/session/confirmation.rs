@@ -6,7 +6,7 @@ use synod_api::types::StatusView;
 use synod_types::Height;
 
 use super::Session;
-use crate::text::shown;
+use crate::text::escape_line;
 
 /// How long a receipt waits for a peer to confirm its block. The node itself gives up a little earlier.
 const SHARING_TIMEOUT: Duration = Duration::from_secs(3);
@@ -65,7 +65,7 @@ pub(crate) fn branch_warning(status: &StatusView) -> Option<String> {
     let concern = status.branch_warning()?;
     Some(match status.isolation() {
         Some(_) => ISOLATED.to_owned(),
-        None => format!("the node reports: {}", shown(&concern.sentence)),
+        None => format!("the node reports: {}", escape_line(&concern.sentence)),
     })
 }
 

@@ -34,7 +34,7 @@ impl Maturity {
     ///
     /// # Errors
     /// Fails if the genesis cannot be read.
-    pub fn ask(session: &Session, account: &AccountView) -> Outcome<Option<Self>> {
+    pub fn query(session: &Session, account: &AccountView) -> Outcome<Option<Self>> {
         if account.immature.is_zero() {
             return Ok(None);
         }

@@ -18,7 +18,7 @@ use synod_types::{B256, Genesis, Height};
 use crate::home::network::Network;
 use crate::names::Names;
 use crate::session::query_budget::QueryBudget;
-use crate::text::shown;
+use crate::text::escape_line;
 
 /// The age of a node's latest block above which the wallet checks whether the node lags behind the committee.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,8 +54,8 @@ impl Session {
     }
 
     /// Returns a warning if the node is lagging or isolated, so that its responses may omit recent payments.
-    pub fn lag(&self) -> Option<String> {
-        lag(&self.node, &self.status)
+    pub fn lag_warning(&self) -> Option<String> {
+        lag_warning_for(&self.node, &self.status)
     }
 
     /// Fetches the network's genesis from the node.
@@ -63,26 +63,29 @@ impl Session {
     /// # Errors
     /// Fails if the genesis cannot be read, or does not match the genesis hash in the node's status.
     pub fn genesis(&self) -> Outcome<Genesis> {
-        genesis_of(&self.node, self.network.genesis_hash)
+        fetch_verified_genesis(&self.node, self.network.genesis_hash)
     }
 }
 
 /// Fails if `node` is known to be lagging or isolated.
 pub fn demand_no_lag(node: &Node, status: &StatusView) -> Outcome<()> {
-    let Some(lag) = lag(node, status) else { return Ok(()) };
+    let Some(lag) = lag_warning_for(node, status) else { return Ok(()) };
     Err(Failure::new(Exit::Indeterminate, codes::CHAIN_BEHIND, lag)
         .hint("repeat the command with a node that is up to date"))
 }
 
-fn lag(node: &Node, status: &StatusView) -> Option<String> {
-    let ahead =
-        status.syncing.as_ref().map(|sync| sync.target_height).or_else(|| members_ahead(node, status));
+fn lag_warning_for(node: &Node, status: &StatusView) -> Option<String> {
+    let ahead = status
+        .syncing
+        .as_ref()
+        .map(|sync| sync.target_height)
+        .or_else(|| higher_committee_height(node, status));
     let why = match ahead {
         Some(height) => format!("other nodes have block {height}"),
         None if status.isolation().is_some() => "it reaches no other node".to_owned(),
         None => {
             let reason = status.reason.clone().or_else(|| Some(status.branch_warning()?.sentence))?;
-            format!("the node reports: {}", shown(&reason))
+            format!("the node reports: {}", escape_line(&reason))
         }
     };
     Some(format!(
@@ -97,7 +100,7 @@ fn lag(node: &Node, status: &StatusView) -> Option<String> {
 ///
 /// The check runs only if the node's tip is old, because some validator is always ahead while blocks are
 /// arriving.
-fn members_ahead(node: &Node, status: &StatusView) -> Option<Height> {
+fn higher_committee_height(node: &Node, status: &StatusView) -> Option<Height> {
     let age = Duration::from_millis(status.clock.0.saturating_sub(status.head.time.0));
     let view = (has_committee(status) && age > TIMEOUT).then(|| node.validators().ok())??;
     let mut heights: Vec<Height> = view.members.iter().filter_map(|member| member.height).collect();
@@ -106,7 +109,7 @@ fn members_ahead(node: &Node, status: &StatusView) -> Option<Height> {
 }
 
 /// Fetches the genesis from `node`, and verifies it against `hash`.
-pub fn genesis_of(node: &Node, hash: B256) -> Outcome<Genesis> {
+pub fn fetch_verified_genesis(node: &Node, hash: B256) -> Outcome<Genesis> {
     let text = node.genesis()?.to_string();
     let genesis = Genesis::from_json(&text).map_err(|error| {
         Failure::failed(codes::GENESIS, format!("cannot read the node's genesis document: {error}"))

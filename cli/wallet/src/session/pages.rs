@@ -1,7 +1,7 @@
 //! Reads an account's history page by page, newest first.
 //!
 //! A node of an earlier release lists only transactions, and rejects requests for other kinds of entry. The
-//! reader then falls back to transactions, and [`Pages::is_whole`] returns false.
+//! reader then falls back to transactions, and [`Pages::has_all_entry_kinds`] returns false.
 
 use synod_api::types::{ErrorCode, HistoryKinds, HistoryPage};
 use synod_client::node::{CallError, Node};
@@ -55,7 +55,7 @@ impl<'a> Pages<'a> {
 
     /// Returns true if the pages so far include all requested kinds of entry, and false if an older node
     /// listed only transactions.
-    pub fn is_whole(&self) -> bool {
+    pub fn has_all_entry_kinds(&self) -> bool {
         self.is_whole
     }
 }

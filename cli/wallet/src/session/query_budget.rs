@@ -46,7 +46,10 @@ struct Used {
 ///
 /// # Errors
 /// Fails if the node does not respond.
-pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>> {
+pub fn call_within_budget(
+    session: &Session,
+    calls: &[(CallRequest, BlockReference)],
+) -> Outcome<Vec<Option<Bytes>>> {
     let mut used = session.questions.lock_usage();
     let mut outputs = vec![None; calls.len()];
     for (group, outputs) in calls.chunks(QUESTIONS).zip(outputs.chunks_mut(QUESTIONS)) {
@@ -66,7 +69,7 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
         // Only batches with an expensive call count against the budget, so a slow connection alone does not
         // exhaust it.
         let begun = Instant::now();
-        let answers = session.node.answers(&asked)?;
+        let answers = session.node.try_contract_calls(&asked)?;
         if answers
             .iter()
             .flatten()
@@ -96,7 +99,7 @@ fn is_near_gas_limit(gas: u64, limit: u64) -> bool {
 impl QueryBudget {
     /// Returns the number of tokens whose balance or metadata could not be read within the gas and time
     /// limits.
-    pub fn left_out(&self) -> usize {
+    pub fn unread_token_count(&self) -> usize {
         self.lock_usage().left_out.len()
     }
 

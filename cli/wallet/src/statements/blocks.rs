@@ -52,13 +52,13 @@ impl<'a> Blocks<'a> {
         }
         while low < first {
             let middle = low.midpoint(first);
-            if self.has_reached(middle, millis)? { first = middle } else { low = middle + 1 }
+            if self.is_at_or_after(middle, millis)? { first = middle } else { low = middle + 1 }
         }
         // Mined timestamps are not monotonic, so the binary search may have missed an earlier match nearby.
         let span = if self.session.network_has_committee() { 0 } else { MEDIAN_SPAN };
         let mut height = first - 1;
         while height > self.base && first - height <= span {
-            if self.has_reached(height, millis)? {
+            if self.is_at_or_after(height, millis)? {
                 first = height;
             }
             height -= 1;
@@ -73,11 +73,11 @@ impl<'a> Blocks<'a> {
     /// the last history page.
     pub(super) fn extend_to_pruned_base(&mut self, first: u64, millis: i64) -> Outcome<u64> {
         let is_earlier =
-            first - 1 == self.base && (millis == i64::MIN || self.has_reached(self.base, millis)?);
+            first - 1 == self.base && (millis == i64::MIN || self.is_at_or_after(self.base, millis)?);
         Ok(if is_earlier { self.base } else { first })
     }
 
-    fn has_reached(&mut self, height: u64, millis: i64) -> Outcome<bool> {
-        Ok(date::millis(self.time(height)?) >= millis)
+    fn is_at_or_after(&mut self, height: u64, millis: i64) -> Outcome<bool> {
+        Ok(date::to_signed_millis(self.time(height)?) >= millis)
     }
 }

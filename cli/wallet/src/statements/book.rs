@@ -32,11 +32,12 @@ impl<'a> Book<'a> {
         session: &'a Session,
         of: Account,
     ) -> Outcome<Self> {
-        let notes =
-            Store::read(wallet, &session.network, of.address).and_then(notes).unwrap_or_else(|failure| {
+        let notes = Store::read(wallet, &session.network, of.address).and_then(load_notes).unwrap_or_else(
+            |failure| {
                 output.warning(&format_args!("the notes are missing: {failure}"));
                 HashMap::new()
-            });
+            },
+        );
         Ok(Self {
             session,
             of,
@@ -49,19 +50,19 @@ impl<'a> Book<'a> {
 
     /// Queries the symbols and decimals of the tokens in a history page, and records the page's unsolicited
     /// zero-value transfers.
-    pub fn learn_tokens(&mut self, items: &[HistoryItem]) -> Outcome<()> {
+    pub fn load_token_metadata(&mut self, items: &[HistoryItem]) -> Outcome<()> {
         let new = items.iter().filter_map(|item| item.token).filter(|token| !self.tokens.contains_key(token));
         let new = Vec::from_iter(new.collect::<BTreeSet<_>>());
-        Token::at(self.session, &new)?.into_iter().for_each(|token| self.add_token(token));
-        let own = items.iter().filter(|item| item.kind == HistoryKind::Transaction && self.is_out(item));
+        Token::query_within_budget(self.session, &new)?.into_iter().for_each(|token| self.add_token(token));
+        let own = items.iter().filter(|item| item.kind == HistoryKind::Transaction && self.is_outgoing(item));
         let signed: BTreeSet<_> = own.filter_map(|item| item.id).collect();
         let empty: BTreeSet<_> =
-            items.iter().filter(|item| is_empty(item)).filter_map(|item| item.id).collect();
+            items.iter().filter(|item| is_zero_token_transfer(item)).filter_map(|item| item.id).collect();
         self.unasked.extend(empty.difference(&signed));
         // The transaction of the last transfer may be on the next page.
         if let Some(id) = items.last().and_then(|item| item.id).filter(|id| self.unasked.contains(id))
             && self
-                .look_up(id)?
+                .transaction_status(id)?
                 .and_then(|found| found.transaction)
                 .is_some_and(|transaction| transaction.sender == self.of.address)
         {
@@ -70,7 +71,7 @@ impl<'a> Book<'a> {
         Ok(())
     }
 
-    fn look_up(&self, id: TransactionId) -> Outcome<Option<TransactionStatusView>> {
+    fn transaction_status(&self, id: TransactionId) -> Outcome<Option<TransactionStatusView>> {
         match self.session.node.transaction(id) {
             // A third party's receipt may exceed the node's response size limit.
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::LimitExceeded => Ok(None),
@@ -80,8 +81,8 @@ impl<'a> Book<'a> {
 
     /// Returns a warning for a zero-value transfer made by a third party. Such transfers are often address
     /// poisoning, which plants a lookalike address in the history.
-    pub fn mark(&self, item: &HistoryItem) -> Option<&'static str> {
-        let is_unasked = is_empty(item) && self.unasked.contains(&item.id?);
+    pub fn poisoning_warning(&self, item: &HistoryItem) -> Option<&'static str> {
+        let is_unasked = is_zero_token_transfer(item) && self.unasked.contains(&item.id?);
         is_unasked.then_some("a third party caused this zero-value transfer: do not copy its address")
     }
 
@@ -90,7 +91,7 @@ impl<'a> Book<'a> {
         self.tokens.entry(token.contract.address).or_insert(token);
     }
 
-    /// Returns the metadata of the token at `address`, as loaded by [`Book::learn_tokens`].
+    /// Returns the metadata of the token at `address`, as loaded by [`Book::load_token_metadata`].
     pub fn token(&self, address: Option<Address>) -> Option<&Token> {
         self.tokens.get(&address?)
     }
@@ -109,29 +110,29 @@ impl<'a> Book<'a> {
     }
 
     /// Returns true if the account is the sender of the history entry.
-    pub fn is_out(&self, item: &HistoryItem) -> bool {
+    pub fn is_outgoing(&self, item: &HistoryItem) -> bool {
         item.sender == Some(self.of.address)
     }
 
     /// Returns the counterparty of a history entry. For a contract creation, the counterparty is the new
     /// contract.
-    pub fn other(&self, item: &HistoryItem) -> Outcome<Option<Address>> {
+    pub fn counterparty(&self, item: &HistoryItem) -> Outcome<Option<Address>> {
         match item.id {
-            _ if !self.is_out(item) => Ok(item.sender),
+            _ if !self.is_outgoing(item) => Ok(item.sender),
             Some(id) if item.to.is_none() && item.kind == HistoryKind::Transaction && item.succeeded => {
-                Ok(self.look_up(id)?.and_then(|found| found.receipt?.created))
+                Ok(self.transaction_status(id)?.and_then(|found| found.receipt?.created))
             }
             _ => Ok(item.to),
         }
     }
 }
 
-fn is_empty(item: &HistoryItem) -> bool {
+fn is_zero_token_transfer(item: &HistoryItem) -> bool {
     item.kind == HistoryKind::Token && item.value.is_zero()
 }
 
 /// Loads the notes of an account's payments from its journal, keyed by transaction id.
-fn notes(mut store: Store) -> Outcome<HashMap<TransactionId, String>> {
+fn load_notes(mut store: Store) -> Outcome<HashMap<TransactionId, String>> {
     let mut notes = HashMap::new();
     for slot in store.whole_journal()?.slots() {
         for attempt in &slot.attempts {

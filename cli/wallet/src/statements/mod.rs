@@ -24,10 +24,10 @@ use self::book::Book;
 use self::rows::{Cause, Row, Span, to_signed, to_unsigned};
 use crate::session::pages::{PAGE, Pages};
 use crate::tables::Mark;
-use crate::tables::write::{Cell, file, line};
+use crate::tables::write::{Cell, add_bom_if_needed, format_csv_row};
 use crate::text::amount::decimal;
 use crate::text::date::{self, Period};
-use crate::text::{briefly, count};
+use crate::text::{count, escape_and_truncate};
 use crate::tokens::Token;
 
 /// The warning shown when an older node's history contains only transactions.
@@ -68,18 +68,18 @@ pub struct Statement {
 pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: Mark) -> Outcome<Statement> {
     let mut counted = read_history(output, book, period)?;
     for _ in 1..ATTEMPTS {
-        if counted.is_whole && !counted.adds_up() {
+        if counted.is_whole && !counted.matches_balance() {
             counted = read_history(output, book, period)?;
         }
     }
-    if !counted.adds_up() {
+    if !counted.matches_balance() {
         return Err(counted.incomplete_history_error());
     }
-    let mut text = line(HEADER.map(Cell::Own), mark);
+    let mut text = format_csv_row(HEADER.map(Cell::Own), mark);
     for row in counted.all_rows(book)? {
         let is_end = matches!(row.cause, Cause::Opening | Cause::Closing);
         if !is_end || *period != (i64::MIN..i64::MAX) {
-            text += &format_row(book, &row, counted.time(book, &row, period)?, counted.span.base, mark)?;
+            text += &format_row(book, &row, counted.row_time(book, &row, period)?, counted.span.base, mark)?;
         }
     }
     let mut warnings = Vec::from_iter(counted.remarks().chain(book.session.questions.warning()));
@@ -92,7 +92,7 @@ pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: M
              adjustments are missing; query another node with --rpc"
         ));
     }
-    Ok(Statement { csv: file(text), warnings })
+    Ok(Statement { csv: add_bom_if_needed(text), warnings })
 }
 
 fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outcome<Counted<'a>> {
@@ -114,7 +114,7 @@ fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period)
     let mut opening = rest;
     let mut seen = 0;
     while let Some(page) = next {
-        book.learn_tokens(&page.items)?;
+        book.load_token_metadata(&page.items)?;
         blocks.base = blocks.base.max(page.base_height.0);
         seen += page.items.len() as u64;
         for item in page.items {
@@ -150,11 +150,11 @@ fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period)
     rows.reverse();
     let span = Span { heights, base: blocks.base };
     let immature = account.immature;
-    Ok(Counted { blocks, span, rows, tokens, rest, opening, immature, is_whole: pages.is_whole() })
+    Ok(Counted { blocks, span, rows, tokens, rest, opening, immature, is_whole: pages.has_all_entry_kinds() })
 }
 
 impl Counted<'_> {
-    fn adds_up(&self) -> bool {
+    fn matches_balance(&self) -> bool {
         self.rest.is_zero()
     }
 
@@ -169,7 +169,7 @@ impl Counted<'_> {
             Row::balance_row(Cause::Opening, first, None, opening),
             Row::balance_row(Cause::Closing, last, None, closing),
         ];
-        for token in if self.is_whole { Token::in_book(book.session)? } else { Vec::new() } {
+        for token in if self.is_whole { Token::in_book_unchecked(book.session)? } else { Vec::new() } {
             self.tokens.entry(token.contract.address).or_insert(u64::MAX);
             book.add_token(token);
         }
@@ -177,7 +177,7 @@ impl Counted<'_> {
         items.iter_mut().for_each(|row| transfers.entry(row.token).or_default().push(row));
         for (token, first) in &self.tokens {
             let transfers = transfers.remove(&Some(*token)).unwrap_or_default();
-            rows.extend(rows::of_token(book, &self.span, *token, *first, transfers)?);
+            rows.extend(rows::reconcile_token_balances(book, &self.span, *token, *first, transfers)?);
         }
         rows.append(&mut items);
         rows.sort_by_key(Row::sort_key);
@@ -187,14 +187,14 @@ impl Counted<'_> {
     /// Returns the timestamp of a row in the account statement. The opening and closing balances are dated at
     /// the start and end of `period`. If the period has not ended yet, the closing balance gets the time of
     /// the newest block.
-    fn time(&mut self, book: &Book<'_>, row: &Row, period: &Period) -> Outcome<UnixMillis> {
-        let is_over =
-            self.span.heights.end <= self.blocks.tip || period.end <= date::millis(book.session.status.clock);
+    fn row_time(&mut self, book: &Book<'_>, row: &Row, period: &Period) -> Outcome<UnixMillis> {
+        let is_over = self.span.heights.end <= self.blocks.tip
+            || period.end <= date::to_signed_millis(book.session.status.clock);
         let millis = match &row.cause {
             Cause::Item(item) => return Ok(item.time),
             Cause::Opening if period.start > i64::MIN => period.start,
             Cause::Closing if is_over => period.end - 1,
-            _ => date::millis(self.blocks.time(row.height.unwrap_or(self.span.base))?)
+            _ => date::to_signed_millis(self.blocks.time(row.height.unwrap_or(self.span.base))?)
                 .clamp(period.start, period.end - 1),
         };
         Ok(UnixMillis(u64::try_from(millis).unwrap_or_default()))
@@ -234,14 +234,14 @@ fn format_row(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mar
     let nft = item.filter(|item| item.kind == HistoryKind::Nft).map(|item| item.value);
     let places = if nft.is_some() { 0 } else { token.map_or(SYN_DECIMALS, |token| token.decimals) };
     let sign = if row.amount.is_negative() { "-" } else { "" };
-    let other = item.map(|item| book.other(item)).transpose()?.flatten();
+    let other = item.map(|item| book.counterparty(item)).transpose()?.flatten();
     let name = other.map(|other| book.account(other)).transpose()?.and_then(|other| other.name);
     let name = name.as_ref().map(AsRef::as_ref).or(other.and_then(|other| book.label(other)));
     let (kind, note) = match &row.cause {
         Cause::Opening => ("opening", "the balance at the start of the period"),
         Cause::Closing => ("closing", "the balance at the end of the period"),
         Cause::Item(item) if item.kind != HistoryKind::Opening => {
-            (kind(item), book.mark(item).unwrap_or(book.note(item)))
+            (kind(item), book.poisoning_warning(item).unwrap_or(book.note(item)))
         }
         Cause::Difference if row.height != Some(base) => {
             ("adjustment", "a change up to this block that no transfer explains")
@@ -256,13 +256,13 @@ fn format_row(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mar
         Cell::Own(kind),
         Cell::Own(&other.as_ref().map(format_address).unwrap_or_default()),
         Cell::Text(name.unwrap_or_default()),
-        Cell::Text(&asset(token, nft)),
+        Cell::Text(&format_asset_cell(token, nft)),
         Cell::Number(&format!("{sign}{}", decimal(row.amount.unsigned_abs(), places))),
         Cell::Number(&format_syn(row.fee)),
         Cell::Number(&row.balance.map(|balance| decimal(balance, places)).unwrap_or_default()),
         Cell::Text(note),
     ];
-    Ok(line(cells, mark))
+    Ok(format_csv_row(cells, mark))
 }
 
 fn kind(item: &HistoryItem) -> &'static str {
@@ -282,11 +282,11 @@ fn kind(item: &HistoryItem) -> &'static str {
 
 /// Formats a statement's asset column, such as `SYN`, `gold (GLD)`, `0x… (GLD)` or `cats #7`. Any token can
 /// claim any symbol, so the cell starts with the token's saved name or its address.
-fn asset(token: Option<&Token>, nft: Option<U256>) -> String {
+fn format_asset_cell(token: Option<&Token>, nft: Option<U256>) -> String {
     let Some(Token { contract, symbol, .. }) = token else { return "SYN".to_owned() };
     match nft {
-        Some(number) => format!("{} #{number}", contract.short()),
-        None if symbol.is_empty() => format!("{} (token)", contract.short()),
-        None => format!("{} ({})", contract.short(), briefly(symbol)),
+        Some(number) => format!("{} #{number}", contract.name_or_address()),
+        None if symbol.is_empty() => format!("{} (token)", contract.name_or_address()),
+        None => format!("{} ({})", contract.name_or_address(), escape_and_truncate(symbol)),
     }
 }

@@ -18,7 +18,7 @@ use synod_types::{Address, Height, U256};
 
 use super::book::Book;
 use crate::session::query_budget;
-use crate::tokens::{balance_of, number};
+use crate::tokens::{balance_of_request, number};
 
 /// One row of an account statement.
 pub(super) struct Row {
@@ -104,7 +104,7 @@ impl Span {
 
 /// Fills in the running balances of one token's `transfers`, and returns its opening, closing and adjustment
 /// rows. `first` is the height of the account's first transfer of that token.
-pub(super) fn of_token(
+pub(super) fn reconcile_token_balances(
     book: &Book<'_>,
     span: &Span,
     token: Address,
@@ -115,7 +115,7 @@ pub(super) fn of_token(
     let around =
         transfers.iter().filter_map(|row| row.height).flat_map(|height| [height.saturating_sub(1), height]);
     let ends = closing.into_iter().flat_map(|closing| [opening.unwrap_or(span.base), closing]);
-    let balances = balances(book, token, first, around.chain(ends).collect())?;
+    let balances = query_balances_at(book, token, first, around.chain(ends).collect())?;
     let at = |height: Option<u64>| height.map_or(span.balance_before_history(), |height| balances[&height]);
     let is_unused = |balance: &Option<U256>| balance.map_or(first == u64::MAX, |balance| balance.is_zero());
     if transfers.is_empty() && balances.values().all(is_unused) {
@@ -151,7 +151,7 @@ pub(super) fn of_token(
 
 /// Queries the account's token balance at each height. Before the `first` transfer, empty output means that
 /// the contract was not deployed yet, and counts as zero.
-fn balances(
+fn query_balances_at(
     book: &Book<'_>,
     token: Address,
     first: u64,
@@ -160,9 +160,10 @@ fn balances(
     let kept = heights.range(book.session.status.state_height.unwrap_or_default().0..);
     let calls = kept
         .clone()
-        .map(|height| (balance_of(token, book.of.address), BlockReference::Height(Height(*height))));
+        .map(|height| (balance_of_request(token, book.of.address), BlockReference::Height(Height(*height))));
     let mut balances: BTreeMap<_, _> = heights.iter().map(|height| (*height, None)).collect();
-    for (height, output) in kept.zip(query_budget::ask(book.session, &Vec::from_iter(calls))?) {
+    for (height, output) in kept.zip(query_budget::call_within_budget(book.session, &Vec::from_iter(calls))?)
+    {
         let Some(output) = output else { continue };
         balances.insert(
             *height,

@@ -16,7 +16,7 @@ use super::number::{Number, is_currency};
 use super::records::Record;
 use super::titles::{Role, foreign_unit_in_caption, is_like_a_symbol, words};
 use super::{Reader, quote};
-use crate::names::as_meant;
+use crate::names::trim_pasted;
 use crate::text::amount::{Units, is_coin_unit};
 use crate::tokens::Token;
 
@@ -90,8 +90,8 @@ impl<'a> Tokens<'a> {
         self.found.into_inner().into_values().flatten().map(|named| named.token.clone()).collect()
     }
 
-    fn named(&self, cell: &str, most: usize) -> Outcome<Rc<Named>> {
-        let text = as_meant(cell);
+    fn resolve(&self, cell: &str, most: usize) -> Outcome<Rc<Named>> {
+        let text = trim_pasted(cell);
         let mut found = self.found.borrow_mut();
         let text = if text.starts_with("0x") { text } else { text.to_ascii_lowercase() };
         if found.len() >= most && !found.contains_key(&text) {
@@ -119,7 +119,7 @@ impl Reader<'_> {
         // are checked below, once the amount's unit is known.
         for (column, role, cell) in layout.other_cells(row) {
             let refusal = |problem: &str| {
-                Failure::usage(codes::FOREIGN_UNIT, format!("{}: {problem}", layout.name(column)))
+                Failure::usage(codes::FOREIGN_UNIT, format!("{}: {problem}", layout.describe_column(column)))
             };
             let is_beside = layout.title(column).is_none() && column.abs_diff(layout.amount) == 1;
             is_stated |= role == Role::Contract || role == Role::Standard && !cell.is_empty();
@@ -140,14 +140,16 @@ impl Reader<'_> {
                             .hint(ONE_ASSET));
                     }
                 },
-                Role::Decimals if cell.parse().ok() == units.places("") => {}
+                Role::Decimals if cell.parse().ok() == units.decimals_of("") => {}
                 Role::Decimals => {
                     return Err(refusal(&format!("{} does not have {} decimals", units.main(), quote(cell))));
                 }
-                Role::Contract | Role::Asset if units.places(cell).is_some() => stated.push(cell),
-                Role::Doubtful if units.places(cell) == units.places("") => others.push((column, role, cell)),
+                Role::Contract | Role::Asset if units.decimals_of(cell).is_some() => stated.push(cell),
+                Role::Doubtful if units.decimals_of(cell) == units.decimals_of("") => {
+                    others.push((column, role, cell));
+                }
                 Role::Contract | Role::Asset | Role::Doubtful
-                    if token.is_some() && self.token_in(cell, MOST_TOKENS) == token => {}
+                    if token.is_some() && self.resolve_token_address(cell, MOST_TOKENS) == token => {}
                 Role::Doubtful => {
                     return Err(
                         refusal(&format!("{} may name another asset or unit", quote(cell))).hint(RENAME)
@@ -159,7 +161,7 @@ impl Reader<'_> {
                     let own = units.main();
                     let message = format!(
                         "{amount} is in a foreign unit, {unit} by {}, not in {own}",
-                        layout.name(column)
+                        layout.describe_column(column)
                     );
                     return Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(if chosen.is_some() {
                         ONE_ASSET
@@ -183,8 +185,11 @@ impl Reader<'_> {
         match others.into_iter().find(|(_, role, cell)| self.names_other_asset(cell, *role, &amount, units)) {
             None => Ok(amount),
             Some((column, _, cell)) => {
-                let message =
-                    format!("{} in {} may name another asset or unit", quote(cell), layout.name(column));
+                let message = format!(
+                    "{} in {} may name another asset or unit",
+                    quote(cell),
+                    layout.describe_column(column)
+                );
                 Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(RENAME))
             }
         }
@@ -200,7 +205,7 @@ impl Reader<'_> {
                 words(cell).zip(words(cell).skip(1)).filter(|(word, _)| word.eq_ignore_ascii_case("in"));
             let mut places = after_in.map(|(_, word)| word).chain(cell.split(['(', ')', ':']).map(str::trim));
             let is_other = |word: &&str| {
-                self.units.places(word) != self.units.places("") && self.is_unit(word, self.units)
+                self.units.decimals_of(word) != self.units.decimals_of("") && self.is_unit(word, self.units)
             };
             if let Some(unit) =
                 places.find(is_other).or(stray.as_deref()).or_else(|| self.other_asset_in(cell))
@@ -221,29 +226,30 @@ impl Reader<'_> {
                 let message = format!(
                     "this row transfers an NFT ({} in {}), which a payment list cannot do",
                     quote(cell),
-                    layout.name(column)
+                    layout.describe_column(column)
                 );
                 return Err(Failure::usage(codes::NFT_ROW, message)
                     .hint("delete the row, and move the NFT with `synod contract send`"));
             }
-            if matches!(role, Role::Contract | Role::Asset) && self.units.places(cell).is_none() {
+            if matches!(role, Role::Contract | Role::Asset) && self.units.decimals_of(cell).is_none() {
                 cells.push((column, cell));
             }
         }
         let Some(tokens) = self.tokens else { return Ok(None) };
         match cells.iter().find(|(_, cell)| cell.starts_with("0x")) {
-            Some((column, cell)) => {
-                tokens.named(cell, MOST_TOKENS).map(Some).map_err(|failure| failure.at(&layout.name(*column)))
-            }
-            None => Ok(cells.iter().find_map(|(_, cell)| tokens.named(cell, MOST_TOKENS).ok())),
+            Some((column, cell)) => tokens
+                .resolve(cell, MOST_TOKENS)
+                .map(Some)
+                .map_err(|failure| failure.with_location(&layout.describe_column(*column))),
+            None => Ok(cells.iter().find_map(|(_, cell)| tokens.resolve(cell, MOST_TOKENS).ok())),
         }
     }
 
     /// Returns true if `cell`, from a note or an unrecognised column, names a different asset or unit from
     /// the one in which the row's `amount` would be paid.
     fn names_other_asset(&self, cell: &str, role: Role, amount: &Amount, units: &Units) -> bool {
-        if let Some(places) = units.places(cell) {
-            return places != amount.number.places();
+        if let Some(places) = units.decimals_of(cell) {
+            return places != amount.number.unit_decimals();
         }
         // A capitalised word such as Dai or Gold may be a person's name.
         let is_name = cell.starts_with(char::is_uppercase) && cell.chars().skip(1).all(char::is_lowercase);
@@ -251,9 +257,9 @@ impl Reader<'_> {
             _ if role == Role::Note && !is_like_a_symbol(cell) => !is_name && is_currency(cell),
             _ if role == Role::Note => self.is_unit(cell, units),
             Some(standard) => standard != amount.token.map_or(Standard::Coin, |_| Standard::Token),
-            None if cell.starts_with("0x") && cell.len() == 42 => {
-                self.token_in(cell, MOST_SUSPECTS).is_some_and(|token| Some(token) != amount.token)
-            }
+            None if cell.starts_with("0x") && cell.len() == 42 => self
+                .resolve_token_address(cell, MOST_SUSPECTS)
+                .is_some_and(|token| Some(token) != amount.token),
             None => !is_name && self.is_unit(cell, units),
         }
     }
@@ -261,7 +267,7 @@ impl Reader<'_> {
     /// Returns true if a cell in a column without a title might be another asset's symbol, such as `UNI`, or
     /// `in DAI` next to the amount.
     fn may_be_symbol(&self, cell: &str, is_beside: bool, layout: &Layout, own: &Units) -> bool {
-        let is_foreign = |word: &str| is_like_a_symbol(word) && own.places(word).is_none();
+        let is_foreign = |word: &str| is_like_a_symbol(word) && own.decimals_of(word).is_none();
         let is_phrase =
             words(cell).count() <= 2 && words(cell).any(|word| is_foreign(word) && self.is_unit(word, own));
         let is_symbol = is_foreign(cell.trim_matches(['(', ')']));
@@ -275,10 +281,10 @@ impl Reader<'_> {
         let declares_unit = cell.to_lowercase().contains("amounts in");
         words(cell).find(|word| {
             if word.starts_with("0x") {
-                self.token_in(word, MOST_SUSPECTS).is_some_and(|token| Some(token) != chosen)
+                self.resolve_token_address(word, MOST_SUSPECTS).is_some_and(|token| Some(token) != chosen)
             } else {
                 is_like_a_symbol(word)
-                    && self.units.places(word).is_none()
+                    && self.units.decimals_of(word).is_none()
                     && (declares_unit || self.is_unit(word, self.units))
             }
         })
@@ -287,14 +293,14 @@ impl Reader<'_> {
     /// Returns true if `word` is a unit of the native coin, a currency or a known token.
     fn is_unit(&self, word: &str, own: &Units) -> bool {
         let mut known = self.tokens.iter().flat_map(|tokens| &tokens.known).chain([own]);
-        is_coin_unit(word) || is_currency(word) || known.any(|units| units.places(word).is_some())
+        is_coin_unit(word) || is_currency(word) || known.any(|units| units.decimals_of(word).is_some())
     }
 
-    fn token_in(&self, cell: &str, most: usize) -> Option<Address> {
+    fn resolve_token_address(&self, cell: &str, most: usize) -> Option<Address> {
         if is_coin_unit(cell) {
             return None;
         }
-        let named = self.tokens?.named(cell, most).ok()?;
+        let named = self.tokens?.resolve(cell, most).ok()?;
         Some(named.token.contract.address)
     }
 }

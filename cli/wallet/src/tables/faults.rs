@@ -43,7 +43,7 @@ impl Faults {
             }
         }
         if !omitted.is_empty() {
-            message += &format!("\n  and more in {}", ranges(omitted.iter().map(|(row, _)| *row)));
+            message += &format!("\n  and more in {}", format_row_ranges(omitted.iter().map(|(row, _)| *row)));
         }
         let detail = |(row, failure): &(usize, Failure)| json!({"row": row, "code": failure.code(), "message": failure.to_string(), "hint": failure.next_step()});
         Err(Failure::new(first.exit(), first.code().to_owned(), message)
@@ -53,7 +53,7 @@ impl Faults {
 }
 
 /// Formats ascending row numbers as ranges, such as `row 2` or `rows 2-5, 9`.
-pub fn ranges(rows: impl IntoIterator<Item = usize>) -> String {
+pub fn format_row_ranges(rows: impl IntoIterator<Item = usize>) -> String {
     let mut rows: Vec<usize> = rows.into_iter().collect();
     rows.dedup();
     let format_range = |run: &[usize]| match run {

@@ -50,7 +50,7 @@ impl Layout {
     ///
     /// # Errors
     /// Fails if the recipient and amount columns cannot be identified unambiguously.
-    pub(super) fn find(text: &str, reader: &Reader<'_>) -> Outcome<Self> {
+    pub(super) fn detect(text: &str, reader: &Reader<'_>) -> Outcome<Self> {
         let samples = SEPARATORS
             .map(|separator| (separator, records(text, separator).take(SAMPLE).collect::<Vec<_>>()));
         let payments = |sample: &[Record]| sample.iter().filter(|row| reader.is_payment(row.cells())).count();
@@ -60,7 +60,9 @@ impl Layout {
         let likely = samples.iter().filter(|(separator, _)| *separator != PAIRS || best.0 == PAIRS);
         let headers = likely.flat_map(|(separator, sample)| {
             let rows = sample.iter().enumerate().filter(|(_, row)| !has_address_and_number(row));
-            rows.filter_map(move |(at, row)| Some((Titles::of(row).rank()?, *separator, &sample[at..])))
+            rows.filter_map(move |(at, row)| {
+                Some((Titles::of(row).header_rank()?, *separator, &sample[at..]))
+            })
         });
         match headers.min_by_key(|(rank, ..)| *rank) {
             Some((_, separator, rows)) => Self::of_header(separator, &rows[0], &rows[1..], reader),
@@ -97,7 +99,7 @@ impl Layout {
     }
 
     /// Returns true if any column has the given role.
-    pub(super) fn has(&self, role: Role) -> bool {
+    pub(super) fn has_role(&self, role: Role) -> bool {
         self.roles.contains(&role)
     }
 
@@ -107,26 +109,26 @@ impl Layout {
     }
 
     /// Names a column for a message, as in `column "invoice"` or `column 3`.
-    pub(super) fn name(&self, column: usize) -> String {
+    pub(super) fn describe_column(&self, column: usize) -> String {
         format!("column {}", self.title(column).map_or_else(|| (column + 1).to_string(), quote))
     }
 
     /// Returns the rejoined amount if an unquoted comma may have split it into two cells, as in `12,50` or
     /// `1,234.50`.
-    pub(super) fn split_amount(&self, row: &Record) -> Option<String> {
+    pub(super) fn rejoin_split_amount(&self, row: &Record) -> Option<String> {
         let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         let whole = row.cell(self.amount);
         let next = row.cell(self.amount + 1);
         let digits = next.split(['.', ' ']).next().unwrap_or_default();
         let is_split = self.separator == b',' && is_digits(whole) && is_digits(digits) && digits.len() <= 3;
-        is_split.then(|| format!("{whole},{}", crate::text::briefly(next)))
+        is_split.then(|| format!("{whole},{}", crate::text::escape_and_truncate(next)))
     }
 
     fn of_header(separator: u8, header: &Record, below: &[Record], reader: &Reader<'_>) -> Outcome<Self> {
         let titles = Titles::of(header);
         // Check the content too: a `recipient` column may hold people's names, and an `address` column postal
         // addresses.
-        let mut recipients = titles.recipients();
+        let mut recipients = titles.recipient_columns();
         let tests: [&dyn Fn(&str) -> bool; 2] = [&is_address_like, &|cell| reader.is_recipient(cell)];
         let holding = |test: &dyn Fn(&str) -> bool| {
             Vec::from_iter(
@@ -140,7 +142,7 @@ impl Layout {
             _ => Err(ambiguous_columns_error(header, &columns, content)
                 .hint("keep one of these columns, and rename or delete the rest")),
         };
-        let amount = only(titles.amounts(), "amounts")?;
+        let amount = only(titles.amount_columns(), "amounts")?;
         if let Some(rival) = titles.other_amount_column(amount, reader.units) {
             return Err(ambiguous_columns_error(header, &[rival.min(amount), rival.max(amount)], "amounts")
                 .hint("give the column to pay the title amount"));
@@ -194,7 +196,7 @@ impl Layout {
             for (column, cell) in row
                 .cells()
                 .enumerate()
-                .filter(|(column, cell)| *column != to && reader.units.places(cell).is_none())
+                .filter(|(column, cell)| *column != to && reader.units.decimals_of(cell).is_none())
             {
                 if is_number(cell) { &mut numbers } else { &mut texts }.insert(column);
             }

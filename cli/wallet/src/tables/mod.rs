@@ -32,18 +32,18 @@ use synod_types::{Address, U256};
 
 pub use self::assets::Tokens;
 use self::assets::{Amount, Standard};
-pub use self::faults::{Faults, ranges};
+pub use self::faults::{Faults, format_row_ranges};
 use self::layout::{Layout, is_total};
 pub use self::number::Mark;
 use self::number::{Marks, Number, is_mangled_address};
-pub use self::records::read_text;
 #[doc(hidden)]
-pub use self::records::text_of;
+pub use self::records::decode_text;
+pub use self::records::read_text;
 use self::records::{PAIRS, Record, records};
 use self::titles::{Role, is_like_a_symbol};
-use crate::names::{address_in, as_meant};
+use crate::names::{address_in, trim_pasted};
 use crate::text::amount::Units;
-use crate::text::{briefly, in_quotes};
+use crate::text::{escape_and_quote, escape_and_truncate};
 
 const ONE_FORM: &str = "write all rows with the same separator and the same columns";
 
@@ -109,7 +109,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Allows rows to pay in tokens, which are looked up through `tokens`.
-    pub fn with(self, tokens: &'a Tokens<'a>) -> Self {
+    pub fn with_tokens(self, tokens: &'a Tokens<'a>) -> Self {
         Self { tokens: Some(tokens), ..self }
     }
 
@@ -118,13 +118,14 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fails if the columns cannot be identified, or if the table has no rows or too many.
     pub fn read(&self, text: &str) -> Outcome<Table> {
-        let layout = Layout::find(text, self)?;
+        let layout = Layout::detect(text, self)?;
         let mut table = Table::default();
-        let candidates = self.candidates(text, &layout, &mut table)?;
+        let candidates = self.parse_rows(text, &layout, &mut table)?;
         if candidates.is_empty() && table.faults.is_empty() {
             return Err(layout::no_rows_error());
         }
-        let marks = Marks::of(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
+        let marks =
+            Marks::detect(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
         let has_tokens = candidates.iter().any(|row| row.amount.token.is_some());
         for Candidate { number, to, amount, note } in candidates {
             let token = amount.token;
@@ -145,7 +146,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Parses every row, and records errors and ignored columns in `table`.
-    fn candidates(&self, text: &str, layout: &Layout, table: &mut Table) -> Outcome<Vec<Candidate>> {
+    fn parse_rows(&self, text: &str, layout: &Layout, table: &mut Table) -> Outcome<Vec<Candidate>> {
         let mut candidates = Vec::<Candidate>::new();
         let mut remarks = Vec::new();
         let mut columns = BTreeSet::new();
@@ -166,13 +167,13 @@ impl<'a> Reader<'a> {
             let unread = layout.other_cells(&row).filter(|(column, role, cell)| {
                 matches!(role, Role::Ignored | Role::Note)
                     && layout.note != Some(*column)
-                    && self.units.places(cell).is_none()
+                    && self.units.decimals_of(cell).is_none()
             });
             columns.extend(unread.map(|(column, ..)| column));
-            candidates.extend(self.candidate(layout, &row, table));
+            candidates.extend(self.parse_row(layout, &row, table));
         }
         // A unit in a caption is harmless if the header or a column states the asset of every row.
-        let has_column = layout.has(Role::Asset) || layout.has(Role::Contract);
+        let has_column = layout.has_role(Role::Asset) || layout.has_role(Role::Contract);
         let are_stated =
             !layout.units.is_empty() || has_column && candidates.iter().all(|row| row.amount.is_stated);
         if let Some((number, failure)) = other_unit
@@ -180,21 +181,21 @@ impl<'a> Reader<'a> {
         {
             table.faults.add(number, failure);
         }
-        table.ignored = columns.into_iter().map(|column| layout.name(column)).collect();
+        table.ignored = columns.into_iter().map(|column| layout.describe_column(column)).collect();
         if !remarks.is_empty() {
-            table.ignored.push(ranges(remarks));
+            table.ignored.push(format_row_ranges(remarks));
         }
         Ok(candidates)
     }
 
-    fn candidate(&self, layout: &Layout, record: &Record, table: &mut Table) -> Option<Candidate> {
+    fn parse_row(&self, layout: &Layout, record: &Record, table: &mut Table) -> Option<Candidate> {
         let number = record.number;
         if let Err(failure) = self.check_shape(layout, record) {
             table.faults.add(number, failure);
             return None;
         }
         if table.doubt.is_none() && layout.note == Some(layout.amount + 1) {
-            table.doubt = layout.split_amount(record).map(|joined| {
+            table.doubt = layout.rejoin_split_amount(record).map(|joined| {
                 format!(
                     "row {number} pays {}; if it means {joined}, put that in quotes",
                     record.cell(layout.amount)
@@ -215,14 +216,14 @@ impl<'a> Reader<'a> {
             .other_cells(record)
             .find(|(column, role, _)| *column == layout.amount + 1 && *role == Role::Ignored);
         if let Some((column, _, cell)) = next.filter(|(.., cell)| {
-            !amount.is_stated && is_like_a_symbol(cell) && self.units.places(cell).is_none()
+            !amount.is_stated && is_like_a_symbol(cell) && self.units.decimals_of(cell).is_none()
         }) {
             table.doubt.get_or_insert_with(|| {
                 format!(
                     "row {number} pays {}, although {} in {} may name a token",
                     self.units.main(),
                     quote(cell),
-                    layout.name(column)
+                    layout.describe_column(column)
                 )
             });
         }
@@ -259,7 +260,7 @@ impl<'a> Reader<'a> {
             return fault(codes::BAD_ROW, "this row has more than a recipient and an amount", ONE_FORM);
         }
         let filled = record.filled_width();
-        let split = layout.split_amount(record);
+        let split = layout.rejoin_split_amount(record);
         // In Safe's format, the cell after the amount is an NFT id. Fungible transfers leave it empty unless
         // the file numbers its rows, so digits there indicate a split amount.
         let is_fungible = |(_, role, cell)| {
@@ -290,7 +291,7 @@ impl<'a> Reader<'a> {
     }
 
     fn recipient(&self, cell: &str) -> Outcome<Address> {
-        let text = as_meant(cell);
+        let text = trim_pasted(cell);
         if text.is_empty() {
             return Err(Failure::usage(codes::BAD_ROW, "this row has no recipient; is it a row of totals?")
                 .hint("delete rows that are not payments"));
@@ -332,11 +333,11 @@ fn is_one_number(cell: &str) -> bool {
 }
 
 fn is_address_like(cell: &str) -> bool {
-    let text = as_meant(cell);
+    let text = trim_pasted(cell);
     text.starts_with("0x") && text.chars().all(char::is_alphanumeric) || is_mangled_address(&text)
 }
 
 /// Shortens and quotes a cell's text for use in a message.
 fn quote(cell: &str) -> String {
-    in_quotes(&briefly(cell))
+    escape_and_quote(&escape_and_truncate(cell))
 }

@@ -10,8 +10,8 @@ use synod_client::failure::{Failure, Outcome};
 use synod_types::U256;
 
 use super::quote;
-use crate::names::as_meant;
-use crate::text::amount::{Units, is_coin_unit, scaled};
+use crate::names::trim_pasted;
+use crate::text::amount::{Units, is_coin_unit, to_smallest_unit};
 
 /// Well-known currencies and units that do not belong to the native coin.
 const CURRENCIES: &[&str] = &[
@@ -107,7 +107,7 @@ struct Parts<'a> {
 
 impl Mark {
     /// Returns the decimal mark as a character: `.` or `,`.
-    pub fn sign(self) -> char {
+    pub fn as_char(self) -> char {
         if self == Self::Point { '.' } else { ',' }
     }
 
@@ -122,8 +122,11 @@ impl Mark {
 
 impl Marks {
     /// Determines the table's decimal mark from `--decimal`, or else from the first amount that reveals it.
-    pub(super) fn of<'a>(flag: Option<Mark>, mut amounts: impl Iterator<Item = (usize, &'a Number)>) -> Self {
-        let shown = |(row, amount): (usize, &Number)| match amount.readings() {
+    pub(super) fn detect<'a>(
+        flag: Option<Mark>,
+        mut amounts: impl Iterator<Item = (usize, &'a Number)>,
+    ) -> Self {
+        let shown = |(row, amount): (usize, &Number)| match amount.split_by_each_mark() {
             [Some(_), None] => Some(Self::Inferred(Mark::Point, row)),
             [None, Some(_)] => Some(Self::Inferred(Mark::Comma, row)),
             _ => None,
@@ -157,7 +160,7 @@ impl Number {
         };
         let mut places = None;
         for unit in stated.iter().chain([&parts.unit]).filter(|unit| !unit.is_empty()) {
-            let own = units.places(unit).ok_or_else(|| {
+            let own = units.decimals_of(unit).ok_or_else(|| {
                 let message =
                     format!("{} is in a foreign unit, {}, not in {}", quote(cell), quote(unit), units.main());
                 Failure::usage(codes::FOREIGN_UNIT, message).hint(
@@ -169,9 +172,9 @@ impl Number {
                 return Err(wrong("has another unit than its column"));
             }
         }
-        let places = places.or_else(|| units.places("")).unwrap_or_default();
+        let places = places.or_else(|| units.decimals_of("")).unwrap_or_default();
         let number = Self { text: parts.number.to_owned(), places, shift };
-        if number.readings() == [None, None] { Err(wrong("is not an amount")) } else { Ok(number) }
+        if number.split_by_each_mark() == [None, None] { Err(wrong("is not an amount")) } else { Ok(number) }
     }
 
     /// Returns true if a cell is meant as an amount, even an invalid one. `Invoice 12` and `1.3.2026` are not
@@ -179,7 +182,7 @@ impl Number {
     pub(super) fn looks_like_amount(cell: &str, units: &Units) -> bool {
         let text = normalise_characters(cell);
         Parts::of(&text).is_some_and(|Parts { number, unit, .. }| {
-            let is_unit = units.places(unit).is_some() || is_coin_unit(unit) || is_currency(unit);
+            let is_unit = units.decimals_of(unit).is_some() || is_coin_unit(unit) || is_currency(unit);
             is_unit
                 && [Mark::Point, Mark::Comma]
                     .into_iter()
@@ -194,15 +197,15 @@ impl Number {
     /// places, or is too large.
     pub(super) fn value(&self, marks: &Marks) -> Outcome<U256> {
         let text = &self.text;
-        let (whole, fraction) = match (marks, self.readings()) {
+        let (whole, fraction) = match (marks, self.split_by_each_mark()) {
             (Marks::Unknown, [Some(by_point), Some(by_comma)]) if by_point != by_comma => {
                 return Err(ambiguous_amount_error(text));
             }
             (Marks::Unknown, [by_point, by_comma]) => by_point.or(by_comma).unwrap_or_default(),
-            (Marks::Given(mark), _) => self.reading(*mark).ok_or_else(|| {
+            (Marks::Given(mark), _) => self.split_by_mark(*mark).ok_or_else(|| {
                 Failure::usage(codes::BAD_AMOUNT, format!("{text} does not fit --decimal {}", mark.name()))
             })?,
-            (Marks::Inferred(mark, row), _) => self.reading(*mark).ok_or_else(|| {
+            (Marks::Inferred(mark, row), _) => self.split_by_mark(*mark).ok_or_else(|| {
                 let own = mark.other().name();
                 let other = mark.name();
                 Failure::usage(
@@ -214,7 +217,7 @@ impl Number {
         };
         let padded = "0".repeat(self.shift) + &whole;
         let (whole, moved) = padded.split_at(whole.len());
-        scaled(whole, &[moved, fraction].concat(), self.places).map_err(|problem| {
+        to_smallest_unit(whole, &[moved, fraction].concat(), self.places).map_err(|problem| {
             let exponent = if self.shift > 0 { format!("e-{}", self.shift) } else { String::new() };
             Failure::usage(codes::BAD_AMOUNT, format!("{text}{exponent} {problem}"))
         })
@@ -227,21 +230,21 @@ impl Number {
     }
 
     /// Returns the number of decimal places in the amount's unit, such as 18 for SYN or 9 for gwei.
-    pub(super) fn places(&self) -> usize {
+    pub(super) fn unit_decimals(&self) -> usize {
         self.places
     }
 
     /// Returns the integer and fraction digits under both interpretations: first with a decimal point, then
     /// with a decimal comma.
-    fn readings(&self) -> [Option<(String, &str)>; 2] {
-        [Mark::Point, Mark::Comma].map(|mark| self.reading(mark))
+    fn split_by_each_mark(&self) -> [Option<(String, &str)>; 2] {
+        [Mark::Point, Mark::Comma].map(|mark| self.split_by_mark(mark))
     }
 
     /// Splits the amount into its integer and fraction digits, taking `mark` (point or comma) as the decimal
     /// separator. Returns `None` if the amount is invalid in that format. With an exponent, points and commas
     /// are not accepted as thousands separators.
-    fn reading(&self, mark: Mark) -> Option<(String, &str)> {
-        if self.shift != 0 && self.text.contains(mark.other().sign()) {
+    fn split_by_mark(&self, mark: Mark) -> Option<(String, &str)> {
+        if self.shift != 0 && self.text.contains(mark.other().as_char()) {
             return None;
         }
         split_at_decimal_mark(&self.text, mark)
@@ -297,15 +300,16 @@ fn exponent(text: &str) -> Option<i32> {
 /// as its decimal mark.
 fn split_at_decimal_mark(number: &str, mark: Mark) -> Option<(String, &str)> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let (whole, fraction) = number.split_once(mark.sign()).unwrap_or((number, "0"));
-    let groups: Vec<&str> =
-        whole.split(|character| character == mark.other().sign() || SPACERS.contains(&character)).collect();
+    let (whole, fraction) = number.split_once(mark.as_char()).unwrap_or((number, "0"));
+    let groups: Vec<&str> = whole
+        .split(|character| character == mark.other().as_char() || SPACERS.contains(&character))
+        .collect();
     let is_grouped = match groups[..] {
         [only] => only.is_empty() && !number.is_empty() || is_digits(only),
         // The Indian numbering system groups all but the last three digits in pairs.
         [first, ref middle @ .., last] => {
             let has = |size: usize| first.len() <= size && middle.iter().all(|group| group.len() == size);
-            let is_one_mark = !(whole.contains(SPACERS) && whole.contains(mark.other().sign()));
+            let is_one_mark = !(whole.contains(SPACERS) && whole.contains(mark.other().as_char()));
             groups.iter().all(|group| is_digits(group))
                 && !first.starts_with('0')
                 && last.len() == 3
@@ -325,12 +329,12 @@ fn normalise_characters(cell: &str) -> String {
         '’' => '\'',
         _ => character,
     };
-    if cell.is_ascii() { cell.to_owned() } else { as_meant(cell).chars().map(ascii).collect() }
+    if cell.is_ascii() { cell.to_owned() } else { trim_pasted(cell).chars().map(ascii).collect() }
 }
 
 fn ambiguous_amount_error(text: &str) -> Failure {
     let mark = if text.contains('.') { Mark::Point } else { Mark::Comma };
-    let thousands = text.replace(mark.sign(), "");
+    let thousands = text.replace(mark.as_char(), "");
     let fraction = text.replace(',', ".");
     let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
     let message = format!(

@@ -28,7 +28,7 @@ pub fn read_text(path: &Path, limit: usize) -> Outcome<String> {
         FileError::TooLarge { .. } => Failure::usage(codes::FILE_TOO_LONG, error.to_string()),
         error => error.into(),
     })?;
-    text_of(&bytes).map_err(|failure| failure.at(&path.display().to_string()))
+    decode_text(&bytes).map_err(|failure| failure.with_location(&path.display().to_string()))
 }
 
 /// Decodes a table as UTF-8 or UTF-16, falling back to Windows-1252, in which Excel saves CSV files.
@@ -36,7 +36,7 @@ pub fn read_text(path: &Path, limit: usize) -> Outcome<String> {
 /// # Errors
 /// Fails if the bytes are not text.
 #[doc(hidden)]
-pub fn text_of(bytes: &[u8]) -> Outcome<String> {
+pub fn decode_text(bytes: &[u8]) -> Outcome<String> {
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xD0\xCF\x11\xE0") {
         return Err(
             Failure::failed(codes::FILE, "this is a spreadsheet's own format").hint("save the sheet as CSV")

@@ -19,7 +19,8 @@ pub(super) fn read_with(text: &str, mark: Option<Mark>) -> Outcome<Vec<Row>> {
 }
 
 fn table(text: &str, mark: Option<Mark>) -> Outcome<Table> {
-    let text = text_of(text.replace("@a", A).replace("@b", B).replace("@g", &GOLD.to_string()).as_bytes())?;
+    let text =
+        decode_text(text.replace("@a", A).replace("@b", B).replace("@g", &GOLD.to_string()).as_bytes())?;
     let resolve = |name: &str| match name {
         "bob" => Ok(B.parse().unwrap()),
         _ => Err(Failure::failed("unknown_name", format!("no account is called {name}"))),
@@ -33,7 +34,9 @@ fn table(text: &str, mark: Option<Mark>) -> Outcome<Table> {
             Err(Failure::usage("not_a_token", "it is no token"))
         }
     };
-    Reader::new(&Units::of_coin(), mark, 5, &resolve).with(&Tokens::new(None, &known, &find)).read(&text)
+    Reader::new(&Units::of_coin(), mark, 5, &resolve)
+        .with_tokens(&Tokens::new(None, &known, &find))
+        .read(&text)
 }
 
 fn amounts(text: &str, mark: Option<Mark>) -> Vec<String> {
@@ -76,9 +79,9 @@ fn non_ascii_notes_are_preserved_in_every_encoding() {
     let text = "to;amount;note\r\nbob;1;März 5 €\r\n";
     let wide: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in [text.as_bytes(), &wide, b"to;amount;note\r\nbob;1;M\xe4rz 5 \x80\r\n"] {
-        assert_eq!(read_with(&text_of(bytes).unwrap(), None).unwrap()[0].note, "März 5 €");
+        assert_eq!(read_with(&decode_text(bytes).unwrap(), None).unwrap()[0].note, "März 5 €");
     }
-    assert_eq!(text_of(b"PK\x03\x04\0\0").unwrap_err().next_step(), Some("save the sheet as CSV"));
+    assert_eq!(decode_text(b"PK\x03\x04\0\0").unwrap_err().next_step(), Some("save the sheet as CSV"));
 }
 
 #[test]
@@ -167,7 +170,7 @@ fn all_invalid_rows_are_reported_at_once() {
     let failure = read_with("to,amount\n0x12,x\n@a,1\nbbo,2", None).unwrap_err();
     let faults = failure.to_json()["error"]["details"]["faults"].as_array().unwrap().clone();
     assert_eq!(faults.iter().map(|fault| fault["row"].as_u64().unwrap()).collect::<Vec<_>>(), [2, 2, 4]);
-    assert_eq!(ranges([2, 2, 3, 4, 9]), "rows 2-4, 9");
+    assert_eq!(format_row_ranges([2, 2, 3, 4, 9]), "rows 2-4, 9");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Interprets the column titles in a table's header.
 
 use super::records::Record;
-use crate::names::as_meant;
+use crate::names::trim_pasted;
 use crate::text::amount::Units;
 
 /// The accepted titles of the recipient column, in order of preference.
@@ -53,22 +53,22 @@ pub(super) struct Titles(Vec<String>);
 
 impl Titles {
     pub(super) fn of(row: &Record) -> Self {
-        let title = |cell| words(&as_meant(cell).to_lowercase()).collect::<Vec<_>>().join(" ");
+        let title = |cell| words(&trim_pasted(cell).to_lowercase()).collect::<Vec<_>>().join(" ");
         Self(row.cells().take(row.filled_width()).map(title).collect())
     }
 
     /// Ranks this row as a header candidate, where the lowest rank wins. Returns `None` if the row is not a
     /// header.
-    pub(super) fn rank(&self) -> Option<usize> {
+    pub(super) fn header_rank(&self) -> Option<usize> {
         // With the wrong separator, a cell holds several titles.
         let is_one = |column: &usize| !self.0[*column].contains([';', ',']);
-        let to = &self.0[*self.recipients().first()?];
-        let amount = &self.0[self.amounts().into_iter().find(is_one)?];
+        let to = &self.0[*self.recipient_columns().first()?];
+        let amount = &self.0[self.amount_columns().into_iter().find(is_one)?];
         Some(usize::from(RECEIVERS.contains(&to.as_str()) || !amount.starts_with("amount")))
     }
 
     /// Returns the columns that may hold the recipients, most likely first.
-    pub(super) fn recipients(&self) -> Vec<usize> {
+    pub(super) fn recipient_columns(&self) -> Vec<usize> {
         let titled = |names: &[&str]| {
             Vec::from_iter(names.iter().flat_map(|name| self.columns(|title| title == *name)))
         };
@@ -76,13 +76,13 @@ impl Titles {
     }
 
     /// Returns the columns that may hold the amounts.
-    pub(super) fn amounts(&self) -> Vec<usize> {
+    pub(super) fn amount_columns(&self) -> Vec<usize> {
         let tests: [fn(&str) -> bool; 4] = [
             |title| title == "amount",
             |title| title.starts_with("amount "),
             // Titles such as `tax amount` and `value` have equal priority.
-            |title| has(title, "amount") || title == "value",
-            |title| title.starts_with("value ") && !has(title, "date"),
+            |title| list_contains_word(title, "amount") || title == "value",
+            |title| title.starts_with("value ") && !list_contains_word(title, "date"),
         ];
         tests.into_iter().map(|test| self.columns(test)).find(|found| !found.is_empty()).unwrap_or_default()
     }
@@ -91,7 +91,9 @@ impl Titles {
     /// `value`.
     pub(super) fn other_amount_column(&self, amount: usize, own: &Units) -> Option<usize> {
         let is_rival = |title: &str| {
-            !title.is_empty() && (own.places(title).is_some() || has("quantity qty salary payout net", title))
+            !title.is_empty()
+                && (own.decimals_of(title).is_some()
+                    || list_contains_word("quantity qty salary payout net", title))
         };
         let rival = self.columns(is_rival).first().copied()?;
         if self.0[amount].starts_with("amount") {
@@ -103,7 +105,9 @@ impl Titles {
     /// Classifies a column other than the recipient and the amount by its title.
     pub(super) fn role(&self, column: usize) -> Role {
         let title = self.0.get(column).map_or("", String::as_str);
-        let is_known = |word| [ASSET_WORDS, ASSET_DETAILS, PLAIN_WORDS].iter().any(|list| has(list, word));
+        let is_known = |word| {
+            [ASSET_WORDS, ASSET_DETAILS, PLAIN_WORDS].iter().any(|list| list_contains_word(list, word))
+        };
         let has_stem = |text: &str| ASSET_STEMS.split(' ').any(|stem| text.contains(stem));
         match title.replace(' ', "").as_str() {
             "note" | "notes" => Role::Note,
@@ -115,7 +119,11 @@ impl Titles {
             "coinid" => Role::Doubtful,
             _ if has_stem(title) && words(title).all(|word| has_stem(word) || is_known(word)) => Role::Asset,
             _ if has_stem(title) => Role::Doubtful,
-            _ if words(title).any(|word| has(ASSET_WORDS, word)) && words(title).all(is_known) => Role::Asset,
+            _ if words(title).any(|word| list_contains_word(ASSET_WORDS, word))
+                && words(title).all(is_known) =>
+            {
+                Role::Asset
+            }
             _ => Role::Ignored,
         }
     }
@@ -131,23 +139,24 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     let is_year = |word: &str| word.parse().is_ok_and(|year: u16| (2001..2100).contains(&year));
     let title = ["after tax", "After tax", "After Tax"]
         .iter()
-        .fold(as_meant(title), |title, phrase| title.replace(phrase, ""));
+        .fold(trim_pasted(title), |title, phrase| title.replace(phrase, ""));
     let is_month = |word: &str| {
         word.len() == 2 && matches!(word.parse::<u8>(), Ok(1..=12)) && words(&title).any(is_year)
     };
     // A token's name may have a hyphen.
     let parts = title.split([' ', '(', ')']).filter(|part| !part.is_empty());
-    let all =
-        parts.flat_map(|part| if own.places(part).is_some() { vec![part] } else { words(part).collect() });
+    let all = parts
+        .flat_map(|part| if own.decimals_of(part).is_some() { vec![part] } else { words(part).collect() });
     // Capitals turn an ordinary word into a ticker symbol, as in `Amount (PAY)`.
     let is_symbol = |word: &str| {
         word.len() > 2
             && is_like_a_symbol(word)
             && title.contains(char::is_lowercase)
-            && !has("amount value", word)
+            && !list_contains_word("amount value", word)
     };
-    let units =
-        all.filter(|word| is_symbol(word) || !has(PLAIN_WORDS, word) && !is_year(word) && !is_month(word));
+    let units = all.filter(|word| {
+        is_symbol(word) || !list_contains_word(PLAIN_WORDS, word) && !is_year(word) && !is_month(word)
+    });
     units.map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned()).collect()
 }
 
@@ -155,10 +164,13 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
 /// in EUR`. Only lines that contain the word "amount" or "value" are examined.
 pub(super) fn foreign_unit_in_caption(line: &str, own: &Units) -> Option<String> {
     let line = line.replace(['=', ';', ','], " ");
-    words(&line).find(|word| has("amount value", word))?;
-    let is_title =
-        |word: &str| RECIPIENTS.iter().chain(RECEIVERS).chain(&["note"]).any(|title| has(title, word));
-    units_in(&line, own).into_iter().find(|word| !is_title(word) && own.places(word) != own.places(""))
+    words(&line).find(|word| list_contains_word("amount value", word))?;
+    let is_title = |word: &str| {
+        RECIPIENTS.iter().chain(RECEIVERS).chain(&["note"]).any(|title| list_contains_word(title, word))
+    };
+    units_in(&line, own)
+        .into_iter()
+        .find(|word| !is_title(word) && own.decimals_of(word) != own.decimals_of(""))
 }
 
 /// Returns true if `text` looks like a token's ticker symbol, such as `OP`, `stETH`, `USDC.e` or `1INCH`.
@@ -175,6 +187,6 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(is_between).filter(|word| !word.is_empty())
 }
 
-fn has(list: &str, word: &str) -> bool {
+fn list_contains_word(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed.eq_ignore_ascii_case(word))
 }

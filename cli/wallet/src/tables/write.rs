@@ -11,7 +11,7 @@
 //! Files are in UTF-8, and begin with a byte order mark for Excel if they contain non-ASCII text.
 
 use super::Mark;
-use crate::text::shown;
+use crate::text::escape_line;
 
 /// A cell to write to a CSV file. The variant determines how the cell is escaped.
 #[derive(Debug, Clone, Copy)]
@@ -26,10 +26,10 @@ pub enum Cell<'a> {
 }
 
 /// Formats one CSV row, including its newline. With a decimal comma, the cells are separated by semicolons.
-pub fn line<'a>(cells: impl IntoIterator<Item = Cell<'a>>, mark: Mark) -> String {
+pub fn format_csv_row<'a>(cells: impl IntoIterator<Item = Cell<'a>>, mark: Mark) -> String {
     let written = |cell| match cell {
         Cell::Own(own) => own.to_owned(),
-        Cell::Number(number) => number.replace('.', &mark.sign().to_string()),
+        Cell::Number(number) => number.replace('.', &mark.as_char().to_string()),
         Cell::Text(text) => escape_text_cell(text),
     };
     let cells: Vec<String> = cells.into_iter().map(written).collect();
@@ -38,7 +38,7 @@ pub fn line<'a>(cells: impl IntoIterator<Item = Cell<'a>>, mark: Mark) -> String
 
 /// Finishes a CSV file by adding a byte order mark if it contains non-ASCII text. Excel needs the mark to
 /// read such text, but it is omitted otherwise because it confuses many scripts.
-pub fn file(mut lines: String) -> String {
+pub fn add_bom_if_needed(mut lines: String) -> String {
     if !lines.is_ascii() {
         lines.insert(0, '\u{feff}');
     }
@@ -46,7 +46,8 @@ pub fn file(mut lines: String) -> String {
 }
 
 fn escape_text_cell(text: &str) -> String {
-    let lines: Vec<_> = text.split('\n').map(|line| shown(&line.replace('\t', " ")).into_owned()).collect();
+    let lines: Vec<_> =
+        text.split('\n').map(|line| escape_line(&line.replace('\t', " ")).into_owned()).collect();
     let text = lines.join("\n");
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
     let is_number = text.contains(|digit: char| digit.is_ascii_digit())
@@ -73,10 +74,10 @@ mod tests {
             ("a\r=1\u{202e}", "a\\r=1\\u{202e}"),
         ] {
             assert_eq!(
-                line([Cell::Text(text), Cell::Number("-1.5")], Mark::Point),
+                format_csv_row([Cell::Text(text), Cell::Number("-1.5")], Mark::Point),
                 format!("{written},-1.5\n")
             );
         }
-        assert_eq!(line([Cell::Number("-1.5"), Cell::Text("v1.5")], Mark::Comma), "-1,5;v1.5\n");
+        assert_eq!(format_csv_row([Cell::Number("-1.5"), Cell::Text("v1.5")], Mark::Comma), "-1,5;v1.5\n");
     }
 }

@@ -5,7 +5,7 @@ use synod_types::U256;
 pub use synod_types::amount::format_decimal as decimal;
 use synod_types::amount::{GWEI_DECIMALS, SYN_DECIMALS};
 
-use crate::text::in_quotes;
+use crate::text::escape_and_quote;
 
 /// The unit names of the native coin, which are matched case-insensitively.
 const UNITS: [&str; 3] = ["syn", "gwei", "wei"];
@@ -32,7 +32,7 @@ impl Units {
 
     /// Returns the number of decimals of `unit`, ignoring case, or `None` for an unknown unit. An empty
     /// string selects the default unit.
-    pub fn places(&self, unit: &str) -> Option<usize> {
+    pub fn decimals_of(&self, unit: &str) -> Option<usize> {
         let found = self.0.iter().find(|(own, _)| unit.is_empty() || own.eq_ignore_ascii_case(unit));
         found.map(|(_, places)| *places)
     }
@@ -48,15 +48,15 @@ impl Units {
             text.split_at(text.find(|character| !is_number(character)).unwrap_or(text.len()));
         let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
         let is_plain = !whole.is_empty() && !fraction.is_empty() && !fraction.contains('.');
-        let text = in_quotes(text);
+        let text = escape_and_quote(text);
         let main = self.main();
-        let places = if is_plain { self.places(unit.trim()) } else { None };
+        let places = if is_plain { self.decimals_of(unit.trim()) } else { None };
         let Some(places) = places else {
             return Err(format!(
                 "{text} is not an amount of {main}: write 12.5, without commas or exponents"
             ));
         };
-        scaled(whole, fraction, places).map_err(|problem| format!("{text} {problem}"))
+        to_smallest_unit(whole, fraction, places).map_err(|problem| format!("{text} {problem}"))
     }
 }
 
@@ -70,7 +70,7 @@ pub fn is_coin_unit(word: &str) -> bool {
 /// # Errors
 /// Fails if the result is not an integer or overflows. The error is a sentence fragment, such as "is more
 /// than an account can hold", which the caller appends to the number.
-pub fn scaled(whole: &str, fraction: &str, places: usize) -> Result<U256, String> {
+pub fn to_smallest_unit(whole: &str, fraction: &str, places: usize) -> Result<U256, String> {
     let fraction = fraction.trim_end_matches('0');
     if fraction.len() > places {
         return Err(format!("has more than {places} decimal places, and amounts are never rounded"));

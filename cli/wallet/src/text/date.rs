@@ -14,7 +14,7 @@ pub type Period = Range<i64>;
 ///
 /// # Errors
 /// Fails for any other format, because a date such as `01/02/2026` is ambiguous.
-pub fn period(text: &str) -> Result<Period, String> {
+pub fn parse_period(text: &str) -> Result<Period, String> {
     let text = text.trim().trim_end_matches("UTC").trim_end();
     let lasting = |start: DateTime, length: Span| {
         let millis = |time| Some(Offset::UTC.to_timestamp(time).ok()?.as_millisecond());
@@ -50,7 +50,7 @@ pub fn now() -> UnixMillis {
 }
 
 /// Converts a timestamp to the signed milliseconds that `Period` uses.
-pub fn millis(time: UnixMillis) -> i64 {
+pub fn to_signed_millis(time: UnixMillis) -> i64 {
     i64::try_from(time.0).unwrap_or(i64::MAX)
 }
 
@@ -60,12 +60,12 @@ pub fn exact(time: UnixMillis) -> String {
 }
 
 /// Formats a UTC time to the minute, such as `2026-03-31 14:30`.
-pub fn brief(time: UnixMillis) -> String {
+pub fn format_to_minute(time: UnixMillis) -> String {
     format_time(time, "%Y-%m-%d %H:%M")
 }
 
 fn format_time(time: UnixMillis, form: &str) -> String {
-    Timestamp::from_millisecond(millis(time)).unwrap_or(Timestamp::MAX).strftime(form).to_string()
+    Timestamp::from_millisecond(to_signed_millis(time)).unwrap_or(Timestamp::MAX).strftime(form).to_string()
 }
 
 #[cfg(test)]
@@ -84,7 +84,7 @@ mod tests {
             ("2026-12-31 23:59Z", "2026-12-31T23:59:00Z", "2027-01-01T00:00:00Z"),
             ("2026-03-31T00:30:00+02:00", "2026-03-30T22:30:00Z", "2026-03-30T22:30:01Z"),
         ] {
-            let period = period(text).unwrap();
+            let period = parse_period(text).unwrap();
             assert_eq!(
                 [period.start, period.end].map(|time| exact(UnixMillis(time as u64))),
                 [start, end],
@@ -92,7 +92,7 @@ mod tests {
             );
         }
         for wrong in ["01/02/2026", "31.03.2026", "2026", "20260331", "2026-02-30", "2026-13", "soon", ""] {
-            assert!(period(wrong).is_err(), "{wrong}");
+            assert!(parse_period(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -7,8 +7,8 @@ pub mod suggest;
 
 use std::borrow::Cow;
 
-pub use synod_api::shell::shell_word;
-pub use synod_files::escape::{in_quotes, shown};
+pub use synod_api::shell::shell_quote;
+pub use synod_files::escape::{escape_and_quote, escape_line};
 
 /// The width of a progress bar, in characters.
 const BAR: u64 = 24;
@@ -26,8 +26,8 @@ pub fn count(number: impl Into<u64>, thing: &str) -> String {
 
 /// Escapes untrusted text like [`shown`], and truncates it to fit on one terminal line. Text padded with
 /// spaces could otherwise wrap and forge the next line of output.
-pub fn briefly(text: &str) -> Cow<'_, str> {
-    let shown = shown(text);
+pub fn escape_and_truncate(text: &str) -> Cow<'_, str> {
+    let shown = escape_line(text);
     match shown.char_indices().nth(BRIEF) {
         Some((end, _)) => Cow::Owned(format!("{}…", &shown[..end])),
         None => shown,
@@ -35,7 +35,7 @@ pub fn briefly(text: &str) -> Cow<'_, str> {
 }
 
 /// Formats a progress bar, such as `████░░░░ 2 of 4 rows`.
-pub fn bar(done: u64, all: u64, thing: &str) -> String {
+pub fn progress_bar(done: u64, all: u64, thing: &str) -> String {
     let full = (done.min(all) * BAR / all.max(1)) as usize;
     format!("{}{} {done} of {}", "█".repeat(full), "░".repeat(BAR as usize - full), count(all, thing))
 }
@@ -46,8 +46,8 @@ mod tests {
 
     #[test]
     fn the_progress_bar_fills_and_never_overflows() {
-        assert_eq!(bar(0, 4, "block"), format!("{} 0 of 4 blocks", "░".repeat(24)));
-        assert_eq!(bar(1, 4, "block"), format!("{}{} 1 of 4 blocks", "█".repeat(6), "░".repeat(18)));
-        assert_eq!(bar(7, 5, "row"), format!("{} 7 of 5 rows", "█".repeat(24)));
+        assert_eq!(progress_bar(0, 4, "block"), format!("{} 0 of 4 blocks", "░".repeat(24)));
+        assert_eq!(progress_bar(1, 4, "block"), format!("{}{} 1 of 4 blocks", "█".repeat(6), "░".repeat(18)));
+        assert_eq!(progress_bar(7, 5, "row"), format!("{} 7 of 5 rows", "█".repeat(24)));
     }
 }

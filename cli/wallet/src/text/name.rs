@@ -46,6 +46,6 @@ impl Name {
 }
 
 /// Strips the surrounding whitespace and invisible characters that copying can add to a name, address or id.
-pub fn as_meant(text: &str) -> String {
+pub fn trim_pasted(text: &str) -> String {
     plain(text).trim().to_owned()
 }

@@ -59,7 +59,7 @@ impl Asset {
     }
 
     /// Formats an amount, given in the smallest unit, as a decimal number such as `12.5`.
-    pub fn number(&self, amount: U256) -> String {
+    pub fn format_without_unit(&self, amount: U256) -> String {
         self.token().map_or_else(|| format_syn(amount), |token| decimal(amount, token.decimals))
     }
 
@@ -99,7 +99,7 @@ impl Assets {
     /// Converts the totals to their JSON representation.
     pub fn totals(&self, sums: &Sums) -> Vec<Total> {
         let total = |(token, sum): (&Option<Address>, &U256)| Total {
-            token: self.of(*token).token().map(|token| token.amount(*sum)),
+            token: self.of(*token).token().map(|token| token.amount_with_metadata(*sum)),
             amount: sum.to_string(),
         };
         sums.iter().map(total).collect()
@@ -115,7 +115,7 @@ pub struct Total {
 }
 
 /// Sums the amounts of the transfers for each asset.
-pub fn sums(transfers: impl Iterator<Item = Transfer>) -> Sums {
+pub fn sum_by_asset(transfers: impl Iterator<Item = Transfer>) -> Sums {
     let mut sums = Sums::new();
     for Transfer { token, amount, .. } in transfers {
         let sum = sums.entry(token).or_default();
@@ -128,7 +128,7 @@ pub fn sums(transfers: impl Iterator<Item = Transfer>) -> Sums {
 /// `None`) to `to`.
 pub fn call(token: Option<Address>, to: Address, amount: U256) -> (Address, U256, Bytes) {
     match token {
-        Some(token) => (token, U256::ZERO, Token::transfer(to, amount)),
+        Some(token) => (token, U256::ZERO, Token::encode_transfer(to, amount)),
         None => (to, amount, Bytes::new()),
     }
 }

@@ -15,7 +15,7 @@ use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::{Address, Height, Transaction, U256};
 
 use crate::tokens::asset::Transfer;
-use crate::tokens::{balance_of, number};
+use crate::tokens::{balance_of_request, number};
 
 /// The effect of an executed token transfer on its recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -36,17 +36,21 @@ pub type Included<'a> = (Transfer, Height, &'a ReceiptView);
 ///
 /// # Errors
 /// Fails if the node does not respond.
-pub fn of_transfers(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<Effect>, CallError> {
+pub fn determine_effects(
+    node: &Node,
+    sender: Address,
+    all: &[Included<'_>],
+) -> Result<Vec<Effect>, CallError> {
     let mut effects: Vec<Option<Effect>> = all.iter().map(effect_from_receipt).collect();
     let silent = Vec::from_iter((0..all.len()).filter(|index| effects[*index].is_none()));
     let questions = silent.iter().flat_map(|index| {
         let (Transfer { token, to, .. }, after, _) = all[*index];
         let before = Height(after.0.saturating_sub(1));
         [(to, before), (to, after), (sender, before), (sender, after)].map(|(holder, height)| {
-            (balance_of(token.unwrap_or_default(), holder), BlockReference::Height(height))
+            (balance_of_request(token.unwrap_or_default(), holder), BlockReference::Height(height))
         })
     });
-    let answers = node.outputs(&Vec::from_iter(questions))?;
+    let answers = node.contract_call_outputs(&Vec::from_iter(questions))?;
     // Several rows in one block may pay the same recipient.
     let mut asked: HashMap<_, U256> = HashMap::new();
     for (transfer, height, _) in all.iter().filter(|(.., receipt)| receipt.succeeded) {
@@ -57,8 +61,11 @@ pub fn of_transfers(node: &Node, sender: Address, all: &[Included<'_>]) -> Resul
         let (Transfer { token, to, amount }, height, receipt) = all[index];
         // The receipt's return value is proven and the balances are not, so the balances may not contradict
         // it.
-        let transfer_result =
-            if node.checks_answers() { number(&receipt.output).map(|word| !word.is_zero()) } else { None };
+        let transfer_result = if node.verifies_responses() {
+            number(&receipt.output).map(|word| !word.is_zero())
+        } else {
+            None
+        };
         let balances = answers.each_ref().map(|output| number(output.as_ref()?));
         let [Some(had), Some(has), Some(held), Some(holds)] = balances else { continue };
         let others_paid = || {
@@ -82,13 +89,17 @@ pub fn of_transfers(node: &Node, sender: Address, all: &[Included<'_>]) -> Resul
 ///
 /// A simulation does not report balances. Without events, the effect is therefore `Unclear` if the token
 /// returns `true`, and `Nothing` if it returns `false` or no data.
-pub fn foresee(transfer: &Transfer, trial: &CallView) -> Effect {
+pub fn predict_from_simulation(transfer: &Transfer, trial: &CallView) -> Effect {
     let returned_true = number(&trial.output).is_some_and(|word| !word.is_zero());
-    by_events(transfer, &trial.logs).unwrap_or(if returned_true { Effect::Unclear } else { Effect::Nothing })
+    effect_from_events(transfer, &trial.logs).unwrap_or(if returned_true {
+        Effect::Unclear
+    } else {
+        Effect::Nothing
+    })
 }
 
 /// Returns the committee change that a transaction applied, if the transaction is final and succeeded.
-pub fn change_made_by(view: &TransactionStatusView) -> Option<SignedChange> {
+pub fn applied_committee_change(view: &TransactionStatusView) -> Option<SignedChange> {
     let transaction = Transaction::from_bytes(&view.transaction.as_ref()?.raw).ok()?;
     let body = transaction.body();
     // A transaction with EIP-7702 authorisations runs as a plain call, so it succeeds without changing the
@@ -99,12 +110,12 @@ pub fn change_made_by(view: &TransactionStatusView) -> Option<SignedChange> {
 }
 
 fn effect_from_receipt((transfer, _, receipt): &Included<'_>) -> Option<Effect> {
-    if receipt.succeeded { by_events(transfer, &receipt.logs) } else { Some(Effect::Nothing) }
+    if receipt.succeeded { effect_from_events(transfer, &receipt.logs) } else { Some(Effect::Nothing) }
 }
 
 /// Determines a transfer's effect from the token's `Transfer` events. Returns `None` if the events show no
 /// movement at all.
-pub fn by_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
+pub fn effect_from_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
     let mut events = transfers_in(logs);
     events.retain(|event| Some(event.token) == transfer.token);
     let has_moved = !events.is_empty();

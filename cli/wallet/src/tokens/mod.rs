@@ -21,13 +21,13 @@ use synod_types::address::format_address;
 use synod_types::{Address, Bytes, U256};
 
 use crate::home::network::{Pin, proven_folder};
-use crate::home::{Home, private_folder};
+use crate::home::{Home, create_private_directory};
 use crate::names::{Account, Name, Names};
 use crate::session::Session;
 use crate::session::pages::{PAGE, Pages};
 use crate::session::query_budget;
 use crate::text::amount::{Units, decimal, is_coin_unit};
-use crate::text::{briefly, count, in_quotes};
+use crate::text::{count, escape_and_quote, escape_and_truncate};
 
 const BALANCE_OF: [u8; 4] = [0x70, 0xa0, 0x82, 0x31];
 const DECIMALS: [u8; 4] = [0x31, 0x3c, 0xe5, 0x67];
@@ -87,10 +87,10 @@ impl Token {
     pub fn named(session: &Session, text: &str) -> Outcome<Self> {
         let contract =
             session.names.account(text).map_err(|failure| unknown_token_error(session, text, failure))?;
-        let token = Self::ask(session, &[contract.address])?.pop().flatten().ok_or_else(|| {
+        let token = Self::query(session, &[contract.address])?.pop().flatten().ok_or_else(|| {
             let message = format!(
                 "{} is not an ERC-20 token: it reports neither decimals nor balances",
-                contract.short()
+                contract.name_or_address()
             );
             Failure::usage(codes::NOT_A_TOKEN, message)
                 .hint("`synod wallet balance ACCOUNT` shows an account's tokens")
@@ -103,21 +103,21 @@ impl Token {
     ///
     /// # Errors
     /// Fails if the node does not respond.
-    pub fn known(session: &Session) -> Outcome<Vec<Self>> {
+    pub fn in_book_with_unchanged_decimals(session: &Session) -> Outcome<Vec<Self>> {
         let is_unchanged = |token: &Self| {
             token.pin_decimals(session).map_err(|failure| session.node.warn(failure.to_string())).is_ok()
         };
-        Ok(Self::in_book(session)?.into_iter().filter(is_unchanged).collect())
+        Ok(Self::in_book_unchecked(session)?.into_iter().filter(is_unchanged).collect())
     }
 
     /// Returns all ERC-20 tokens in the wallet's address book. Their decimals are as reported by the node,
     /// and are not compared with the values that the wallet saved at first use.
-    pub fn in_book(session: &Session) -> Outcome<Vec<Self>> {
+    pub fn in_book_unchecked(session: &Session) -> Outcome<Vec<Self>> {
         let mut seen = BTreeSet::new();
         let addresses = session.names.book().entries().iter().map(|entry| entry.address);
         let addresses: Vec<Address> = addresses.filter(|address| seen.insert(*address)).collect();
         let tokens = Self::query_metadata_with(&session.names, &addresses, |calls| {
-            Ok(session.node.outputs(calls)?)
+            Ok(session.node.contract_call_outputs(calls)?)
         })?;
         Ok(tokens.into_iter().flatten().collect())
     }
@@ -127,9 +127,10 @@ impl Token {
     ///
     /// # Errors
     /// Fails if the node does not respond, or if a token's decimals differ from those recorded at first use.
-    pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
-        let tokens =
-            Self::query_metadata_with(&session.names, addresses, |calls| Ok(session.node.outputs(calls)?))?;
+    pub fn query(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
+        let tokens = Self::query_metadata_with(&session.names, addresses, |calls| {
+            Ok(session.node.contract_call_outputs(calls)?)
+        })?;
         for (address, token) in addresses.iter().zip(&tokens) {
             let file = session.decimals.as_ref().map(|folder| decimals_file(folder, *address));
             if let Some(token) = token {
@@ -155,7 +156,7 @@ impl Token {
         let path = decimals_file(folder, self.contract.address);
         let reported = self.decimals.to_string();
         if !path.exists() {
-            private_folder(folder)?;
+            create_private_directory(folder)?;
             match write_private(&path, reported.as_bytes(), Existing::Keep) {
                 Err(error) if !path.exists() => return Err(Failure::file(&path, &error)),
                 _ => {}
@@ -166,8 +167,8 @@ impl Token {
             return Ok(());
         }
         let url = session.node.url();
-        let name = self.contract.short();
-        let first = briefly(first.trim());
+        let name = self.contract.name_or_address();
+        let first = escape_and_truncate(first.trim());
         let message = format!(
             "the node at {url} says that {name} has {reported} decimals, but it had {first} at its first use"
         );
@@ -180,7 +181,11 @@ impl Token {
 
     /// Returns the output line that shows the token's decimals before a payment.
     pub fn decimals_line(&self) -> String {
-        format!("  token    {} has {}", self.contract.short(), count(self.decimals as u64, "decimal"))
+        format!(
+            "  token    {} has {}",
+            self.contract.name_or_address(),
+            count(self.decimals as u64, "decimal")
+        )
     }
 
     /// Queries tokens for display only, without storing or checking their decimals. Contracts that are not tokens
@@ -189,7 +194,8 @@ impl Token {
     /// # Errors
     /// Fails if the node does not respond.
     pub fn query_unpinned(node: &Node, names: &Names, addresses: &[Address]) -> Outcome<Vec<Self>> {
-        let tokens = Self::query_metadata_with(names, addresses, |calls| Ok(node.outputs(calls)?))?;
+        let tokens =
+            Self::query_metadata_with(names, addresses, |calls| Ok(node.contract_call_outputs(calls)?))?;
         Ok(tokens.into_iter().flatten().collect())
     }
 
@@ -204,7 +210,7 @@ impl Token {
             [
                 call_request(*to, DECIMALS.into()),
                 call_request(*to, SYMBOL.into()),
-                balance_of(*to, Address::ZERO),
+                balance_of_request(*to, Address::ZERO),
             ]
         };
         let questions = addresses.iter().flat_map(three).map(|call| (call, BlockReference::Latest));
@@ -227,13 +233,14 @@ impl Token {
     ///
     /// # Errors
     /// Fails if the node does not respond.
-    pub fn at(session: &Session, addresses: &[Address]) -> Outcome<Vec<Self>> {
+    pub fn query_within_budget(session: &Session, addresses: &[Address]) -> Outcome<Vec<Self>> {
         let or_bare = |(address, token): (&Address, Option<Self>)| {
             let contract = Account { name: session.names.title(*address)?, address: *address };
             Ok(token.unwrap_or(Self { contract, symbol: String::new(), decimals: 0, has_decimals: false }))
         };
-        let tokens =
-            Self::query_metadata_with(&session.names, addresses, |calls| query_budget::ask(session, calls))?;
+        let tokens = Self::query_metadata_with(&session.names, addresses, |calls| {
+            query_budget::call_within_budget(session, calls)
+        })?;
         addresses.iter().zip(tokens).map(or_bare).collect()
     }
 
@@ -251,19 +258,19 @@ impl Token {
     /// Returns the units accepted for this token: its symbol and its name, unless they clash with a unit of
     /// the native coin.
     pub fn units(&self) -> Units {
-        let symbol = self.unit().map(str::to_owned);
-        let name = Some(self.contract.short()).filter(|name| !is_coin_unit(name));
+        let symbol = self.safe_symbol().map(str::to_owned);
+        let name = Some(self.contract.name_or_address()).filter(|name| !is_coin_unit(name));
         Units::named(symbol.into_iter().chain(name).chain(["tokens".to_owned()]), self.decimals)
     }
 
     /// Encodes the call data for ERC-20 `transfer(to, amount)`.
-    pub fn transfer(to: Address, amount: U256) -> Bytes {
+    pub fn encode_transfer(to: Address, amount: U256) -> Bytes {
         [&TRANSFER, to.into_word().as_slice(), &amount.to_be_bytes::<32>()].concat().into()
     }
 
     /// Decodes the recipient and amount from the call data of an ERC-20 `transfer`. Returns `None` for any
     /// other data.
-    pub fn transfer_in(data: &[u8]) -> Option<(Address, U256)> {
+    pub fn decode_transfer(data: &[u8]) -> Option<(Address, U256)> {
         let words = data.strip_prefix(&TRANSFER).filter(|words| words.len() == 64)?;
         Some((Address::from_slice(&words[12..32]), U256::from_be_slice(&words[32..])))
     }
@@ -271,7 +278,7 @@ impl Token {
     /// Returns a warning if the token does not report its decimals, so that amounts are read in its smallest
     /// unit.
     pub fn decimals_warning(&self) -> Option<String> {
-        let name = self.contract.short();
+        let name = self.contract.name_or_address();
         (!self.has_decimals)
             .then(|| format!("{name} does not report its decimals, so amounts are in its smallest unit"))
     }
@@ -281,17 +288,20 @@ impl Token {
     /// # Errors
     /// Fails if the node does not respond, or if the contract returns no balance.
     pub fn balance(&self, session: &Session, holder: Address, at: BlockReference) -> Outcome<U256> {
-        let mut outputs = session.node.outputs(&[(balance_of(self.contract.address, holder), at)])?;
+        let mut outputs =
+            session.node.contract_call_outputs(&[(balance_of_request(self.contract.address, holder), at)])?;
         outputs.pop().flatten().as_ref().and_then(number).ok_or_else(|| {
-            let message =
-                format!("{} is not an ERC-20 token: it does not report balances", self.contract.short());
+            let message = format!(
+                "{} is not an ERC-20 token: it does not report balances",
+                self.contract.name_or_address()
+            );
             Failure::usage(codes::NOT_A_TOKEN, message)
         })
     }
 
     /// Returns the token's symbol if it is safe to use as a unit: a short ASCII word other than SYN, gwei or
     /// wei.
-    pub fn unit(&self) -> Option<&str> {
+    pub fn safe_symbol(&self) -> Option<&str> {
         let symbol = self.symbol.as_str();
         let is_word = symbol.starts_with(|first: char| first.is_ascii_alphabetic())
             && symbol.len() <= UNIT_LENGTH
@@ -302,12 +312,12 @@ impl Token {
     /// Appends the token's symbol and name to a number, such as `12.5 GLD (gold)`. An unnamed token is
     /// identified by its address.
     pub fn with_unit(&self, number: &str) -> String {
-        match (&self.contract.name, self.unit()) {
+        match (&self.contract.name, self.safe_symbol()) {
             (Some(name), Some(unit)) => format!("{number} {unit} ({name})"),
             (Some(name), None) => format!("{number} of token {name}"),
             (None, _) => {
-                let claim = in_quotes(&briefly(&self.symbol));
-                format!("{number} of token {}, which calls itself {claim}", self.contract.short())
+                let claim = escape_and_quote(&escape_and_truncate(&self.symbol));
+                format!("{number} of token {}, which calls itself {claim}", self.contract.name_or_address())
             }
         }
     }
@@ -318,7 +328,7 @@ impl Token {
     }
 
     /// Returns an amount together with the token's metadata, for the JSON output.
-    pub fn amount(&self, amount: U256) -> TokenAmount {
+    pub fn amount_with_metadata(&self, amount: U256) -> TokenAmount {
         TokenAmount {
             name: self.contract.name.as_ref().map(Name::to_string),
             address: format_address(&self.contract.address),
@@ -340,12 +350,15 @@ pub fn balances(
     holder: Address,
     at: BlockReference,
 ) -> Outcome<Vec<Option<U256>>> {
-    let questions = Vec::from_iter(tokens.iter().map(|token| (balance_of(*token, holder), at)));
-    Ok(query_budget::ask(session, &questions)?.iter().map(|output| number(output.as_ref()?)).collect())
+    let questions = Vec::from_iter(tokens.iter().map(|token| (balance_of_request(*token, holder), at)));
+    Ok(query_budget::call_within_budget(session, &questions)?
+        .iter()
+        .map(|output| number(output.as_ref()?))
+        .collect())
 }
 
 /// Builds the read-only call `balanceOf(holder)` to `token`.
-pub fn balance_of(token: Address, holder: Address) -> CallRequest {
+pub fn balance_of_request(token: Address, holder: Address) -> CallRequest {
     call_request(token, [&BALANCE_OF, holder.into_word().as_slice()].concat().into())
 }
 
@@ -373,7 +386,7 @@ impl Holdings {
     ///
     /// # Errors
     /// Fails if the node does not respond.
-    pub fn ask(session: &Session, known: &[Token], holder: Address, at: BlockReference) -> Outcome<Self> {
+    pub fn query(session: &Session, known: &[Token], holder: Address, at: BlockReference) -> Outcome<Self> {
         let addresses: Vec<Address> = known.iter().map(|token| token.contract.address).collect();
         let held = |amount: Option<U256>| amount.filter(|amount| !amount.is_zero());
         let amounts = balances(session, &addresses, holder, at)?;
@@ -399,7 +412,7 @@ fn recently_transferred_tokens(session: &Session, holder: Address) -> Outcome<Op
     let mut tokens = BTreeSet::new();
     for _ in 0..SEARCHED_PAGES {
         let Some(page) = pages.next(PAGE)? else { break };
-        if !pages.is_whole() {
+        if !pages.has_all_entry_kinds() {
             return Ok(None);
         }
         tokens.extend(
@@ -427,9 +440,9 @@ fn unknown_token_error(session: &Session, text: &str, failure: Failure) -> Failu
     if failure.code() != codes::UNKNOWN_NAME {
         return failure;
     }
-    let known = Token::known(session).unwrap_or_default();
+    let known = Token::in_book_with_unchanged_decimals(session).unwrap_or_default();
     let names = |fits: &dyn Fn(&&Token) -> bool| {
-        known.iter().filter(fits).map(|token| token.contract.short()).collect::<Vec<_>>()
+        known.iter().filter(fits).map(|token| token.contract.name_or_address()).collect::<Vec<_>>()
     };
     let claimants = names(&|token| token.symbol.eq_ignore_ascii_case(text));
     let all = names(&|_| true);
@@ -445,7 +458,7 @@ fn unknown_token_error(session: &Session, text: &str, failure: Failure) -> Failu
         () if all.is_empty() => add.to_owned(),
         () => format!("this wallet knows {}; {add}", all.join(", ")),
     };
-    Failure::failed(codes::UNKNOWN_TOKEN, format!("there is no token called {} here", in_quotes(text)))
+    Failure::failed(codes::UNKNOWN_TOKEN, format!("there is no token called {} here", escape_and_quote(text)))
         .hint(hint)
 }
 

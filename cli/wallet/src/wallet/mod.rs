@@ -16,7 +16,7 @@ use synod_types::{Address, B256, Gas, Height, TransactionId, U256};
 
 pub use self::key::Key;
 use crate::home::Home;
-use crate::home::network::{Network, Pin, trust};
+use crate::home::network::{Network, Pin, root_of_trust};
 use crate::names::{Names, Signer};
 use crate::payments::engine::{Request, RequestKind, Settings, Wait, filler_recipient};
 use crate::payments::fees::{self, FeeChoice, TRANSFER_GAS};
@@ -24,13 +24,13 @@ use crate::payments::journal::Decision;
 use crate::payments::list::runs;
 use crate::payments::payer::Payer;
 use crate::payments::record::{Call, Inclusion, Origin, Payment, Status};
-use crate::payments::unresolved::{UnresolvedPayment, not_found};
+use crate::payments::unresolved::{UnresolvedPayment, not_found_error};
 use crate::session::Session;
 use crate::session::query_budget::QueryBudget;
 use crate::text::date;
 use crate::tokens::asset::Transfer;
-use crate::tokens::effect::{Effect, foresee};
-use crate::tokens::{balance_of, number};
+use crate::tokens::effect::{Effect, predict_from_simulation};
+use crate::tokens::{balance_of_request, number};
 
 /// A wallet on one network, with its keys, names and payment records in a home directory. Several threads and
 /// the CLI can use the same wallet concurrently.
@@ -73,11 +73,11 @@ impl Wallet {
     /// ```
     pub fn open(home: impl AsRef<Path>, nodes: &[Endpoint], genesis_hash: B256) -> Result<Self, Failure> {
         let home = Home::at(home.as_ref());
-        let trust = trust(&home, genesis_hash);
+        let trust = root_of_trust(&home, genesis_hash);
         let decimals = trust.folder.clone();
-        let (node, status) = synod_client::connect(nodes, trust).map_err(Failure::for_program)?;
+        let (node, status) = synod_client::connect(nodes, trust).map_err(Failure::with_library_hint)?;
         let network = Network::from(&status);
-        Pin::new(&home.wallet()).check(&network, None).map_err(Failure::for_program)?;
+        Pin::new(&home.wallet()).check_or_pin(&network, None).map_err(Failure::with_library_hint)?;
         let names = Names::on(home.clone(), &network);
         let session = Session { node, status, network, names, questions: QueryBudget::default(), decimals };
         Ok(Self { home, session, timeout: None, fees: FeeChoice::default() })
@@ -155,10 +155,10 @@ impl Wallet {
     /// ```
     pub fn key(&self, name: &str, password: &str) -> Result<Key, Failure> {
         let key = self.session.names.signer(name).and_then(|signer| match signer {
-            Signer::Stored(key) => key.open(&Password::new(password.to_owned())),
+            Signer::Stored(key) => key.decrypt(&Password::new(password.to_owned())),
             Signer::Dev(_, key) => Ok(AccountKey::Native(*key)),
         });
-        key.map(Key).map_err(Failure::for_program)
+        key.map(Key).map_err(Failure::with_library_hint)
     }
 
     /// Parses an address, or resolves the name of an account, a contact or a contract.
@@ -171,7 +171,7 @@ impl Wallet {
     /// # }
     /// ```
     pub fn address(&self, name: &str) -> Result<Address, Failure> {
-        Ok(self.session.names.account(name).map_err(Failure::for_program)?.address)
+        Ok(self.session.names.account(name).map_err(Failure::with_library_hint)?.address)
     }
 
     /// Returns an account's spendable balance in wei, and whether a proof verified it.
@@ -186,7 +186,7 @@ impl Wallet {
     /// ```
     pub fn balance(&self, account: Address) -> Result<Checked<U256>, Failure> {
         let Checked { value, check } =
-            self.call(|session| Ok(session.node.checked_account(account, false)?))?;
+            self.with_session(|session| Ok(session.node.checked_account(account, false)?))?;
         Ok(Checked { value: value.balance, check })
     }
 
@@ -201,8 +201,9 @@ impl Wallet {
     /// # }
     /// ```
     pub fn token_balance(&self, token: Address, account: Address) -> Result<U256, Failure> {
-        let calls = [(balance_of(token, account), BlockReference::Latest)];
-        let output = self.call(|session| Ok(session.node.outputs(&calls)?))?.pop().flatten();
+        let calls = [(balance_of_request(token, account), BlockReference::Latest)];
+        let output =
+            self.with_session(|session| Ok(session.node.contract_call_outputs(&calls)?))?.pop().flatten();
         let no_token = || {
             Failure::usage(
                 codes::NOT_A_TOKEN,
@@ -239,7 +240,7 @@ impl Wallet {
         to: Address,
         amount: U256,
     ) -> Result<Receipt, Failure> {
-        self.call(|session| self.pay(session, key, reference, Transfer { token: None, to, amount }))
+        self.with_session(|session| self.pay(session, key, reference, Transfer { token: None, to, amount }))
     }
 
     /// Pays `amount` of an ERC-20 token, in its smallest unit, with the same guarantees as
@@ -261,7 +262,9 @@ impl Wallet {
         to: Address,
         amount: U256,
     ) -> Result<Receipt, Failure> {
-        self.call(|session| self.pay(session, key, reference, Transfer { token: Some(token), to, amount }))
+        self.with_session(|session| {
+            self.pay(session, key, reference, Transfer { token: Some(token), to, amount })
+        })
     }
 
     /// Returns the account's payments that are still owed, or whose outcome is undetermined or has not been
@@ -277,8 +280,8 @@ impl Wallet {
     /// # }
     /// ```
     pub fn payments(&self, account: Address) -> Result<Vec<UnresolvedPayment>, Failure> {
-        self.call(|session| {
-            let mut payer = Payer::reader(session, &self.home.wallet(), account, &())?;
+        self.with_session(|session| {
+            let mut payer = Payer::open_read_only(session, &self.home.wallet(), account, &())?;
             if let Some(problem) = payer.synchronise_for_listing()? {
                 session.node.warn(problem.failure.to_string());
             }
@@ -303,14 +306,17 @@ impl Wallet {
     /// # }
     /// ```
     pub fn cancel(&self, key: &Key, id: TransactionId) -> Result<(), Failure> {
-        self.call(|session| {
+        self.with_session(|session| {
             let settings = self.settings(session, key)?;
             let mut payer = Payer::open(session, &self.home.wallet(), key.address(), &())?;
             payer.set_timeout(self.timeout);
             payer.synchronise().map_err(|error| error.failure)?;
-            let targets = [payer.journal().locate(id).ok_or_else(|| not_found(id))?];
-            payer.demand_no_release(&targets).map_err(|error| error.failure)?;
-            payer.cancel(&targets, settings, Some(&key.0)).map_err(|error| error.failure)?.verdict()
+            let targets = [payer.journal().locate(id).ok_or_else(|| not_found_error(id))?];
+            payer.require_no_unblocked_rows(&targets).map_err(|error| error.failure)?;
+            payer
+                .cancel(&targets, settings, Some(&key.0))
+                .map_err(|error| error.failure)?
+                .require_all_cancelled()
         })
     }
 
@@ -330,7 +336,7 @@ impl Wallet {
     /// # }
     /// ```
     pub fn resolve(&self, account: Address, id: TransactionId, decision: Decision) -> Result<(), Failure> {
-        self.call(|session| {
+        self.with_session(|session| {
             Payer::open(session, &self.home.wallet(), account, &())?
                 .resolve(id, decision)
                 .map(drop)
@@ -356,14 +362,14 @@ impl Wallet {
 
     /// Runs `call` in a separate session, so that one thread's failover to another node does not affect other
     /// threads.
-    fn call<T>(&self, call: impl FnOnce(&Session) -> Result<T, Failure>) -> Result<T, Failure> {
+    fn with_session<T>(&self, call: impl FnOnce(&Session) -> Result<T, Failure>) -> Result<T, Failure> {
         let Session { node, status, network, names, decimals, .. } = &self.session;
         let mut node = node.fork();
         let mut status = status.clone();
         if let Ok(current) = node.status_within(Duration::from_secs(2)) {
             status.head = current.head;
         }
-        node.use_all(&mut status);
+        node.use_all_nodes_and_read_from_highest(&mut status);
         let session = Session {
             node,
             status,
@@ -372,12 +378,12 @@ impl Wallet {
             questions: QueryBudget::default(),
             decimals: decimals.clone(),
         };
-        call(&session).map_err(Failure::for_program)
+        call(&session).map_err(Failure::with_library_hint)
     }
 
     fn settings(&self, session: &Session, key: &Key) -> Result<Settings, Failure> {
         let account = session.node.account(key.address())?;
-        let seen = fees::suggested(&session.node)?;
+        let seen = fees::fetch_suggested_fees(&session.node)?;
         let fees = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
         Ok(Settings {
             fees: fees.salted(
@@ -460,7 +466,9 @@ fn needed_gas(node: &Node, from: Address, transfer: &Transfer) -> Result<u64, Fa
             "the contract rejects or ignores the payment in a simulation",
         )
     };
-    if transfer.token.is_some() && foresee(transfer, &node.call_contract(&call)?) == Effect::Nothing {
+    if transfer.token.is_some()
+        && predict_from_simulation(transfer, &node.call_contract(&call)?) == Effect::Nothing
+    {
         return Err(would_fail());
     }
     let gas = node.estimate_gas(&call)?.gas.ok_or_else(would_fail)?;
@@ -475,7 +483,7 @@ fn receipt(status: Status, id: TransactionId, transfer: &Transfer) -> Result<Rec
                 height,
                 fee,
                 checked,
-                arrived: own.arrived().unwrap_or(transfer.amount),
+                arrived: own.tokens_received().unwrap_or(transfer.amount),
             });
         }
         Status::Failed(_) => (Exit::Refused, codes::TRANSACTION_FAILED, "failed; the fee was still paid"),

@@ -283,7 +283,7 @@ impl Agreement {
 
     /// Returns the height of the highest block that this member has stored or voted on.
     pub fn highest_known(&self) -> synod_types::Height {
-        each!(Agreement: self, machine => machine.common().highest_known())
+        each!(Agreement: self, machine => machine.common().highest_known_height())
     }
 }
 

@@ -100,7 +100,7 @@ impl<V> LeaderElection<V> {
         matches!(self.role, ElectionRole::Probing { .. } | ElectionRole::Preparing { .. })
     }
 
-    fn ballot(&self) -> Option<Ballot> {
+    fn own_ballot(&self) -> Option<Ballot> {
         match &self.role {
             ElectionRole::Following => None,
             ElectionRole::Probing { ballot, .. }
@@ -123,34 +123,34 @@ impl<V> LeaderElection<V> {
         cx: &mut Context<'_, P>,
     ) -> Option<Ballot> {
         let may_lead = common.fetching.is_none()
-            && common.certified() <= common.executed
+            && common.certified_slot() <= common.executed
             && common.end_certificate().is_none();
         let me = match common.me() {
             Some(me) if may_lead => me,
             _ => {
-                self.wait_for_leader(common, cx);
+                self.restart_leader_timeout(common, cx);
                 return None;
             }
         };
         let ballot = self.next_ballot(me);
-        if self.ballot() != Some(ballot) {
+        if self.own_ballot() != Some(ballot) {
             self.role = ElectionRole::Probing { ballot, willing: BTreeMap::new() };
         }
         if mutant!("mpx-12-no-probe") {
             return Some(ballot);
         }
         cx.broadcast(P::election(ElectionMessage::Probe(ballot)));
-        self.on_willing(me, ballot, common, cx).then_some(ballot)
+        self.on_pre_vote_granted(me, ballot, common, cx).then_some(ballot)
     }
 
-    pub(super) fn on_probe<P: BallotProtocol>(
+    pub(super) fn on_pre_vote_request<P: BallotProtocol>(
         &mut self,
         from: MemberIndex,
         ballot: Ballot,
         common: &Common,
         cx: &mut Context<'_, P>,
     ) {
-        if !common.votes() {
+        if !common.is_voter() {
             return;
         }
         if ballot <= self.promised {
@@ -165,7 +165,7 @@ impl<V> LeaderElection<V> {
 
     /// Counts a pre-vote, and returns whether phase 1 may begin with the ballot. Old responses do not count,
     /// because a leader may have appeared since.
-    pub(super) fn on_willing<P: BallotProtocol>(
+    pub(super) fn on_pre_vote_granted<P: BallotProtocol>(
         &mut self,
         member: MemberIndex,
         ballot: Ballot,
@@ -185,7 +185,7 @@ impl<V> LeaderElection<V> {
 
     /// Begins phase 1a, persisting the ballot before it is used (MPX-1). Returns false if the ballot is no
     /// longer above the promised ballot.
-    pub(crate) fn prepare<P: BallotProtocol>(
+    pub(crate) fn begin_phase1<P: BallotProtocol>(
         &mut self,
         ballot: Ballot,
         phase1: CollectedPromises<V>,
@@ -208,13 +208,13 @@ impl<V> LeaderElection<V> {
         }
         self.role = ElectionRole::Preparing { ballot, phase1 };
         common.retransmission.reset_back_off();
-        self.timers.attempt_began(common.limits(), cx);
+        self.timers.note_attempt_start(common.limits(), cx);
         true
     }
 
     /// Handles a PREPARE (phase 1b), and returns whether this member promises the ballot. A promise restarts
     /// the leader timeout.
-    pub(crate) fn promise<P: BallotProtocol>(
+    pub(crate) fn try_promise<P: BallotProtocol>(
         &mut self,
         from: MemberIndex,
         ballot: Ballot,
@@ -223,7 +223,7 @@ impl<V> LeaderElection<V> {
     ) -> bool {
         // A learner's promise must not count towards a quorum. This member promises its own ballots in
         // `prepare`.
-        if !common.votes() || Some(ballot.member) == common.me() {
+        if !common.is_voter() || Some(ballot.member) == common.me() {
             return false;
         }
         // This member will accept nothing in a lower ballot, so the candidate is told to try a higher one. An
@@ -247,7 +247,7 @@ impl<V> LeaderElection<V> {
     }
 
     /// Begins phase 2 after a quorum's promises.
-    pub(crate) fn lead<P: BallotProtocol>(
+    pub(crate) fn become_leader<P: BallotProtocol>(
         &mut self,
         ballot: Ballot,
         followers: impl Iterator<Item = MemberIndex>,
@@ -285,7 +285,7 @@ impl<V> LeaderElection<V> {
         // This member may have missed the leader's PREPARE. If its promise stayed low, a delayed proposal of
         // a lower ballot could overwrite a vote that has helped to choose a value.
         if !mutant!("mpx-2-accept-raises-nothing") {
-            if ballot > self.promised && common.votes() {
+            if ballot > self.promised && common.is_voter() {
                 common.persist(P::promised(ballot), cx);
             }
             self.promised = ballot;
@@ -310,7 +310,7 @@ impl<V> LeaderElection<V> {
         common: &Common,
         cx: &mut Context<'_, P>,
     ) {
-        if common.votes() {
+        if common.is_voter() {
             let promised = self.promised;
             cx.send(to.peer(), P::election(ElectionMessage::Refused { ballot, promised }));
         }
@@ -324,14 +324,14 @@ impl<V> LeaderElection<V> {
         cx: &mut Context<'_, P>,
     ) {
         // A delayed rejection of an earlier ballot must not end the current one.
-        if self.ballot() != Some(ballot) || promised <= ballot {
+        if self.own_ballot() != Some(ballot) || promised <= ballot {
             return;
         }
         self.seen_round = self.seen_round.max(promised.round);
         match self.role {
             // No ballot has been used yet. The next retransmission probes with a higher ballot.
             ElectionRole::Probing { .. } | ElectionRole::Following => {}
-            ElectionRole::Preparing { .. } => self.attempt_failed(common, cx),
+            ElectionRole::Preparing { .. } => self.abandon_attempt(common, cx),
             ElectionRole::Leading { .. } => self.step_down(common, cx),
         }
     }
@@ -346,31 +346,35 @@ impl<V> LeaderElection<V> {
     }
 
     /// Abandons an unfinished election attempt, and waits for a random time before the next attempt.
-    fn attempt_failed<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
+    fn abandon_attempt<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
         self.note_failure(common, cx.now());
         self.step_down(common, cx);
     }
 
     /// Counts a failed attempt to become leader, which lengthens the election timeout.
     pub(crate) fn note_failure(&mut self, common: &Common, now: Time) {
-        self.timers.attempt_failed(common.limits(), now);
+        self.timers.note_failed_attempt(common.limits(), now);
     }
 
     /// Becomes a follower, and does not try to lead for a while.
     fn step_down<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
         self.role = ElectionRole::Following;
-        self.wait_for_leader(common, cx);
+        self.restart_leader_timeout(common, cx);
     }
 
     /// Records a message from the leader, and restarts the election timer with a random duration of one to
     /// two timeouts.
     fn note_leader_message<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
         self.heard_at = Some(cx.now());
-        self.wait_for_leader(common, cx);
+        self.restart_leader_timeout(common, cx);
     }
 
-    pub(crate) fn wait_for_leader<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
-        self.timers.wait_for_leader(self.timeout_ms(common), cx);
+    pub(crate) fn restart_leader_timeout<P: BallotProtocol>(
+        &mut self,
+        common: &Common,
+        cx: &mut Context<'_, P>,
+    ) {
+        self.timers.restart_leader_timeout(self.timeout_ms(common), cx);
     }
 
     /// True if no leader has been heard from for a whole base timeout.
@@ -399,7 +403,7 @@ impl<V> LeaderElection<V> {
 
     /// Returns the time at which the timer of the current role expires, if a timer is running.
     pub(crate) fn deadline(&self, common: &Common) -> Option<Time> {
-        if !common.votes() || common.end_certificate().is_some() {
+        if !common.is_voter() || common.end_certificate().is_some() {
             return None;
         }
         let due_at = self.timers.due_at;
@@ -424,7 +428,7 @@ impl<V> LeaderElection<V> {
             ElectionRole::Following => self.start_pre_vote(common, cx).map(ElectionAction::Prepare),
             ElectionRole::Probing { .. } => None,
             ElectionRole::Preparing { .. } => {
-                self.attempt_failed(common, cx);
+                self.abandon_attempt(common, cx);
                 None
             }
             ElectionRole::Leading { .. } => {
@@ -448,7 +452,7 @@ impl<V> LeaderElection<V> {
         let is_alone = active_followers + 1 < common.quorum() && !mutant!("mpx-12-no-step-down");
         // Such a leader cannot make progress, but its heartbeats would keep the members that hear them from
         // electing another one.
-        if is_alone || common.progress.is_stuck() {
+        if is_alone || common.progress.is_ledger_stuck() {
             self.step_down(common, cx);
             return None;
         }
@@ -482,7 +486,7 @@ impl<V> LeaderElection<V> {
     }
 
     /// Returns the election state as name-value pairs for the status report.
-    pub(crate) fn facts(&self) -> [(&'static str, String); 5] {
+    pub(crate) fn status_entries(&self) -> [(&'static str, String); 5] {
         let or_none = |what: Option<String>| what.unwrap_or_else(|| "none".to_owned());
         let phase = match self.role {
             ElectionRole::Following => "following",
@@ -500,7 +504,7 @@ impl<V> LeaderElection<V> {
     }
 
     /// Returns the number of failed ballots and the current timeout, for the status report.
-    pub(crate) fn back_off_facts(&self, common: &Common) -> [(&'static str, String); 2] {
+    pub(crate) fn back_off_status_entries(&self, common: &Common) -> [(&'static str, String); 2] {
         [
             ("failed_ballots", self.timers.failed.to_string()),
             ("timeout_ms", self.timeout_ms(common).to_string()),

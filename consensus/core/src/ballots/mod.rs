@@ -54,7 +54,7 @@ impl Ballot {
     }
 
     /// Checks the ballot, and that it belongs to the sender.
-    pub(crate) fn check_own(self, from: MemberIndex, committee: &Committee) -> Result<(), Fault> {
+    pub(crate) fn check_owned_by(self, from: MemberIndex, committee: &Committee) -> Result<(), Fault> {
         check_sender_is_author(from, self.member)?;
         self.check(committee)
     }
@@ -119,14 +119,14 @@ pub(crate) trait BallotProtocol: Rules {
     ) {
         let (leadership, common) = self.leadership();
         match message {
-            ElectionMessage::Probe(ballot) => leadership.on_probe(from, ballot, common, cx),
+            ElectionMessage::Probe(ballot) => leadership.on_pre_vote_request(from, ballot, common, cx),
             ElectionMessage::Willing(ballot) => {
-                if leadership.on_willing(from, ballot, common, cx) {
+                if leadership.on_pre_vote_granted(from, ballot, common, cx) {
                     self.prepare(ballot, cx);
                 }
             }
             ElectionMessage::Prepare { ballot, from: first } => {
-                if leadership.promise(from, ballot, common, cx) {
+                if leadership.try_promise(from, ballot, common, cx) {
                     for promise in self.promises(ballot, first) {
                         cx.send(from.peer(), Self::election(ElectionMessage::Promise(promise)));
                     }
@@ -137,7 +137,7 @@ pub(crate) trait BallotProtocol: Rules {
                 leadership.on_refused(ballot, promised, common, cx);
             }
             ElectionMessage::Heartbeat(ballot) => {
-                if leadership.try_follow(from, ballot, common, cx) && common.votes() {
+                if leadership.try_follow(from, ballot, common, cx) && common.is_voter() {
                     cx.send(from.peer(), Self::election(ElectionMessage::Following(ballot)));
                 }
             }
@@ -158,8 +158,8 @@ pub(crate) trait BallotProtocol: Rules {
     /// Broadcasts PREPARE (phase 1a), and immediately counts this member's own promise.
     fn prepare(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
-        let from = Slot(common.certified().0 + 1);
-        if !leadership.prepare(ballot, CollectedPromises::from(from), common, cx) {
+        let from = Slot(common.certified_slot().0 + 1);
+        if !leadership.begin_phase1(ballot, CollectedPromises::from(from), common, cx) {
             return;
         }
         cx.broadcast(Self::election(ElectionMessage::Prepare { ballot, from }));
@@ -185,13 +185,13 @@ pub(crate) trait BallotProtocol: Rules {
         let from = phase1.from;
         let (accepted, trimmed) = phase1.into_complete();
         let followers = accepted.keys().copied().filter(|member| *member != ballot.member);
-        leadership.lead(ballot, followers, cx);
+        leadership.become_leader(ballot, followers, cx);
         // Slots that other members have trimmed are settled. They are fetched as blocks, and nothing is
         // proposed for them (MPX-4).
         for certificate in trimmed {
             self.adopt_certificate(certificate, cx);
         }
-        let final_through = Slot(self.common().certified().0.max(from.0 - 1));
+        let final_through = Slot(self.common().certified_slot().0.max(from.0 - 1));
         self.lead(ballot, final_through, accepted.into_values().flatten().collect(), cx);
         let (leadership, common) = self.leadership();
         if let Some(ballot) = leadership.confirm_leadership(common, cx) {
@@ -288,7 +288,7 @@ impl Common {
     /// True if this member keeps messages about the log slot: the slot is neither pruned nor too far ahead.
     pub(crate) fn is_slot_tracked(&self, slot: Slot) -> bool {
         let above = self.limits().window.saturating_mul(2);
-        let high = self.certified().max(self.executed).0.saturating_add(above);
+        let high = self.certified_slot().max(self.executed).0.saturating_add(above);
         slot > self.prune_floor() && slot.0 <= high
     }
 }

@@ -54,11 +54,12 @@ impl<V: Accepted> Promise<V> {
         accepted: impl Iterator<Item = V>,
         common: &Common,
     ) -> Vec<Self> {
-        let trimmed = common.attestations.newest().filter(|certificate| certificate.slot() >= from);
+        let trimmed =
+            common.attestations.newest_certificate().filter(|certificate| certificate.slot() >= from);
         // Votes for certified slots are not reported. Without the certificate, the candidate would take those
         // slots for free, and propose other values in them.
         let trimmed = if mutant!("mpx-4-trimmed-is-empty") { None } else { trimmed.cloned() };
-        let low = Slot(common.certified().0 + 1).max(from);
+        let low = Slot(common.certified_slot().0 + 1).max(from);
         let accepted: Vec<V> = accepted.filter(|vote| vote.slot() >= low).collect();
         let length = common.limits().promise_part.clamp(1, PART_LIMIT);
         let mut parts: Vec<Vec<V>> = accepted.chunks(length).map(<[V]>::to_vec).collect();

@@ -46,18 +46,18 @@ impl ElectionTimers {
 
     /// Restarts the leader timeout. The leader is considered lost after a silence of `wait_ms` plus a random
     /// jitter of up to `wait_ms`.
-    pub(crate) fn wait_for_leader<P: Protocol>(&mut self, wait_ms: u64, cx: &mut Context<'_, P>) {
+    pub(crate) fn restart_leader_timeout<P: Protocol>(&mut self, wait_ms: u64, cx: &mut Context<'_, P>) {
         self.due_at = cx.now().plus_ms(wait_ms.saturating_add(cx.random().below(wait_ms.max(1))));
     }
 
-    pub(crate) fn attempt_began<P: Protocol>(&mut self, limits: &Limits, cx: &mut Context<'_, P>) {
+    pub(crate) fn note_attempt_start<P: Protocol>(&mut self, limits: &Limits, cx: &mut Context<'_, P>) {
         let wait = self.timeout_ms(limits).saturating_add(cx.random().below(limits.base_timeout_ms.max(1)));
         self.due_at = cx.now().plus_ms(wait);
     }
 
     /// Counts a failed election attempt, which doubles the timeout. At most one failure counts per timeout
     /// period, because an attempt that a rival cut short is no sign that the timeout is too short.
-    pub(crate) fn attempt_failed(&mut self, limits: &Limits, now: Time) {
+    pub(crate) fn note_failed_attempt(&mut self, limits: &Limits, now: Time) {
         let timeout = self.timeout_ms(limits);
         let is_due = self.failed_at.is_none_or(|at| now.ms_since(at) >= timeout);
         if is_due || mutant!("zab-early-end-doubles") {

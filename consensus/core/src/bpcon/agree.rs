@@ -15,7 +15,7 @@ use super::slots::SlotState;
 use super::{Bpcon, Cx};
 use crate::committee::rules::Rules as _;
 use crate::committee::{MemberIndex, Payload};
-use crate::views::votes::{VoteOutcome, VotesByMember, cast};
+use crate::views::votes::{VoteOutcome, VotesByMember, store_vote};
 
 impl Bpcon {
     pub(super) fn on_pre_prepare(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
@@ -23,7 +23,7 @@ impl Bpcon {
         if ballot < self.ballot {
             return self.send_ballot_proof(vote.member.peer(), cx);
         }
-        if !self.common.is_buffered(slot) {
+        if !self.common.is_in_buffer_range(slot) {
             return;
         }
         let is_new = if self.is_active_ballot(ballot) {
@@ -83,7 +83,7 @@ impl Bpcon {
         let is_under_way = self.is_active_ballot(self.ballot);
         // A vote for a ballot that this member has left, or for a slot outside the window, would be missing
         // from its PROMISE. The next primary could then replace a decided value (BPX-6).
-        if is_under_way && self.common.is_in_window(slot) && !self.common.is_past_end(slot) {
+        if is_under_way && self.common.is_in_window(slot) && !self.common.is_past_epoch_end(slot) {
             self.try_echo(slot, cx);
             self.try_accept(slot, cx);
         }
@@ -107,7 +107,7 @@ impl Bpcon {
             None if is_new_proposal => {}
             // Without the payload, this member could help to decide a value that no honest member can
             // execute.
-            Some(digest) if self.lacks_body(digest, slot, cx) => {}
+            Some(digest) if self.request_payload_if_missing(digest, slot, cx) => {}
             // A carried-over value may already be decided, so only a new proposal is held back for its time.
             Some(digest) if is_new_proposal && self.is_payload_from_future(digest, cx) => {}
             _ => self.echo(vote, cx),
@@ -115,7 +115,7 @@ impl Bpcon {
     }
 
     /// Returns true, and requests the payload from peers, if the payload is missing.
-    fn lacks_body(&mut self, digest: B256, slot: Slot, cx: &mut Cx<'_>) -> bool {
+    fn request_payload_if_missing(&mut self, digest: B256, slot: Slot, cx: &mut Cx<'_>) -> bool {
         let is_here = self.common.bodies.get(digest).is_some();
         if is_here || mutant!("bpx-1-no-body") {
             self.common.bodies.retain_through(digest, slot);
@@ -182,11 +182,11 @@ impl Bpcon {
         votes: fn(&mut SlotState) -> &mut VotesByMember<Phase>,
         cx: &mut Cx<'_>,
     ) -> bool {
-        if !self.common.is_buffered(vote.choice.slot) {
+        if !self.common.is_in_buffer_range(vote.choice.slot) {
             return false;
         }
         let state = self.slots.entry(vote.choice.slot).or_default();
-        match cast(votes(state), vote) {
+        match store_vote(votes(state), vote) {
             VoteOutcome::Counted => true,
             VoteOutcome::Old => false,
             VoteOutcome::Contradicts(known) => {
@@ -222,7 +222,7 @@ impl Bpcon {
         if ballot < self.ballot {
             return self.send_ballot_proof(from.peer(), cx);
         }
-        if !self.is_active_ballot(ballot) || !self.common.is_buffered(slot) {
+        if !self.is_active_ballot(ballot) || !self.common.is_in_buffer_range(slot) {
             return;
         }
         self.note_proposal(proof.pre_prepare, cx);
@@ -243,7 +243,7 @@ impl Bpcon {
         };
         // Only the proof shows that no other value can be accepted in this ballot (BPX-2).
         let Some(choice) = state.proof_in(ballot).map(Proof::choice) else { return };
-        if choice.digest.is_some_and(|digest| self.lacks_body(digest, slot, cx)) {
+        if choice.digest.is_some_and(|digest| self.request_payload_if_missing(digest, slot, cx)) {
             return;
         }
         let Some(accepted) = self.sign(Phase::Accept, choice) else { return };
@@ -293,7 +293,7 @@ impl Bpcon {
     /// Records a commit certificate of any ballot, whether assembled locally or received from another member.
     pub(super) fn decide(&mut self, decision: Decision, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = decision.choice;
-        if !self.common.is_buffered(slot) {
+        if !self.common.is_in_buffer_range(slot) {
             return;
         }
         let missing = self.common.decide(slot, digest, cx);

@@ -43,7 +43,7 @@ impl Bpcon {
         let is_higher_view = ballot > self.ballot;
         self.ballot = ballot;
         self.is_active = false;
-        self.timers.view_left();
+        self.timers.note_view_left();
         self.common.retransmission.schedule_now(cx.now());
         // The highest ballot has no successor. A member reaches it only if more members are Byzantine than
         // the committee tolerates. The member then sends no second promise for this ballot, because that
@@ -66,14 +66,14 @@ impl Bpcon {
     /// Builds the content of this member's PROMISE: the newest block certificate, and its votes for the slots
     /// above that certificate.
     fn promise_content(&self) -> CarriedOver {
-        let low = self.common.certified();
+        let low = self.common.certified_slot();
         let last = Slot(low.0.saturating_add(self.common.limits().window));
         let open =
             || self.slots.range(Slot(low.0.saturating_add(1))..).take_while(move |(slot, _)| **slot <= last);
         let accepted = open().filter_map(|(_, state)| state.accepted.clone());
         CarriedOver {
             view: self.ballot,
-            stable: self.common.attestations.newest().cloned(),
+            stable: self.common.attestations.newest_certificate().cloned(),
             accepted: if mutant!("bpx-4-carry-nothing") { Vec::new() } else { accepted.collect() },
             echoed: open().filter_map(|(_, state)| state.echoed_but_not_accepted()).collect(),
         }
@@ -212,7 +212,7 @@ impl Bpcon {
         let plan = plan(&new_ballot.view_changes);
         self.adopt_ballot(new_ballot, &plan);
         cx.tell(Event::LeaderChanged { view: self.ballot.0, leader: self.primary().0.into() });
-        self.timers.view_entered();
+        self.timers.note_view_entered();
         self.common.progress.note_new_leader(cx.now());
         self.common.retransmission.reset_back_off();
         if let Some(certificate) = plan.stable {
@@ -227,8 +227,8 @@ impl Bpcon {
         self.ballot = new_ballot.view;
         self.is_active = true;
         self.common.collector = Some(self.primary());
-        self.last_carried_slot = plan.last();
-        self.common.proposing.next = Slot(plan.last().0 + 1);
+        self.last_carried_slot = plan.last_slot();
+        self.common.proposing.next = Slot(plan.last_slot().0 + 1);
         for vote in &new_ballot.pre_prepares {
             if vote.choice.slot > self.common.prune_floor() {
                 self.slots.entry(vote.choice.slot).or_default().pre_prepare = Some(*vote);
@@ -245,7 +245,7 @@ impl Bpcon {
     pub(super) fn abandon_proposals(&mut self, cx: &mut Cx<'_>) {
         let slots = &self.slots;
         let ballot = self.ballot;
-        let low = self.common.certified();
+        let low = self.common.certified_slot();
         let is_kept = |slot: Slot, digest: B256| {
             let state = slots.get(&slot);
             let decided = state.and_then(|state| state.decision.as_ref()).map(|known| known.choice.digest);

@@ -16,7 +16,7 @@ impl Bpcon {
             view: self.ballot,
             is_active: self.is_active,
             executed: self.common.executed,
-            certified: self.common.certified(),
+            certified: self.common.certified_slot(),
         }
     }
 

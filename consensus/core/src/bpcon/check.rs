@@ -15,7 +15,7 @@ use crate::views::plan::plan;
 /// True if the message may be useful to this member and is worth verifying. Only the primary needs ECHO
 /// votes. Votes, proofs and decisions are skipped if their log slot is too old or too far ahead. All other
 /// messages pass.
-pub(super) fn awaits(config: &Config, message: &Message) -> bool {
+pub(super) fn is_worth_verifying(config: &Config, message: &Message) -> bool {
     let leads = |choice: Choice| {
         let me = config.signer.as_ref().map(Signer::index);
         me == Some(choice.view.primary(&config.committee))
@@ -34,7 +34,7 @@ pub(super) fn awaits(config: &Config, message: &Message) -> bool {
         | Message::Standing(_)
         | Message::Complaint(_) => return true,
     };
-    config.horizon.has(slot)
+    config.horizon.contains_slot(slot)
 }
 
 /// Validates a message received from member `from`.
@@ -64,13 +64,13 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
     }
 }
 
-fn wrong_role() -> Fault {
+fn wrong_role_fault() -> Fault {
     Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned())
 }
 
 fn check_vote(config: &Config, from: MemberIndex, vote: &Vote, phase: Phase) -> Result<(), Fault> {
     check_sender_is_author(from, vote.member)?;
-    if vote.phase == phase { check_signature(config, vote) } else { Err(wrong_role()) }
+    if vote.phase == phase { check_signature(config, vote) } else { Err(wrong_role_fault()) }
 }
 
 fn check_signature(config: &Config, vote: &Vote) -> Result<(), Fault> {
@@ -85,7 +85,7 @@ fn check_pre_prepare(config: &Config, vote: &Vote) -> Result<(), Fault> {
     if vote.phase == Phase::PrePrepare && is_primary {
         check_signature(config, vote)
     } else {
-        Err(wrong_role())
+        Err(wrong_role_fault())
     }
 }
 

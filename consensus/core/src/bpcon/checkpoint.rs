@@ -17,7 +17,7 @@ impl Bpcon {
             let mut decisions = delivered.filter_map(|(_, state)| state.decision.as_ref());
             let is_committed = self.is_active && decisions.any(|known| known.choice.view == self.ballot);
             if is_committed {
-                self.timers.committed();
+                self.timers.note_commit();
             }
         }
     }
@@ -26,7 +26,7 @@ impl Bpcon {
     /// batch was missing, or its timestamp was in the future.
     pub(super) fn retry_delayed_proposals(&mut self, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
-        let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
+        let open = self.slots.range(Slot(self.common.certified_slot().0 + 1)..);
         let open = open.filter(|(_, state)| {
             state.proposal_in_ballot(ballot).is_some() && state.accepted_in(ballot).is_none()
         });

@@ -4,7 +4,7 @@ use super::messages::MESSAGE_LIMIT;
 
 /// Returns the maximum number of log slots that may be open for voting at once. A NEW-BALLOT reports votes
 /// for every open slot, and must still fit into one message.
-pub(super) fn window(quorum: usize) -> u64 {
+pub(super) fn max_open_slots(quorum: usize) -> u64 {
     // Bytes for one slot: a proof and an echoed proposal in each of q promises, and the new proposal.
     let of_slot = quorum * (64 * quorum + 256) + 128;
     let of_promises = quorum * (64 * quorum + 512);

@@ -27,12 +27,12 @@ impl Rules for Bpcon {
     type Record = Record;
 
     fn configure(config: Config) -> Config {
-        let fits = config::window(config.committee.quorum());
+        let fits = config::max_open_slots(config.committee.quorum());
         config.with_window_up_to(fits)
     }
 
     fn awaits(config: &Config, message: &Message) -> bool {
-        check::awaits(config, message)
+        check::is_worth_verifying(config, message)
     }
 
     fn check(config: &Config, from: MemberIndex, message: &Message) -> Result<(), Fault> {
@@ -71,7 +71,7 @@ impl Rules for Bpcon {
         for record in records {
             machine.replay_record(record);
         }
-        machine.durable_checkpoint = machine.common.certified();
+        machine.durable_checkpoint = machine.common.certified_slot();
         machine.common.attest_uncertified_blocks(history, cx);
         let next = Slot(machine.common.executed.0 + 1);
         machine.common.proposing.next = machine.common.proposing.next.max(next);
@@ -83,20 +83,20 @@ impl Rules for Bpcon {
     }
 
     fn compacted_records(&mut self) -> Vec<Record> {
-        self.durable_checkpoint = self.common.certified();
-        let stable = self.common.attestations.newest().cloned().map(Record::Stable);
+        self.durable_checkpoint = self.common.certified_slot();
+        let stable = self.common.attestations.newest_certificate().cloned().map(Record::Stable);
         let begun = self.begun.as_ref().map(|begun| begun.view);
         let own = self.common.me().and_then(|me| self.promises.get(&me));
         let own = own.filter(|own| begun.is_none_or(|begun| own.view() > begun)).cloned();
         // An executed block without a certificate may have to be proposed again, and this may be its last copy.
-        let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
+        let bodies = self.common.bodies.payloads_for_compaction(self.common.executed_and_certified());
         let mut records: Vec<Record> = stable
             .into_iter()
             .chain(self.begun.clone().map(Record::NewBallot))
             .chain(own.map(Record::Promised))
             .chain(bodies.map(|(slot, payload)| Record::Body { slot, payload }))
             .collect();
-        for (_, state) in self.slots.range(Slot(self.common.certified().0 + 1)..) {
+        for (_, state) in self.slots.range(Slot(self.common.certified_slot().0 + 1)..) {
             records.extend(state.echoed.map(Record::Echoed));
             records.extend(state.accepted.clone().map(Record::Accepted));
         }
@@ -168,7 +168,7 @@ impl Rules for Bpcon {
     }
 
     fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Cx<'_>) {
-        if self.common.executed.0 <= self.common.certified().0 + 1 {
+        if self.common.executed.0 <= self.common.certified_slot().0 + 1 {
             self.settled_at = cx.now();
         }
         if has_new_certificate {
@@ -208,7 +208,7 @@ impl Rules for Bpcon {
 
     fn is_pending(&self) -> bool {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
-        let mut open = open.filter(|(slot, _)| !self.common.is_past_end(**slot));
+        let mut open = open.filter(|(slot, _)| !self.common.is_past_epoch_end(**slot));
         !self.is_active
             || self.common.is_lagging()
             || open
@@ -228,7 +228,7 @@ impl Rules for Bpcon {
             return messages;
         }
         let age_ms = limits.base_timeout_ms / 4;
-        let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
+        let open = self.slots.range(Slot(self.common.certified_slot().0 + 1)..);
         let undecided = open.filter(|(_, state)| state.decision.is_none());
         let old =
             undecided.filter(|(_, state)| state.since.is_some_and(|at| cx.now().ms_since(at) >= age_ms));
@@ -298,7 +298,7 @@ impl Bpcon {
             return None;
         }
         let half_ms = self.timers.timeout_ms(self.common.limits()) / 2;
-        let is_uncertified = self.common.executed > self.common.certified();
+        let is_uncertified = self.common.executed > self.common.certified_slot();
         let uncertified = is_uncertified.then_some(self.settled_at);
         let since = [uncertified, self.common.block_expected_since()].into_iter().flatten().min()?;
         Some(since.plus_ms(half_ms))

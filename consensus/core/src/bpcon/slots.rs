@@ -6,7 +6,7 @@ use synod_types::mutant;
 use super::messages::{Ballot, Choice, Decision, Phase, Proof, Vote};
 use crate::committee::MemberIndex;
 use crate::time::Time;
-use crate::views::votes::{VotesByMember, gather};
+use crate::views::votes::{VotesByMember, collect_signatures};
 
 /// The voting state of one slot. For each member, only the vote in the highest ballot is kept (GEN-9).
 #[derive(Debug, Clone, Default)]
@@ -85,7 +85,7 @@ impl SlotState {
 
     /// Builds the proof for a proposal once a quorum has echoed it (BPX-2).
     pub(super) fn gather_proof(&self, pre_prepare: Vote, quorum: usize) -> Option<Proof> {
-        let echoes = gather(&self.echoes, pre_prepare.choice, quorum)?;
+        let echoes = collect_signatures(&self.echoes, pre_prepare.choice, quorum)?;
         Some(Proof { pre_prepare, echoes })
     }
 
@@ -96,7 +96,7 @@ impl SlotState {
         let choices = self.acceptances.values().map(|vote| vote.choice);
         let mut choices = choices.filter(|choice| known.is_none_or(|known| known < choice.view));
         choices.find_map(|choice| {
-            let commits = gather(&self.acceptances, choice, needed)?;
+            let commits = collect_signatures(&self.acceptances, choice, needed)?;
             Some(Decision { choice, commits })
         })
     }

@@ -47,20 +47,20 @@ impl Stage {
     }
 
     /// Returns the vote signatures of the first `count` members.
-    pub(crate) fn signed(&self, phase: Phase, choice: Choice, count: usize) -> Signatures {
+    pub(crate) fn signatures(&self, phase: Phase, choice: Choice, count: usize) -> Signatures {
         let members = (0..count as u8).map(MemberIndex);
         Signatures::new(&members.map(|it| (it, self.vote(it.0, phase, choice).signature)).collect())
     }
 
     /// Builds a proof that a quorum echoed the proposal.
     pub(crate) fn proof(&self, choice: Choice) -> Proof {
-        let echoes = self.signed(Phase::Echo, choice, self.committee.quorum());
+        let echoes = self.signatures(Phase::Echo, choice, self.committee.quorum());
         Proof { pre_prepare: self.pre_prepare(choice), echoes }
     }
 
     /// Builds a commit certificate, which shows that a quorum accepted the proposal.
     pub(crate) fn decision(&self, choice: Choice) -> Message {
-        let acceptances = self.signed(Phase::Accept, choice, self.committee.quorum());
+        let acceptances = self.signatures(Phase::Accept, choice, self.committee.quorum());
         Message::Committed(Decision { choice, commits: acceptances })
     }
 
@@ -81,7 +81,7 @@ impl Stage {
     }
 
     /// Returns the proposals for which the member under test has sent a vote in `phase`.
-    pub(crate) fn votes(&self, phase: Phase) -> Vec<Choice> {
+    pub(crate) fn sent_votes(&self, phase: Phase) -> Vec<Choice> {
         let votes = self.sent.iter().filter_map(|(_, message)| match message {
             Message::Echo(vote) | Message::Accepted(vote) => Some(vote),
             _ => None,
@@ -94,6 +94,6 @@ pub(crate) fn choice(ballot: u64, slot: u64, body: &Payload) -> Choice {
     Choice { view: Ballot(ballot), slot: Slot(slot), digest: Some(body.digest()) }
 }
 
-pub(crate) fn null(ballot: u64, slot: u64) -> Choice {
+pub(crate) fn null_choice(ballot: u64, slot: u64) -> Choice {
     Choice { view: Ballot(ballot), slot: Slot(slot), digest: None }
 }

@@ -34,7 +34,7 @@ impl Bpcon {
             ballot: self.ballot,
             echoed: echoed.collect(),
             accepted: accepted.collect(),
-            settled: self.common.executed.max(self.common.certified()),
+            settled: self.common.executed.max(self.common.certified_slot()),
         }
     }
 
@@ -46,7 +46,7 @@ impl Bpcon {
     /// Checks that this member has not lost a transaction batch that it voted for. True if it still holds the
     /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, choice: Choice) -> bool {
-        choice.slot <= self.common.executed.max(self.common.certified()) || self.has_body(choice)
+        choice.slot <= self.common.executed.max(self.common.certified_slot()) || self.has_body(choice)
     }
 
     /// Returns the current ballot, and whether this member has entered it.
@@ -73,7 +73,7 @@ impl Bpcon {
             ),
         ];
         let back_off = [
-            ("failed_ballots", self.timers.failed().to_string()),
+            ("failed_ballots", self.timers.failed_view_count().to_string()),
             ("timeout_ms", self.timers.timeout_ms(self.common.limits()).to_string()),
         ];
         let waits_for = self.common.describe_wait(self.describe_leader_change());

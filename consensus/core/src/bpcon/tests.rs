@@ -4,7 +4,7 @@
 use synod_types::{Epoch, Position, Slot};
 
 use super::messages::{CarriedOver, Choice, Phase, Proof, Vote};
-use super::stage::{Stage, choice, null};
+use super::stage::{Stage, choice, null_choice};
 use super::*;
 use crate::committee::stage::{WALL, body, hash};
 use crate::committee::{
@@ -22,10 +22,10 @@ fn bpx_3_a_member_echoes_accepts_delivers_and_attests_to_the_primary_alone() {
     let one = choice(0, 1, &payload);
     stage.take_sent();
     stage.propose(one, &payload);
-    assert_eq!(stage.votes(Phase::Echo), [one]);
+    assert_eq!(stage.sent_votes(Phase::Echo), [one]);
     assert_eq!(stage.records.len(), 2, "the body and the echo are written before that");
     stage.receive(0, Message::Prepare(stage.proof(one)));
-    assert_eq!(stage.votes(Phase::Accept), [one]);
+    assert_eq!(stage.sent_votes(Phase::Accept), [one]);
     assert!(matches!(stage.records.last(), Some(Record::Accepted(_))));
     stage.receive(0, stage.decision(one));
     let position = Position { epoch: Epoch(0), slot: Slot(1) };
@@ -116,14 +116,14 @@ fn bpx_1_invalid_proposals_are_not_echoed() {
     assert_eq!(stage.expect_rejection(2, Message::Accepted(stolen)), Fault::Impersonation(MemberIndex(3)));
     assert_eq!(stage.expect_rejection(3, Message::Accepted(stolen)), Fault::BadSignature(MemberIndex(3)));
     // New proposals that are empty or from the future are not echoed. Neither is a fault.
-    stage.receive(0, Message::PrePrepare { vote: stage.pre_prepare(null(0, 1)), body: None });
+    stage.receive(0, Message::PrePrepare { vote: stage.pre_prepare(null_choice(0, 1)), body: None });
     let late = [&(WALL.0 + 10_001).to_be_bytes()[..], b"late"].concat();
     let late = Payload::new(late.into()).unwrap();
     stage.propose(choice(0, 2, &late), &late);
-    assert!(stage.votes(Phase::Echo).is_empty() && stage.accused.is_empty());
+    assert!(stage.sent_votes(Phase::Echo).is_empty() && stage.accused.is_empty());
     // A proven proposal is accepted even if its time is ahead of this member's clock.
     stage.receive(0, Message::Prepare(stage.proof(choice(0, 2, &late))));
-    assert_eq!(stage.votes(Phase::Accept), [choice(0, 2, &late)]);
+    assert_eq!(stage.sent_votes(Phase::Accept), [choice(0, 2, &late)]);
 }
 
 /// S-B5: a proof with any error is refused.
@@ -136,10 +136,10 @@ fn bpx_2_a_prepare_with_an_invalid_echo_proof_is_rejected() {
     let with = |echoes| Message::Prepare(Proof { echoes, ..good.clone() });
     let (bits, list) = good.echoes.parts();
     for wrong in [
-        stage.signed(Phase::Echo, one, 2),
-        stage.signed(Phase::Echo, other, 3),
-        stage.signed(Phase::Accept, one, 3),
-        stage.signed(Phase::Echo, choice(4, 1, &body("one")), 3),
+        stage.signatures(Phase::Echo, one, 2),
+        stage.signatures(Phase::Echo, other, 3),
+        stage.signatures(Phase::Accept, one, 3),
+        stage.signatures(Phase::Echo, choice(4, 1, &body("one")), 3),
         Signatures::from_parts(0b1, vec![list[0]; 3]),
         Signatures::from_parts(bits | 1 << 40, [list, list].concat()[..4].to_vec()),
     ] {
@@ -159,11 +159,11 @@ fn bpx_1_a_member_requests_a_missing_payload_and_votes_only_when_it_arrives() {
     stage.receive(0, Message::PrePrepare { vote: stage.pre_prepare(one), body: None });
     stage.receive(0, Message::Prepare(stage.proof(one)));
     assert!(stage.has_sent(|message| matches!(message, Message::AskBody { .. })));
-    assert!(stage.votes(Phase::Echo).is_empty() && stage.votes(Phase::Accept).is_empty());
+    assert!(stage.sent_votes(Phase::Echo).is_empty() && stage.sent_votes(Phase::Accept).is_empty());
     stage.receive(3, Message::Body(body("unasked")));
     stage.receive(3, Message::Body(payload));
-    assert!(stage.votes(Phase::Echo).is_empty(), "what is proven needs no echo");
-    assert_eq!(stage.votes(Phase::Accept), [one]);
+    assert!(stage.sent_votes(Phase::Echo).is_empty(), "what is proven needs no echo");
+    assert_eq!(stage.sent_votes(Phase::Accept), [one]);
     assert_eq!(stage.replica.protocol().common().sizes()[0], 1, "a body that nobody asked for is dropped");
 }
 
@@ -192,7 +192,7 @@ fn a9_a_primary_that_equivocates_is_caught_by_its_own_proof() {
     let blamed = committee::Evidence { member: MemberIndex(2), ..evidence };
     assert_eq!(evidence::proves(&blamed, &stage.committee), None);
     stage.receive(3, Message::Body(proven.clone()));
-    assert_eq!(stage.votes(Phase::Accept), [choice(0, 1, &proven)]);
+    assert_eq!(stage.sent_votes(Phase::Accept), [choice(0, 1, &proven)]);
 }
 
 /// A9: neither proposal got a quorum. Members that leave the ballot report the proposals that they echoed.
@@ -254,7 +254,7 @@ fn bpx_7_a_silent_primary_causes_a_ballot_change_only_while_transactions_are_pen
     // BPX-6: between ballots, it does not vote.
     stage.propose(choice(0, 1, &body("one")), &body("one"));
     stage.receive(0, Message::Prepare(stage.proof(choice(0, 1, &body("one")))));
-    assert!(stage.votes(Phase::Echo).is_empty() && stage.votes(Phase::Accept).is_empty());
+    assert!(stage.sent_votes(Phase::Echo).is_empty() && stage.sent_votes(Phase::Accept).is_empty());
     // GEN-8: it repeats its promise.
     stage.take_sent();
     stage.advance_ms(1_000);
@@ -279,10 +279,10 @@ fn bpx_4_a_new_primary_must_repropose_the_highest_accepted_values_and_fill_gaps(
     });
     let begun = begun.expect("f + 1 take it along, and three are a quorum");
     let proposed: Vec<Choice> = begun.pre_prepares.iter().map(|vote| vote.choice).collect();
-    let forced = [null(2, 1), choice(2, 2, &new), null(2, 3), choice(2, 4, &old)];
+    let forced = [null_choice(2, 1), choice(2, 2, &new), null_choice(2, 3), choice(2, 4, &old)];
     assert_eq!(proposed, forced);
     let mut wrong = begun.pre_prepares.clone();
-    wrong[1] = stage.pre_prepare(null(2, 2));
+    wrong[1] = stage.pre_prepare(null_choice(2, 2));
     let promises = begun.view_changes.clone();
     let wrong = NewBallot::new(&stage.committee, &stage.signers[2], Ballot(2), promises, wrong);
     let refused = stage.expect_rejection(2, Message::NewBallot(wrong)).to_string();
@@ -290,7 +290,11 @@ fn bpx_4_a_new_primary_must_repropose_the_highest_accepted_values_and_fill_gaps(
     let mut backup = Stage::new(3);
     backup.receive(0, Message::NewBallot(begun));
     assert_eq!(backup.status_fact("ballot"), "2", "anybody may pass the beginning of a ballot on");
-    assert_eq!(backup.votes(Phase::Echo), [null(2, 1), null(2, 3)], "the others wait for their bodies");
+    assert_eq!(
+        backup.sent_votes(Phase::Echo),
+        [null_choice(2, 1), null_choice(2, 3)],
+        "the others wait for their bodies"
+    );
     assert!(backup.has_sent(|message| matches!(message, Message::AskBody { .. })));
 }
 
@@ -302,7 +306,7 @@ fn bpx_5_a_promise_out_of_bounds_or_with_a_wrong_proof_is_refused() {
     let one = choice(0, 1, &body("one"));
     let refuses = |promise| stage.is_refused(2, Message::Promise(promise));
     assert!(!refuses(stage.promise(2, 1, vec![stage.proof(one)])));
-    let short = Proof { echoes: stage.signed(Phase::Echo, one, 2), ..stage.proof(one) };
+    let short = Proof { echoes: stage.signatures(Phase::Echo, one, 2), ..stage.proof(one) };
     assert!(refuses(stage.promise(2, 1, vec![short])));
     assert!(refuses(stage.promise(2, 1, vec![stage.proof(one), stage.proof(one)])), "one for each slot");
     assert!(refuses(stage.promise(2, 1, vec![stage.proof(choice(1, 1, &body("one")))])), "of a lower ballot");
@@ -321,7 +325,7 @@ fn bpx_5_a_promise_out_of_bounds_or_with_a_wrong_proof_is_refused() {
 fn bpx_4_a_new_ballot_with_a_distant_slot_is_rejected_before_it_is_planned() {
     let stage = Stage::new(0);
     let mut promises: Vec<Promise> = (0..2).map(|member| stage.promise(member, 1, Vec::new())).collect();
-    promises.push(stage.promise(2, 1, vec![stage.proof(null(0, 1_000_000))]));
+    promises.push(stage.promise(2, 1, vec![stage.proof(null_choice(0, 1_000_000))]));
     let new_ballot = NewBallot::new(&stage.committee, &stage.signers[1], Ballot(1), promises, Vec::new());
     let fault = stage.expect_rejection(1, Message::NewBallot(new_ballot)).to_string();
     assert!(fault.ends_with("is out of place"), "{fault}");
@@ -332,11 +336,11 @@ fn bpx_4_a_new_ballot_starts_above_the_highest_certificate_in_any_promise() {
     let stage = Stage::new(0);
     let mut promises: Vec<Promise> = (0..3).map(|member| stage.promise(member, 1, Vec::new())).collect();
     promises[1].content.stable = Some(stage.certificate(7));
-    promises[2].content.accepted = vec![stage.proof(null(0, 3)), stage.proof(null(0, 9))];
+    promises[2].content.accepted = vec![stage.proof(null_choice(0, 3)), stage.proof(null_choice(0, 9))];
     let plan = plan(&promises);
     assert_eq!(plan.stable.as_ref().map(Certificate::slot), Some(Slot(7)));
     assert_eq!(plan.digests.iter().map(|(slot, _)| slot.0).collect::<Vec<_>>(), [8, 9]);
-    assert_eq!(plan.last(), Slot(9));
+    assert_eq!(plan.last_slot(), Slot(9));
 }
 
 /// BPX-7: the primary gathers votes but withholds the certificates. After half a timeout, members send their
@@ -401,10 +405,10 @@ fn a10_votes_survive_a_restart_and_are_not_contradicted() {
         assert!(stage.replica.protocol().has_body(choice(0, 2, &body("two"))));
         stage.take_sent();
         stage.advance_ms(300);
-        assert!(stage.votes(Phase::Accept).contains(&first), "it says so again");
+        assert!(stage.sent_votes(Phase::Accept).contains(&first), "it says so again");
         let other = choice(0, 2, &body("other"));
         stage.propose(other, &body("other"));
-        assert!(!stage.votes(Phase::Echo).contains(&other));
+        assert!(!stage.sent_votes(Phase::Echo).contains(&other));
     }
 }
 
@@ -460,7 +464,7 @@ fn the_last_block_of_an_epoch_is_attested_and_no_further_block_follows() {
     assert_eq!(stage.replica.status().waits_for, "the next epoch");
     stage.propose(two, &body("two"));
     stage.receive(0, stage.decision(two));
-    assert!(!stage.votes(Phase::Echo).contains(&two) && stage.appended.len() == 1);
+    assert!(!stage.sent_votes(Phase::Echo).contains(&two) && stage.appended.len() == 1);
 }
 
 /// PBFT-17: only the primary checks echoes, and no member checks votes for slots that it does not keep.

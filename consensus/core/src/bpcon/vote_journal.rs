@@ -14,7 +14,7 @@ impl Bpcon {
         match record {
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Echoed(vote) => {
-                let slot = self.remember_vote(&vote);
+                let slot = self.restore_voted_proposal(&vote);
                 self.slots.entry(slot).or_default().echoed = Some(vote);
                 // A slot that only an earlier ballot used is free again. Skipping it would leave a gap.
                 if vote.choice.view == self.ballot || mutant!("bpx-4-restart-skips") {
@@ -22,12 +22,12 @@ impl Bpcon {
                 }
             }
             Record::Accepted(proof) => {
-                let slot = self.remember_vote(&proof.pre_prepare);
+                let slot = self.restore_voted_proposal(&proof.pre_prepare);
                 self.slots.entry(slot).or_default().accepted = Some(proof);
             }
             Record::Promised(promise) => {
                 if let Some(stable) = &promise.content.stable {
-                    self.common.attestations.adopt(stable);
+                    self.common.attestations.store_if_newer(stable);
                 }
                 self.ballot = promise.view();
                 self.is_active = false;
@@ -36,16 +36,16 @@ impl Bpcon {
             Record::NewBallot(new_ballot) => {
                 let plan = plan(&new_ballot.view_changes);
                 if let Some(stable) = &plan.stable {
-                    self.common.attestations.adopt(stable);
+                    self.common.attestations.store_if_newer(stable);
                 }
                 self.adopt_ballot(new_ballot, &plan);
             }
-            Record::Stable(certificate) => drop(self.common.attestations.adopt(&certificate)),
+            Record::Stable(certificate) => drop(self.common.attestations.store_if_newer(&certificate)),
         }
     }
 
     /// Restores a proposal that this member voted for, and keeps its payload.
-    fn remember_vote(&mut self, vote: &Vote) -> Slot {
+    fn restore_voted_proposal(&mut self, vote: &Vote) -> Slot {
         let slot = vote.choice.slot;
         if let Some(digest) = vote.choice.digest {
             self.common.bodies.retain_through(digest, slot);
@@ -67,7 +67,7 @@ impl Bpcon {
             let accepted = state.accepted.as_ref().map(Proof::choice);
             let accepted = accepted.and_then(|choice| self.sign(Phase::Accept, choice));
             let state = self.slots.get_mut(&slot).expect("looked at just before");
-            state.since = echo.or(accepted).map(|_| self.timers.started());
+            state.since = echo.or(accepted).map(|_| self.timers.started_at());
             state.echoes.extend(echo.map(|vote| (vote.member, vote)));
             state.acceptances.extend(accepted.map(|vote| (vote.member, vote)));
         }
@@ -88,7 +88,7 @@ impl Bpcon {
         if slot.0 <= reach || mutant!("bpx-4-no-anchor") {
             return;
         }
-        if let Some(stable) = self.common.attestations.newest().cloned() {
+        if let Some(stable) = self.common.attestations.newest_certificate().cloned() {
             self.durable_checkpoint = stable.slot();
             self.persist(Record::Stable(stable), cx);
         }

@@ -35,17 +35,17 @@ pub(crate) struct Attestations {
 
 impl Attestations {
     /// Returns the slot of the newest block certificate, or 0 if there is no certificate.
-    pub(crate) fn certified(&self) -> Slot {
+    pub(crate) fn certified_slot(&self) -> Slot {
         self.newest.as_ref().map_or(Slot(0), Certificate::slot)
     }
 
-    pub(crate) fn newest(&self) -> Option<&Certificate> {
+    pub(crate) fn newest_certificate(&self) -> Option<&Certificate> {
         self.newest.as_ref()
     }
 
     /// Stores a certificate if it is newer than the current certificate. Returns whether it was stored.
-    pub(crate) fn adopt(&mut self, certificate: &Certificate) -> bool {
-        let is_newer = certificate.slot() > self.certified();
+    pub(crate) fn store_if_newer(&mut self, certificate: &Certificate) -> bool {
+        let is_newer = certificate.slot() > self.certified_slot();
         // Anyone can replay an old certificate. Adopting it would move finality and the low watermark
         // backwards.
         if is_newer {
@@ -57,14 +57,14 @@ impl Attestations {
     /// Returns this member's attestations (signatures on stored blocks) for blocks that are not final yet,
     /// oldest first.
     pub(crate) fn uncertified_by(&self, me: MemberIndex) -> impl Iterator<Item = Attestation> {
-        let above = self.by_slot.range(Slot(self.certified().0 + 1)..);
+        let above = self.by_slot.range(Slot(self.certified_slot().0 + 1)..);
         above.filter_map(move |(_, by_member)| by_member.get(&me).copied())
     }
 
     /// Drops block hashes up to `floor`, and attestations that are too old to count.
     pub(crate) fn prune(&mut self, floor: Slot) {
         self.own_hashes = self.own_hashes.split_off(&Slot(floor.0 + 1));
-        let late = self.certified().0.saturating_sub(LATE_SLOTS);
+        let late = self.certified_slot().0.saturating_sub(LATE_SLOTS);
         self.by_slot = self.by_slot.split_off(&Slot(late + 1));
     }
 }
@@ -82,7 +82,7 @@ impl Common {
         for early in self.attestations.by_slot.get(&slot).into_iter().flat_map(BTreeMap::values) {
             self.report_dissent(early, cx);
         }
-        let newest = self.attestations.newest().filter(|newest| newest.slot() == slot);
+        let newest = self.attestations.newest_certificate().filter(|newest| newest.slot() == slot);
         if let Some(statement) = newest.map(|newest| newest.statement) {
             self.halt_if_block_differs(&statement, cx);
         }
@@ -156,7 +156,7 @@ impl Common {
         if let Some(ends) = &mut self.group_ends {
             ends.insert(slot);
         }
-        let is_late = slot <= self.executed && slot > self.certified();
+        let is_late = slot <= self.executed && slot > self.certified_slot();
         if !is_late {
             return false;
         }
@@ -204,7 +204,7 @@ impl Common {
         self.report_dissent(&attestation, cx);
         let Attestation { statement, member, .. } = attestation;
         let slot = statement.position.slot;
-        let low = self.certified();
+        let low = self.certified_slot();
         let quorum = self.quorum();
         let high = low.max(self.executed).0.saturating_add(self.config.limits.window.saturating_mul(2));
         if slot.0.saturating_add(LATE_SLOTS) <= low.0 || slot.0 > high {
@@ -233,7 +233,7 @@ impl Common {
             if self.collector.is_some() && self.collector == self.me() {
                 cx.broadcast(P::Message::certified(certificate.clone()));
             }
-            return self.adopt(certificate, cx);
+            return self.adopt_certificate_if_newer(certificate, cx);
         }
         self.halt_if_block_differs(&statement, cx);
         cx.tell(Event::Certified(certificate));
@@ -252,12 +252,12 @@ impl Common {
 
     /// Stores a certificate if it is newer than the current certificate. Returns true if it is newer and does
     /// not contradict this member's block.
-    pub(crate) fn adopt<P: CommitteeProtocol>(
+    pub(crate) fn adopt_certificate_if_newer<P: CommitteeProtocol>(
         &mut self,
         certificate: Certificate,
         cx: &mut Context<'_, P>,
     ) -> bool {
-        if !self.attestations.adopt(&certificate) {
+        if !self.attestations.store_if_newer(&certificate) {
             return false;
         }
         let statement = certificate.statement;
@@ -274,7 +274,7 @@ impl Common {
         above: Slot,
         cx: &mut Context<'_, P>,
     ) {
-        if let Some(newest) = self.attestations.newest().filter(|newest| newest.slot() > above) {
+        if let Some(newest) = self.attestations.newest_certificate().filter(|newest| newest.slot() > above) {
             cx.send(to, P::Message::certified(newest.clone()));
         }
     }

@@ -157,7 +157,7 @@ impl Bodies {
 
     /// Returns the payloads to keep when the journal is compacted: those that this member voted for in slots
     /// above `slot`. Any other payload is journalled again if the member later votes for it.
-    pub(crate) fn compact_above(&mut self, slot: Slot) -> impl Iterator<Item = (Slot, Payload)> {
+    pub(crate) fn payloads_for_compaction(&mut self, slot: Slot) -> impl Iterator<Item = (Slot, Payload)> {
         for held in self.held.values_mut() {
             let is_needed = held.is_voted_for && held.slot > slot;
             held.is_journalled = is_needed || (held.is_journalled && mutant!("gen-13-body-was-journalled"));
@@ -196,7 +196,7 @@ impl Bodies {
     }
 
     /// Returns the number of held payloads and the number of missing payloads.
-    pub(crate) fn sizes(&self) -> (usize, usize) {
+    pub(crate) fn held_and_missing_counts(&self) -> (usize, usize) {
         (self.held.len(), self.wanted.len())
     }
 
@@ -266,7 +266,7 @@ impl Common {
     /// fetch, which unlike these requests waits for as long as data arrives.
     fn awaits_block_fetch(&self, digest: B256) -> bool {
         let Some(wanted) = self.bodies.wanted.get(&digest) else { return false };
-        let is_certified = wanted.slots.last().is_some_and(|slot| *slot <= self.certified());
+        let is_certified = wanted.slots.last().is_some_and(|slot| *slot <= self.certified_slot());
         let is_fetched = self.fetching.is_some() || is_certified && !self.retransmission.has_fetch_failed();
         wanted.request_count > 0 && is_fetched
     }
@@ -322,10 +322,10 @@ impl Common {
             return false;
         }
         let is_large = held.payload.bytes().len() > self.config.limits.final_payload_bytes;
-        let is_final =
-            held.slot <= self.certified() && self.decided(held.slot) == Some(Some(held.payload.digest()));
+        let is_final = held.slot <= self.certified_slot()
+            && self.decided(held.slot) == Some(Some(held.payload.digest()));
         // This member may be the requester's only peer, so it must have every block up to the certificate.
-        let can_serve_fetch = self.certified() <= self.executed;
+        let can_serve_fetch = self.certified_slot() <= self.executed;
         is_large && is_final && can_serve_fetch
     }
 }

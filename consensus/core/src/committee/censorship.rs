@@ -67,7 +67,7 @@ impl Common {
     /// Updates the progress timers when the ledger has executed a block and stored it durably.
     pub(super) fn note_execution(&mut self, now: Time) {
         let took_ms = now.ms_since(self.censorship.busy_since);
-        if took_ms >= self.slow_block_ms() && !mutant!("gen-14-timers-run-on") {
+        if took_ms >= self.slow_block_threshold_ms() && !mutant!("gen-14-timers-run-on") {
             let from = self.next_sender_waiting_since().unwrap_or(now);
             self.censorship.excused_until = from.plus_ms(took_ms).min(now);
             self.censorship.busy_ms = took_ms.min(self.limits().timeout_cap_ms);
@@ -79,7 +79,7 @@ impl Common {
     /// Returns the execution time from which a block extends the leader's deadline for including pending
     /// transactions. Faster blocks do not extend it, or a Byzantine leader could postpone the deadline for
     /// free with empty blocks.
-    fn slow_block_ms(&self) -> u64 {
+    fn slow_block_threshold_ms(&self) -> u64 {
         (self.limits().base_timeout_ms / 4).max(1)
     }
 
@@ -95,13 +95,13 @@ impl Common {
     pub(crate) fn next_sender_deadline(&self, ms: u64, began: Time) -> Option<Time> {
         let due = self.next_sender_waiting_since()?.max(began).plus_ms(ms);
         let is_paused =
-            self.is_executing() && self.censorship.busy_since.plus_ms(self.slow_block_ms()) <= due;
+            self.is_executing() && self.censorship.busy_since.plus_ms(self.slow_block_threshold_ms()) <= due;
         (!is_paused).then_some(due)
     }
 
     /// Asks the node to forward the longest-waiting sender's transaction to the leader, so that the leader
     /// has no excuse to omit it. This happens after half a timeout of waiting, and then once per timeout.
-    pub(super) fn urge_leader_if_due<P: CommitteeProtocol>(
+    pub(super) fn forward_to_leader_if_due<P: CommitteeProtocol>(
         &mut self,
         leader: Option<MemberIndex>,
         cx: &mut Context<'_, P>,
@@ -109,7 +109,7 @@ impl Common {
         let now = cx.now();
         let timeout_ms = self.limits().base_timeout_ms.max(1);
         self.censorship.due = None;
-        let is_asked = self.votes() && self.ended_at.is_none() && !mutant!("gen-16-no-urge");
+        let is_asked = self.is_voter() && self.ended_at.is_none() && !mutant!("gen-16-no-urge");
         let Some(leader) = leader.filter(|leader| is_asked && Some(*leader) != self.me()) else {
             self.censorship.leader = None;
             return;

@@ -108,7 +108,8 @@ impl Common {
     /// reads them.
     pub(super) fn adapt_limits(&mut self, now: Time) {
         self.config.limits.base_timeout_ms = self.timeout.timeout_ms(now);
-        self.config.limits.shortest_timeout_ms = self.timeout.shortest_ms(self.config.committee.len());
+        self.config.limits.shortest_timeout_ms =
+            self.timeout.shortest_member_timeout_ms(self.config.committee.len());
     }
 
     /// Returns how long to wait before requesting a missing transaction batch, because the proposer's copy
@@ -119,8 +120,8 @@ impl Common {
 
     /// Returns the slot of the newest block certificate. All slots up to that slot are final.
     #[doc(hidden)]
-    pub fn certified(&self) -> Slot {
-        self.attestations.certified()
+    pub fn certified_slot(&self) -> Slot {
+        self.attestations.certified_slot()
     }
 
     pub(crate) fn position(&self, slot: Slot) -> Position {
@@ -147,7 +148,7 @@ impl Common {
     /// Returns the highest block certificate that this member knows.
     #[doc(hidden)]
     pub fn newest_certificate(&self) -> Option<&Certificate> {
-        self.attestations.newest()
+        self.attestations.newest_certificate()
     }
 
     pub(crate) fn limits(&self) -> &Limits {
@@ -160,7 +161,7 @@ impl Common {
     }
 
     /// True if this node is a voting member rather than a learner.
-    pub(crate) fn votes(&self) -> bool {
+    pub(crate) fn is_voter(&self) -> bool {
         self.config.signer.is_some()
     }
 
@@ -172,9 +173,9 @@ impl Common {
     /// Returns the height of the highest block that this member has stored, has voted for, or knows to be
     /// certified.
     #[doc(hidden)]
-    pub fn highest_known(&self) -> Height {
+    pub fn highest_known_height(&self) -> Height {
         let voted = self.bodies.last_slot().max(Slot(self.proposing.next.0 - 1));
-        self.height(self.executed.max(self.certified()).max(voted))
+        self.height(self.executed.max(self.certified_slot()).max(voted))
     }
 
     /// Returns the reason why this member halted, if it has halted.
@@ -189,7 +190,7 @@ impl Common {
     }
 
     /// True if the slot comes after the epoch's last block. Such slots are never executed.
-    pub(crate) fn is_past_end(&self, slot: Slot) -> bool {
+    pub(crate) fn is_past_epoch_end(&self, slot: Slot) -> bool {
         self.ended_at.is_some_and(|end| slot > end)
     }
 
@@ -197,23 +198,23 @@ impl Common {
     /// epoch can then begin on this member.
     pub fn end_certificate(&self) -> Option<&Certificate> {
         let end = self.ended_at.filter(|end| self.executed >= *end && self.fetching.is_none())?;
-        self.attestations.newest().filter(|newest| newest.slot() == end)
+        self.attestations.newest_certificate().filter(|newest| newest.slot() == end)
     }
 
     /// Returns the numbers of held payloads, missing payloads, and slots with attestations.
     pub fn sizes(&self) -> [usize; 3] {
-        let (bodies, wanted) = self.bodies.sizes();
+        let (bodies, wanted) = self.bodies.held_and_missing_counts();
         [bodies, wanted, self.attestations.by_slot.len()]
     }
 
     /// True if the last executed slot differs from the last certified slot, or a payload is missing.
     pub(crate) fn is_lagging(&self) -> bool {
-        self.executed != self.certified() || self.bodies.is_missing_any()
+        self.executed != self.certified_slot() || self.bodies.is_missing_any()
     }
 
     /// Returns the last slot that is both locally executed and certified.
     pub(crate) fn executed_and_certified(&self) -> Slot {
-        self.executed.min(self.certified())
+        self.executed.min(self.certified_slot())
     }
 
     /// Returns the log slot up to which all consensus state is discarded.
@@ -221,7 +222,7 @@ impl Common {
     /// If the local ledger lags by more than `Limits::window` slots, even unexecuted slots are discarded, and
     /// their blocks are downloaded from peers instead. Memory use therefore stays bounded (A7).
     pub(crate) fn prune_floor(&self) -> Slot {
-        let certified = self.certified();
+        let certified = self.certified_slot();
         let limits = &self.config.limits;
         let done = self.executed_and_certified().0.saturating_sub(limits.retained_slots);
         let far = certified.0.saturating_sub(limits.window.max(limits.retained_slots));
@@ -241,7 +242,7 @@ impl Common {
 
     /// Returns this member's progress report: its last executed and last certified slots.
     pub(crate) fn sync_status(&self) -> SyncStatus {
-        SyncStatus { executed: self.executed, certified: self.certified() }
+        SyncStatus { executed: self.executed, certified: self.certified_slot() }
     }
 
     /// True if this member may respond to a peer's progress report now. Each peer gets at most one response
@@ -284,7 +285,7 @@ impl Common {
         if self.ended_at.is_some_and(|end| self.executed >= end) {
             return Some("the next epoch".to_owned());
         }
-        if self.progress.is_stuck() {
+        if self.progress.is_ledger_stuck() {
             let slot = self.executed.0 + 1;
             return Some(format!("the ledger to execute slot {slot}, long after the others: check the disk"));
         }
@@ -311,8 +312,8 @@ impl Common {
         let usual = [
             ("members", committee.len().to_string()),
             ("quorum", committee.quorum().to_string()),
-            ("votes", self.votes().to_string()),
-            ("certified", self.certified().to_string()),
+            ("votes", self.is_voter().to_string()),
+            ("certified", self.certified_slot().to_string()),
             ("decided", self.delivered.to_string()),
         ];
         let epoch = [("epoch", committee.epoch().to_string())];
@@ -321,14 +322,14 @@ impl Common {
             position: self.position(self.executed),
             block_hash: self.attestations.own_hashes.get(&self.executed).copied().unwrap_or_default(),
             settled: self.position(self.executed),
-            best_height: self.height(self.executed.max(self.certified())),
+            best_height: self.height(self.executed.max(self.certified_slot())),
             waits_for,
             facts: epoch
                 .into_iter()
                 .chain(own)
                 .chain(usual)
                 .chain(back_off)
-                .chain(self.hash_split_facts())
+                .chain(self.hash_split_status_entries())
                 .collect(),
         }
     }

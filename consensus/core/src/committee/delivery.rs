@@ -43,7 +43,7 @@ impl Common {
     /// slot is still undecided.
     pub(crate) fn has_undelivered_decision(&self) -> bool {
         let mut later = self.decided.range(Slot(self.delivered.0 + 1)..);
-        later.next().is_some_and(|(slot, _)| !self.is_past_end(*slot))
+        later.next().is_some_and(|(slot, _)| !self.is_past_epoch_end(*slot))
     }
 
     /// Returns the slots and digests of decided payloads that the ledger still needs but this member does not
@@ -64,7 +64,7 @@ impl Common {
             // Members learn of decisions in different orders. Skipping a gap would give them different
             // chains.
             let slot = if mutant!("delivered-out-of-order") { first.unwrap_or(next) } else { next };
-            let is_void = self.is_past_end(slot) && !mutant!("delivered-past-the-end");
+            let is_void = self.is_past_epoch_end(slot) && !mutant!("delivered-past-the-end");
             let Some(digest) = self.decided(slot) else { break };
             // The heights after the epoch's last block belong to the next committee, which may decide other
             // payloads for them.
@@ -107,7 +107,7 @@ impl Common {
         self.proposing.note_execution(self.censorship.busy_since, cx.now());
         self.note_execution(cx.now());
         self.progress.note_block_executed();
-        self.retransmission.note_fetch(true);
+        self.retransmission.update_fetch_back_off(true);
         self.proposing.block_at = cx.now();
         self.executed = slot;
         self.delivered = self.delivered.max(slot);
@@ -120,7 +120,7 @@ impl Common {
 
     /// Records that the blocks up to `position` were downloaded from other members, so that consensus
     /// continues after them.
-    pub(super) fn on_installed<P: CommitteeProtocol>(
+    pub(super) fn on_blocks_downloaded<P: CommitteeProtocol>(
         &mut self,
         position: Position,
         block_hash: BlockHash,
@@ -130,7 +130,7 @@ impl Common {
         self.retransmission.end_fetch(&self.config.limits, cx.now());
         let slot = position.slot;
         let has_block = position.epoch == self.config.committee.epoch() && slot > self.executed;
-        self.retransmission.note_fetch(has_block || mutant!("gen-8-no-fetch-back-off"));
+        self.retransmission.update_fetch_back_off(has_block || mutant!("gen-8-no-fetch-back-off"));
         if has_block {
             self.executed = slot;
             self.delivered = slot;
@@ -148,17 +148,17 @@ impl Common {
     /// fetch, because the blocks may still arrive through the protocol. A non-voting node has no other source,
     /// so it waits only after a failed fetch.
     pub(crate) fn schedule_fetch_if_behind(&mut self, now: Time) {
-        if self.certified() <= self.executed {
+        if self.certified_slot() <= self.executed {
             return;
         }
-        if self.votes() || self.retransmission.has_fetch_failed() || mutant!("gen-8-learner-waits") {
-            self.fetch_later(now);
+        if self.is_voter() || self.retransmission.has_fetch_failed() || mutant!("gen-8-learner-waits") {
+            self.schedule_delayed_fetch(now);
         } else {
             self.retransmission.fetch_by(now);
         }
     }
 
-    fn fetch_later(&mut self, now: Time) {
+    fn schedule_delayed_fetch(&mut self, now: Time) {
         let wait_ms = (self.limits().base_timeout_ms / 4).saturating_add(self.payload_transit_ms(now));
         let wait_ms = wait_ms.max(self.retransmission.fetch_back_off_ms(self.limits()));
         self.retransmission.fetch_by(now.plus_ms(wait_ms));
@@ -171,14 +171,14 @@ impl Common {
         }
         let is_ledger_busy = self.delivered > self.executed;
         if is_ledger_busy {
-            self.fetch_later(now);
+            self.schedule_delayed_fetch(now);
         }
         !is_ledger_busy
     }
 
     /// Fetches the missing blocks up to the newest certificate.
     pub(crate) fn fetch_certified<P: CommitteeProtocol>(&mut self, cx: &mut Context<'_, P>) {
-        let newest = self.attestations.newest().filter(|newest| newest.slot() > self.executed);
+        let newest = self.attestations.newest_certificate().filter(|newest| newest.slot() > self.executed);
         if let Some(certificate) = newest.cloned()
             && self.may_fetch(cx.now())
         {

@@ -32,7 +32,7 @@ impl Common {
 
     /// Returns the status entries that describe a hash split: its height, and the indexes of the members that
     /// attest another hash. There are no entries without a split.
-    pub(super) fn hash_split_facts(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn hash_split_status_entries(&self) -> Vec<(&'static str, String)> {
         let Some((slot, members)) = self.hash_split() else { return Vec::new() };
         let members: Vec<String> = members.iter().map(|member| member.0.to_string()).collect();
         vec![("hash_split_height", self.height(slot).to_string()), ("hash_split_members", members.join(","))]
@@ -43,7 +43,7 @@ impl Common {
         // With a lower threshold, the tolerated Byzantine members could take every node out of service.
         let tolerated =
             if mutant!("gen-21-any-dissent") { 0 } else { self.config.committee.len() - self.quorum() };
-        let certified = if mutant!("gen-21-never-cleared") { Slot(0) } else { self.certified() };
+        let certified = if mutant!("gen-21-never-cleared") { Slot(0) } else { self.certified_slot() };
         self.attestations.by_slot.range(Slot(certified.0.saturating_add(1))..).find_map(
             |(slot, attestations)| {
                 let ours = self.attestations.own_hashes.get(slot)?;
@@ -110,7 +110,7 @@ mod tests {
         assert!(mutant::with("gen-21-any-dissent", || is_split(&stage)));
     }
 
-    fn split<P: CommitteeProtocol>() -> Stage<P> {
+    fn stage_with_hash_split<P: CommitteeProtocol>() -> Stage<P> {
         let mut stage = after_first_block::<P>();
         attest_other_hash(&mut stage, 2, 1);
         attest_other_hash(&mut stage, 3, 1);
@@ -123,17 +123,17 @@ mod tests {
 
     #[test]
     fn gen_21_every_protocol_reports_the_height_and_members_of_a_block_hash_split() {
-        split::<Pbft>();
-        split::<crate::bpcon::Bpcon>();
-        split::<crate::paxos::Paxos>();
-        split::<crate::fast_paxos::FastPaxos>();
-        split::<crate::zab::Zab>();
-        split::<crate::epaxos::EPaxos>();
+        stage_with_hash_split::<Pbft>();
+        stage_with_hash_split::<crate::bpcon::Bpcon>();
+        stage_with_hash_split::<crate::paxos::Paxos>();
+        stage_with_hash_split::<crate::fast_paxos::FastPaxos>();
+        stage_with_hash_split::<crate::zab::Zab>();
+        stage_with_hash_split::<crate::epaxos::EPaxos>();
     }
 
     #[test]
     fn gen_21_a_member_keeps_signing_during_a_split_and_a_certificate_ends_it() {
-        let mut stage = split::<Pbft>();
+        let mut stage = stage_with_hash_split::<Pbft>();
         stage.take_sent();
         stage.execute(2);
         assert!(stage.has_sent(|message| message.as_attestation().is_some()));

@@ -55,7 +55,7 @@ impl InFlightWindow {
     }
 
     /// Returns the maximum size of the next payload, in bytes.
-    pub(crate) fn payload_bytes(&self, limits: &Limits) -> usize {
+    pub(crate) fn max_payload_bytes(&self, limits: &Limits) -> usize {
         let pieces = if self.is_one_at_a_time { 1 } else { PAYLOADS_PER_BUDGET };
         let piece = if mutant!("gen-15-whole-batches") { usize::MAX } else { self.budget_bytes / pieces };
         piece.max(limits.least_batch_bytes).min(limits.batch_bytes)

@@ -128,7 +128,7 @@ fn becomes_final<P: CommitteeProtocol>(ends: bool, moment: u64, distance: usize)
 }
 
 /// Returns the test cases in which the block never becomes final.
-fn stuck<P: CommitteeProtocol>(ends: bool) -> Vec<String> {
+fn cases_without_finality<P: CommitteeProtocol>(ends: bool) -> Vec<String> {
     let cases = (0..=2).flat_map(|moment| [0, 2, 3].map(|distance| (moment, distance)));
     let tried = cases.filter_map(|case| Some((case, becomes_final::<P>(ends, case.0, case.1)?)));
     let tried: Vec<_> = tried.collect();
@@ -141,8 +141,14 @@ fn stuck<P: CommitteeProtocol>(ends: bool) -> Vec<String> {
 
 #[test]
 fn a6_the_last_block_becomes_final_on_an_idle_chain_and_at_the_end_of_an_epoch() {
-    let all =
-        [stuck::<Pbft>, stuck::<Bpcon>, stuck::<Paxos>, stuck::<Zab>, stuck::<FastPaxos>, stuck::<EPaxos>];
+    let all = [
+        cases_without_finality::<Pbft>,
+        cases_without_finality::<Bpcon>,
+        cases_without_finality::<Paxos>,
+        cases_without_finality::<Zab>,
+        cases_without_finality::<FastPaxos>,
+        cases_without_finality::<EPaxos>,
+    ];
     for ends in [false, true] {
         let stuck: Vec<String> = all.iter().flat_map(|stuck| stuck(ends)).collect();
         assert_eq!(stuck, Vec::<String>::new(), "the block ends the epoch: {ends}");

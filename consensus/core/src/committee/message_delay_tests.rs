@@ -94,7 +94,7 @@ fn decisions_take_as_many_message_delays_as_theory_says() {
         let mut stages: Vec<_> =
             (0..members).map(|me| paxos::stage::Stage::with(members, me.into(), Limits::default())).collect();
         let reports = (1..members).map(|member| (member, Vec::new()));
-        stages[0].lead(&reports.collect::<Vec<_>>());
+        stages[0].elect_as_leader(&reports.collect::<Vec<_>>());
         assert_eq!(
             print_delay_counts("Multi-Paxos", 0, &count_message_delays(&mut stages, 0)),
             [2, 3, certificate]
@@ -104,7 +104,7 @@ fn decisions_take_as_many_message_delays_as_theory_says() {
         for proposer in 0..members.into() {
             let stage = |me: u8| fast_paxos::stage::Stage::with(members, me.into());
             let mut stages: Vec<_> = (0..members).map(stage).collect();
-            let ballot = stages[0].lead(&others);
+            let ballot = stages[0].elect_as_leader(&others);
             stages[1..].iter_mut().for_each(|stage| stage.follow(ballot));
             assert_eq!(
                 print_delay_counts("Fast Paxos", proposer, &count_message_delays(&mut stages, proposer)),

@@ -75,7 +75,7 @@ impl ProgressTimers {
     }
 
     /// True if this member's ledger is stuck. Such a member neither leads nor stands for election.
-    pub(crate) fn is_stuck(&self) -> bool {
+    pub(crate) fn is_ledger_stuck(&self) -> bool {
         self.is_stuck
     }
 }
@@ -94,7 +94,7 @@ impl Common {
         if !self.may_blame_leader() || self.is_executing() {
             return None;
         }
-        Some(waiting.max(self.progress_at()))
+        Some(waiting.max(self.last_progress_time()))
     }
 
     /// Returns the time at which this member will have waited `ms` for a block that it expects from the
@@ -115,14 +115,14 @@ impl Common {
     }
 
     /// Returns the time of the last progress: a slot delivered or executed, or a change of leader.
-    pub(crate) fn progress_at(&self) -> Time {
+    pub(crate) fn last_progress_time(&self) -> Time {
         self.censorship.moved_at.max(self.progress.leader_began)
     }
 
     /// True if a delay can be blamed on the leader: this member votes, has all certified blocks, and the
     /// epoch has not ended.
     pub(crate) fn may_blame_leader(&self) -> bool {
-        self.votes() && self.certified() <= self.executed && self.ended_at.is_none()
+        self.is_voter() && self.certified_slot() <= self.executed && self.ended_at.is_none()
     }
 
     /// Returns when `proposer` can be blamed for a missing heartbeat block (the periodic empty block of an
@@ -135,7 +135,7 @@ impl Common {
         }
         let answered_at = self.progress.reported_at.get(&proposer).copied().unwrap_or_default();
         let silence_ms = self.limits().heartbeat_ms.saturating_mul(5) / 2;
-        let silent_at = answered_at.max(self.progress_at()).plus_ms(silence_ms);
+        let silent_at = answered_at.max(self.last_progress_time()).plus_ms(silence_ms);
         Some(self.proposing.block_at.plus_ms(idle_ms).max(silent_at))
     }
 
@@ -152,7 +152,7 @@ impl Common {
     pub(super) fn detect_stuck_ledger(&mut self, now: Time) {
         // The ledger may sync all of its blocks together, so the quorum must have finished them all.
         let last = self.delivered.min(Slot(self.executed.0.saturating_add(self.limits().in_flight)));
-        let is_outrun = self.certified() >= last || mutant!("gen-19-heavy-is-stuck");
+        let is_outrun = self.certified_slot() >= last || mutant!("gen-19-heavy-is-stuck");
         if !self.is_executing() || !is_outrun || self.progress.is_stuck || mutant!("gen-19-stuck-leads-on") {
             self.progress.stuck_at = None;
             return;

@@ -96,7 +96,7 @@ impl ProposerState {
     }
 
     /// True if `at` has been reached. Otherwise schedules a wake-up for that time.
-    fn is_due(&mut self, at: Time, now: Time) -> bool {
+    fn is_due_or_schedule_wake(&mut self, at: Time, now: Time) -> bool {
         if at > now {
             self.due = Some(self.due.map_or(at, |due| due.min(at)));
         }
@@ -161,7 +161,7 @@ impl Common {
     pub(crate) fn may_propose_at(&self, next: Slot) -> bool {
         let limits = &self.config.limits;
         next.0 <= self.executed.0.saturating_add(limits.in_flight)
-            && next.0 <= self.certified().0.saturating_add(limits.window)
+            && next.0 <= self.certified_slot().0.saturating_add(limits.window)
     }
 
     /// Requests a payload for the next slot from the mempool, if enough bytes are pending and another
@@ -176,9 +176,9 @@ impl Common {
         }
         let Some(pause_ms) = self.pause_before_proposal(is_busy) else { return };
         let at = self.proposing.proposed_at.map_or(cx.now(), |at| at.plus_ms(pause_ms));
-        if self.proposing.is_due(at, cx.now()) {
+        if self.proposing.is_due_or_schedule_wake(at, cx.now()) {
             let limits = &self.config.limits;
-            let max_bytes = self.in_flight.payload_bytes(limits);
+            let max_bytes = self.in_flight.max_payload_bytes(limits);
             let max_transactions = limits.batch_transactions;
             self.start_assembly(Job::Assemble { max_bytes, max_transactions }, cx);
         }
@@ -207,7 +207,7 @@ impl Common {
     /// True if enough bytes are pending to justify a proposal without waiting for more.
     fn has_enough_pending_bytes(&self) -> bool {
         let limits = &self.config.limits;
-        self.proposing.demand.bytes >= limits.eager_bytes.min(self.in_flight.payload_bytes(limits) as u64)
+        self.proposing.demand.bytes >= limits.eager_bytes.min(self.in_flight.max_payload_bytes(limits) as u64)
     }
 
     /// True if the leader should delay its next proposal so that the payload can fill up (GEN-15).
@@ -224,7 +224,9 @@ impl Common {
             self.proposing.lingers_until.get_or_insert(since.plus_ms(pause_ms));
         }
         let until = self.proposing.lingers_until.map_or(latest, |until| until.min(latest));
-        !self.has_enough_pending_bytes() && !self.proposing.is_due(until, now) && !mutant!("gen-15-no-linger")
+        !self.has_enough_pending_bytes()
+            && !self.proposing.is_due_or_schedule_wake(until, now)
+            && !mutant!("gen-15-no-linger")
     }
 
     /// Requests an empty payload if no block has been produced for the heartbeat interval (GEN-17).
@@ -236,7 +238,9 @@ impl Common {
             return;
         }
         let last = self.proposing.block_at.max(self.proposing.proposed_at.unwrap_or_default());
-        if self.proposing.is_due(last.plus_ms(idle_ms), cx.now()) && !mutant!("gen-17-no-heartbeat") {
+        if self.proposing.is_due_or_schedule_wake(last.plus_ms(idle_ms), cx.now())
+            && !mutant!("gen-17-no-heartbeat")
+        {
             self.start_assembly(Job::Heartbeat, cx);
         }
     }
@@ -252,7 +256,7 @@ impl Common {
     ) {
         let Some((since, me)) = self.heartbeat_overdue_since(proposer).zip(self.me()) else { return };
         let wait_ms = self.limits().base_timeout_ms.saturating_mul(me.0.into());
-        if self.proposing.is_due(since.plus_ms(wait_ms), cx.now()) {
+        if self.proposing.is_due_or_schedule_wake(since.plus_ms(wait_ms), cx.now()) {
             self.request_heartbeat(next, cx);
         }
     }

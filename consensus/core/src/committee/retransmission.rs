@@ -110,7 +110,7 @@ impl RetransmissionTimers {
 
     /// Resets the fetch back-off if a block has arrived, from a fetch or through consensus. Otherwise counts
     /// a failed fetch.
-    pub(crate) fn note_fetch(&mut self, has_block: bool) {
+    pub(crate) fn update_fetch_back_off(&mut self, has_block: bool) {
         self.failed_fetches = if has_block { 0 } else { self.failed_fetches.saturating_add(1) };
     }
 

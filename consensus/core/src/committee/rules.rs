@@ -186,7 +186,7 @@ pub trait Rules: Sized + Debug {
                 }
             }
             Input::Done(Outcome::Installed { position, block_hash }) => {
-                common.on_installed(position, block_hash, cx);
+                common.on_blocks_downloaded(position, block_hash, cx);
                 if common.halted().is_none() {
                     self.on_blocks_stored(false, cx);
                 }
@@ -219,7 +219,7 @@ pub trait Rules: Sized + Debug {
 
     /// Handles a verified block certificate from any sender.
     fn adopt_certificate(&mut self, certificate: Certificate, cx: &mut Context<'_, Self>) {
-        if self.common_mut().adopt(certificate, cx) {
+        if self.common_mut().adopt_certificate_if_newer(certificate, cx) {
             self.on_new_certificate(cx);
         }
     }
@@ -314,7 +314,7 @@ impl<R: Rules> Protocol for R {
         let is_pending = self.common().retransmission.is_idle() && self.is_pending();
         let proposer = self.proposer();
         let common = self.common_mut();
-        common.urge_leader_if_due(proposer, cx);
+        common.forward_to_leader_if_due(proposer, cx);
         if is_pending {
             common.retransmission.schedule_first(&common.config, cx);
         }

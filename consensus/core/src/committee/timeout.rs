@@ -166,7 +166,7 @@ impl AdaptiveTimeout {
 
     /// Returns the shortest timeout of any member. Until the first measurement, the other members are assumed
     /// to use the default.
-    pub(crate) fn shortest_ms(&self, members: usize) -> u64 {
+    pub(crate) fn shortest_member_timeout_ms(&self, members: usize) -> u64 {
         if members == 1 && !mutant!("gen-17-never-alone") {
             return self.floor_ms;
         }
@@ -188,7 +188,7 @@ impl AdaptiveTimeout {
     }
 
     /// Returns the measurements for a connected member.
-    pub(crate) fn reach(&self, member: MemberIndex) -> Option<&Reach> {
+    pub(crate) fn measurements_of(&self, member: MemberIndex) -> Option<&Reach> {
         self.measurements.members.iter().find(|reach| reach.member == member)
     }
 }

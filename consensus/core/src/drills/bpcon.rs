@@ -2,7 +2,7 @@
 //! simulations miss. Each drill returns true if its rule holds.
 
 use crate::bpcon::messages::{Choice, Message, NewBallot, Phase, Promise, Proof};
-use crate::bpcon::stage::{Stage, choice, null};
+use crate::bpcon::stage::{Stage, choice, null_choice};
 use crate::bpcon::{Ballot, Limits};
 use crate::committee::stage::body;
 use crate::committee::{History, MemberIndex, Signatures};
@@ -13,7 +13,7 @@ pub fn a_member_echoes_only_one_proposal_per_slot() -> bool {
     for text in ["one", "two"] {
         stage.propose(choice(0, 1, &body(text)), &body(text));
     }
-    stage.votes(Phase::Echo).len() == 1
+    stage.sent_votes(Phase::Echo).len() == 1
 }
 
 /// Checks that a member does not echo a proposal whose payload is missing.
@@ -21,7 +21,7 @@ pub fn a_proposal_without_its_payload_is_not_echoed() -> bool {
     let mut stage = Stage::new(1);
     let vote = stage.pre_prepare(choice(0, 1, &body("one")));
     stage.receive(0, Message::PrePrepare { vote, body: None });
-    stage.votes(Phase::Echo).is_empty()
+    stage.sent_votes(Phase::Echo).is_empty()
 }
 
 fn refuses_echoes(stage: &Stage, echoes: Signatures) -> bool {
@@ -32,20 +32,20 @@ fn refuses_echoes(stage: &Stage, echoes: Signatures) -> bool {
 /// Checks that a PREPARE with fewer echoes than a quorum is rejected.
 pub fn a_prepare_without_a_quorum_of_echoes_is_rejected() -> bool {
     let stage = Stage::new(1);
-    refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 1))
+    refuses_echoes(&stage, stage.signatures(Phase::Echo, choice(0, 1, &body("one")), 1))
 }
 
 /// Checks that one member's echo counts only once, even if a proof repeats it three times.
 pub fn a_repeated_echo_counts_only_once() -> bool {
     let stage = Stage::new(1);
-    let once = stage.signed(Phase::Echo, choice(0, 1, &body("one")), 1);
+    let once = stage.signatures(Phase::Echo, choice(0, 1, &body("one")), 1);
     refuses_echoes(&stage, Signatures::from_parts(1, vec![once.parts().1[0]; 3]))
 }
 
 /// Checks that three echoes are not a quorum in a committee of six.
 pub fn three_echoes_are_not_a_quorum_of_six_members() -> bool {
     let stage = Stage::with_members(6, 1, Limits::default());
-    refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 3))
+    refuses_echoes(&stage, stage.signatures(Phase::Echo, choice(0, 1, &body("one")), 3))
 }
 
 /// Returns a primary whose proposal has a quorum of echoes, and has been accepted by the primary and by
@@ -78,7 +78,7 @@ pub fn the_primary_sends_the_commit_certificate() -> bool {
 pub fn a_new_ballot_that_drops_an_accepted_value_is_rejected() -> bool {
     let stage = Stage::new(3);
     let honest = stage.new_ballot(1, &[stage.proof(choice(0, 1, &body("accepted")))]);
-    let nothing = vec![stage.pre_prepare(null(1, 1))];
+    let nothing = vec![stage.pre_prepare(null_choice(1, 1))];
     let promises = honest.view_changes.clone();
     let lying = NewBallot::new(&stage.committee, &stage.signers[1], Ballot(1), promises, nothing);
     !stage.is_refused(1, Message::NewBallot(honest)) && stage.is_refused(1, Message::NewBallot(lying))
@@ -110,7 +110,7 @@ pub fn a_promise_with_the_wrong_signer_is_rejected() -> bool {
 pub fn a_promise_with_too_few_echoes_is_rejected() -> bool {
     let stage = Stage::new(1);
     let one = choice(0, 1, &body("forged"));
-    let forged = Proof { echoes: stage.signed(Phase::Echo, one, 1), ..stage.proof(one) };
+    let forged = Proof { echoes: stage.signatures(Phase::Echo, one, 1), ..stage.proof(one) };
     stage.is_refused(2, Message::Promise(stage.promise(2, 1, vec![forged])))
 }
 
@@ -141,7 +141,7 @@ pub fn a_member_does_not_vote_during_a_ballot_change() -> bool {
         stage.receive(member, Message::Promise(stage.promise(member, 1, Vec::new())));
     }
     stage.propose(choice(1, 1, &body("early")), &body("early"));
-    stage.status_fact("ballot_active") == "false" && stage.votes(Phase::Echo).is_empty()
+    stage.status_fact("ballot_active") == "false" && stage.sent_votes(Phase::Echo).is_empty()
 }
 
 /// After a restart, a member is still in the ballot that had begun.
@@ -213,7 +213,7 @@ pub fn an_unacknowledged_vote_is_retransmitted() -> bool {
     stage.propose(choice(0, 1, &body("one")), &body("one"));
     stage.take_sent();
     stage.advance_ms(390);
-    !stage.votes(Phase::Echo).is_empty()
+    !stage.sent_votes(Phase::Echo).is_empty()
 }
 
 /// Checks that a primary that restarts from a compacted journal proposes in the first free slot of its

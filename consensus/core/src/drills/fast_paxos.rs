@@ -25,7 +25,7 @@ pub fn two_of_three_votes_do_not_decide_a_fast_round() -> bool {
 pub fn fast_rounds_open_only_above_the_reported_slots() -> bool {
     let mut stage = Stage::new(0);
     stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
-    let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &body("one"))]), (2, Vec::new())]);
+    let ours = stage.elect_as_leader(&[(1, vec![fast(ballot(1, 1), 2, &body("one"))]), (2, Vec::new())]);
     stage.has_sent(|message| *message == Message::AnyUncoordinated { ballot: ours, from: Slot(3) })
 }
 

@@ -14,18 +14,18 @@ use crate::protocol::Input;
 fn leader_with_reported_votes(accepted: Vec<Vote>) -> Stage {
     let mut stage = Stage::new(0);
     stage.receive(1, Message::Heartbeat { ballot: ballot(5, 1) });
-    stage.lead(&[(1, accepted)]);
+    stage.elect_as_leader(&[(1, accepted)]);
     stage
 }
 
 /// Checks that a member does not reuse a ballot after a restart (MPX-1).
 pub fn a_ballot_is_not_reused_after_a_restart() -> bool {
     let mut stage = Stage::new(0);
-    stage.prepare([1].into_iter());
+    stage.run_pre_vote([1].into_iter());
     let first = stage.last_prepare_ballot();
     stage.restart(History::default());
     stage.take_sent();
-    stage.prepare([1].into_iter());
+    stage.run_pre_vote([1].into_iter());
     first.is_some() && stage.last_prepare_ballot() > first
 }
 
@@ -86,7 +86,7 @@ pub fn a_new_leader_proposes_the_value_of_the_highest_ballot() -> bool {
     stage.receive(1, Message::Heartbeat { ballot: ballot(5, 1) });
     let old = vote(1, 1, 1, &body("old"));
     let new = vote(2, 2, 1, &body("new"));
-    let ours = stage.lead(&[(1, vec![old]), (2, vec![new])]);
+    let ours = stage.elect_as_leader(&[(1, vec![old]), (2, vec![new])]);
     let expected = Vote { ballot: ours, ..new };
     stage.has_sent(|message| matches!(message, Message::Accept { vote, .. } if *vote == expected))
 }
@@ -117,7 +117,7 @@ pub fn votes_of_different_ballots_do_not_form_one_quorum() -> bool {
     let payload = body("one");
     let old = vote(1, 1, 1, &payload);
     stage.receive(1, Message::Heartbeat { ballot: ballot(5, 1) });
-    let ours = stage.lead(&[(1, vec![old]), (2, Vec::new())]);
+    let ours = stage.elect_as_leader(&[(1, vec![old]), (2, Vec::new())]);
     stage.receive(1, Message::Body(payload));
     stage.receive(1, Message::Accepted(Vote { ballot: ours, ..old }));
     stage.receive(2, Message::Accepted(old));

@@ -14,7 +14,7 @@ use crate::committee::{
 };
 use crate::paxos::Paxos;
 use crate::pbft::messages::{Choice, NEW_VIEW_TAG, Phase, Vote};
-use crate::pbft::stage::{Stage, choice, null};
+use crate::pbft::stage::{Stage, choice, null_choice};
 use crate::pbft::{Limits, Message, Pbft, View};
 use crate::protocol::Input;
 
@@ -117,8 +117,8 @@ pub fn a_new_view_proposes_the_value_of_the_highest_view() -> bool {
     let new = body("new");
     let first = stage.prepared(choice(0, 1, &old));
     let later = stage.prepared(choice(1, 1, &new));
-    stage.receive(1, Message::ViewChange(stage.change(1, 2, vec![first])));
-    stage.receive(3, Message::ViewChange(stage.change(3, 2, vec![later])));
+    stage.receive(1, Message::ViewChange(stage.view_change(1, 2, vec![first])));
+    stage.receive(3, Message::ViewChange(stage.view_change(3, 2, vec![later])));
     stage.has_sent(|message| match message {
         Message::NewView(begun) => begun.pre_prepares.iter().all(|vote| vote.choice == choice(2, 1, &new)),
         _ => false,
@@ -129,7 +129,7 @@ pub fn a_new_view_proposes_the_value_of_the_highest_view() -> bool {
 pub fn a_member_joins_a_view_change_requested_by_f_plus_one() -> bool {
     let mut stage = Stage::new(0);
     for member in [2, 3] {
-        stage.receive(member, Message::ViewChange(stage.change(member, 3, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, 3, Vec::new())));
     }
     stage.status_fact("view") == "3"
         && stage.sent.iter().filter(|(_, message)| matches!(message, Message::ViewChange(_))).count() == 1
@@ -151,7 +151,7 @@ pub fn the_view_timeout_stays_below_its_cap() -> bool {
     let mut stage = Stage::with(0, Limits { timeout_cap_ms: 3_200, ..Limits::default() });
     for view in 1..=20 {
         for member in [2, 3] {
-            stage.receive(member, Message::ViewChange(stage.change(member, view, Vec::new())));
+            stage.receive(member, Message::ViewChange(stage.view_change(member, view, Vec::new())));
         }
     }
     stage.status_fact("timeout_ms").parse().is_ok_and(|timeout: u64| timeout <= 3_200)
@@ -162,7 +162,7 @@ pub fn the_view_timeout_stays_below_its_cap() -> bool {
 pub fn a_member_does_not_vote_during_a_view_change() -> bool {
     let mut stage = Stage::new(3);
     for member in [0, 2] {
-        stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, 1, Vec::new())));
     }
     stage.propose(choice(1, 1, &body("early")), body("early"));
     stage.status_fact("view_active") == "false"
@@ -175,7 +175,7 @@ pub fn a_view_change_with_too_few_prepares_is_rejected() -> bool {
     let mut forged = stage.prepared(choice(0, 1, &body("forged")));
     let (_, signatures) = forged.prepares.parts();
     forged.prepares = Signatures::from_parts(0b10, vec![signatures[0]]);
-    stage.is_refused(2, Message::ViewChange(stage.change(2, 1, vec![forged])))
+    stage.is_refused(2, Message::ViewChange(stage.view_change(2, 1, vec![forged])))
 }
 
 /// Checks that a member that restarts with an old checkpoint in its block log still reports a value that it
@@ -189,7 +189,7 @@ pub fn votes_survive_a_restart_that_loses_the_newest_certificate() -> bool {
     // The block log had not stored that certificate.
     stage.restart(History::default());
     for member in [2, 3] {
-        stage.receive(member, Message::ViewChange(stage.change(member, 2, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, 2, Vec::new())));
     }
     stage.has_sent(|message| match message {
         Message::ViewChange(change) => change.content.prepared.iter().any(|known| known.choice() == far),
@@ -201,8 +201,8 @@ pub fn votes_survive_a_restart_that_loses_the_newest_certificate() -> bool {
 fn new_view_with_prepared(prepared: Option<Choice>) -> Message {
     let mut primary = Stage::new(1);
     let prepared = prepared.map(|choice| primary.prepared(choice)).into_iter().collect();
-    primary.receive(2, Message::ViewChange(primary.change(2, 1, prepared)));
-    primary.receive(0, Message::ViewChange(primary.change(0, 1, Vec::new())));
+    primary.receive(2, Message::ViewChange(primary.view_change(2, 1, prepared)));
+    primary.receive(0, Message::ViewChange(primary.view_change(0, 1, Vec::new())));
     let begun = primary.take_sent().into_iter().find(|message| matches!(message, Message::NewView(_)));
     begun.expect("f + 1 take the primary along, and three are a quorum")
 }
@@ -226,7 +226,7 @@ pub fn a_new_view_that_drops_a_prepared_value_is_rejected() -> bool {
         return false;
     };
     let mut lying = honest.clone();
-    lying.pre_prepares = vec![stage.vote(1, Phase::PrePrepare, null(1, 1))];
+    lying.pre_prepares = vec![stage.vote(1, Phase::PrePrepare, null_choice(1, 1))];
     lying.signature = stage.signers[1].sign(&stage.committee, NEW_VIEW_TAG, &lying.signed_content());
     !stage.is_refused(1, Message::NewView(honest)) && stage.is_refused(1, Message::NewView(lying))
 }
@@ -303,10 +303,10 @@ pub fn a_compacted_payload_is_journalled_again_on_the_next_vote() -> bool {
     let payload = body("one");
     let waited = bodies.hold(payload.clone(), Slot(1));
     let is_written = bodies.begin_journalling(payload.digest()).is_some();
-    let is_left_out = bodies.compact_above(Slot(1)).count() == 0;
+    let is_left_out = bodies.payloads_for_compaction(Slot(1)).count() == 0;
     bodies.retain_through(payload.digest(), Slot(2));
     let is_written_again = bodies.begin_journalling(payload.digest()).is_some();
-    let is_kept = bodies.compact_above(Slot(1)).count() == 1;
+    let is_kept = bodies.payloads_for_compaction(Slot(1)).count() == 1;
     waited.is_empty()
         && is_written
         && is_left_out
@@ -397,7 +397,7 @@ pub fn a_missing_finality_certificate_triggers_a_view_change() -> bool {
 pub fn a_committed_block_resets_the_timeout() -> bool {
     let mut stage = Stage::new(3);
     for member in [0, 2] {
-        stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, 1, Vec::new())));
     }
     stage.receive(1, new_view_with_prepared(None));
     let doubled = stage.status_fact("timeout_ms");

@@ -109,7 +109,7 @@ pub fn a_new_primary_executes_inherited_slots_before_it_proposes() -> bool {
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 1 << 20 });
     for member in [2, 3] {
         let carried = vec![stage.prepared(choice(0, 1, &payload))];
-        stage.receive(member, Message::ViewChange(stage.change(member, 1, carried)));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, 1, carried)));
     }
     let early = stage.jobs.len();
     for member in [0, 2, 3] {
@@ -179,7 +179,7 @@ pub fn a_restarted_primary_proposes_in_the_first_free_slot() -> bool {
     let mut stage = Stage::with(1, crate::pbft::Limits { journal_bytes: 1, ..Default::default() });
     stage.propose(choice(0, 3, &body("three")), body("three"));
     for member in [2, 3] {
-        stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, 1, Vec::new())));
     }
     stage.restart(crate::committee::History::default());
     stage.offer_payload(&body("one"));
@@ -228,7 +228,7 @@ pub fn failed_fetches_back_off() -> bool {
 
 /// Checks that a non-voting node fetches a certified block at once, unless its last fetch has failed.
 pub fn a_learner_fetches_a_certified_block_immediately() -> bool {
-    fn holds_for<P: CommitteeProtocol>() -> bool {
+    fn learner_fetch_backs_off<P: CommitteeProtocol>() -> bool {
         let mut stage = crate::committee::stage::Stage::<P>::with_members(4, 1, Limits::default());
         stage.restart_as_learner();
         stage.receive(2, P::Message::certified(stage.certificate(1)));
@@ -244,5 +244,5 @@ pub fn a_learner_fetches_a_certified_block_immediately() -> bool {
         is_prompt && backs_off && stage.jobs.len() == 1
     }
     // Zab decides by itself when to fetch. The other protocols share PBFT's rule.
-    holds_for::<crate::pbft::Pbft>() && holds_for::<crate::zab::Zab>()
+    learner_fetch_backs_off::<crate::pbft::Pbft>() && learner_fetch_backs_off::<crate::zab::Zab>()
 }

@@ -13,7 +13,7 @@ use crate::zab::{Limits, Point, Zab, ZabEpoch};
 
 /// Returns a member that follows member 0 in Zab epoch 1 and has committed one transaction.
 fn with_one_committed() -> Stage {
-    let mut stage = following();
+    let mut stage = synced_follower();
     let payload = body("one");
     stage.propose(0, entry(1, 1, 1, &payload), &payload);
     stage.receive(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
@@ -21,7 +21,7 @@ fn with_one_committed() -> Stage {
 }
 
 /// Returns a member with an empty log that follows member 0 in the broadcast phase of Zab epoch 1.
-fn following() -> Stage {
+fn synced_follower() -> Stage {
     let mut stage = Stage::new(1);
     stage.receive_history(0, 1, Basis::Diff(Point::default()), Vec::new());
     stage.receive(0, Message::CommitLeader { epoch: ZabEpoch(1), through: Slot(0) });
@@ -339,7 +339,7 @@ pub fn slots_after_an_epochs_last_block_are_not_delivered() -> bool {
 /// Checks that a member sends even a large payload of a certified block, because a follower would not fetch that block.
 pub fn a_follower_is_sent_even_large_final_payloads() -> bool {
     let payload = body(&"x".repeat(2 * Limits::default().final_payload_bytes));
-    let mut stage = following();
+    let mut stage = synced_follower();
     stage.propose(0, entry(1, 1, 1, &payload), &payload);
     stage.receive(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
     stage.execute(1);
@@ -373,7 +373,7 @@ fn has_requested(stage: &mut Stage, texts: &[&str]) -> bool {
 pub fn a_follower_repeats_a_lost_request() -> bool {
     let mut synchronising = Stage::new(1);
     synchronising.receive_history(0, 1, Basis::Diff(Point::default()), two_entries());
-    let mut synchronised = following();
+    let mut synchronised = synced_follower();
     for entry in two_entries() {
         synchronised.receive(0, Message::Propose { entry, body: None });
     }

@@ -15,14 +15,20 @@ pub(super) const NO_SLOT: Slot = Slot(u64::MAX);
 impl EPaxos {
     /// True if this member may vote on an instance in `ballot`. If the instance is already executed,
     /// committed or promised to a higher ballot, responds to the sender with that information instead.
-    pub(super) fn may_vote(&mut self, from: MemberIndex, id: Id, ballot: Ballot, cx: &mut Cx<'_>) -> bool {
-        if !self.common.votes() {
+    pub(super) fn admit_vote_or_reply(
+        &mut self,
+        from: MemberIndex,
+        id: Id,
+        ballot: Ballot,
+        cx: &mut Cx<'_>,
+    ) -> bool {
+        if !self.common.is_voter() {
             return false;
         }
         // The state of an executed instance has been dropped. If this member responded as if it had never
         // seen the instance, a recovery could replace the committed value with a no-op (EPX-11).
-        if self.covered(id.kind).covers(id.at) && !mutant!("epx-11-sealed-is-unknown") {
-            cx.send(from.peer(), Message::Cut(self.newest().clone()));
+        if self.executed_instances(id.kind).covers(id.at) && !mutant!("epx-11-sealed-is-unknown") {
+            cx.send(from.peer(), Message::Cut(self.newest_cut().clone()));
             return false;
         }
         if !self.track_instance(id, cx) {
@@ -48,7 +54,8 @@ impl EPaxos {
     /// Starts tracking an EPaxos instance, unless it is more than `Limits::window` ahead of its proposer's
     /// last executed instance. Returns whether the instance is now tracked.
     pub(super) fn track_instance(&mut self, id: Id, cx: &mut Cx<'_>) -> bool {
-        let reach = self.covered(id.kind).of(id.at.member).saturating_add(self.common.limits().window);
+        let reach =
+            self.executed_instances(id.kind).of(id.at.member).saturating_add(self.common.limits().window);
         if id.at.number > reach {
             return false;
         }
@@ -120,7 +127,12 @@ impl EPaxos {
 
     /// True if the command's payload is missing. In that case, this member requests the payload from the
     /// sender and does not vote. The sender retransmits its message later.
-    pub(super) fn lacks_body(&mut self, command: &Command, from: MemberIndex, cx: &mut Cx<'_>) -> bool {
+    pub(super) fn request_payload_if_missing(
+        &mut self,
+        command: &Command,
+        from: MemberIndex,
+        cx: &mut Cx<'_>,
+    ) -> bool {
         let Command::Payload(digest) = command else { return false };
         let lacks = self.common.bodies.get(*digest).is_none();
         if lacks {
@@ -138,7 +150,7 @@ impl EPaxos {
             CoordinatorPhase::Accepting { ballot, accepted: BTreeSet::from([me]) },
         );
         cx.broadcast(Message::Accept { id, ballot, value });
-        self.count_accepted(id, cx);
+        self.decide_if_quorum(id, cx);
     }
 
     fn accept(&mut self, id: Id, ballot: Ballot, value: Value, cx: &mut Cx<'_>) {
@@ -161,7 +173,9 @@ impl EPaxos {
         value: Value,
         cx: &mut Cx<'_>,
     ) {
-        if !self.may_vote(from, id, ballot, cx) || self.lacks_body(&value.command, from, cx) {
+        if !self.admit_vote_or_reply(from, id, ballot, cx)
+            || self.request_payload_if_missing(&value.command, from, cx)
+        {
             return;
         }
         let state = self.state(id);
@@ -180,11 +194,11 @@ impl EPaxos {
             && *ours == ballot
         {
             accepted.insert(from);
-            self.count_accepted(id, cx);
+            self.decide_if_quorum(id, cx);
         }
     }
 
-    fn count_accepted(&mut self, id: Id, cx: &mut Cx<'_>) {
+    fn decide_if_quorum(&mut self, id: Id, cx: &mut Cx<'_>) {
         let Some(instance) = self.open.get(&id) else { return };
         let Some(CoordinatorPhase::Accepting { accepted, .. }) = &instance.lead else { return };
         if accepted.len() >= self.quorums.classic
@@ -201,7 +215,7 @@ impl EPaxos {
     }
 
     pub(super) fn on_commit(&mut self, id: Id, value: Value, cx: &mut Cx<'_>) {
-        if !self.covered(id.kind).covers(id.at) && self.track_instance(id, cx) {
+        if !self.executed_instances(id.kind).covers(id.at) && self.track_instance(id, cx) {
             self.commit(id, value, cx);
         }
     }

@@ -14,8 +14,8 @@ impl EPaxos {
                 cx.send(from.peer(), Message::Commit { id: *id, value });
             }
         }
-        if ids.iter().any(|id| self.covered(id.kind).covers(id.at)) {
-            cx.send(from.peer(), Message::Cut(self.newest().clone()));
+        if ids.iter().any(|id| self.executed_instances(id.kind).covers(id.at)) {
+            cx.send(from.peer(), Message::Cut(self.newest_cut().clone()));
         }
     }
 
@@ -23,7 +23,7 @@ impl EPaxos {
         if !self.common.may_respond_to_status(from.peer(), cx.now()) {
             return;
         }
-        if sync_status.executed < self.newest().last() {
+        if sync_status.executed < self.newest_cut().last() {
             self.send_cuts(from.peer(), sync_status.executed, cx);
         }
         self.common.send_newer_certificate(from.peer(), sync_status.certified, cx);

@@ -43,7 +43,7 @@ pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message)
         Message::Commit { id, value } => check_value(*id, value, committee),
         Message::Recover { id, ballot } => {
             check_id(*id, committee)?;
-            ballot.check_own(from, committee)
+            ballot.check_owned_by(from, committee)
         }
         Message::Report { id, ballot, state } => {
             check_id(*id, committee)?;
@@ -100,7 +100,7 @@ fn check_ballot_owner(id: Id, ballot: Ballot, from: MemberIndex, committee: &Com
     if ballot == Ballot::default() {
         check_sender_is_author(from, id.at.member)
     } else {
-        ballot.check_own(from, committee)
+        ballot.check_owned_by(from, committee)
     }
 }
 

@@ -16,15 +16,15 @@ use crate::protocol::Peer;
 const CUTS_PER_RESPONSE: usize = 8;
 
 impl EPaxos {
-    pub(super) fn newest(&self) -> &Cut {
+    pub(super) fn newest_cut(&self) -> &Cut {
         self.cuts.last_key_value().map(|(_, cut)| cut).expect("there is always one")
     }
 
     /// Returns, for each member, the number of its highest executed EPaxos instance of the given kind.
-    pub(super) fn covered(&self, kind: Kind) -> &Vector {
+    pub(super) fn executed_instances(&self, kind: Kind) -> &Vector {
         match kind {
-            Kind::Payload => &self.newest().covered,
-            Kind::Seal => &self.newest().seals,
+            Kind::Payload => &self.newest_cut().covered,
+            Kind::Seal => &self.newest_cut().seals,
         }
     }
 
@@ -32,11 +32,11 @@ impl EPaxos {
     /// downloaded blocks, but has not yet received the cut (list of ordered instances) that produced them.
     /// Always false on a non-voting node, which tracks no instances.
     pub(super) fn lacks_current_cut(&self) -> bool {
-        self.common.votes() && self.newest().last() < self.common.delivered
+        self.common.is_voter() && self.newest_cut().last() < self.common.delivered
     }
 
     /// Applies the next cut (batch of instances to execute). The cut is made durable before its first block.
-    pub(super) fn apply(&mut self, cut: Cut, cx: &mut Cx<'_>) {
+    pub(super) fn apply_cut(&mut self, cut: Cut, cx: &mut Cx<'_>) {
         self.persist(Record::Cut(cut.clone()), cx);
         let own = self.store_cut(cut.clone());
         self.assign_slots(&cut, cx);
@@ -74,7 +74,7 @@ impl EPaxos {
             if !cut.payloads.contains(&digest) && !is_elsewhere() {
                 self.common.bodies.assign_slot(digest, last);
             }
-            if Some(id.at.member) == self.common.me() && !instance.is_given_up() {
+            if Some(id.at.member) == self.common.me() && !instance.is_committed_as_no_op() {
                 own.push(digest);
             }
         }
@@ -84,7 +84,7 @@ impl EPaxos {
             ends.insert(last);
         }
         // Seals that released no payload may be executed here, but not at the cut's sender.
-        let newest = self.newest();
+        let newest = self.newest_cut();
         cut.covered.join(&newest.covered);
         cut.seals.join(&newest.seals);
         match self.cuts.get_mut(&last) {
@@ -131,7 +131,7 @@ impl EPaxos {
     /// Handles a cut (batch of instances to execute) from a peer: applies the cut if it is next, or buffers
     /// it if earlier cuts are missing.
     pub(super) fn on_cut(&mut self, cut: Cut, cx: &mut Cx<'_>) {
-        let newest = self.newest();
+        let newest = self.newest_cut();
         let last = newest.last();
         let here = newest.last().max(self.common.delivered);
         let adds = !cut.covered.is_within(&newest.covered) || !cut.seals.is_within(&newest.seals);
@@ -141,7 +141,7 @@ impl EPaxos {
         // Applying a cut drops the instances of all earlier cuts. After a gap, this member could no longer
         // derive the blocks in that gap from them.
         if cut.first.0 <= here.0 + 1 {
-            self.apply(cut, cx);
+            self.apply_cut(cut, cx);
         } else if self.ahead.as_ref().is_none_or(|ahead| ahead.last() < cut.last()) {
             self.ahead = Some(cut);
             // The next retransmission requests the earlier cuts.
@@ -158,7 +158,7 @@ impl EPaxos {
             later.take(CUTS_PER_RESPONSE).for_each(|cut| cx.send(to, Message::Cut(cut.clone())));
             return;
         }
-        if let Some(cut) = self.cuts.get(&self.common.certified()) {
+        if let Some(cut) = self.cuts.get(&self.common.certified_slot()) {
             self.common.send_newer_certificate(to, here, cx);
             cx.send(to, Message::Cut(cut.clone()));
         }
@@ -173,7 +173,7 @@ impl InstanceState {
         if let Command::Payload(digest) = value.command { Some(digest) } else { None }
     }
 
-    fn is_given_up(&self) -> bool {
+    fn is_committed_as_no_op(&self) -> bool {
         let command = self.state.value.as_ref().map(|value| &value.command);
         self.state.phase == Phase::Committed && command == Some(&Command::Nop)
     }

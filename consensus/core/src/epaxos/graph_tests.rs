@@ -40,7 +40,7 @@ fn all_vectors() -> impl Iterator<Item = Vector> {
 }
 
 /// All pairs of an instance and one that it depends on, directly or indirectly.
-fn reaches(committed: &Committed) -> BTreeSet<(Vertex, Vertex)> {
+fn transitive_closure(committed: &Committed) -> BTreeSet<(Vertex, Vertex)> {
     let mut pairs = BTreeSet::new();
     for (at, deps) in committed {
         pairs.extend(committed.keys().filter(|other| deps.covers(**other)).map(|other| (*at, *other)));
@@ -82,7 +82,7 @@ fn epx_34_components_are_ordered_by_dependency_and_then_by_id() {
         let committed = random_graph(&mut random, 0);
         let all = largest_cut(&Vector::none(3), |at| committed.get(&at));
         let sorted = components(&Vector::none(3), &all, |at| committed.get(&at));
-        let pairs = reaches(&committed);
+        let pairs = transitive_closure(&committed);
         assert_eq!(sorted.iter().map(Vec::len).sum::<usize>(), committed.len());
         for (at, component) in sorted.iter().enumerate() {
             assert!(component.is_sorted());
@@ -118,7 +118,7 @@ fn epx_33_the_order_of_seals_does_not_depend_on_when_they_are_seen() {
                 let knows = committed[one].covers(*other) || committed[other].covers(*one);
                 if !knows {
                     let (later, earlier) = if random.chance(500_000) { (one, other) } else { (other, one) };
-                    committed.get_mut(later).unwrap().raise(*earlier);
+                    committed.get_mut(later).unwrap().include_up_to(*earlier);
                 }
             }
         }

@@ -136,7 +136,7 @@ impl InstanceState {
 
     /// Returns when this member starts recovery of the instance. Returns `None` if the instance is committed,
     /// or if this member is collecting votes for it.
-    fn due(&self) -> Option<Time> {
+    fn recovery_due_at(&self) -> Option<Time> {
         let is_led = matches!(
             self.lead,
             Some(CoordinatorPhase::PreAccepting { .. } | CoordinatorPhase::Accepting { .. })
@@ -158,7 +158,7 @@ enum TouchedAccounts {
 
 impl TouchedAccounts {
     /// Whether the commands interfere, so that one must depend on the other.
-    fn meets(&self, other: &Self) -> bool {
+    fn interferes_with(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Nothing, _) | (_, Self::Nothing) => false,
             (Self::These(ours), Self::These(theirs)) => ours.meets(theirs),

@@ -20,7 +20,7 @@ use stateright::{Checker, Model, Property};
 use synod_types::mutant;
 
 use super::messages::{Command, Id, Kind, Phase, Value};
-use super::stage::{Stage, payload};
+use super::stage::{Stage, payload_id};
 use super::*;
 use crate::committee::History;
 use crate::committee::rules::Rules as _;
@@ -45,7 +45,7 @@ struct Bounds {
 impl Bounds {
     /// True if the committee has more than three members. The model checker then explores fewer behaviours,
     /// because the full state space is too large.
-    fn are_narrow(self) -> bool {
+    fn limits_exploration(self) -> bool {
         self.members > 3
     }
 }
@@ -106,7 +106,11 @@ impl MemberState {
         let open = open.map(|(id, InstanceState { state, lead, highest_rejection, .. })| {
             (id, state, lead, highest_rejection)
         });
-        format!("{me} {:?} {}", open.collect::<Vec<_>>(), self.machine.common.bodies.sizes().0)
+        format!(
+            "{me} {:?} {}",
+            open.collect::<Vec<_>>(),
+            self.machine.common.bodies.held_and_missing_counts().0
+        )
     }
 
     fn committed(&self, id: Id) -> Option<&Value> {
@@ -176,7 +180,7 @@ impl System {
         (tables.intern_member(me, MemberState { machine, journal }), sent)
     }
 
-    fn outcome(&self, tables: &mut Tables, members: &[u32], action: Action) -> (u8, u32, Vec<u32>) {
+    fn apply_action(&self, tables: &mut Tables, members: &[u32], action: Action) -> (u8, u32, Vec<u32>) {
         let me = match action {
             Action::Propose(me) | Action::Hurry(me) | Action::Recover(me, _) | Action::Restart(me) => me,
             Action::Deliver(envelope) => tables.envelopes[envelope as usize].to,
@@ -192,13 +196,13 @@ impl System {
                 machine
             }),
             Action::Hurry(_) => self.run_step(tables, me, journal, |_, cx| {
-                machine.count_pre_accepted(payload(1, me), true, cx);
+                machine.choose_fast_or_slow_path(payload_id(1, me), true, cx);
                 machine
             }),
             Action::Recover(_, of) => self.run_step(tables, me, journal, |_, cx| {
-                machine.track_instance(payload(1, of), cx);
-                if machine.phase(payload(1, of)) != Phase::Committed {
-                    machine.recover_instance(payload(1, of), cx);
+                machine.track_instance(payload_id(1, of), cx);
+                if machine.phase(payload_id(1, of)) != Phase::Committed {
+                    machine.recover_instance(payload_id(1, of), cx);
                 }
                 machine
             }),
@@ -224,14 +228,14 @@ impl System {
     }
 
     /// Returns the values that members have committed for the instance that member `of` proposed.
-    fn values(&self, system_state: &SystemState, of: u8) -> Vec<Value> {
+    fn committed_values(&self, system_state: &SystemState, of: u8) -> Vec<Value> {
         let tables = self.tables();
-        let committed = |number: &u32| tables.members[*number as usize].committed(payload(1, of)).cloned();
+        let committed = |number: &u32| tables.members[*number as usize].committed(payload_id(1, of)).cloned();
         system_state.members.iter().filter_map(committed).collect()
     }
 
     fn decided(&self, system_state: &SystemState) -> Option<(Value, Value)> {
-        Some((self.values(system_state, 0).pop()?, self.values(system_state, 1).pop()?))
+        Some((self.committed_values(system_state, 0).pop()?, self.committed_values(system_state, 1).pop()?))
     }
 }
 
@@ -297,8 +301,8 @@ impl Model for System {
             let config = self.configs[usize::from(me)].clone();
             let start = |_: &[Record], cx: &mut Cx<'_>| {
                 let mut machine = EPaxos::start(config, Vec::new(), &History::default(), cx);
-                if self.bounds.are_narrow() {
-                    (0..2).for_each(|of| machine.hold(body(&format!("of {of}")), cx));
+                if self.bounds.limits_exploration() {
+                    (0..2).for_each(|of| machine.store_payload(body(&format!("of {of}")), cx));
                 }
                 machine
             };
@@ -316,7 +320,7 @@ impl Model for System {
             if machine.own_unexecuted_count(Kind::Payload) == 0 {
                 actions.push(Action::Propose(proposer));
             }
-            let lead = machine.open.get(&payload(1, proposer)).and_then(|instance| instance.lead.as_ref());
+            let lead = machine.open.get(&payload_id(1, proposer)).and_then(|instance| instance.lead.as_ref());
             if matches!(lead, Some(CoordinatorPhase::PreAccepting { replies }) if replies.len() > 1) {
                 actions.push(Action::Hurry(proposer));
             }
@@ -324,7 +328,7 @@ impl Model for System {
         for me in 0..self.bounds.members {
             if system_state.recoveries > 0 {
                 let is_tried =
-                    |of: &u8| !self.bounds.are_narrow() || (me + 1, *of) == (self.bounds.members, 0);
+                    |of: &u8| !self.bounds.limits_exploration() || (me + 1, *of) == (self.bounds.members, 0);
                 actions.extend([0, 1].into_iter().filter(is_tried).map(|of| Action::Recover(me, of)));
             }
             if system_state.restarts > 0 {
@@ -339,11 +343,11 @@ impl Model for System {
         let mut at_once = vec![action];
         while let Some(action) = at_once.pop() {
             let mut tables = self.tables();
-            let (me, number, sent) = self.outcome(&mut tables, &next.members, action);
+            let (me, number, sent) = self.apply_action(&mut tables, &next.members, action);
             next.members[usize::from(me)] = number;
             for envelope in sent {
                 match tables.envelopes[envelope as usize].message {
-                    _ if !self.bounds.are_narrow() => next.network.push(envelope),
+                    _ if !self.bounds.limits_exploration() => next.network.push(envelope),
                     Message::PreAccepted { .. } | Message::Accepted { .. } | Message::Report { .. } => {
                         at_once.push(Action::Deliver(envelope));
                     }
@@ -372,13 +376,14 @@ impl Model for System {
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::always(AGREEMENT, |system: &Self, system_state: &SystemState| {
-                [0, 1]
-                    .iter()
-                    .all(|of| system.values(system_state, *of).windows(2).all(|two| two[0] == two[1]))
+                [0, 1].iter().all(|of| {
+                    system.committed_values(system_state, *of).windows(2).all(|two| two[0] == two[1])
+                })
             }),
             Property::always(VISIBILITY, |system: &Self, system_state: &SystemState| {
                 system.decided(system_state).is_none_or(|(one, other)| {
-                    let is_known = one.deps.covers(payload(1, 1).at) || other.deps.covers(payload(1, 0).at);
+                    let is_known =
+                        one.deps.covers(payload_id(1, 1).at) || other.deps.covers(payload_id(1, 0).at);
                     is_known || one.command == Command::Nop || other.command == Command::Nop
                 })
             }),
@@ -395,9 +400,9 @@ impl Model for System {
                 let tables = system.tables();
                 let is_taken_over = |number: &u32| {
                     let member = &tables.members[*number as usize];
-                    let value = member.committed(payload(1, 0));
+                    let value = member.committed(payload_id(1, 0));
                     let is_payload = value.is_some_and(|value| value.command != Command::Nop);
-                    let state = member.machine.state(payload(1, 0));
+                    let state = member.machine.state(payload_id(1, 0));
                     is_payload && state.is_some_and(|state| state.accepted > Ballot::default())
                 };
                 system_state.members.iter().any(is_taken_over)

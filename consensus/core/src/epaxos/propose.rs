@@ -29,7 +29,7 @@ impl EPaxos {
     /// Without a quorum it could not finish the instances, and other members would have to wait for them
     /// (EPX-36).
     pub(super) fn may_coordinate(&self) -> bool {
-        self.common.votes()
+        self.common.is_voter()
             && self.common.ended_at.is_none()
             && !self.lacks_current_cut()
             && self.has_quorum()
@@ -53,7 +53,7 @@ impl EPaxos {
         } else {
             Pickup::Late
         };
-        if self.common.votes() && pickup != self.pickup {
+        if self.common.is_voter() && pickup != self.pickup {
             self.pickup = pickup;
             cx.tell(Event::Pickup(pickup));
         }
@@ -65,18 +65,18 @@ impl EPaxos {
         if !self.may_propose() {
             return self.common.abandon_payloads([digest], cx);
         }
-        self.hold(payload, cx);
-        self.submit(Kind::Payload, Command::Payload(digest), cx);
+        self.store_payload(payload, cx);
+        self.begin_instance(Kind::Payload, Command::Payload(digest), cx);
     }
 
     /// Begins an instance with this member as coordinator.
-    pub(super) fn submit(&mut self, kind: Kind, command: Command, cx: &mut Cx<'_>) {
+    pub(super) fn begin_instance(&mut self, kind: Kind, command: Command, cx: &mut Cx<'_>) {
         let Some(me) = self.common.me() else { return };
         let own = self.open.keys().filter(|id| id.kind == kind && id.at.member == me);
         // Executed instances are no longer in `open`, but their numbers must not be used again.
-        let last = own.map(|id| id.at.number).max().unwrap_or(0).max(self.covered(kind).of(me));
+        let last = own.map(|id| id.at.number).max().unwrap_or(0).max(self.executed_instances(kind).of(me));
         let id = Id { kind, at: Vertex { number: last + 1, member: me } };
-        let mut known = self.covered(kind).clone();
+        let mut known = self.executed_instances(kind).clone();
         known.set(me, last);
         self.track_instance(id, cx);
         self.note_footprint(id, &command);
@@ -89,7 +89,7 @@ impl EPaxos {
             id,
             CoordinatorPhase::PreAccepting { replies: BTreeMap::from([(me, deps)]) },
         );
-        self.count_pre_accepted(id, false, cx);
+        self.choose_fast_or_slow_path(id, false, cx);
     }
 
     /// Computes the dependencies of instance `id` by adding each member's last interfering instance to
@@ -101,15 +101,15 @@ impl EPaxos {
     fn dependencies(&self, id: Id, known: Vector) -> Vector {
         let mut deps = known;
         if id.kind == Kind::Seal && !mutant!("epx-33-executed-seals-are-left-out") {
-            deps.join(self.covered(Kind::Seal));
+            deps.join(self.executed_instances(Kind::Seal));
         }
         let Some(new) = self.open.get(&id) else { return deps };
         // Visit the highest instances first. They cover the earlier instances of their rows, which saves
         // comparing those instances' accounts.
         let others = self.open.iter().rev().filter(|(other, _)| other.kind == id.kind);
         for (other, instance) in others.filter(|(other, _)| other.at.member != id.at.member) {
-            if !deps.covers(other.at) && instance.touched.meets(&new.touched) {
-                deps.raise(other.at);
+            if !deps.covers(other.at) && instance.touched.interferes_with(&new.touched) {
+                deps.include_up_to(other.at);
             }
         }
         deps
@@ -117,7 +117,7 @@ impl EPaxos {
 
     /// True if a payload depends on another member's instance that has not been executed yet.
     fn depends_on_others(&self, id: Id, deps: &Vector) -> bool {
-        let covered = self.covered(id.kind);
+        let covered = self.executed_instances(id.kind);
         deps.iter().any(|(member, number)| member != id.at.member && number > covered.of(member))
     }
 
@@ -140,15 +140,15 @@ impl EPaxos {
         cx: &mut Cx<'_>,
     ) {
         if let Some(body) = body {
-            self.hold(body, cx);
+            self.store_payload(body, cx);
         }
-        if !self.may_vote(from, id, Ballot::default(), cx) {
+        if !self.admit_vote_or_reply(from, id, Ballot::default(), cx) {
             return;
         }
         // The dependencies are computed only once. A retransmission must get the same response, because the
         // coordinator and a recovery may each rely on it.
         if self.phase(id) == Phase::Unknown {
-            if self.lacks_body(&initial.command, from, cx) {
+            if self.request_payload_if_missing(&initial.command, from, cx) {
                 return;
             }
             self.note_footprint(id, &initial.command);
@@ -165,14 +165,14 @@ impl EPaxos {
     pub(super) fn on_pre_accepted(&mut self, from: MemberIndex, id: Id, deps: Vector, cx: &mut Cx<'_>) {
         if let Some(CoordinatorPhase::PreAccepting { replies }) = self.coordinator_phase(id) {
             replies.entry(from).or_insert(deps);
-            self.count_pre_accepted(id, false, cx);
+            self.choose_fast_or_slow_path(id, false, cx);
         }
     }
 
     /// Commits on the fast path if a fast quorum has exactly the coordinator's dependencies. Otherwise takes
     /// the slow path with a classic quorum, once too few connected members can still agree or their responses
     /// are late.
-    pub(super) fn count_pre_accepted(&mut self, id: Id, is_late: bool, cx: &mut Cx<'_>) {
+    pub(super) fn choose_fast_or_slow_path(&mut self, id: Id, is_late: bool, cx: &mut Cx<'_>) {
         let now = cx.now();
         let Some(instance) = self.open.get(&id) else { return };
         let (Some(CoordinatorPhase::PreAccepting { replies }), Some(initial)) =

@@ -98,8 +98,9 @@ impl EPaxos {
     /// Returns the lowest-numbered connected member, skipping members that report that they cannot reach a
     /// quorum.
     pub(super) fn first_connected_member(&self, now: Time) -> Option<MemberIndex> {
-        let has_quorum =
-            |member: &MemberIndex| self.common.timeout.reach(*member).is_none_or(|it| it.has_quorum);
+        let has_quorum = |member: &MemberIndex| {
+            self.common.timeout.measurements_of(*member).is_none_or(|it| it.has_quorum)
+        };
         self.common
             .config
             .committee
@@ -129,7 +130,7 @@ impl EPaxos {
         self.recover_overdue_instances(cx);
         // Stop waiting for the disconnected member's responses.
         for id in self.open.keys().copied().collect::<Vec<Id>>() {
-            self.count_pre_accepted(id, false, cx);
+            self.choose_fast_or_slow_path(id, false, cx);
         }
     }
 
@@ -140,13 +141,13 @@ impl EPaxos {
     /// journalled. It runs again as execution advances, because only instances within `Limits::window` of the
     /// executed ones are tracked.
     pub(super) fn track_dependencies(&mut self, cx: &mut Cx<'_>) {
-        let mut payloads = self.covered(Kind::Payload).clone();
-        let mut seals = self.covered(Kind::Seal).clone();
+        let mut payloads = self.executed_instances(Kind::Payload).clone();
+        let mut seals = self.executed_instances(Kind::Seal).clone();
         let committed = self.open.iter().filter(|(_, instance)| instance.state.phase == Phase::Committed);
         for (id, value) in committed.filter_map(|(id, instance)| Some((id, instance.state.value.as_ref()?))) {
             let needed = if id.kind == Kind::Payload { &mut payloads } else { &mut seals };
             needed.join(&value.deps);
-            needed.raise(id.at);
+            needed.include_up_to(id.at);
             if let Command::Seal(cut) = &value.command {
                 payloads.join(cut);
             }
@@ -156,7 +157,7 @@ impl EPaxos {
     }
 
     fn track_instances_up_to(&mut self, kind: Kind, needed: &Vector, cx: &mut Cx<'_>) {
-        let covered = self.covered(kind).clone();
+        let covered = self.executed_instances(kind).clone();
         for (member, low) in covered.iter() {
             let high = needed.of(member).min(low.saturating_add(self.common.limits().window));
             for number in low + 1..=high {
@@ -171,7 +172,8 @@ impl EPaxos {
             return;
         }
         let now = cx.now();
-        let overdue = self.open.iter().filter(|(_, instance)| instance.due().is_some_and(|due| due <= now));
+        let overdue =
+            self.open.iter().filter(|(_, instance)| instance.recovery_due_at().is_some_and(|due| due <= now));
         let overdue: Vec<Id> = overdue.map(|(id, _)| *id).collect();
         // Instances become due one by one, so the timeout doubles at most once within its own length.
         if !overdue.is_empty() && now >= self.next_back_off_at {
@@ -204,7 +206,7 @@ impl EPaxos {
     }
 
     pub(super) fn on_recover(&mut self, from: MemberIndex, id: Id, ballot: Ballot, cx: &mut Cx<'_>) {
-        if !self.may_vote(from, id, ballot, cx) {
+        if !self.admit_vote_or_reply(from, id, ballot, cx) {
             return;
         }
         let Some(mut state) = self.state(id).cloned() else { return };
@@ -295,7 +297,7 @@ impl EPaxos {
                     .iter()
                     .find(|(member, state)| Some(**member) != self.common.me() && has_command(state));
                 let holder = holder.map_or(id.at.member, |(member, _)| *member);
-                if self.lacks_body(&value.command, holder, cx) {
+                if self.request_payload_if_missing(&value.command, holder, cx) {
                     return;
                 }
                 // A member without the payload could vote only at the next repetition.

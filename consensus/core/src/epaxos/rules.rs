@@ -78,8 +78,8 @@ impl Rules for EPaxos {
     /// Returns the records for a compacted vote journal. Transaction batches come first, because replaying a
     /// later `Cut` record assigns log slots to batches that must already be loaded.
     fn compacted_records(&mut self) -> Vec<Record> {
-        let stable = self.common.attestations.newest().cloned().map(Record::Stable);
-        let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
+        let stable = self.common.attestations.newest_certificate().cloned().map(Record::Stable);
+        let bodies = self.common.bodies.payloads_for_compaction(self.common.executed_and_certified());
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
         let cuts = self.cuts.values().cloned().map(Record::Cut);
         let open = self.open.iter().map(|(id, instance)| (*id, instance.state.clone()));
@@ -117,7 +117,7 @@ impl Rules for EPaxos {
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
             // A node without a vote follows the certificates.
-            _ if !self.common.votes() => {}
+            _ if !self.common.is_voter() => {}
             Message::PreAccept { id, initial, body } => self.on_pre_accept(from, id, initial, body, cx),
             Message::PreAccepted { id, deps } => self.on_pre_accepted(from, id, deps, cx),
             Message::Accept { id, ballot, value } => self.on_accept(from, id, ballot, value, cx),
@@ -131,7 +131,7 @@ impl Rules for EPaxos {
             Message::Cut(cut) => self.on_cut(cut, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                self.hold(body, cx);
+                self.store_payload(body, cx);
                 self.resume_recoveries(cx);
             }
             Message::Standing(sync_status) => self.on_status(from, sync_status, cx),
@@ -157,7 +157,7 @@ impl Rules for EPaxos {
     /// longer retained for lagging members.
     fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
         let floor = self.common.prune_floor();
-        let newest = self.newest().last();
+        let newest = self.newest_cut().last();
         self.cuts = self.cuts.split_off(&floor.min(newest));
         self.common.prune(self.common.executed_and_certified(), floor);
     }
@@ -168,7 +168,7 @@ impl Rules for EPaxos {
 
     fn after_input(&mut self, cx: &mut Cx<'_>) {
         self.now = cx.now();
-        self.execute(cx);
+        self.execute_committed_seals(cx);
         self.report_pickup_delay(cx);
         if self.may_propose() {
             let next = Slot(self.common.delivered.0 + 1 + self.own_unexecuted_count(Kind::Payload) as u64);
@@ -184,7 +184,7 @@ impl Rules for EPaxos {
         if !self.may_coordinate() {
             return None;
         }
-        let recoveries = self.open.values().filter_map(InstanceState::due);
+        let recoveries = self.open.values().filter_map(InstanceState::recovery_due_at);
         recoveries.chain(self.seal_waits_until(self.now)).min()
     }
 
@@ -234,7 +234,7 @@ impl Rules for EPaxos {
             messages.push(Message::Ask(unknown));
         }
         if self.lacks_current_cut() || self.ahead.is_some() {
-            messages.push(Message::AskCut { last: self.newest().last().max(self.common.delivered) });
+            messages.push(Message::AskCut { last: self.newest_cut().last().max(self.common.delivered) });
         }
         messages
     }
@@ -246,7 +246,7 @@ impl Rules for EPaxos {
         let late_ms = self.common.limits().base_timeout_ms * 5 / 8;
         let late = self.open.iter().filter(|(_, instance)| now.ms_since(instance.since) >= late_ms);
         for id in late.map(|(id, _)| *id).collect::<Vec<Id>>() {
-            self.count_pre_accepted(id, true, cx);
+            self.choose_fast_or_slow_path(id, true, cx);
         }
         self.retransmit(None, cx);
     }

@@ -26,15 +26,15 @@ impl EPaxos {
 
     /// Executes the committed seals (instances that select the payloads of the next blocks) whose
     /// dependencies are committed. Then proposes the next seal if it is due.
-    pub(super) fn execute(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn execute_committed_seals(&mut self, cx: &mut Cx<'_>) {
         while std::mem::take(&mut self.needs_execution_check)
             && self.common.halted().is_none()
             && !self.lacks_current_cut()
         {
             while let Some(cut) = self.next_cut() {
-                self.apply(cut, cx);
+                self.apply_cut(cut, cx);
             }
-            self.seal(cx);
+            self.propose_seal_if_due(cx);
         }
         self.common.deliver(cx);
     }
@@ -43,7 +43,7 @@ impl EPaxos {
     /// proposed in instances called seals, which are executed in dependency order. Seals in a dependency
     /// cycle produce one cut, the union of their proposals.
     fn next_cut(&mut self) -> Option<Cut> {
-        let newest = self.newest();
+        let newest = self.newest_cut();
         let first = Slot(newest.last().0 + 1);
         let covered = newest.covered.clone();
         let mut seals = newest.seals.clone();
@@ -53,7 +53,7 @@ impl EPaxos {
             let mut reach = covered.clone();
             let mut sealer = None;
             for at in group {
-                seals.raise(at);
+                seals.include_up_to(at);
                 if let Some(Command::Seal(cut)) = self.command(Kind::Seal, at) {
                     reach.join(cut);
                     sealer = Some(at.member);
@@ -101,8 +101,8 @@ impl EPaxos {
     /// Proposes which transaction batches become the next blocks: all committed batches whose direct and
     /// indirect dependencies are committed too. Members take turns, so this member proposes only on its turn,
     /// or after the batches have waited for a while.
-    fn seal(&mut self, cx: &mut Cx<'_>) {
-        let covered = self.covered(Kind::Payload);
+    fn propose_seal_if_due(&mut self, cx: &mut Cx<'_>) {
+        let covered = self.executed_instances(Kind::Payload);
         let cut = largest_cut(covered, |at| self.deps_of(Kind::Payload, at));
         if cut == *covered {
             self.unsealed_since = None;
@@ -119,7 +119,7 @@ impl EPaxos {
             self.sealer_rotation().position(|member| Some(member) == self.common.me()).unwrap_or(0) as u64;
         let wait_ms = (turn + 1).saturating_mul(self.common.limits().base_timeout_ms / 8);
         if self.is_turn_to_seal(cx.now()) || cx.now().ms_since(since) >= wait_ms {
-            self.submit(Kind::Seal, Command::Seal(cut), cx);
+            self.begin_instance(Kind::Seal, Command::Seal(cut), cx);
         }
     }
 

@@ -18,12 +18,12 @@ impl Stage {
     }
 
     /// Returns the member's durable state of an instance.
-    pub(crate) fn remembered(&self, id: Id) -> State {
+    pub(crate) fn durable_state(&self, id: Id) -> State {
         self.replica.protocol().remembered(id).cloned().unwrap_or_default()
     }
 
     /// Returns the instances and values for which the member under test has sent a COMMIT.
-    pub(crate) fn commits(&self) -> Vec<(Id, Value)> {
+    pub(crate) fn sent_commits(&self) -> Vec<(Id, Value)> {
         let commits = self.sent.iter().filter_map(|(_, message)| match message {
             Message::Commit { id, value } => Some((*id, value.clone())),
             _ => None,
@@ -33,21 +33,21 @@ impl Stage {
 
     /// Delivers a proposal of another member.
     pub(crate) fn receive_proposal(&mut self, from: u8, number: u64, deps: Vec<u64>, body: &Payload) {
-        let id = payload(number, from);
+        let id = payload_id(number, from);
         let initial = value(body, deps);
         self.receive(from, Message::PreAccept { id, initial, body: Some(body.clone()) });
     }
 }
 
-pub(crate) fn payload(number: u64, member: u8) -> Id {
+pub(crate) fn payload_id(number: u64, member: u8) -> Id {
     Id { kind: Kind::Payload, at: Vertex { number, member: MemberIndex(member) } }
 }
 
 pub(crate) fn value(body: &Payload, deps: Vec<u64>) -> Value {
-    Value { command: Command::Payload(body.digest()), deps: reach(deps) }
+    Value { command: Command::Payload(body.digest()), deps: vector_of(deps) }
 }
 
-pub(crate) fn reach(rows: Vec<u64>) -> Vector {
+pub(crate) fn vector_of(rows: Vec<u64>) -> Vector {
     let mut vector = Vector::none(rows.len());
     (0..).map(MemberIndex).zip(rows).for_each(|(member, number)| vector.set(member, number));
     vector

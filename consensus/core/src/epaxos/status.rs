@@ -45,7 +45,7 @@ impl EPaxos {
 
     /// True if the EPaxos instance has been executed, and its voting state has therefore been dropped.
     pub fn is_covered(&self, id: Id) -> bool {
-        self.covered(id.kind).covers(id.at)
+        self.executed_instances(id.kind).covers(id.at)
     }
 
     /// Returns the retained cuts (batches of executed instances), oldest first.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::messages::{Command, Kind, Phase, State, Value};
 use super::recover::{RecoveryDecision, decide_recovery};
-use super::stage::{Members, Stage, ballot, payload, reach, value};
+use super::stage::{Members, Stage, ballot, payload_id, value, vector_of};
 use super::*;
 use crate::committee::rules::Rules as _;
 use crate::committee::stage::body;
@@ -60,14 +60,14 @@ fn epx_3_concurrent_conflicting_payloads_get_the_same_order_at_every_member() {
 #[test]
 fn epx_5_a_promise_does_not_raise_the_accepted_ballot() {
     let mut stage = Stage::with(3, 1);
-    let id = payload(1, 0);
+    let id = payload_id(1, 0);
     let one = body("one");
     stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
     let accept = Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 0]) };
     stage.receive(2, accept);
     stage.receive(0, Message::Recover { id, ballot: ballot(3, 0) });
     stage.receive(2, Message::Recover { id, ballot: ballot(4, 2) });
-    let state = stage.remembered(id);
+    let state = stage.durable_state(id);
     assert_eq!((state.accepted, state.promised), (ballot(1, 2), ballot(4, 2)));
     let reported = |message: &Message| matches!(message, Message::Report { state, .. } if state.accepted == ballot(1, 2));
     assert!(stage.has_sent(reported));
@@ -99,7 +99,7 @@ fn pre_accepted(body: &Payload, initial: Vec<u64>, deps: Vec<u64>) -> State {
 /// committed without them.
 #[test]
 fn epx_20_recovery_never_adopts_dependencies_that_only_one_member_added() {
-    let id = payload(1, 0);
+    let id = payload_id(1, 0);
     let one = body("one");
     let quorums = Quorums::new(3, 1);
     let added = pre_accepted(&one, vec![0, 0, 0], vec![0, 0, 4]);
@@ -122,7 +122,7 @@ fn epx_20_recovery_never_adopts_dependencies_that_only_one_member_added() {
 /// A published bug: the check whether enough members agree looked at the wrong ones, and always passed.
 #[test]
 fn epx_20_recovery_counts_only_reports_that_match_the_initial_proposal() {
-    let id = payload(1, 0);
+    let id = payload_id(1, 0);
     let one = body("one");
     let quorums = Quorums::new(5, 2);
     let states = [
@@ -145,12 +145,12 @@ fn epx_20_recovery_counts_only_reports_that_match_the_initial_proposal() {
 #[test]
 fn epx_5_a_pre_accept_response_is_the_same_after_a_restart() {
     let mut stage = Stage::with(3, 1);
-    let id = payload(1, 0);
+    let id = payload_id(1, 0);
     let one = body("one");
     stage.receive_proposal(2, 1, vec![0, 0, 0], &body("other"));
     stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
     let sent = stage.take_sent();
-    let answer = Message::PreAccepted { id, deps: reach(vec![0, 0, 1]) };
+    let answer = Message::PreAccepted { id, deps: vector_of(vec![0, 0, 1]) };
     assert!(sent.contains(&answer), "{sent:?}");
     stage.restart(History::default());
     stage.take_sent();
@@ -170,13 +170,13 @@ fn epx_5_a_restarted_coordinator_reports_its_commit_to_a_recovery() {
     all.exchange_messages(|_, to, message| {
         !is_seal(message) && (!matches!(message, Message::Commit { .. }) || to == 1)
     });
-    let id = payload(1, 0);
-    assert_eq!(all.0[0].remembered(id).phase, Phase::Committed);
-    assert_eq!(all.0[2].remembered(id).phase, Phase::PreAccepted);
+    let id = payload_id(1, 0);
+    assert_eq!(all.0[0].durable_state(id).phase, Phase::Committed);
+    assert_eq!(all.0[2].durable_state(id).phase, Phase::PreAccepted);
     all.0[0].restart(History::default());
     all.0[0].take_sent();
     all.0[0].receive(2, Message::Recover { id, ballot: ballot(1, 2) });
-    assert_eq!(all.0[0].commits(), [(id, value(&body("one"), vec![0, 0, 0]))]);
+    assert_eq!(all.0[0].sent_commits(), [(id, value(&body("one"), vec![0, 0, 0]))]);
     all.exchange_messages_for_ms(3_000, deliver_all);
     let chains = all.chains();
     assert!(chains.iter().all(|chain| chain.len() == 1 && *chain == chains[0]), "{chains:?}");
@@ -206,11 +206,13 @@ fn epx_8_a_missing_dependency_is_recovered_after_a_restart() {
     let mut stage = Stage::with(3, 1);
     let one = body("one");
     stage.receive_proposal(2, 1, vec![0, 0, 0], &one);
-    stage.receive(2, Message::Commit { id: payload(1, 2), value: value(&one, vec![1, 0, 0]) });
+    stage.receive(2, Message::Commit { id: payload_id(1, 2), value: value(&one, vec![1, 0, 0]) });
     stage.restart(History::default());
     stage.take_sent();
     stage.advance_ms(4_000);
-    assert!(stage.has_sent(|message| matches!(message, Message::Recover { id, .. } if *id == payload(1, 0))));
+    assert!(
+        stage.has_sent(|message| matches!(message, Message::Recover { id, .. } if *id == payload_id(1, 0)))
+    );
 }
 
 /// When a connection breaks, the lowest remaining member takes over at once.
@@ -265,8 +267,9 @@ fn epx_5_an_instance_id_is_not_reused_after_a_restart() {
     stage.restart(History::default());
     stage.take_sent();
     stage.offer_payload(&body("two"));
-    let second = |message: &Message| matches!(message, Message::PreAccept { id, .. } if *id == payload(2, 0));
-    let first = |message: &Message| matches!(message, Message::PreAccept { id, body: Some(_), .. } if *id == payload(1, 0));
+    let second =
+        |message: &Message| matches!(message, Message::PreAccept { id, .. } if *id == payload_id(2, 0));
+    let first = |message: &Message| matches!(message, Message::PreAccept { id, body: Some(_), .. } if *id == payload_id(1, 0));
     assert!(stage.has_sent(second) && !stage.has_sent(first));
 }
 
@@ -277,16 +280,19 @@ fn epx_6_a_dependency_unknown_to_the_coordinator_forces_the_slow_path() {
     let mut stage = Stage::with(3, 0);
     let one = body("one");
     stage.offer_payload(&one);
-    let id = payload(1, 0);
-    stage.receive(1, Message::PreAccepted { id, deps: reach(vec![0, 1, 0]) });
+    let id = payload_id(1, 0);
+    stage.receive(1, Message::PreAccepted { id, deps: vector_of(vec![0, 1, 0]) });
     let is_second = |message: &Message| matches!(message, Message::Accept { .. });
-    assert!(!stage.has_sent(is_second) && stage.commits().is_empty(), "the third member may still agree");
-    stage.receive(2, Message::PreAccepted { id, deps: reach(vec![0, 1, 0]) });
+    assert!(
+        !stage.has_sent(is_second) && stage.sent_commits().is_empty(),
+        "the third member may still agree"
+    );
+    stage.receive(2, Message::PreAccepted { id, deps: vector_of(vec![0, 1, 0]) });
     let both = value(&one, vec![0, 1, 0]);
     let accept = Message::Accept { id, ballot: ballot(0, 0), value: both.clone() };
     assert!(stage.has_sent(|message| *message == accept));
     stage.receive(1, Message::Accepted { id, ballot: ballot(0, 0) });
-    assert_eq!(stage.commits(), [(id, both)]);
+    assert_eq!(stage.sent_commits(), [(id, both)]);
 }
 
 /// A member that is gone is not waited for.
@@ -294,7 +300,7 @@ fn epx_6_a_dependency_unknown_to_the_coordinator_forces_the_slow_path() {
 fn epx_6_the_slow_path_starts_at_once_when_the_awaited_member_disconnects() {
     let mut stage = Stage::with(3, 0);
     stage.offer_payload(&body("one"));
-    stage.receive(1, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0, 1, 0]) });
+    stage.receive(1, Message::PreAccepted { id: payload_id(1, 0), deps: vector_of(vec![0, 1, 0]) });
     stage.step(Input::Disconnected(Peer(2)));
     assert!(stage.has_sent(|message| matches!(message, Message::Accept { .. })));
 }
@@ -322,7 +328,7 @@ fn epx_7_a_payload_replaced_by_a_no_op_returns_to_the_mempool() {
     let mut stage = Stage::with(3, 0);
     let one = body("one");
     stage.offer_payload(&one);
-    stage.receive(1, Message::Commit { id: payload(1, 0), value: Value::nop(3) });
+    stage.receive(1, Message::Commit { id: payload_id(1, 0), value: Value::nop(3) });
     assert!(stage.events.contains(&Event::Abandoned { digest: one.digest() }));
 }
 
@@ -333,10 +339,10 @@ fn epx_11_a_request_about_an_executed_instance_gets_its_cut_in_response() {
     all.0[0].offer_payload(&body("one"));
     all.exchange_messages(|_, to, _| to != 2);
     assert!(all.0[2].appended.is_empty());
-    all.0[1].receive(2, Message::Recover { id: payload(1, 0), ballot: ballot(1, 2) });
+    all.0[1].receive(2, Message::Recover { id: payload_id(1, 0), ballot: ballot(1, 2) });
     let is_cut =
         |message: &Message| matches!(message, Message::Cut(cut) if cut.payloads == [body("one").digest()]);
-    assert!(all.0[1].has_sent(is_cut) && all.0[1].commits().is_empty());
+    assert!(all.0[1].has_sent(is_cut) && all.0[1].sent_commits().is_empty());
     all.exchange_messages(deliver_all);
     assert_eq!(all.0[2].appended.len(), 1, "the cut is enough");
 }
@@ -373,11 +379,11 @@ fn epx_32_only_the_last_block_of_a_cut_is_attested() {
     let two = body("two");
     stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
     stage.receive_proposal(1, 1, vec![1, 0, 0], &two);
-    stage.receive(0, Message::Commit { id: payload(1, 0), value: value(&one, vec![0, 0, 0]) });
-    stage.receive(1, Message::Commit { id: payload(1, 1), value: value(&two, vec![1, 0, 0]) });
-    let seal = messages::Id { kind: Kind::Seal, ..payload(1, 0) };
-    let command = Command::Seal(reach(vec![1, 1, 0]));
-    stage.receive(0, Message::Commit { id: seal, value: Value { command, deps: reach(vec![0, 0, 0]) } });
+    stage.receive(0, Message::Commit { id: payload_id(1, 0), value: value(&one, vec![0, 0, 0]) });
+    stage.receive(1, Message::Commit { id: payload_id(1, 1), value: value(&two, vec![1, 0, 0]) });
+    let seal = messages::Id { kind: Kind::Seal, ..payload_id(1, 0) };
+    let command = Command::Seal(vector_of(vec![1, 1, 0]));
+    stage.receive(0, Message::Commit { id: seal, value: Value { command, deps: vector_of(vec![0, 0, 0]) } });
     assert_eq!(stage.appended.len(), 2);
     let attests = |stage: &Stage| stage.has_sent(|message| matches!(message, Message::Attestation(_)));
     stage.execute(1);
@@ -407,8 +413,8 @@ fn epx_32_a_cut_that_is_learned_late_is_attested() {
     });
     let attests = |stage: &Stage| stage.has_sent(|message| matches!(message, Message::Attestation(_)));
     assert!(!attests(&stage));
-    let covered = reach(vec![1, 0, 0]);
-    let seals = reach(vec![1, 0, 0]);
+    let covered = vector_of(vec![1, 0, 0]);
+    let seals = vector_of(vec![1, 0, 0]);
     let cut = messages::Cut { first: Slot(1), payloads: vec![body("one").digest()], covered, seals };
     stage.receive(0, Message::Cut(cut));
     assert!(attests(&stage));
@@ -421,19 +427,23 @@ fn malformed_and_impersonated_messages_are_rejected() {
     let propose = |id, initial| Message::PreAccept { id, initial, body: None };
     let of = |deps| value(&one, deps);
     assert_eq!(
-        stage.expect_rejection(0, propose(payload(1, 2), of(vec![0; 3]))),
+        stage.expect_rejection(0, propose(payload_id(1, 2), of(vec![0; 3]))),
         Fault::Impersonation(MemberIndex(2))
     );
-    assert!(stage.is_refused(0, propose(payload(0, 0), of(vec![0; 3]))), "numbers begin at 1");
-    assert!(stage.is_refused(0, propose(payload(2, 0), of(vec![0; 3]))), "it depends on the one before it");
-    assert!(stage.is_refused(0, propose(payload(1, 0), of(vec![0; 2]))), "a row is missing");
-    assert!(stage.is_refused(0, propose(payload(1, 0), of(vec![0, u64::MAX, 0]))));
-    let seal = Value { command: Command::Seal(reach(vec![1; 3])), deps: reach(vec![0; 3]) };
-    assert!(stage.is_refused(0, propose(payload(1, 0), seal)), "a seal among payloads");
+    assert!(stage.is_refused(0, propose(payload_id(0, 0), of(vec![0; 3]))), "numbers begin at 1");
+    assert!(
+        stage.is_refused(0, propose(payload_id(2, 0), of(vec![0; 3]))),
+        "it depends on the one before it"
+    );
+    assert!(stage.is_refused(0, propose(payload_id(1, 0), of(vec![0; 2]))), "a row is missing");
+    assert!(stage.is_refused(0, propose(payload_id(1, 0), of(vec![0, u64::MAX, 0]))));
+    let seal = Value { command: Command::Seal(vector_of(vec![1; 3])), deps: vector_of(vec![0; 3]) };
+    assert!(stage.is_refused(0, propose(payload_id(1, 0), seal)), "a seal among payloads");
     let bad = body("bad");
-    let invalid = Message::PreAccept { id: payload(1, 0), initial: value(&bad, vec![0; 3]), body: Some(bad) };
+    let invalid =
+        Message::PreAccept { id: payload_id(1, 0), initial: value(&bad, vec![0; 3]), body: Some(bad) };
     assert!(matches!(stage.expect_rejection(0, invalid), Fault::InvalidPayload(_)));
-    let accept = Message::Accept { id: payload(1, 0), ballot: ballot(0, 0), value: of(vec![0; 3]) };
+    let accept = Message::Accept { id: payload_id(1, 0), ballot: ballot(0, 0), value: of(vec![0; 3]) };
     assert!(
         stage.is_refused(2, accept.clone()) && !stage.is_refused(0, accept),
         "the lowest ballot is the coordinator's"
@@ -451,13 +461,13 @@ fn first_seal_and_delay_ms(gap_ms: u64, is_answered: bool) -> (Command, u64) {
     stage.offer_payload(&body("two"));
     stage.advance_ms(300 - gap_ms);
     let answer =
-        |number| Message::PreAccepted { id: payload(number, 0), deps: reach(vec![number - 1, 0, 0]) };
+        |number| Message::PreAccepted { id: payload_id(number, 0), deps: vector_of(vec![number - 1, 0, 0]) };
     stage.receive(1, answer(1));
     for waited_ms in (0..300).step_by(10) {
         if waited_ms == gap_ms && is_answered {
             stage.receive(1, answer(2));
         }
-        if let Some(seal) = stage.remembered(messages::Id { kind: Kind::Seal, ..payload(1, 0) }).value {
+        if let Some(seal) = stage.durable_state(messages::Id { kind: Kind::Seal, ..payload_id(1, 0) }).value {
             return (seal.command, waited_ms);
         }
         stage.advance_ms(10);
@@ -467,7 +477,7 @@ fn first_seal_and_delay_ms(gap_ms: u64, is_answered: bool) -> (Command, u64) {
 
 #[test]
 fn gen_15_a_seal_waits_at_most_half_a_round_trip_for_the_next_payload_to_commit() {
-    let sealing = |payloads| Command::Seal(reach(vec![payloads, 0, 0]));
+    let sealing = |payloads| Command::Seal(vector_of(vec![payloads, 0, 0]));
     assert_eq!(first_seal_and_delay_ms(70, true), (sealing(2), 70));
     assert_eq!(first_seal_and_delay_ms(70, false), (sealing(1), 150));
     assert_eq!(first_seal_and_delay_ms(200, true), (sealing(1), 0));

@@ -58,7 +58,7 @@ impl Vector {
     }
 
     /// Adds an instance to this set, together with all earlier instances of the same member.
-    pub(super) fn raise(&mut self, at: Vertex) {
+    pub(super) fn include_up_to(&mut self, at: Vertex) {
         self.set(at.member, at.number.max(self.of(at.member)));
     }
 

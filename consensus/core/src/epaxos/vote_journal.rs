@@ -13,13 +13,13 @@ impl EPaxos {
         match record {
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Instance { id, state } => {
-                if !self.covered(id.kind).covers(id.at) {
+                if !self.executed_instances(id.kind).covers(id.at) {
                     let recover_at = self.recovery_deadline(id.at.member, cx);
                     self.open.insert(id, InstanceState::new(state, recover_at, cx.now()));
                 }
             }
             Record::Cut(cut) => drop(self.store_cut(cut)),
-            Record::Stable(certificate) => drop(self.common.attestations.adopt(&certificate)),
+            Record::Stable(certificate) => drop(self.common.attestations.store_if_newer(&certificate)),
         }
     }
 
@@ -57,7 +57,7 @@ impl EPaxos {
 
     /// Stores a received transaction batch. Unless this member votes for the batch, it expires once the chain
     /// has advanced by about `Limits::window` slots.
-    pub(super) fn hold(&mut self, body: Payload, cx: &mut Cx<'_>) {
+    pub(super) fn store_payload(&mut self, body: Payload, cx: &mut Cx<'_>) {
         let slot = Slot(self.common.delivered.0.saturating_add(self.common.limits().window));
         // The cuts of a member that lags may reach further than its window.
         let slot = self.common.bodies.slots_waiting_for(body.digest()).fold(slot, Slot::max);

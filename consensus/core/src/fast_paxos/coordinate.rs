@@ -96,7 +96,7 @@ impl FastPaxos {
     /// to propose something else.
     fn is_payload_overdue(&self, ballot: Ballot, cx: &Cx<'_>) -> bool {
         let is_ours = |vote: &Vote| vote.round.ballot == ballot;
-        let mut open = self.slots.range(Slot(self.common.certified().0 + 1)..);
+        let mut open = self.slots.range(Slot(self.common.certified_slot().0 + 1)..);
         open.any(|(slot, state)| {
             let digest = state.proposed.filter(is_ours).and_then(|vote| vote.digest);
             let lacks_payload = digest.is_some_and(|digest| self.common.bodies.get(digest).is_none());
@@ -114,11 +114,14 @@ impl FastPaxos {
         let late = open.filter(|(_, state)| state.since.is_some_and(|at| now.ms_since(at) >= late_ms));
         let late: Vec<Slot> = late.map(|(slot, _)| *slot).collect();
         let is_gap = self.common.decided(next).is_none() && !self.slots.contains_key(&next);
-        if is_gap && (!late.is_empty() || self.common.has_undelivered_decision()) && self.is_open(next) {
+        if is_gap
+            && (!late.is_empty() || self.common.has_undelivered_decision())
+            && self.is_fast_round_open(next)
+        {
             self.propose_no_op(next, cx);
         }
         for slot in late {
-            if self.is_open(slot)
+            if self.is_fast_round_open(slot)
                 && self.slots.get(&slot).is_some_and(|state| self.is_slot_overdue(state, cx))
             {
                 self.propose_no_op(slot, cx);

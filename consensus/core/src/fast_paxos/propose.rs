@@ -18,16 +18,16 @@ impl FastPaxos {
     /// Returns the lowest slot of the open fast round that appears to be free.
     fn next_free_fast_slot(&self) -> Option<Slot> {
         let first = self.open?.from;
-        let low = self.common.delivered.max(self.common.certified());
+        let low = self.common.delivered.max(self.common.certified_slot());
         let is_free = |slot: &Slot| !self.slots.contains_key(slot) && self.common.decided(*slot).is_none();
         let mut above = (first.0.max(low.0 + 1)..).map(Slot);
-        above.find(is_free).filter(|slot| self.is_open(*slot))
+        above.find(is_free).filter(|slot| self.is_fast_round_open(*slot))
     }
 
     /// Returns the slot in which this member may propose now: a free fast-round slot, or the leader's next
     /// slot if no fast round is open.
     pub(super) fn slot_to_propose(&self, now: Time) -> Option<Slot> {
-        if !self.common.votes() || self.common.ended_at.is_some() {
+        if !self.common.is_voter() || self.common.ended_at.is_some() {
             return None;
         }
         match self.next_free_fast_slot() {
@@ -58,7 +58,7 @@ impl FastPaxos {
             Some(_) => Pickup::AtOnce,
             None => Pickup::Late,
         };
-        if self.common.votes() && pickup != self.pickup {
+        if self.common.is_voter() && pickup != self.pickup {
             self.pickup = pickup;
             cx.tell(Event::Pickup(pickup));
         }
@@ -75,7 +75,7 @@ impl FastPaxos {
         match self.leadership.leading_ballot() {
             // In an open slot, the fast round may already have chosen a value, so even the leader must not
             // start the classic round with a payload of its own.
-            Some(ballot) if !self.is_open(slot) => {
+            Some(ballot) if !self.is_fast_round_open(slot) => {
                 self.common.proposing.next = Slot(slot.0 + 1);
                 let vote = Vote { round: Round::classic(ballot), slot, digest: Some(digest) };
                 self.propose_classic(vote, Some(payload), cx);

@@ -25,7 +25,7 @@ const SUSPENDED_ROUND_TRIPS: u64 = 200;
 impl FastPaxos {
     /// Begins the classic round, if the votes of the fast round can no longer decide or are late.
     pub(super) fn recover_slot(&mut self, slot: Slot, is_late: bool, cx: &mut Cx<'_>) {
-        if !self.is_open(slot) {
+        if !self.is_fast_round_open(slot) {
             return;
         }
         let (Some(FastRound { ballot, is_coordinated, .. }), Some(state)) =

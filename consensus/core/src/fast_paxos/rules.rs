@@ -31,9 +31,9 @@ impl Rules for FastPaxos {
             | Message::Prepare { ballot, .. }
             | Message::Any { ballot, .. }
             | Message::AnyUncoordinated { ballot, .. }
-            | Message::Heartbeat { ballot } => ballot.check_own(from, committee),
+            | Message::Heartbeat { ballot } => ballot.check_owned_by(from, committee),
             Message::Accept { vote, body } => {
-                vote.round.ballot.check_own(from, committee)?;
+                vote.round.ballot.check_owned_by(from, committee)?;
                 if !vote.round.is_classic {
                     return Err(Fault::malformed("proposal", "its round is fast"));
                 }
@@ -100,7 +100,7 @@ impl Rules for FastPaxos {
         }
         if is_restart {
             // Another member probably leads by now.
-            machine.leadership.wait_for_leader(&machine.common, cx);
+            machine.leadership.restart_leader_timeout(&machine.common, cx);
         }
         machine.common.attest_uncertified_blocks(history, cx);
         machine.on_new_certificate(cx);
@@ -110,11 +110,11 @@ impl Rules for FastPaxos {
     /// Returns the records for a compacted journal. The newest block certificate replaces the votes in the
     /// slots that it covers.
     fn compacted_records(&mut self) -> Vec<Record> {
-        let stable = self.common.attestations.newest().cloned().map(Record::Stable);
+        let stable = self.common.attestations.newest_certificate().cloned().map(Record::Stable);
         let promised = Record::Promised(self.leadership.promised());
-        let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
+        let bodies = self.common.bodies.payloads_for_compaction(self.common.executed_and_certified());
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
-        let open = self.slots.range(Slot(self.common.attestations.certified().0 + 1)..);
+        let open = self.slots.range(Slot(self.common.attestations.certified_slot().0 + 1)..);
         let votes = open.filter_map(|(_, state)| state.voted).map(Record::Voted);
         stable.into_iter().chain([promised]).chain(bodies).chain(votes).collect()
     }
@@ -204,8 +204,8 @@ impl Rules for FastPaxos {
         self.common.progress.note_undecided_proposals(is_open, cx.now());
         self.report_pickup_delay(cx);
         let Some(slot) = self.slot_to_propose(cx.now()) else { return };
-        self.common.in_flight.is_one_at_a_time = self.is_open(slot);
-        if !self.is_open(slot) {
+        self.common.in_flight.is_one_at_a_time = self.is_fast_round_open(slot);
+        if !self.is_fast_round_open(slot) {
             return self.common.request_payload_as_leader(slot, cx);
         }
         self.common.request_payload(slot, cx);
@@ -234,7 +234,7 @@ impl Rules for FastPaxos {
         self.leadership.is_candidate()
             || common.is_lagging()
             || common.has_undelivered_decision()
-            || open.any(|(slot, _)| !common.is_past_end(*slot))
+            || open.any(|(slot, _)| !common.is_past_epoch_end(*slot))
     }
 
     /// Returns the messages to retransmit. They include this member's votes, and its proposals as leader, for
@@ -246,7 +246,7 @@ impl Rules for FastPaxos {
         messages.extend(query);
         let ballot = self.leadership.leading_ballot();
         let is_ours = |vote: &Vote| Some(vote.round.ballot) == ballot;
-        let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
+        let open = self.slots.range(Slot(self.common.certified_slot().0 + 1)..);
         for (_, state) in open.take(self.common.limits().in_flight as usize) {
             let proposed = state.proposed.filter(is_ours);
             messages.extend(proposed.map(|vote| Message::Accept { vote, body: None }));
@@ -278,7 +278,7 @@ impl FastPaxos {
                 state.voted = Some(vote);
                 state.votes.extend(me.map(|me| (me, vote)));
             }
-            Record::Stable(certificate) => drop(self.common.attestations.adopt(&certificate)),
+            Record::Stable(certificate) => drop(self.common.attestations.store_if_newer(&certificate)),
         }
     }
 

@@ -26,7 +26,7 @@ impl Stage {
 
     /// Elects the member under test as leader. The members in `reports` grant the pre-vote, and report the
     /// given votes in their promises.
-    pub(crate) fn lead(&mut self, reports: &[(u8, Vec<Vote>)]) -> Ballot {
+    pub(crate) fn elect_as_leader(&mut self, reports: &[(u8, Vec<Vote>)]) -> Ballot {
         self.advance_ms(20_000);
         let probe = self.sent.iter().rev().find_map(|(_, message)| match message {
             Message::Probe { ballot } => Some(*ballot),
@@ -37,13 +37,13 @@ impl Stage {
             self.receive(*member, Message::Willing { ballot });
         }
         for (member, accepted) in reports {
-            self.report(*member, ballot, accepted.clone());
+            self.receive_promise(*member, ballot, accepted.clone());
         }
         ballot
     }
 
     /// Delivers a complete phase 1 promise from `member` to the member under test.
-    pub(crate) fn report(&mut self, member: u8, ballot: Ballot, accepted: Vec<Vote>) {
+    pub(crate) fn receive_promise(&mut self, member: u8, ballot: Ballot, accepted: Vec<Vote>) {
         let promise = Promise { ballot, from: Slot(1), part: 0, parts: 1, trimmed: None, accepted };
         self.receive(member, Message::Promise(promise));
     }

@@ -36,7 +36,7 @@ impl FastPaxos {
     pub fn promises(&self) -> Promises {
         let voted = self.slots.iter().filter_map(|(slot, state)| Some((*slot, state.voted?)));
         let promised = self.leadership.promised();
-        let certified = self.common.certified();
+        let certified = self.common.certified_slot();
         Promises { promised, voted: voted.collect(), certified }
     }
 
@@ -44,7 +44,7 @@ impl FastPaxos {
     /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, vote: Vote) -> bool {
         let has_body = vote.digest.is_none_or(|digest| self.common.bodies.get(digest).is_some());
-        has_body || vote.slot <= self.common.executed.max(self.common.certified())
+        has_body || vote.slot <= self.common.executed.max(self.common.certified_slot())
     }
 
     /// Returns the ballot of the last known leader, which may be this member.
@@ -61,8 +61,8 @@ impl FastPaxos {
         ];
         let waits_for = self.common.describe_wait(self.leadership.describe_leader_change(&self.common));
         let waits_for = waits_for.unwrap_or_else(|| self.describe_wait());
-        let own = self.leadership.facts().into_iter().chain(own);
-        self.common.status::<Self>(waits_for, own, self.leadership.back_off_facts(&self.common))
+        let own = self.leadership.status_entries().into_iter().chain(own);
+        self.common.status::<Self>(waits_for, own, self.leadership.back_off_status_entries(&self.common))
     }
 
     fn describe_wait(&self) -> String {

@@ -111,7 +111,7 @@ fn fpx_3_a_new_leader_opens_the_fast_round_only_above_all_reported_slots() {
     let mut stage = Stage::new(0);
     let one = body("one");
     stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
-    let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &one)]), (2, Vec::new())]);
+    let ours = stage.elect_as_leader(&[(1, vec![fast(ballot(1, 1), 2, &one)]), (2, Vec::new())]);
     let gap = Vote { digest: None, ..classic(ours, 1, &one) };
     assert_eq!(stage.sent_classic_proposals(), [gap, classic(ours, 2, &one)]);
     assert!(stage.has_sent(|message| *message == Message::AnyUncoordinated { ballot: ours, from: Slot(3) }));
@@ -122,7 +122,7 @@ fn fpx_3_a_new_leader_opens_the_fast_round_only_above_all_reported_slots() {
 fn fpx_7_the_leader_resolves_a_collision_in_a_classic_round() {
     let mut stage = Stage::new(0);
     stage.step(Input::Disconnected(Peer(3)));
-    let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
+    let ours = stage.elect_as_leader(&[(1, Vec::new()), (2, Vec::new())]);
     let one = body("one");
     let other = body("other");
     stage.receive(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
@@ -189,7 +189,7 @@ fn fpx_8_a_member_that_missed_fast_votes_adopts_the_value_of_a_classic_vote() {
 #[test]
 fn fpx_8_the_leader_resolves_a_collision_in_a_new_ballot_if_a_vote_is_missing() {
     let mut stage = Stage::new(0);
-    let first = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
+    let first = stage.elect_as_leader(&[(1, Vec::new()), (2, Vec::new())]);
     let one = body("one");
     let other = body("other");
     stage.receive(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
@@ -200,7 +200,7 @@ fn fpx_8_the_leader_resolves_a_collision_in_a_new_ballot_if_a_vote_is_missing() 
     }
     assert!(stage.sent_classic_proposals().is_empty());
     let next = ballot(first.round + 1, 0);
-    votes.iter().for_each(|(member, vote)| stage.report(*member, next, vec![*vote]));
+    votes.iter().for_each(|(member, vote)| stage.receive_promise(*member, next, vec![*vote]));
     assert_eq!(stage.sent_classic_proposals(), [classic(next, 1, &one)]);
     assert!(stage.has_sent(|message| *message == Message::Any { ballot: next, from: Slot(2) }));
 }
@@ -222,7 +222,7 @@ fn fpx_6_fast_and_classic_votes_do_not_add_up_to_a_quorum() {
 #[test]
 fn fpx_9_after_many_collisions_the_leader_proposes_alone() {
     let mut stage = Stage::new(0);
-    let first = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
+    let first = stage.elect_as_leader(&[(1, Vec::new()), (2, Vec::new())]);
     for slot in 1..=3 {
         let one = body(&format!("one {slot}"));
         let other = body(&format!("other {slot}"));
@@ -239,7 +239,7 @@ fn fpx_9_after_many_collisions_the_leader_proposes_alone() {
 #[test]
 fn fpx_12_the_leader_proposes_a_no_op_if_the_only_holder_of_a_payload_crashed() {
     let mut stage = Stage::new(0);
-    let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
+    let ours = stage.elect_as_leader(&[(1, Vec::new()), (2, Vec::new())]);
     let lost = fast(ours, 1, &body("lost"));
     stage.receive(3, Message::Voted(lost));
     let wait = |stage: &mut Stage, tenths| {
@@ -262,7 +262,7 @@ fn fpx_12_the_leader_proposes_a_no_op_if_the_only_holder_of_a_payload_crashed() 
 fn the_leader_falls_back_to_a_classic_round_if_no_fast_quorum_votes() {
     let mut stage = Stage::with(5, 0);
     stage.step(Input::Disconnected(Peer(4)));
-    let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
+    let ours = stage.elect_as_leader(&[(1, Vec::new()), (2, Vec::new())]);
     let one = body("one");
     stage.receive(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     for member in [1, 2] {

@@ -31,7 +31,7 @@ impl FastPaxos {
 
     /// True if any member may propose in this log slot, because the leader of the current ballot has opened a
     /// fast round for it.
-    pub(super) fn is_open(&self, slot: Slot) -> bool {
+    pub(super) fn is_fast_round_open(&self, slot: Slot) -> bool {
         self.open.is_some_and(|open| open.ballot == self.leadership.promised() && slot >= open.from)
     }
 
@@ -61,7 +61,7 @@ impl FastPaxos {
         if !self.leadership.try_follow(from, vote.round.ballot, &mut self.common, cx) {
             return;
         }
-        if vote.slot <= self.common.certified() {
+        if vote.slot <= self.common.certified_slot() {
             // The proposer lacks the certificate that makes the slot final.
             return self.common.send_newer_certificate(from.peer(), Slot(0), cx);
         }
@@ -99,7 +99,7 @@ impl FastPaxos {
         let ballot = self.leadership.promised();
         // A vote in a lower ballot would break this member's promise, which did not report that vote.
         let proposed = state.proposed.filter(|vote| vote.round.ballot == ballot);
-        let offered = if self.is_open(slot) { state.offered } else { None };
+        let offered = if self.is_fast_round_open(slot) { state.offered } else { None };
         let offered = offered.map(|digest| Vote { round: Round::fast(ballot), slot, digest });
         let next = proposed.or(offered)?;
         // With two votes in one round, this member could be part of the quorums of two values (FPX-4).
@@ -111,7 +111,7 @@ impl FastPaxos {
     /// Votes in a slot once a proposal and its payload are available. The vote and the payload are durable
     /// before the vote is sent.
     fn try_vote(&mut self, slot: Slot, cx: &mut Cx<'_>) {
-        if slot <= self.common.certified() || self.common.is_past_end(slot) {
+        if slot <= self.common.certified_slot() || self.common.is_past_epoch_end(slot) {
             return;
         }
         let Some(vote) = self.next_vote(slot) else { return };

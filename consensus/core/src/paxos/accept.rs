@@ -46,7 +46,7 @@ impl Paxos {
         if !self.leadership.try_follow(from, vote.ballot, &mut self.common, cx) {
             return;
         }
-        if vote.slot <= self.common.certified() {
+        if vote.slot <= self.common.certified_slot() {
             // The proposer lacks the certificate that settles the slot.
             return self.common.send_newer_certificate(from.peer(), Slot(0), cx);
         }
@@ -77,8 +77,8 @@ impl Paxos {
         // report this vote, so casting it now could get two values chosen. Certified slots and slots after
         // the epoch's end need no vote.
         if received.ballot < self.leadership.promised()
-            || slot <= self.common.certified()
-            || self.common.is_past_end(slot)
+            || slot <= self.common.certified_slot()
+            || self.common.is_past_epoch_end(slot)
         {
             return;
         }

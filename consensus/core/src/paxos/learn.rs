@@ -70,10 +70,10 @@ impl Paxos {
     /// Returns this leader's proposals that have not been chosen yet.
     pub(super) fn open_proposals(&self) -> impl Iterator<Item = (&SlotState, Vote)> {
         let ballot = self.leadership.leading_ballot();
-        let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
+        let open = self.slots.range(Slot(self.common.certified_slot().0 + 1)..);
         let open = open.filter(move |(slot, _)| self.common.decided(**slot).is_none());
         open.filter_map(move |(_, state)| state.proposed.map(|vote| (state, vote)))
-            .filter(move |(_, vote)| Some(vote.ballot) == ballot && !self.common.is_past_end(vote.slot))
+            .filter(move |(_, vote)| Some(vote.ballot) == ballot && !self.common.is_past_epoch_end(vote.slot))
     }
 
     /// Resumes the log slots in `unblocked`, whose missing transaction batch has arrived: votes in them, and

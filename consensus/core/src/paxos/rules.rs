@@ -30,10 +30,10 @@ impl Rules for Paxos {
             Message::Probe { ballot }
             | Message::Prepare { ballot, .. }
             | Message::Heartbeat { ballot }
-            | Message::Commit { ballot, .. } => ballot.check_own(from, committee),
+            | Message::Commit { ballot, .. } => ballot.check_owned_by(from, committee),
             // Only a ballot's owner may propose in it, or the ballot could have two values for one slot.
             Message::Accept { vote, body } => {
-                vote.ballot.check_own(from, committee)?;
+                vote.ballot.check_owned_by(from, committee)?;
                 check_digest(vote.digest, body.as_ref())
             }
             Message::Willing { ballot } | Message::Following { ballot } => ballot.check(committee),
@@ -87,7 +87,7 @@ impl Rules for Paxos {
         }
         if is_restart {
             // Another member probably leads by now.
-            machine.leadership.wait_for_leader(&machine.common, cx);
+            machine.leadership.restart_leader_timeout(&machine.common, cx);
         }
         machine.common.attest_uncertified_blocks(history, cx);
         machine.on_new_certificate(cx);
@@ -97,13 +97,13 @@ impl Rules for Paxos {
     /// Returns the records for a compacted journal. The newest block certificate replaces the votes in the
     /// slots that it covers.
     fn compacted_records(&mut self) -> Vec<Record> {
-        let stable = self.common.attestations.newest().cloned().map(Record::Stable);
+        let stable = self.common.attestations.newest_certificate().cloned().map(Record::Stable);
         // The promise and the votes above the certificate must survive compaction, because later leaders rely
         // on them.
         let promised = Record::Promised(self.leadership.promised());
-        let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
+        let bodies = self.common.bodies.payloads_for_compaction(self.common.executed_and_certified());
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
-        let open = self.slots.range(Slot(self.common.attestations.certified().0 + 1)..);
+        let open = self.slots.range(Slot(self.common.attestations.certified_slot().0 + 1)..);
         let accepted = open.filter_map(|(_, state)| state.accepted).map(Record::Accepted);
         stable.into_iter().chain([promised]).chain(bodies).chain(accepted).collect()
     }
@@ -180,7 +180,7 @@ impl Rules for Paxos {
     /// Drops old state after a new block certificate, and moves the next proposal above the certified slot.
     fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
         self.prune_old_slots();
-        let next = Slot(self.common.certified().0 + 1);
+        let next = Slot(self.common.certified_slot().0 + 1);
         self.common.proposing.next = self.common.proposing.next.max(next);
     }
 
@@ -214,7 +214,7 @@ impl Rules for Paxos {
             || common.is_lagging()
             || common.has_undelivered_decision()
             || (self.commit.1 > common.delivered && common.ended_at.is_none())
-            || open.any(|(slot, state)| state.received.is_some() && !common.is_past_end(*slot))
+            || open.any(|(slot, state)| state.received.is_some() && !common.is_past_epoch_end(*slot))
     }
 
     /// Returns the messages to retransmit. The leader's undecided proposals are included unless they were
@@ -261,7 +261,7 @@ impl Paxos {
                 state.accepted = Some(vote);
                 state.received = Some(vote);
             }
-            Record::Stable(certificate) => drop(self.common.attestations.adopt(&certificate)),
+            Record::Stable(certificate) => drop(self.common.attestations.store_if_newer(&certificate)),
         }
     }
 

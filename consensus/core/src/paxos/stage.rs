@@ -22,17 +22,17 @@ impl Stage {
 
     /// Elects the member under test as leader. The members in `reports` grant the pre-vote, and report the
     /// given votes in their promises.
-    pub(crate) fn lead(&mut self, reports: &[(u8, Vec<Vote>)]) -> Ballot {
-        self.prepare(reports.iter().map(|(member, _)| *member));
+    pub(crate) fn elect_as_leader(&mut self, reports: &[(u8, Vec<Vote>)]) -> Ballot {
+        self.run_pre_vote(reports.iter().map(|(member, _)| *member));
         let ballot = self.last_prepare_ballot().expect("a quorum was willing");
         for (member, accepted) in reports {
-            self.report(*member, ballot, accepted.clone());
+            self.receive_promise(*member, ballot, accepted.clone());
         }
         ballot
     }
 
     /// Lets the member start a pre-vote, and delivers positive responses from the `willing` members.
-    pub(crate) fn prepare(&mut self, willing: impl Iterator<Item = u8>) {
+    pub(crate) fn run_pre_vote(&mut self, willing: impl Iterator<Item = u8>) {
         self.advance_ms(20_000);
         let probe = self.sent.iter().rev().find_map(|(_, message)| match message {
             Message::Probe { ballot } => Some(*ballot),
@@ -52,7 +52,7 @@ impl Stage {
     }
 
     /// Delivers a complete phase 1 promise from `member` to the member under test.
-    pub(crate) fn report(&mut self, member: u8, ballot: Ballot, accepted: Vec<Vote>) {
+    pub(crate) fn receive_promise(&mut self, member: u8, ballot: Ballot, accepted: Vec<Vote>) {
         let promise = Promise { ballot, from: Slot(1), part: 0, parts: 1, trimmed: None, accepted };
         self.receive(member, Message::Promise(promise));
     }

@@ -25,13 +25,13 @@ impl Paxos {
     pub fn promises(&self) -> Promises {
         let accepted = self.slots.iter().filter_map(|(slot, state)| Some((*slot, state.accepted?)));
         let promised = self.leadership.promised();
-        Promises { promised, accepted: accepted.collect(), certified: self.common.certified() }
+        Promises { promised, accepted: accepted.collect(), certified: self.common.certified_slot() }
     }
 
     /// Checks that this member has not lost a transaction batch that it voted for. True if it still holds the
     /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, vote: Vote) -> bool {
-        vote.slot <= self.common.executed.max(self.common.certified()) || self.has_payload(vote.digest)
+        vote.slot <= self.common.executed.max(self.common.certified_slot()) || self.has_payload(vote.digest)
     }
 
     /// Returns the ballot of the last known leader, which may be this member.
@@ -49,8 +49,8 @@ impl Paxos {
         let waits_for = waits_for.unwrap_or_else(|| self.describe_wait());
         self.common.status::<Self>(
             waits_for,
-            self.leadership.facts(),
-            self.leadership.back_off_facts(&self.common),
+            self.leadership.status_entries(),
+            self.leadership.back_off_status_entries(&self.common),
         )
     }
 

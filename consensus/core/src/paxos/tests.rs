@@ -89,12 +89,12 @@ fn mpx_2_a_member_requests_a_missing_payload_and_votes_only_when_it_arrives() {
 #[test]
 fn mpx_1_a_ballot_is_never_used_twice() {
     let mut stage = Stage::new(0);
-    stage.prepare([1].into_iter());
+    stage.run_pre_vote([1].into_iter());
     let first = stage.last_prepare_ballot().unwrap();
     assert_eq!(stage.records, [Record::Promised(first)]);
     stage.restart(History::default());
     stage.take_sent();
-    stage.prepare([1].into_iter());
+    stage.run_pre_vote([1].into_iter());
     assert!(stage.last_prepare_ballot().unwrap() > first);
 }
 
@@ -120,7 +120,7 @@ fn mpx_12_the_pre_vote_stops_an_isolated_member_from_deposing_a_live_leader() {
 #[test]
 fn mpx_12_a_leader_without_followers_steps_down() {
     let mut stage = Stage::new(0);
-    let ours = stage.lead(&[(1, Vec::new())]);
+    let ours = stage.elect_as_leader(&[(1, Vec::new())]);
     assert!(stage.replica.protocol().is_leading());
     for _ in 0..8 {
         stage.advance_ms(500);
@@ -138,7 +138,7 @@ fn mpx_12_failed_ballots_back_off() {
     for failed in 1..4u64 {
         stage.take_sent();
         while stage.last_prepare_ballot().is_none() {
-            stage.prepare([1].into_iter());
+            stage.run_pre_vote([1].into_iter());
         }
         let lost = stage.last_prepare_ballot().unwrap();
         stage.receive(2, Message::Refused { ballot: lost, promised: ballot(lost.round + 5, 2) });
@@ -153,7 +153,7 @@ fn mpx_12_failed_ballots_back_off() {
 fn mpx_3_a_promise_counts_only_when_all_its_parts_have_arrived() {
     let mut stage = Stage::new(0);
     stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
-    stage.prepare([1].into_iter());
+    stage.run_pre_vote([1].into_iter());
     let ballot = stage.last_prepare_ballot().unwrap();
     let payload = body("one");
     let part = |part, slots: &[u64], trimmed: Option<Certificate>| {
@@ -201,7 +201,7 @@ fn mpx_3_a_promise_reports_all_accepted_values_in_several_parts() {
 fn mpx_4_a_new_leader_fetches_trimmed_slots_instead_of_filling_them_with_no_ops() {
     let mut stage = Stage::new(0);
     stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
-    stage.prepare([1].into_iter());
+    stage.run_pre_vote([1].into_iter());
     let ballot = stage.last_prepare_ballot().unwrap();
     let payload = body("six");
     let accepted = vec![vote(1, 1, 6, &payload)];
@@ -254,7 +254,7 @@ fn mpx_5_the_highest_ballot_decides_and_gaps_are_filled() {
 fn mpx_5_a_leader_retries_with_a_higher_ballot_if_a_reported_payload_is_unavailable() {
     let mut stage = Stage::new(0);
     stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
-    let first = stage.lead(&[(1, vec![vote(1, 1, 1, &body("lost"))])]);
+    let first = stage.elect_as_leader(&[(1, vec![vote(1, 1, 1, &body("lost"))])]);
     stage.take_sent();
     for _ in 0..4 {
         stage.advance_ms(300);
@@ -263,7 +263,7 @@ fn mpx_5_a_leader_retries_with_a_higher_ballot_if_a_reported_payload_is_unavaila
     let second = stage.last_prepare_ballot().unwrap();
     assert!(second > first);
     stage.take_sent();
-    stage.report(2, second, Vec::new());
+    stage.receive_promise(2, second, Vec::new());
     assert!(stage.replica.protocol().is_leading());
     stage.offer_payload(&body("new"));
     let is_fresh = |message: &Message| matches!(message, Message::Accept { vote, body: Some(_) } if vote.slot == Slot(1));
@@ -277,7 +277,7 @@ fn mpx_6_votes_of_two_ballots_are_never_counted_together() {
     stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
     let payload = body("one");
     let old = vote(1, 1, 1, &payload);
-    let ours = stage.lead(&[(1, vec![old]), (2, Vec::new())]);
+    let ours = stage.elect_as_leader(&[(1, vec![old]), (2, Vec::new())]);
     stage.receive(1, Message::Body(payload.clone()));
     let again = Vote { ballot: ours, ..old };
     stage.receive(1, Message::Accepted(again));
@@ -355,7 +355,7 @@ fn mpx_10_slots_after_the_last_block_of_an_epoch_are_not_delivered() {
 fn an_executed_slot_is_proposed_again_until_it_is_certified() {
     let mut stage = Stage::new(0);
     let payload = body("one");
-    let first = stage.lead(&[(1, Vec::new())]);
+    let first = stage.elect_as_leader(&[(1, Vec::new())]);
     stage.offer_payload(&payload);
     stage
         .receive(1, Message::Accepted(Vote { ballot: first, slot: Slot(1), digest: Some(payload.digest()) }));
@@ -367,7 +367,7 @@ fn an_executed_slot_is_proposed_again_until_it_is_certified() {
         ..History::default()
     });
     stage.take_sent();
-    let second = stage.lead(&[(2, Vec::new())]);
+    let second = stage.elect_as_leader(&[(2, Vec::new())]);
     let again = Vote { ballot: second, slot: Slot(1), digest: Some(payload.digest()) };
     assert!(stage.has_sent(|message| matches!(message, Message::Accept { vote, .. } if *vote == again)));
     stage.receive(2, Message::AskBody { digest: payload.digest() });

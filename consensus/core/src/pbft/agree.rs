@@ -17,7 +17,7 @@ use super::slots::SlotState;
 use super::{Cx, Pbft};
 use crate::committee::Payload;
 use crate::committee::rules::Rules as _;
-use crate::views::votes::{VoteOutcome, VotesByMember, cast};
+use crate::views::votes::{VoteOutcome, VotesByMember, store_vote};
 
 impl Pbft {
     pub(super) fn on_pre_prepare(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
@@ -27,7 +27,7 @@ impl Pbft {
         if view < self.view {
             return self.send_view_proof(vote.member.peer(), cx);
         }
-        if !self.common.is_buffered(slot) {
+        if !self.common.is_in_buffer_range(slot) {
             return;
         }
         let current = self.view;
@@ -96,7 +96,7 @@ impl Pbft {
             || has_accepted_in_view
             || is_duplicate
             || !self.common.is_in_window(slot)
-            || self.common.is_past_end(slot)
+            || self.common.is_past_epoch_end(slot)
         {
             return;
         }
@@ -175,11 +175,11 @@ impl Pbft {
             self.send_view_proof(vote.member.peer(), cx);
             return false;
         }
-        if !self.common.is_buffered(vote.choice.slot) {
+        if !self.common.is_in_buffer_range(vote.choice.slot) {
             return false;
         }
         let state = self.slots.entry(vote.choice.slot).or_default();
-        match cast(votes(state), vote) {
+        match store_vote(votes(state), vote) {
             VoteOutcome::Counted => true,
             VoteOutcome::Old => false,
             VoteOutcome::Contradicts(known) => {
@@ -231,7 +231,7 @@ impl Pbft {
     /// Records a commit certificate of any view, whether assembled locally or received from another member.
     pub(super) fn decide(&mut self, decision: Decision, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = decision.choice;
-        if !self.common.is_buffered(slot) {
+        if !self.common.is_in_buffer_range(slot) {
             return;
         }
         let missing = self.common.decide(slot, digest, cx);

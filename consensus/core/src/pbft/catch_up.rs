@@ -19,7 +19,7 @@ impl Pbft {
             view: self.view,
             is_active: self.is_active,
             executed: self.common.executed,
-            certified: self.common.certified(),
+            certified: self.common.certified_slot(),
         }
     }
 

@@ -10,7 +10,7 @@ use crate::views::plan::plan;
 
 /// True if the message may be useful to this member and is worth verifying. Votes and decisions are skipped
 /// if their log slot is too old or too far ahead. All other messages pass.
-pub(super) fn awaits(config: &Config, message: &Message) -> bool {
+pub(super) fn is_worth_verifying(config: &Config, message: &Message) -> bool {
     let slot = match message {
         Message::PrePrepare { vote, .. } | Message::Prepare(vote) | Message::Commit(vote) => vote.choice.slot,
         Message::Decided(decision) => decision.choice.slot,
@@ -23,7 +23,7 @@ pub(super) fn awaits(config: &Config, message: &Message) -> bool {
         | Message::Standing(_)
         | Message::Complaint(_) => return true,
     };
-    config.horizon.has(slot)
+    config.horizon.contains_slot(slot)
 }
 
 /// Validates a message received from member `from`.
@@ -36,13 +36,13 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
             // A signature of another phase would make the prepared certificate invalid, and a PREPARE from
             // the primary would count the primary twice.
             if vote.phase != Phase::Prepare || (is_primary && !mutant!("pbft-3-primary-prepares")) {
-                return Err(wrong_role());
+                return Err(wrong_role_fault());
             }
             check_vote(config, from, vote)
         }
         // A signed PREPARE must not count as a COMMIT: the resulting commit certificate would convince no
         // other member.
-        Message::Commit(vote) if vote.phase != Phase::Commit => Err(wrong_role()),
+        Message::Commit(vote) if vote.phase != Phase::Commit => Err(wrong_role_fault()),
         Message::Commit(vote) => check_vote(config, from, vote),
         Message::ViewChange(change) => {
             check_sender_is_author(from, change.member)?;
@@ -59,7 +59,7 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
     }
 }
 
-fn wrong_role() -> Fault {
+fn wrong_role_fault() -> Fault {
     Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned())
 }
 
@@ -87,7 +87,7 @@ fn check_pre_prepare(
 ) -> Result<(), Fault> {
     // Without this check, any member could propose, and split the backups' votes under an honest primary.
     if vote.phase != Phase::PrePrepare || vote.choice.view.primary(&config.committee) != vote.member {
-        return Err(wrong_role());
+        return Err(wrong_role_fault());
     }
     check_digest(vote.choice.digest, body)?;
     check_vote(config, from, vote)

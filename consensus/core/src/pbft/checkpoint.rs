@@ -18,7 +18,7 @@ impl Pbft {
             let mut decisions = delivered.filter_map(|(_, state)| state.decision.as_ref());
             let is_committed = self.is_active && decisions.any(|known| known.choice.view == self.view);
             if is_committed {
-                self.timers.committed();
+                self.timers.note_commit();
             }
         }
     }
@@ -26,7 +26,7 @@ impl Pbft {
     /// Retries the proposals that were delayed by the high watermark, a missing payload, or a payload
     /// timestamp in the future.
     pub(super) fn retry_delayed_proposals(&mut self, cx: &mut Cx<'_>) {
-        let low = self.common.certified();
+        let low = self.common.certified_slot();
         let open: Vec<Slot> = self
             .slots
             .range(Slot(low.0 + 1)..)

@@ -72,7 +72,7 @@ impl Pbft {
         cx.tell(Event::LeaderChanged { view: new_view.view.0, leader: primary.0.into() });
         let plan = plan(&new_view.view_changes);
         self.adopt_view(new_view, &plan);
-        self.timers.view_entered();
+        self.timers.note_view_entered();
         self.common.progress.note_new_leader(cx.now());
         self.common.retransmission.reset_back_off();
         if let Some(certificate) = plan.stable {
@@ -86,8 +86,8 @@ impl Pbft {
     pub(super) fn adopt_view(&mut self, new_view: NewView, plan: &NewViewPlan) {
         self.view = new_view.view;
         self.is_active = true;
-        self.last_carried_slot = plan.last();
-        self.common.proposing.next = Slot(plan.last().0 + 1);
+        self.last_carried_slot = plan.last_slot();
+        self.common.proposing.next = Slot(plan.last_slot().0 + 1);
         for vote in &new_view.pre_prepares {
             if vote.choice.slot > self.common.prune_floor() {
                 self.slots.entry(vote.choice.slot).or_default().pre_prepare = Some(*vote);
@@ -105,7 +105,7 @@ impl Pbft {
     pub(super) fn abandon_proposals(&mut self, cx: &mut Cx<'_>) {
         let slots = &self.slots;
         let view = self.view;
-        let low = self.common.certified();
+        let low = self.common.certified_slot();
         let is_kept = |slot: Slot, digest: B256| {
             let state = slots.get(&slot);
             let decided = state.and_then(|state| state.decision.as_ref()).map(|known| known.choice.digest);

@@ -21,12 +21,12 @@ impl Rules for Pbft {
     type Record = Record;
 
     fn configure(config: Config) -> Config {
-        let fits = window::window(config.committee.quorum());
+        let fits = window::max_open_slots(config.committee.quorum());
         config.with_window_up_to(fits)
     }
 
     fn awaits(config: &Config, message: &Message) -> bool {
-        check::awaits(config, message)
+        check::is_worth_verifying(config, message)
     }
 
     fn check(config: &Config, from: MemberIndex, message: &Message) -> Result<(), Fault> {
@@ -63,7 +63,7 @@ impl Rules for Pbft {
         for record in records {
             machine.replay_record(record);
         }
-        machine.durable_checkpoint = machine.common.certified();
+        machine.durable_checkpoint = machine.common.certified_slot();
         machine.common.attest_uncertified_blocks(history, cx);
         let next = Slot(machine.common.executed.0 + 1);
         machine.common.proposing.next = machine.common.proposing.next.max(next);
@@ -75,8 +75,8 @@ impl Rules for Pbft {
     }
 
     fn compacted_records(&mut self) -> Vec<Record> {
-        self.durable_checkpoint = self.common.certified();
-        let stable = self.common.attestations.newest().cloned().map(Record::Stable);
+        self.durable_checkpoint = self.common.certified_slot();
+        let stable = self.common.attestations.newest_certificate().cloned().map(Record::Stable);
         let begun = self.new_view.as_ref().map(|new_view| new_view.view);
         let own = self.common.me().and_then(|me| self.view_changes.get(&me));
         // The VIEW-CHANGE is replayed after the NEW-VIEW. An outdated one would take a restarted member out
@@ -86,14 +86,14 @@ impl Rules for Pbft {
         // An executed block without a certificate may have to be proposed again, and this may be its last copy.
         let is_dropped = mutant!("gen-13-drop-executed-bodies");
         let needed = if is_dropped { self.common.executed } else { self.common.executed_and_certified() };
-        let bodies = self.common.bodies.compact_above(needed);
+        let bodies = self.common.bodies.payloads_for_compaction(needed);
         let mut records: Vec<Record> = stable
             .into_iter()
             .chain(new_view)
             .chain(own.map(Record::ViewChange))
             .chain(bodies.map(|(slot, payload)| Record::Body { slot, payload }))
             .collect();
-        for (_, state) in self.slots.range(Slot(self.common.certified().0 + 1)..) {
+        for (_, state) in self.slots.range(Slot(self.common.certified_slot().0 + 1)..) {
             records.extend(state.accepted.map(Record::Accepted));
             records.extend(state.prepared.clone().map(Record::Prepared));
         }
@@ -199,7 +199,7 @@ impl Rules for Pbft {
 
     fn is_pending(&self) -> bool {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
-        let mut open = open.filter(|(slot, _)| !self.common.is_past_end(**slot));
+        let mut open = open.filter(|(slot, _)| !self.common.is_past_epoch_end(**slot));
         !self.is_active
             || self.common.is_lagging()
             || open.any(|(_, state)| state.proposal_in_view(self.view).is_some() && state.decision.is_none())
@@ -218,7 +218,7 @@ impl Rules for Pbft {
             return messages;
         }
         let age_ms = if to.is_some() { 0 } else { limits.base_timeout_ms / 8 };
-        let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
+        let open = self.slots.range(Slot(self.common.certified_slot().0 + 1)..);
         let undecided = open.filter(|(_, state)| state.decision.is_none());
         let old =
             undecided.filter(|(_, state)| state.since.is_some_and(|at| cx.now().ms_since(at) >= age_ms));

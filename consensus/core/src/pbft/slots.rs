@@ -8,7 +8,7 @@ use synod_types::{Signature, mutant};
 use super::messages::{Decision, Phase, Prepared, View, Vote};
 use crate::committee::{MemberIndex, Signatures};
 use crate::time::Time;
-use crate::views::votes::{VotesByMember, gather};
+use crate::views::votes::{VotesByMember, collect_signatures};
 
 /// The state of one slot. Only each member's vote of the highest view is kept (GEN-9).
 #[derive(Debug, Clone, Default)]
@@ -76,7 +76,7 @@ impl SlotState {
     pub(super) fn quorum_of_commits(&self, quorum: usize) -> Option<Decision> {
         let mut choices = self.commits.values().map(|vote| vote.choice);
         choices.find_map(|choice| {
-            let commits = gather(&self.commits, choice, quorum)?;
+            let commits = collect_signatures(&self.commits, choice, quorum)?;
             Some(Decision { choice, commits })
         })
     }

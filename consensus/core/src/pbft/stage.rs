@@ -64,7 +64,7 @@ impl Stage {
         Prepared { pre_prepare, prepares: Signatures::new(&signed) }
     }
 
-    pub(crate) fn change(&self, member: u8, view: u64, prepared: Vec<Prepared>) -> ViewChange {
+    pub(crate) fn view_change(&self, member: u8, view: u64, prepared: Vec<Prepared>) -> ViewChange {
         let content = CarriedOver { view: View(view), stable: None, prepared };
         ViewChange::new(&self.committee, &self.signers[usize::from(member)], content)
     }
@@ -74,6 +74,6 @@ pub(crate) fn choice(view: u64, slot: u64, body: &Payload) -> Choice {
     Choice { view: View(view), slot: Slot(slot), digest: Some(body.digest()) }
 }
 
-pub(crate) fn null(view: u64, slot: u64) -> Choice {
+pub(crate) fn null_choice(view: u64, slot: u64) -> Choice {
     Choice { view: View(view), slot: Slot(slot), digest: None }
 }

@@ -4,7 +4,7 @@
 use synod_types::{Epoch, Position, Slot};
 
 use super::messages::{Choice, Message, Phase, ViewChange, Vote};
-use super::stage::{Stage, choice, null};
+use super::stage::{Stage, choice, null_choice};
 use super::*;
 use crate::committee::stage::{WALL, body, hash};
 use crate::committee::{
@@ -71,7 +71,10 @@ fn pbft_2_invalid_proposals_are_not_accepted() {
     assert_eq!(stage.expect_rejection(2, Message::Commit(stolen)), Fault::Impersonation(MemberIndex(3)));
     assert_eq!(stage.expect_rejection(3, Message::Commit(stolen)), Fault::BadSignature(MemberIndex(3)));
     // A new null request gets no vote, nor does a payload from the future. Neither is a fault.
-    stage.receive(0, Message::PrePrepare { vote: stage.vote(0, Phase::PrePrepare, null(0, 1)), body: None });
+    stage.receive(
+        0,
+        Message::PrePrepare { vote: stage.vote(0, Phase::PrePrepare, null_choice(0, 1)), body: None },
+    );
     let late = [&(WALL.0 + 10_001).to_be_bytes()[..], b"late"].concat();
     let late = Payload::new(late.into()).unwrap();
     let vote = stage.vote(0, Phase::PrePrepare, choice(0, 2, &late));
@@ -157,7 +160,7 @@ fn pbft_8_a_new_primary_must_repropose_the_highest_prepared_values_and_fill_gaps
     let later = stage.prepared(choice(1, 2, &new));
     let fourth = stage.prepared(choice(0, 4, &old));
     for (member, prepared) in [(1, vec![first.clone(), fourth]), (3, vec![later])] {
-        stage.receive(member, Message::ViewChange(stage.change(member, 2, prepared)));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, 2, prepared)));
     }
     let begun = stage.sent.iter().find_map(|(_, message)| match message {
         Message::NewView(new_view) => Some(new_view.clone()),
@@ -165,10 +168,10 @@ fn pbft_8_a_new_primary_must_repropose_the_highest_prepared_values_and_fill_gaps
     });
     let begun = begun.expect("f + 1 joined it, and three are a quorum");
     let proposed: Vec<Choice> = begun.pre_prepares.iter().map(|vote| vote.choice).collect();
-    assert_eq!(proposed, [null(2, 1), choice(2, 2, &new), null(2, 3), choice(2, 4, &old)]);
+    assert_eq!(proposed, [null_choice(2, 1), choice(2, 2, &new), null_choice(2, 3), choice(2, 4, &old)]);
     // A backup refuses a NEW-VIEW with any other proposals.
     let mut wrong = begun.clone();
-    wrong.pre_prepares[1] = stage.vote(2, Phase::PrePrepare, null(2, 2));
+    wrong.pre_prepares[1] = stage.vote(2, Phase::PrePrepare, null_choice(2, 2));
     let content = super::messages::NewView::content(wrong.view, &wrong.view_changes, &wrong.pre_prepares);
     wrong.signature = stage.signers[2].sign(&stage.committee, super::messages::NEW_VIEW_TAG, &content);
     assert!(
@@ -189,8 +192,9 @@ fn pbft_8_a_new_primary_must_repropose_the_highest_prepared_values_and_fill_gaps
 #[test]
 fn pbft_8_a_new_view_with_a_distant_slot_is_rejected_before_it_is_planned() {
     let stage = Stage::new(0);
-    let mut changes: Vec<ViewChange> = (0..2).map(|member| stage.change(member, 1, Vec::new())).collect();
-    changes.push(stage.change(2, 1, vec![stage.prepared(null(0, 1_000_000))]));
+    let mut changes: Vec<ViewChange> =
+        (0..2).map(|member| stage.view_change(member, 1, Vec::new())).collect();
+    changes.push(stage.view_change(2, 1, vec![stage.prepared(null_choice(0, 1_000_000))]));
     let new_view = NewView::new(&stage.committee, &stage.signers[1], View(1), changes, Vec::new());
     let fault = stage.expect_rejection(1, Message::NewView(new_view)).to_string();
     assert!(fault.ends_with("a certificate's slot or view is out of place"), "{fault}");
@@ -199,13 +203,14 @@ fn pbft_8_a_new_view_with_a_distant_slot_is_rejected_before_it_is_planned() {
 #[test]
 fn pbft_8_a_new_view_starts_above_the_highest_checkpoint_in_any_view_change() {
     let stage = Stage::new(0);
-    let mut changes: Vec<ViewChange> = (0..3).map(|member| stage.change(member, 1, Vec::new())).collect();
+    let mut changes: Vec<ViewChange> =
+        (0..3).map(|member| stage.view_change(member, 1, Vec::new())).collect();
     changes[1].content.stable = Some(stage.certificate(7));
-    changes[2].content.prepared = vec![stage.prepared(null(0, 3)), stage.prepared(null(0, 9))];
+    changes[2].content.prepared = vec![stage.prepared(null_choice(0, 3)), stage.prepared(null_choice(0, 9))];
     let plan = plan(&changes);
     assert_eq!(plan.stable.as_ref().map(Certificate::slot), Some(Slot(7)));
     assert_eq!(plan.digests.iter().map(|(slot, _)| slot.0).collect::<Vec<_>>(), [8, 9]);
-    assert_eq!(plan.last(), Slot(9));
+    assert_eq!(plan.last_slot(), Slot(9));
 }
 
 /// PBFT-12, PBFT-13: a member joins f + 1 others that want a higher view. The timer starts with the quorum,
@@ -213,9 +218,9 @@ fn pbft_8_a_new_view_starts_above_the_highest_checkpoint_in_any_view_change() {
 #[test]
 fn pbft_12_a_member_joins_a_view_change_that_f_plus_one_members_request() {
     let mut stage = Stage::new(0);
-    stage.receive(2, Message::ViewChange(stage.change(2, 9, Vec::new())));
+    stage.receive(2, Message::ViewChange(stage.view_change(2, 9, Vec::new())));
     assert_eq!(stage.status_fact("view"), "0", "one may be a liar");
-    stage.receive(3, Message::ViewChange(stage.change(3, 5, Vec::new())));
+    stage.receive(3, Message::ViewChange(stage.view_change(3, 5, Vec::new())));
     assert_eq!(stage.status_fact("view"), "5", "the smallest of them");
     stage.advance_ms(5_000);
     assert!(stage.has_sent(|message| *message == Message::Complaint(View(5))), "a quorum wants five or more");
@@ -228,7 +233,7 @@ fn pbft_12_a_member_joins_a_view_change_that_f_plus_one_members_request() {
 fn pbft_14_a_member_in_an_old_view_is_sent_the_new_view_message() {
     let mut stage = Stage::new(1);
     for member in [2, 3] {
-        stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, 1, Vec::new())));
     }
     assert_eq!(stage.status_fact("view_active"), "true", "member 1 leads view 1");
     stage.take_sent();
@@ -330,7 +335,7 @@ fn a_proposal_dropped_by_a_view_change_returns_to_the_mempool() {
     stage.step(Input::Done(Outcome::Assembled(Some(lost.clone()))));
     let mut other = Stage::new(1);
     for member in [2, 3] {
-        other.receive(member, Message::ViewChange(other.change(member, 1, Vec::new())));
+        other.receive(member, Message::ViewChange(other.view_change(member, 1, Vec::new())));
     }
     let begun = other.take_sent().into_iter().find(|message| matches!(message, Message::NewView(_))).unwrap();
     stage.receive(1, begun);
@@ -428,10 +433,10 @@ fn cry_4_messages_and_records_have_one_encoding() {
     let stage = Stage::new(1);
     let payload = body("one");
     let one = choice(0, 1, &payload);
-    let change = stage.change(2, 1, vec![stage.prepared(one)]);
+    let change = stage.view_change(2, 1, vec![stage.prepared(one)]);
     let messages = [
         Message::PrePrepare { vote: stage.vote(0, Phase::PrePrepare, one), body: Some(payload.clone()) },
-        Message::Commit(stage.vote(0, Phase::Commit, null(3, 4))),
+        Message::Commit(stage.vote(0, Phase::Commit, null_choice(3, 4))),
         Message::ViewChange(change.clone()),
         Message::AskBody { digest: payload.digest() },
         Message::Certified(stage.certificate(3)),
@@ -446,26 +451,26 @@ fn cry_4_messages_and_records_have_one_encoding() {
     let record = Record::ViewChange(change);
     let bytes = synod_types::codec::encode(&record);
     assert_eq!(synod_types::codec::decode::<Record, MESSAGE_LIMIT>(&bytes).unwrap(), record);
-    let vote = synod_types::codec::encode(&Message::Commit(stage.vote(0, Phase::Commit, null(3, 4))));
+    let vote = synod_types::codec::encode(&Message::Commit(stage.vote(0, Phase::Commit, null_choice(3, 4))));
     assert_eq!(vote.len(), 4 + 4 + 8 + 8 + 1 + 1 + 64, "a vote's bytes");
 }
 
 #[test]
 fn pbft_17_a_retransmitted_view_change_is_verified_once() {
     let mut stage = Stage::new(3);
-    let prepared: Vec<_> = (1..=10).map(|slot| stage.prepared(null(0, slot))).collect();
-    let change = stage.change(2, 1, prepared.clone());
+    let prepared: Vec<_> = (1..=10).map(|slot| stage.prepared(null_choice(0, slot))).collect();
+    let change = stage.view_change(2, 1, prepared.clone());
     for _ in 0..5 {
         stage.receive(2, Message::ViewChange(change.clone()));
     }
     assert_eq!(stage.config.horizon.checked(), 21, "the message, ten certificates and ten proposals");
 
-    stage.receive(2, Message::ViewChange(stage.change(2, 2, prepared.clone())));
+    stage.receive(2, Message::ViewChange(stage.view_change(2, 2, prepared.clone())));
     assert_eq!(stage.config.horizon.checked(), 22, "the next view carries the same certificates");
 
     let mut forged = prepared;
     forged[0].prepares = forged[1].prepares.clone();
-    assert!(stage.is_refused(2, Message::ViewChange(stage.change(2, 3, forged))));
+    assert!(stage.is_refused(2, Message::ViewChange(stage.view_change(2, 3, forged))));
 }
 
 /// Two Byzantine members of four can push the others into the last possible view, which has no successor.
@@ -473,7 +478,7 @@ fn pbft_17_a_retransmitted_view_change_is_verified_once() {
 fn a9_a_member_signs_only_one_view_change_for_the_last_view() {
     let mut stage = Stage::new(1);
     for member in [0, 2] {
-        stage.receive(member, Message::ViewChange(stage.change(member, u64::MAX, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.view_change(member, u64::MAX, Vec::new())));
     }
     for member in [0, 2, 3] {
         stage.receive(member, Message::Complaint(View(u64::MAX)));

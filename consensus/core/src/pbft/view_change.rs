@@ -48,7 +48,7 @@ impl Pbft {
         let is_higher_view = view > self.view;
         self.view = view;
         self.is_active = false;
-        self.timers.view_left();
+        self.timers.note_view_left();
         self.common.retransmission.schedule_now(cx.now());
         // The highest view has no successor. A member reaches it only if more members are Byzantine than the
         // committee tolerates. The member then sends no second VIEW-CHANGE for that view, because that would
@@ -57,8 +57,8 @@ impl Pbft {
             return;
         }
         let Some(signer) = self.common.config.signer.clone() else { return };
-        let stable = self.common.attestations.newest().cloned();
-        let low = self.common.certified();
+        let stable = self.common.attestations.newest_certificate().cloned();
+        let low = self.common.certified_slot();
         let window_end = low.0.saturating_add(self.common.limits().window);
         let mut prepared: Vec<_> = self
             .slots

@@ -37,7 +37,7 @@ impl Pbft {
             }
             Record::ViewChange(change) => {
                 if let Some(stable) = &change.content.stable {
-                    self.common.attestations.adopt(stable);
+                    self.common.attestations.store_if_newer(stable);
                 }
                 self.view = change.view();
                 self.is_active = false;
@@ -46,11 +46,11 @@ impl Pbft {
             Record::NewView(new_view) => {
                 let plan = plan(&new_view.view_changes);
                 if let Some(stable) = &plan.stable {
-                    self.common.attestations.adopt(stable);
+                    self.common.attestations.store_if_newer(stable);
                 }
                 self.adopt_view(new_view, &plan);
             }
-            Record::Stable(certificate) => drop(self.common.attestations.adopt(&certificate)),
+            Record::Stable(certificate) => drop(self.common.attestations.store_if_newer(&certificate)),
         }
     }
 
@@ -67,7 +67,7 @@ impl Pbft {
             let state = self.slots.get_mut(&slot).expect("looked at just before");
             state.prepares.extend(prepare.map(|vote| (me, vote)));
             state.commits.extend(commit.map(|vote| (me, vote)));
-            state.since = state.accepted.map(|_| self.timers.started());
+            state.since = state.accepted.map(|_| self.timers.started_at());
         }
     }
 
@@ -86,7 +86,7 @@ impl Pbft {
         if slot.0 <= reach || mutant!("pbft-7-no-anchor") {
             return;
         }
-        if let Some(stable) = self.common.attestations.newest().cloned() {
+        if let Some(stable) = self.common.attestations.newest_certificate().cloned() {
             self.durable_checkpoint = stable.slot();
             self.persist(Record::Stable(stable), cx);
         }

@@ -4,7 +4,7 @@ use super::messages::MESSAGE_LIMIT;
 
 /// Returns the maximum distance between PBFT's low and high watermarks (the paper's L), in log slots. A
 /// NEW-VIEW may carry certificates for every slot between them, and must still fit into one message.
-pub(super) fn window(quorum: usize) -> u64 {
+pub(super) fn max_open_slots(quorum: usize) -> u64 {
     // The bytes for one slot: a prepared certificate in each of q VIEW-CHANGEs, and the repeated proposal.
     let of_slot = quorum * (64 * quorum + 160) + 160;
     let of_changes = quorum * (64 * quorum + 512);

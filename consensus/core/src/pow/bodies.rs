@@ -86,11 +86,11 @@ impl ProofOfWork {
         if !is_served || (self.bodies.loads.len() >= LOADS && !self.bodies.loads.contains_key(&hash)) {
             return cx.send(from, Message::NoBody { block_hash: hash });
         }
-        self.load(hash, Some(from), cx);
+        self.load_body(hash, Some(from), cx);
     }
 
     /// Reads a body from the log, for a peer or for this node.
-    pub(super) fn load(&mut self, hash: BlockHash, reader: Option<Peer>, cx: &mut Cx<'_>) {
+    pub(super) fn load_body(&mut self, hash: BlockHash, reader: Option<Peer>, cx: &mut Cx<'_>) {
         if !self.bodies.loads.contains_key(&hash) {
             cx.effect(Effect::Load { block_hash: hash });
         }

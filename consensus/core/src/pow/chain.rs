@@ -51,7 +51,7 @@ impl ExecutionQueue {
         !self.in_flight.is_empty() || !self.route.is_empty()
     }
 
-    fn abandon_route(&mut self) {
+    fn abandon_planned_blocks(&mut self) {
         self.route.clear();
         self.target = BlockHash::default();
     }
@@ -67,7 +67,7 @@ impl ProofOfWork {
     /// work whose bodies are all available.
     pub(super) fn apply_fork_choice(&mut self, cx: &mut Cx<'_>) {
         let target = self.choose_tip();
-        if target.hash != self.chain.target && !self.set_route(target, cx) {
+        if target.hash != self.chain.target && !self.plan_execution_to(target, cx) {
             return;
         }
         self.append_next_blocks(cx);
@@ -78,7 +78,7 @@ impl ProofOfWork {
     fn choose_tip(&mut self) -> ForkChoiceRank {
         self.chain.is_streaming_branch |= self.bodies.exceeds_budget(self.config.limits.body_bytes);
         if self.chain.is_streaming_branch {
-            let wanted = self.tree.heaviest_wanted();
+            let wanted = self.tree.heaviest_to_download();
             if let (Some(missing), Some(wanted)) = (self.downloads.first_missing(), wanted)
                 && wanted.hash == self.downloads.tip()
                 && let Some(below) = self.tree.node(missing).map(|node| node.header.parent())
@@ -88,13 +88,13 @@ impl ProofOfWork {
             }
             self.chain.is_streaming_branch = false;
         }
-        self.tree.heaviest_ready()
+        self.tree.heaviest_with_all_bodies()
     }
 
     /// Plans which blocks to execute to make `target` the tip, and reverts to the fork point if needed.
     /// Returns `false` if the target has no more work than the current tip, or if the ledger must first
     /// finish blocks of another branch.
-    fn set_route(&mut self, target: ForkChoiceRank, cx: &mut Cx<'_>) -> bool {
+    fn plan_execution_to(&mut self, target: ForkChoiceRank, cx: &mut Cx<'_>) -> bool {
         let planned = self.chain.in_flight.back().copied().unwrap_or(self.tree.tip().header.hash());
         let Some(current) = self.tree.rank_of(planned) else { return false };
         // Equal work is no reason to switch, or a miner could undo a block with a later one of the same work.
@@ -122,7 +122,7 @@ impl ProofOfWork {
     }
 
     fn rewind(&mut self, fork: BlockHash, fork_height: u64, cx: &mut Cx<'_>) {
-        let undone = self.tree.rewind_spine(fork_height);
+        let undone = self.tree.rewind_chain(fork_height);
         let depth = undone.len() as u64;
         self.sharing.rewind(fork_height);
         let mut to = position(fork_height);
@@ -147,13 +147,13 @@ impl ProofOfWork {
         while self.chain.in_flight.len() < self.config.limits.appends_in_flight
             && let Some(hash) = self.chain.route.front().copied()
         {
-            let Some(node) = self.tree.node(hash) else { return self.chain.abandon_route() };
+            let Some(node) = self.tree.node(hash) else { return self.chain.abandon_planned_blocks() };
             let height = node.height;
             let Some(body) = self.bodies.body(hash) else {
                 if !node.logged {
-                    return self.chain.abandon_route();
+                    return self.chain.abandon_planned_blocks();
                 }
-                return self.load(hash, None, cx);
+                return self.load_body(hash, None, cx);
             };
             let settled = height.saturating_sub(self.config.rules.settled_depth).max(self.chain.settled);
             cx.effect(Effect::Append {
@@ -181,7 +181,7 @@ impl ProofOfWork {
         let due = self.chain.in_flight.pop_front();
         assert_eq!(due, Some(hash), "the ledger answers appends in order");
         self.tree.mark_body_logged(hash);
-        self.tree.extend_spine(hash, self.config.limits.recent_blocks);
+        self.tree.extend_chain(hash, self.config.limits.recent_blocks);
         let tip = self.tree.tip();
         let height = tip.height;
         let work = tip.work;
@@ -192,7 +192,7 @@ impl ProofOfWork {
         self.chain.settled = self.chain.settled.max(settled);
         if work > self.advertised.work {
             self.advertised = ClaimedTip { hash, height, work };
-            self.announce(cx);
+            self.announce_tip(cx);
         }
     }
 
@@ -201,9 +201,10 @@ impl ProofOfWork {
     /// A node forwards a block only after it has executed it and made it durable. That costs each hop an
     /// execution and a sync. In return, honest nodes never forward an invalid block, so a node that does is
     /// at fault. Peers can fetch every announced block, and a power cut undoes no announcement.
-    fn announce(&mut self, cx: &mut Cx<'_>) {
+    fn announce_tip(&mut self, cx: &mut Cx<'_>) {
         let tip = self.tree.tip();
-        let known = self.tree.heaviest_wanted().into_iter().chain([self.tree.heaviest_ready()]);
+        let known =
+            self.tree.heaviest_to_download().into_iter().chain([self.tree.heaviest_with_all_bodies()]);
         if known.max().is_some_and(|rank| rank.work > tip.work) {
             return;
         }
@@ -218,10 +219,10 @@ impl ProofOfWork {
     /// Handles a block that the ledger rejected, and marks it and its descendants as permanently invalid
     /// (POW-7). Results are still expected for blocks that were queued before it, but not for later ones,
     /// which the ledger drops silently.
-    pub(super) fn on_refused(&mut self, hash: BlockHash, reason: String, cx: &mut Cx<'_>) {
+    pub(super) fn on_block_rejected(&mut self, hash: BlockHash, reason: String, cx: &mut Cx<'_>) {
         let before = self.chain.in_flight.iter().take_while(|appended| **appended != hash).count();
         self.chain.in_flight.truncate(before);
-        self.chain.abandon_route();
+        self.chain.abandon_planned_blocks();
         let Some(node) = self.tree.node(hash) else { return };
         let height = Height(node.height);
         let from = node.from;

@@ -85,7 +85,7 @@ impl ProofOfWork {
     }
 
     /// Takes the median of all clocks. A peer whose clock is unknown counts as agreeing with this node.
-    pub(super) fn clock_vote(&self) -> ClockVote {
+    pub(super) fn compare_with_peer_clocks(&self) -> ClockVote {
         let is_current = |clock: &PeerClock| clock.wall_offset_ms.abs_diff(self.wall_offset_ms) <= JUMP_MS;
         let known = self.peers.values().map(|peer| peer.clock.filter(is_current));
         let mut offsets: Vec<i64> = known.map(|clock| clock.map_or(0, |clock| clock.ahead_seconds)).collect();

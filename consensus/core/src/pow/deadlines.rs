@@ -67,7 +67,7 @@ impl ProofOfWork {
         for peer in stalled {
             self.abandon_requests(peer);
             self.accuse(peer, Fault::TimedOut(stall_ms), cx);
-            self.demote(peer, cx.now());
+            self.back_off_from_peer(peer, cx.now());
         }
         if self.peers.values().any(|state| state.is_busy()) {
             self.schedule_deadline_check(cx);
@@ -85,7 +85,7 @@ impl ProofOfWork {
         self.abandon_requests(peer);
         if losses >= LOSSES_LIMIT {
             self.accuse(peer, Fault::TimedOut(self.config.limits.request_timeout_ms), cx);
-            self.demote(peer, cx.now());
+            self.back_off_from_peer(peer, cx.now());
         }
     }
 

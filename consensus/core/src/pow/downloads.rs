@@ -54,7 +54,7 @@ enum BodySource {
 
 impl BodyDownloads {
     /// Returns the number of missing bodies that have an open request.
-    pub(super) fn requested(&self) -> usize {
+    pub(super) fn open_request_count(&self) -> usize {
         self.requests.len()
     }
 
@@ -109,7 +109,7 @@ impl ProofOfWork {
             state.transfer.adapt_window(bytes, limits.request_timeout_ms, limits.requests_per_peer);
         }
         // A body that matches its header has already closed all its requests.
-        self.try_another_peer(hash, from);
+        self.note_failed_request(hash, from);
     }
 
     pub(super) fn on_no_body(&mut self, from: Peer, hash: BlockHash, cx: &mut Cx<'_>) {
@@ -118,10 +118,10 @@ impl ProofOfWork {
         {
             state.transfer.begin(cx.now());
         }
-        self.try_another_peer(hash, from);
+        self.note_failed_request(hash, from);
     }
 
-    fn try_another_peer(&mut self, hash: BlockHash, failed: Peer) {
+    fn note_failed_request(&mut self, hash: BlockHash, failed: Peer) {
         if self.downloads.requests.get(&hash).is_some_and(|asked| asked.contains_key(&failed)) {
             self.downloads.close(hash, failed);
             self.downloads.tried.entry(hash).or_default().insert(failed);
@@ -130,7 +130,7 @@ impl ProofOfWork {
 
     /// Requests missing bodies of the heaviest branch, as many as the limits allow.
     pub(super) fn request_bodies(&mut self, cx: &mut Cx<'_>) {
-        let Some(rank) = self.tree.heaviest_wanted() else { return };
+        let Some(rank) = self.tree.heaviest_to_download() else { return };
         if rank.work <= self.tree.tip().work {
             return;
         }
@@ -142,14 +142,14 @@ impl ProofOfWork {
         for index in 0..self.downloads.path.len().min(2 * limit) {
             let hash = self.downloads.path[index];
             let is_requested = self.downloads.requests.contains_key(&hash);
-            if is_requested && !self.is_late(hash, cx.now()) || self.has_body(hash) {
+            if is_requested && !self.is_request_overdue(hash, cx.now()) || self.has_body(hash) {
                 continue;
             }
-            if !is_requested && self.downloads.requested() >= limit {
+            if !is_requested && self.downloads.open_request_count() >= limit {
                 return;
             }
             match self.find_source(hash, cx) {
-                BodySource::Found(peer) => self.request(hash, peer, cx),
+                BodySource::Found(peer) => self.request_body(hash, peer, cx),
                 BodySource::Nobody if self.is_withheld(hash, cx.now()) => {
                     return self.suspend_download(hash, cx);
                 }
@@ -187,7 +187,7 @@ impl ProofOfWork {
         self.downloads.requests.get(&hash)?.values().map(|asked_at| now.ms_since(*asked_at)).min()
     }
 
-    fn is_late(&self, hash: BlockHash, now: Time) -> bool {
+    fn is_request_overdue(&self, hash: BlockHash, now: Time) -> bool {
         let timeout_ms = self.config.limits.request_timeout_ms;
         self.request_age_ms(hash, now).is_some_and(|age_ms| age_ms >= timeout_ms)
             && !mutant!("pow-19-waits-for-slow-peer")
@@ -266,7 +266,7 @@ impl ProofOfWork {
         candidate.is_worth_adding(&sending, age_ms, now, timeout_ms)
     }
 
-    fn request(&mut self, hash: BlockHash, peer: Peer, cx: &mut Cx<'_>) {
+    fn request_body(&mut self, hash: BlockHash, peer: Peer, cx: &mut Cx<'_>) {
         self.begin_request(peer, cx);
         let Some(state) = self.peers.get_mut(&peer) else { return };
         state.transfer.bodies.insert(hash);

@@ -44,12 +44,16 @@ enum HeaderQuota {
 impl ProofOfWork {
     /// Tries to add a received header to the tree, followed by the orphans that were waiting for it. Returns
     /// the result for the first header.
-    pub(super) fn admit(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
+    pub(super) fn admit_header_and_orphans(
+        &mut self,
+        received: ReceivedHeader,
+        cx: &mut Cx<'_>,
+    ) -> HeaderAdmission {
         let mut queue = VecDeque::from([received]);
         let mut first = None;
         while let Some(received) = queue.pop_front() {
             let hash = received.header.hash();
-            let admission = self.admit_one(received, cx);
+            let admission = self.admit_header(received, cx);
             first.get_or_insert(admission);
             if admission == HeaderAdmission::Known && self.orphans.len() > 0 {
                 queue.extend(self.orphans.take_children(hash));
@@ -58,7 +62,7 @@ impl ProofOfWork {
         first.expect("there was one")
     }
 
-    fn admit_one(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
+    fn admit_header(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
         let hash = received.header.hash();
         let parent_hash = received.header.parent();
         if self.tree.contains(hash) {
@@ -78,7 +82,7 @@ impl ProofOfWork {
         // A future timestamp would lower the next block's difficulty. The header is only postponed, because
         // the local clock may be the wrong one (POW-3).
         if is_too_early(time, cx.wall().seconds(), self.config.rules.future_limit_seconds) {
-            return self.postpone(received, cx);
+            return self.buffer_future_header(received, cx);
         }
         match self.charge_quota(&received, &parent) {
             HeaderQuota::Available => {}
@@ -103,28 +107,28 @@ impl ProofOfWork {
 
     /// Buffers a header with a future timestamp, and schedules a retry for when the timestamp becomes
     /// acceptable.
-    fn postpone(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
+    fn buffer_future_header(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
         if mutant!("pow-3-future-is-invalid") {
             self.condemned.insert(received.header.hash());
             return HeaderAdmission::Refused;
         }
-        self.orphans.insert_early(received);
-        self.set_early_timer(cx);
+        self.orphans.insert_future(received);
+        self.set_future_header_timer(cx);
         HeaderAdmission::Early
     }
 
     /// Retries the buffered headers whose timestamps are no longer too far in the future.
-    pub(super) fn admit_due(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn retry_future_headers(&mut self, cx: &mut Cx<'_>) {
         self.early_at = None;
         let limit = u64::from(self.config.rules.future_limit_seconds);
         for received in self.orphans.take_due(cx.wall().seconds() + limit) {
             self.on_new_block(received, cx);
         }
-        self.set_early_timer(cx);
+        self.set_future_header_timer(cx);
     }
 
-    fn set_early_timer(&mut self, cx: &mut Cx<'_>) {
-        let Some(due) = self.orphans.next_due() else { return };
+    fn set_future_header_timer(&mut self, cx: &mut Cx<'_>) {
+        let Some(due) = self.orphans.earliest_future_timestamp() else { return };
         let limit = u64::from(self.config.rules.future_limit_seconds);
         let due_ms = u64::from(due).saturating_sub(limit) * 1000;
         // If the wall clock jumps back before, the timer fires too early, and is set again.
@@ -184,7 +188,7 @@ impl ProofOfWork {
 
     fn forget_light_branches(&mut self) {
         let bound = self.config.limits.side_headers;
-        if self.tree.sizes().1 <= bound || mutant!("pow-5-light-branches-kept") {
+        if self.tree.total_and_side_counts().1 <= bound || mutant!("pow-5-light-branches-kept") {
             return;
         }
         let protected: Vec<_> = self.peers.values().filter_map(|peer| peer.session.as_ref()?.last).collect();

@@ -15,7 +15,7 @@ pub fn live_records(records: Vec<Record>, limits: &Limits) -> Vec<Record> {
     for Record::Condemned { block_hash } in records {
         condemned.insert(block_hash);
     }
-    condemned.into_members().map(|block_hash| Record::Condemned { block_hash }).collect()
+    condemned.into_hashes().map(|block_hash| Record::Condemned { block_hash }).collect()
 }
 
 /// A bounded set of invalid block hashes, which evicts the oldest entry first.
@@ -44,7 +44,7 @@ impl InvalidBlocks {
     }
 
     /// Returns the invalid block hashes, oldest first.
-    fn into_members(self) -> impl Iterator<Item = BlockHash> {
+    fn into_hashes(self) -> impl Iterator<Item = BlockHash> {
         self.order.into_iter()
     }
 

@@ -211,7 +211,7 @@ pub enum Fault {
 /// Returns the sender's fault if a check fails.
 pub(super) fn check(rules: &Rules, message: &Message) -> Result<(), Fault> {
     match message {
-        Message::AskHeaders { locator } => within(locator.len(), LOCATOR_LIMIT),
+        Message::AskHeaders { locator } => check_count(locator.len(), LOCATOR_LIMIT),
         Message::Headers { headers } => check_headers(rules, headers),
         Message::NewBlock(body) => check_work(body.header(), rules.limit()).map(drop).map_err(Fault::from),
         Message::NewHeader(header) => check_work(header, rules.limit()).map(drop).map_err(Fault::from),
@@ -224,7 +224,7 @@ pub(super) fn check(rules: &Rules, message: &Message) -> Result<(), Fault> {
 }
 
 fn check_headers(rules: &Rules, headers: &[HashedHeader]) -> Result<(), Fault> {
-    within(headers.len(), HEADERS_LIMIT)?;
+    check_count(headers.len(), HEADERS_LIMIT)?;
     if headers.windows(2).any(|pair| pair[1].parent() != pair[0].hash()) {
         return Err(Fault::BrokenHeaders);
     }
@@ -234,6 +234,6 @@ fn check_headers(rules: &Rules, headers: &[HashedHeader]) -> Result<(), Fault> {
     Ok(())
 }
 
-fn within(count: usize, limit: usize) -> Result<(), Fault> {
+fn check_count(count: usize, limit: usize) -> Result<(), Fault> {
     if count > limit { Err(Fault::TooMany { count, limit }) } else { Ok(()) }
 }

@@ -50,11 +50,11 @@ impl ProofOfWork {
             return;
         }
         self.mining.parent = Some(tip);
-        self.assemble(cx);
+        self.request_template(cx);
     }
 
     /// Requests a block template on top of the current tip.
-    fn assemble(&mut self, cx: &mut Cx<'_>) {
+    fn request_template(&mut self, cx: &mut Cx<'_>) {
         let tip = self.tree.tip();
         let parent = self.tree.parent_context(tip.header.hash()).expect("the tip is known");
         let after_median = parent.as_parent().median_time.saturating_add(1);
@@ -90,18 +90,18 @@ impl ProofOfWork {
     pub(super) fn on_template_timer(&mut self, cx: &mut Cx<'_>) {
         self.mining.timer = None;
         if self.mining.is_on() {
-            self.assemble(cx);
+            self.request_template(cx);
         }
     }
 
     /// Requests a new block template after the mempool changes, subject to a rate limit.
-    pub(super) fn on_demand(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn on_mempool_change(&mut self, cx: &mut Cx<'_>) {
         if !self.mining.is_on() {
             return;
         }
         let due = self.mining.assembled_at.plus_ms(self.config.limits.template_pause_ms);
         if due <= cx.now() {
-            self.assemble(cx);
+            self.request_template(cx);
         } else if self.mining.timer.is_none_or(|timer| timer > due) {
             self.set_template_timer(due);
         }

@@ -176,7 +176,7 @@ impl Protocol for ProofOfWork {
             advertised,
             config,
         };
-        machine.restore_undone(&history.undone);
+        machine.restore_reverted_headers(&history.undone);
         machine.timers.set(cx.now().plus_ms(machine.config.limits.tip_interval_ms), TimerKind::Tips);
         machine.after_input(cx);
         machine
@@ -186,11 +186,11 @@ impl Protocol for ProofOfWork {
         self.note_wall_clock(cx);
         match input {
             Input::Message { from, message } => self.on_message(from, message.into_inner(), cx),
-            Input::Connected(peer) => self.connected(peer, cx),
-            Input::Disconnected(peer) => self.disconnected(peer),
-            Input::Demand { .. } => self.on_demand(cx),
+            Input::Connected(peer) => self.on_connected(peer, cx),
+            Input::Disconnected(peer) => self.on_disconnected(peer),
+            Input::Demand { .. } => self.on_mempool_change(cx),
             Input::Executed { block_hash, .. } => self.on_executed(block_hash, cx),
-            Input::Refused { block_hash, reason } => self.on_refused(block_hash, reason, cx),
+            Input::Refused { block_hash, reason } => self.on_block_rejected(block_hash, reason, cx),
             Input::Loaded { block_hash, body } => self.on_loaded(block_hash, body, cx),
             Input::Done(Outcome::Assembled(template)) => self.on_assembled(&template, cx),
             Input::Done(Outcome::Solved(body)) => self.on_solved(body, cx),
@@ -219,7 +219,7 @@ impl ProofOfWork {
             peer.transfer.note_complete_message();
         }
         match message {
-            Message::AskTip => cx.send(from, self.own_tip()),
+            Message::AskTip => cx.send(from, self.tip_message()),
             Message::Tip { block_hash, height, work } => {
                 self.on_tip(from, ClaimedTip { hash: block_hash, height: height.0, work }, cx);
             }
@@ -248,11 +248,11 @@ impl ProofOfWork {
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
         while let Some(timer) = self.timers.take_due(cx.now()) {
             match timer {
-                TimerKind::Tips => self.ask_tips(cx),
+                TimerKind::Tips => self.poll_tips_and_sync(cx),
                 TimerKind::Deadlines => self.check_deadlines(cx),
-                TimerKind::Sharing => self.poll_for_sharing(cx),
+                TimerKind::Sharing => self.poll_for_peer_confirmation(cx),
                 TimerKind::Retry(hash) => self.tree.resume_downloads(hash),
-                TimerKind::Early => self.admit_due(cx),
+                TimerKind::Early => self.retry_future_headers(cx),
                 TimerKind::Template => self.on_template_timer(cx),
             }
         }
@@ -268,7 +268,7 @@ impl ProofOfWork {
 
     /// Adds reverted blocks from the block log to the tree, so that they can rejoin the best chain without
     /// being downloaded again.
-    fn restore_undone(&mut self, undone: &[Header]) {
+    fn restore_reverted_headers(&mut self, undone: &[Header]) {
         for header in undone {
             let header = HashedHeader::new(*header);
             let is_new = !self.tree.contains(header.hash()) && self.tree.contains(header.parent());

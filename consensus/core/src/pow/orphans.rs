@@ -99,7 +99,7 @@ impl OrphanPool {
     }
 
     /// Buffers a header whose timestamp is too far in the future.
-    pub(super) fn insert_early(&mut self, received: ReceivedHeader) -> bool {
+    pub(super) fn insert_future(&mut self, received: ReceivedHeader) -> bool {
         self.by_time.insert(received.header.header().time, received)
     }
 
@@ -122,7 +122,7 @@ impl OrphanPool {
     }
 
     /// Returns the earliest timestamp among the buffered future headers, in seconds.
-    pub(super) fn next_due(&self) -> Option<u32> {
+    pub(super) fn earliest_future_timestamp(&self) -> Option<u32> {
         self.by_time.waiting.keys().next().map(|(time, _)| *time)
     }
 

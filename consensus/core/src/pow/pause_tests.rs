@@ -26,7 +26,7 @@ fn first_parent() -> Parent {
     Parent { height: 0, time: START as u32, median_time: 0, forgiven_seconds: 0 }
 }
 
-fn after(rules: &Rules, parent: Parent, time: u32) -> Parent {
+fn child_at(rules: &Rules, parent: Parent, time: u32) -> Parent {
     let forgiven_seconds = parent.forgiven_seconds + rules.forgiven_seconds(parent.time, time);
     Parent { height: parent.height + 1, time, median_time: 0, forgiven_seconds }
 }
@@ -37,15 +37,15 @@ fn difficulty(rules: &Rules, parent: &Parent) -> u64 {
 
 /// Returns the difficulty after a pause, in thousandths of the earlier one, and the number of blocks that the
 /// same miners find in the next hour.
-fn resume(rules: &Rules, pause_seconds: u32) -> (u64, u64) {
+fn simulate_pause(rules: &Rules, pause_seconds: u32) -> (u64, u64) {
     let resumed_at = START as u32 + pause_seconds;
-    let mut parent = after(rules, first_parent(), resumed_at);
+    let mut parent = child_at(rules, first_parent(), resumed_at);
     let thousandths = (difficulty(rules, &parent) * 1_000 + DIFFICULTY / 2) / DIFFICULTY;
     let mut elapsed_ms = 0;
     while elapsed_ms < u64::from(HOUR) * 1_000 {
         // The median of the timestamps must rise, which allows six blocks in a second.
         elapsed_ms += (difficulty(rules, &parent) * 30_000 / DIFFICULTY).max(167);
-        parent = after(rules, parent, resumed_at + (elapsed_ms / 1_000) as u32);
+        parent = child_at(rules, parent, resumed_at + (elapsed_ms / 1_000) as u32);
     }
     (thousandths, parent.height - 1)
 }
@@ -53,8 +53,8 @@ fn resume(rules: &Rules, pause_seconds: u32) -> (u64, u64) {
 #[test]
 fn pow_15_a_pause_of_any_length_halves_the_difficulty_once() {
     let pauses = [9 * HOUR, 7 * 24 * HOUR, 365 * 24 * HOUR];
-    assert_eq!(pauses.map(|pause| resume(&default_rules(true), pause)), [(503, 190); 3]);
-    let repaid = pauses.map(|pause| resume(&default_rules(false), pause));
+    assert_eq!(pauses.map(|pause| simulate_pause(&default_rules(true), pause)), [(503, 190); 3]);
+    let repaid = pauses.map(|pause| simulate_pause(&default_rules(false), pause));
     assert_eq!(repaid, [(2, 1_080), (1, 19_827), (1, 21_557)]);
 }
 
@@ -69,8 +69,8 @@ fn pow_15_forgiving_pauses_never_makes_the_difficulty_lower_than_plain_asert() {
         for _ in 0..400 {
             let gaps = [0, 0, 0, 1, 30, HOUR - 1, HOUR, HOUR + 1, random.below(100_000) as u32];
             let gap = if random.chance(950_000) { 0 } else { *random.pick(&gaps).unwrap() };
-            new_parent = after(&new, new_parent, new_parent.time + gap);
-            old_parent = after(&old, old_parent, new_parent.time);
+            new_parent = child_at(&new, new_parent, new_parent.time + gap);
+            old_parent = child_at(&old, old_parent, new_parent.time);
             assert!(difficulty(&new, &new_parent) >= difficulty(&old, &old_parent), "seed {seed}");
         }
     }
@@ -80,7 +80,7 @@ fn pow_15_forgiving_pauses_never_makes_the_difficulty_lower_than_plain_asert() {
 fn pow_15_backdated_blocks_that_hide_a_pause_still_lower_the_difficulty_to_its_minimum() {
     let rules = default_rules(true);
     let steps = (1..=24).map(|hours| START as u32 + hours * HOUR);
-    let parent = steps.fold(first_parent(), |parent, time| after(&rules, parent, time));
+    let parent = steps.fold(first_parent(), |parent, time| child_at(&rules, parent, time));
     assert_eq!(rules.next_target(&parent), rules.limit());
 }
 

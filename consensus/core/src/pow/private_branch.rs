@@ -44,7 +44,7 @@ impl SharedPrefix {
     }
 
     /// True if the peers have had time to receive a block of this node, and none of them has it.
-    pub(super) fn is_private(&self) -> bool {
+    pub(super) fn has_unshared_blocks(&self) -> bool {
         self.awaited.as_ref().is_some_and(|awaited| awaited.timer.is_none())
     }
 
@@ -92,7 +92,7 @@ impl ProofOfWork {
         }
     }
 
-    pub(super) fn poll_for_sharing(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn poll_for_peer_confirmation(&mut self, cx: &mut Cx<'_>) {
         let Some(awaited) = &mut self.sharing.awaited else { return };
         if awaited.polls == POLL_PAUSES_MS.len() {
             awaited.timer = None;

@@ -126,7 +126,7 @@ fn pow_19_the_number_of_open_requests_follows_the_peers_rate() {
 fn pow_19_the_future_headers_of_a_fast_clock_are_not_fetched_for_each_of_its_blocks() {
     let config = config(Limits::default());
     let mut node = TestNode::new(config.clone());
-    let mut chain = vec![block_at(&config, &[], node.wall().seconds() as u32 + 90)];
+    let mut chain = vec![block_at(&config, &[], node.wall_clock().seconds() as u32 + 90)];
     chain.extend(easy_branch(&config, &chain, 10, 1));
     node.step(Input::Connected(Peer(1)));
     node.receive(1, tip_message(&chain[..2]));

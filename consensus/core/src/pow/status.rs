@@ -37,7 +37,7 @@ impl ProofOfWork {
     /// Returns the heaviest block whose branch has all its bodies available. The executed tip moves towards
     /// this block.
     pub fn heaviest_complete(&self) -> Tip {
-        let hash = self.tree.heaviest_ready().hash;
+        let hash = self.tree.heaviest_with_all_bodies().hash;
         let node = self.tree.node(hash).expect("ready blocks are nodes");
         Tip { block_hash: hash, height: Height(node.height), work: node.work }
     }
@@ -78,14 +78,14 @@ impl ProofOfWork {
     /// Returns the numbers of tree nodes, side-branch headers, orphans, known invalid blocks and outstanding
     /// body requests.
     pub fn sizes(&self) -> [usize; 5] {
-        let (nodes, side) = self.tree.sizes();
-        [nodes, side, self.orphans.len(), self.condemned.len(), self.downloads.requested()]
+        let (nodes, side) = self.tree.total_and_side_counts();
+        [nodes, side, self.orphans.len(), self.condemned.len(), self.downloads.open_request_count()]
     }
 
     pub(super) fn describe(&self) -> Status {
         let tip = self.tip();
         let [_, side, orphans, condemned, requested] = self.sizes();
-        let clocks = self.clock_vote();
+        let clocks = self.compare_with_peer_clocks();
         Status {
             protocol: Self::NAME,
             position: position(tip.height.0),
@@ -96,7 +96,7 @@ impl ProofOfWork {
             facts: vec![
                 ("work", tip.work.0.to_string()),
                 ("peers", self.peers.len().to_string()),
-                ("caught_up_with_peers", self.caught_up_with_peers().to_string()),
+                ("caught_up_with_peers", self.count_peers_not_ahead().to_string()),
                 ("side_headers", side.to_string()),
                 ("orphans", orphans.to_string()),
                 ("condemned", condemned.to_string()),
@@ -105,9 +105,9 @@ impl ProofOfWork {
                 ("clock_ahead_seconds", clocks.ahead_of_majority.to_string()),
                 ("clock_disputed_seconds", clocks.ahead_of_half.to_string()),
                 ("shared_height", self.sharing.height().to_string()),
-                ("private_branch", self.sharing.is_private().to_string()),
+                ("private_branch", self.sharing.has_unshared_blocks().to_string()),
                 ("proven_height", self.proven_height().to_string()),
-                ("outweighed", self.is_outweighed().to_string()),
+                ("outweighed", self.knows_heavier_chain().to_string()),
                 ("fetching_headers", self.is_fetching_headers().to_string()),
                 ("peer_lead_blocks", self.reported_lead_blocks().to_string()),
             ],
@@ -116,9 +116,9 @@ impl ProofOfWork {
 
     /// Returns the number of peers that have advertised a tip with no more work than the executed chain has, or
     /// that have had time to prove more work and have not done so.
-    fn caught_up_with_peers(&self) -> usize {
+    fn count_peers_not_ahead(&self) -> usize {
         let work = self.tree.tip().work;
-        let has_proof = self.is_outweighed() || self.chain.is_busy();
+        let has_proof = self.knows_heavier_chain() || self.chain.is_busy();
         let is_caught_up = |peer: &&PeerState| {
             peer.claim.is_some_and(|claim| claim.work <= work) || !has_proof && !peer.is_new()
         };
@@ -132,8 +132,8 @@ impl ProofOfWork {
     }
 
     /// True if this node has the headers of a chain with more work than its own.
-    fn is_outweighed(&self) -> bool {
-        self.tree.heaviest_wanted().is_some_and(|rank| rank.work > self.tree.tip().work)
+    fn knows_heavier_chain(&self) -> bool {
+        self.tree.heaviest_to_download().is_some_and(|rank| rank.work > self.tree.tip().work)
             || self.heavier_heights().next().is_some()
     }
 
@@ -144,7 +144,8 @@ impl ProofOfWork {
     }
 
     fn best_header_height(&self) -> u64 {
-        let best = self.tree.heaviest_wanted().into_iter().chain([self.tree.heaviest_ready()]).max();
+        let best =
+            self.tree.heaviest_to_download().into_iter().chain([self.tree.heaviest_with_all_bodies()]).max();
         best.and_then(|rank| self.tree.node(rank.hash)).map_or(0, |node| node.height)
     }
 
@@ -154,8 +155,11 @@ impl ProofOfWork {
         if self.chain.is_busy() {
             return format!("the ledger to execute blocks after {height}");
         }
-        if best > height && self.downloads.requested() > 0 {
-            return format!("{} block bodies from peers ({height} of {best})", self.downloads.requested());
+        if best > height && self.downloads.open_request_count() > 0 {
+            return format!(
+                "{} block bodies from peers ({height} of {best})",
+                self.downloads.open_request_count()
+            );
         }
         if self.is_syncing() || self.is_fetching_headers() {
             return "headers from peers".to_owned();

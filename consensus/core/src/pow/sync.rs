@@ -130,17 +130,17 @@ pub(super) struct HeaderSync {
 }
 
 impl ProofOfWork {
-    pub(super) fn connected(&mut self, peer: Peer, cx: &mut Cx<'_>) {
+    pub(super) fn on_connected(&mut self, peer: Peer, cx: &mut Cx<'_>) {
         if self.peers.len() >= self.config.limits.peers {
             return;
         }
-        self.disconnected(peer);
+        self.on_disconnected(peer);
         self.peers.insert(peer, PeerState::default());
         cx.send(peer, Message::AskTip);
-        cx.send(peer, self.own_tip());
+        cx.send(peer, self.tip_message());
     }
 
-    pub(super) fn disconnected(&mut self, peer: Peer) {
+    pub(super) fn on_disconnected(&mut self, peer: Peer) {
         self.abandon_requests(peer);
         self.orphans.forget(peer);
         self.peers.remove(&peer);
@@ -148,7 +148,7 @@ impl ProofOfWork {
 
     /// Builds the `Tip` message for the heaviest block that this node has executed and stored. During a
     /// reorganisation the current tip is briefly lower, but the advertised work never decreases.
-    pub(super) fn own_tip(&self) -> Message {
+    pub(super) fn tip_message(&self) -> Message {
         let ClaimedTip { hash, height, work } = self.advertised;
         Message::Tip { block_hash: hash, height: Height(height), work }
     }
@@ -164,14 +164,14 @@ impl ProofOfWork {
             return;
         }
         peer.claim = Some(claim);
-        if self.is_worth_asking(from, cx) && self.may_begin_session_now(from, cx.now()) {
-            self.begin_session(from, cx);
+        if self.should_sync_headers_from(from, cx) && self.may_begin_header_sync_now(from, cx.now()) {
+            self.begin_header_sync(from, cx);
         }
     }
 
     /// Raises a peer's known chain tip to a block that it has announced. The peer must have that block and
     /// all its ancestors.
-    fn raise_claim(&mut self, from: Peer, header: &HashedHeader) {
+    fn raise_peer_tip(&mut self, from: Peer, header: &HashedHeader) {
         let Some(rank) = self.tree.rank_of(header.hash()) else { return };
         let height = self.tree.node(header.hash()).map_or(0, |node| node.height);
         let Some(peer) = self.peers.get_mut(&from) else { return };
@@ -185,19 +185,19 @@ impl ProofOfWork {
         let header = received.header;
         let from = received.from;
         let orphan = received.clone();
-        match self.admit(received, cx) {
+        match self.admit_header_and_orphans(received, cx) {
             HeaderAdmission::Orphan => {
                 // A peer's orphans are dropped when it disconnects. Those of a peer that is already gone
                 // would stay for ever.
                 let Some(from) = from.filter(|from| self.peers.contains_key(from)) else { return };
                 self.orphans.insert(orphan);
                 if self.has_bandwidth_for(from, cx.now()) {
-                    self.begin_session(from, cx);
+                    self.begin_header_sync(from, cx);
                 }
             }
             HeaderAdmission::Known => {
                 if let Some(from) = from {
-                    self.raise_claim(from, &header);
+                    self.raise_peer_tip(from, &header);
                 }
             }
             HeaderAdmission::Early | HeaderAdmission::Refused | HeaderAdmission::OverQuota => {}
@@ -229,21 +229,23 @@ impl ProofOfWork {
         }
         for header in headers {
             let received = ReceivedHeader { header: *header, body: None, from: Some(from), asked: true };
-            match self.admit(received, cx) {
+            match self.admit_header_and_orphans(received, cx) {
                 HeaderAdmission::Known => {}
                 // This is not a fault. The remaining headers are requested once their timestamps are
                 // acceptable.
-                HeaderAdmission::Early => return self.postpone_session(from, header.parent(), headers, cx),
-                HeaderAdmission::Orphan | HeaderAdmission::Refused => return self.fail_session(from, cx),
+                HeaderAdmission::Early => {
+                    return self.postpone_header_sync(from, header.parent(), headers, cx);
+                }
+                HeaderAdmission::Orphan | HeaderAdmission::Refused => return self.fail_header_sync(from, cx),
                 // This need not be the peer's fault, so it is not accused. But other peers get their turn
                 // first.
                 HeaderAdmission::OverQuota => {
-                    self.end_session(from);
-                    return self.demote(from, cx.now());
+                    self.end_header_sync(from);
+                    return self.back_off_from_peer(from, cx.now());
                 }
             }
         }
-        self.continue_session(from, headers, is_redundant, cx);
+        self.continue_header_sync(from, headers, is_redundant, cx);
     }
 
     /// Returns true if `headers` are the response to a request of this node, and records the response.
@@ -265,7 +267,13 @@ impl ProofOfWork {
     }
 
     /// Ends a session whose headers after `accepted` are too far in the future.
-    fn postpone_session(&mut self, from: Peer, accepted: BlockHash, headers: &[HashedHeader], cx: &Cx<'_>) {
+    fn postpone_header_sync(
+        &mut self,
+        from: Peer,
+        accepted: BlockHash,
+        headers: &[HashedHeader],
+        cx: &Cx<'_>,
+    ) {
         let Some(peer) = self.peers.get_mut(&from) else { return };
         let latest = headers.last().map_or(0, |last| last.header().time);
         peer.session = None;
@@ -278,7 +286,7 @@ impl ProofOfWork {
 
     /// Continues a header sync after a response. If the response had the maximum number of headers, requests
     /// the next ones, unless another peer has been faster. Otherwise the sync ends.
-    fn continue_session(
+    fn continue_header_sync(
         &mut self,
         from: Peer,
         headers: &[HashedHeader],
@@ -293,7 +301,7 @@ impl ProofOfWork {
         if let (Some(last), Some(session)) = (last, session)
             && headers.len() >= self.config.limits.headers_per_message.min(HEADERS_LIMIT)
         {
-            if !is_redundant || self.sessions_with_progress(cx.now()).is_empty() {
+            if !is_redundant || self.active_header_transfers(cx.now()).is_empty() {
                 self.ask_headers(from, Some(last), session.allowance, cx);
             }
             return;
@@ -315,16 +323,18 @@ impl ProofOfWork {
             }
             return;
         }
-        self.fail_session(from, cx);
+        self.fail_header_sync(from, cx);
     }
 
     /// Starts a header sync with `peer`, unless a sync is already running or the peer is in a back-off
     /// period.
-    fn begin_session(&mut self, peer: Peer, cx: &mut Cx<'_>) {
-        let Some(state) = self.peers.get(&peer).filter(|state| is_available(state, cx)) else { return };
+    fn begin_header_sync(&mut self, peer: Peer, cx: &mut Cx<'_>) {
+        let Some(state) = self.peers.get(&peer).filter(|state| may_begin_header_sync(state, cx)) else {
+            return;
+        };
         // The claimed height is no limit, because the peer's chain may have grown since its claim.
         let allowance = match &state.claim {
-            Some(claim) if self.has_unknown_work(claim) => self.headers_by_schedule(cx),
+            Some(claim) if self.has_unknown_work(claim) => self.max_plausible_header_count(cx),
             _ => self.config.limits.side_headers_per_peer,
         };
         self.ask_headers(peer, None, allowance, cx);
@@ -338,20 +348,20 @@ impl ProofOfWork {
         cx.send(to, Message::AskHeaders { locator });
     }
 
-    fn end_session(&mut self, peer: Peer) {
+    fn end_header_sync(&mut self, peer: Peer) {
         if let Some(state) = self.peers.get_mut(&peer) {
             state.session = None;
         }
     }
 
-    fn fail_session(&mut self, peer: Peer, cx: &mut Cx<'_>) {
-        self.end_session(peer);
+    fn fail_header_sync(&mut self, peer: Peer, cx: &mut Cx<'_>) {
+        self.end_header_sync(peer);
         self.accuse(peer, Fault::EmptyPromise, cx);
-        self.demote(peer, cx.now());
+        self.back_off_from_peer(peer, cx.now());
     }
 
     /// Stops sending requests to a peer for a back-off period, and forgets its advertised tip.
-    pub(super) fn demote(&mut self, peer: Peer, now: Time) {
+    pub(super) fn back_off_from_peer(&mut self, peer: Peer, now: Time) {
         let pause = self.config.limits.request_timeout_ms;
         if let Some(state) = self.peers.get_mut(&peer) {
             state.failures += 1;
@@ -362,7 +372,7 @@ impl ProofOfWork {
 
     /// Polls a few random peers for their tips, and starts another header sync if a peer is ahead. Polling
     /// recovers from lost announcements (GEN-8).
-    pub(super) fn ask_tips(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn poll_tips_and_sync(&mut self, cx: &mut Cx<'_>) {
         let pause = self.config.limits.tip_interval_ms;
         let jitter = cx.random().below(pause / 4 + 1);
         self.timers.set(cx.now().plus_ms(pause + jitter), TimerKind::Tips);
@@ -374,11 +384,11 @@ impl ProofOfWork {
         }
         self.request_tips(cx);
         let candidates: Vec<Peer> =
-            self.peers.keys().copied().filter(|peer| self.is_worth_asking(*peer, cx)).collect();
+            self.peers.keys().copied().filter(|peer| self.should_sync_headers_from(*peer, cx)).collect();
         if let Some(peer) = cx.random().pick(&candidates)
             && (self.has_bandwidth_for(*peer, cx.now()) || cx.random().chance(EXTRA_SESSION_CHANCE))
         {
-            self.begin_session(*peer, cx);
+            self.begin_header_sync(*peer, cx);
         }
     }
 
@@ -396,14 +406,14 @@ impl ProofOfWork {
         }
     }
 
-    fn is_worth_asking(&self, peer: Peer, cx: &Cx<'_>) -> bool {
+    fn should_sync_headers_from(&self, peer: Peer, cx: &Cx<'_>) -> bool {
         let Some(state) = self.peers.get(&peer) else { return false };
-        is_available(state, cx) && state.claim.is_some_and(|claim| self.has_unknown_work(&claim))
+        may_begin_header_sync(state, cx) && state.claim.is_some_and(|claim| self.has_unknown_work(&claim))
     }
 
     /// True if a session with `peer` need not wait for the next tip-polling interval.
-    fn may_begin_session_now(&self, peer: Peer, now: Time) -> bool {
-        self.sessions_with_progress(now).len() < SESSIONS_AT_ONCE && self.has_bandwidth_for(peer, now)
+    fn may_begin_header_sync_now(&self, peer: Peer, now: Time) -> bool {
+        self.active_header_transfers(now).len() < SESSIONS_AT_ONCE && self.has_bandwidth_for(peer, now)
     }
 
     /// True unless the running sessions are slow, and another one with `peer` would probably only take
@@ -411,7 +421,7 @@ impl ProofOfWork {
     fn has_bandwidth_for(&self, peer: Peer, now: Time) -> bool {
         let Some(candidate) = self.peers.get(&peer) else { return false };
         let timeout_ms = self.config.limits.request_timeout_ms;
-        let running = self.sessions_with_progress(now);
+        let running = self.active_header_transfers(now);
         let waits_ms = running.iter().map(|transfer| transfer.waited_ms(now));
         waits_ms.clone().all(|waited_ms| waited_ms < timeout_ms)
             || candidate.transfer.is_worth_adding(&running, waits_ms.min().unwrap_or(0), now, timeout_ms)
@@ -419,12 +429,12 @@ impl ProofOfWork {
 
     /// True if a peer's advertised tip has more work than every known block.
     fn has_unknown_work(&self, claim: &ClaimedTip) -> bool {
-        let known = self.tree.heaviest_wanted().map_or(Work::default(), |rank| rank.work);
-        claim.work > known.max(self.tree.heaviest_ready().work) && !self.tree.contains(claim.hash)
+        let known = self.tree.heaviest_to_download().map_or(Work::default(), |rank| rank.work);
+        claim.work > known.max(self.tree.heaviest_with_all_bodies().work) && !self.tree.contains(claim.hash)
     }
 
     /// Returns the transfers of the running sessions whose peers are not silent.
-    fn sessions_with_progress(&self, now: Time) -> Vec<&PeerTransfer> {
+    fn active_header_transfers(&self, now: Time) -> Vec<&PeerTransfer> {
         let running = self.peers.values().filter(|peer| peer.session.is_some()).map(|peer| &peer.transfer);
         running.filter(|transfer| !transfer.is_silent(now, self.config.limits.request_timeout_ms)).collect()
     }
@@ -433,7 +443,7 @@ impl ProofOfWork {
     /// blocks ahead of its tip. A claim without headers does not count, or any peer could stop the mining.
     pub(super) fn is_syncing(&self) -> bool {
         let tip = self.tree.tip();
-        let wanted = self.tree.heaviest_wanted().filter(|rank| rank.work > tip.work);
+        let wanted = self.tree.heaviest_to_download().filter(|rank| rank.work > tip.work);
         wanted.and_then(|rank| self.tree.node(rank.hash)).is_some_and(|node| node.height > tip.height + 2)
     }
 
@@ -448,7 +458,7 @@ impl ProofOfWork {
     /// ASERT doubles the difficulty for each half-life by which a branch is ahead of the ideal block
     /// schedule. Mining after 128 doublings is infeasible, so no branch can be more than 128 half-lives
     /// ahead.
-    fn headers_by_schedule(&self, cx: &Cx<'_>) -> usize {
+    fn max_plausible_header_count(&self, cx: &Cx<'_>) -> usize {
         let rule = &self.config.rules.asert;
         let age = cx.wall().seconds().saturating_sub(u64::from(self.config.rules.genesis.header().time));
         let ahead = 128 * u64::from(rule.half_life).div_ceil(u64::from(rule.spacing));
@@ -458,8 +468,8 @@ impl ProofOfWork {
     /// Builds a block locator: hashes at growing distances from `after`, or from the heaviest known header,
     /// down to the genesis block. `peers_branch` is a block that was on the peer's chain earlier.
     fn locator(&self, after: Option<BlockHash>, peers_branch: Option<BlockHash>) -> Vec<BlockHash> {
-        let ready = self.tree.heaviest_ready();
-        let heaviest = self.tree.heaviest_wanted().map_or(ready, |wanted| wanted.max(ready));
+        let ready = self.tree.heaviest_with_all_bodies();
+        let heaviest = self.tree.heaviest_to_download().map_or(ready, |wanted| wanted.max(ready));
         let mut at = after.unwrap_or(heaviest.hash);
         let mut locator = Vec::new();
         // Skip the headers that other peers have sent meanwhile, if this peer has them too.
@@ -489,7 +499,7 @@ impl ProofOfWork {
 }
 
 /// True if a new session with the peer may begin.
-fn is_available(peer: &PeerState, cx: &Cx<'_>) -> bool {
+fn may_begin_header_sync(peer: &PeerState, cx: &Cx<'_>) -> bool {
     let is_early = |early: EarlyHeaders| cx.wall().seconds() < early.due_seconds && cx.now() < early.retry_at;
     peer.session.is_none() && peer.demoted_until <= cx.now() && !peer.early.is_some_and(is_early)
 }

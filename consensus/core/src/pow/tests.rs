@@ -104,14 +104,14 @@ impl TestNode {
     }
 
     /// Returns the wall clock, which is far ahead, so that no ordinary block is from the future.
-    fn wall(&self) -> UnixMillis {
+    fn wall_clock(&self) -> UnixMillis {
         UnixMillis((START + 1_000_000) * 1000 + self.now.0 / 1000 + self.clock_set_ms)
     }
 
     fn step(&mut self, input: Input<ProofOfWork>) {
         self.inputs.push_back(input);
         while let Some(input) = self.inputs.pop_front() {
-            self.replica.step(input, self.now, self.wall());
+            self.replica.step(input, self.now, self.wall_clock());
             self.perform_effects();
         }
     }
@@ -308,7 +308,7 @@ fn a_peer_counts_as_caught_up_with_only_once_its_heavier_branch_is_executed() {
     let mut node = TestNode::new(config);
     node.step(Input::Connected(Peer(1)));
     assert!(!has_caught_up(&node));
-    node.receive(1, ahead.replica.protocol().own_tip());
+    node.receive(1, ahead.replica.protocol().tip_message());
     assert!(!has_caught_up(&node));
     blocks.iter().for_each(|body| node.receive(1, Message::NewBlock(body.clone())));
     assert!(has_caught_up(&node));

@@ -111,22 +111,22 @@ impl HeaderTree {
         if deep > 0 {
             tree.trunk.push(&genesis);
             chain[..deep - 1].iter().for_each(|header| tree.trunk.push(&HashedHeader::new(*header)));
-            tree.prepend_to_spine(HashedHeader::new(chain[deep - 1]));
+            tree.prepend_executed(HashedHeader::new(chain[deep - 1]));
         } else {
-            tree.prepend_to_spine(genesis);
+            tree.prepend_executed(genesis);
         }
         for header in &chain[deep..] {
             let header = HashedHeader::new(*header);
             tree.insert(header, None);
             tree.mark_body_logged(header.hash());
-            tree.extend_spine(header.hash(), u64::MAX);
+            tree.extend_chain(header.hash(), u64::MAX);
         }
         tree
     }
 
     /// Prepends an executed block to the recent part of the chain, directly above the older blocks in
     /// `trunk`.
-    fn prepend_to_spine(&mut self, header: HashedHeader) {
+    fn prepend_executed(&mut self, header: HashedHeader) {
         let node = self.executed_node(header, self.trunk.len());
         self.ready.insert(rank(&node));
         self.spine.push_front(header.hash());
@@ -145,7 +145,9 @@ impl HeaderTree {
             None => (Work::default(), with_newest_time([0; MEDIAN_SPAN], header.header().time)),
         };
         let forgiven_seconds = height.checked_sub(1).map_or(0, |below| {
-            self.trunk.forgiven_at(below).saturating_add(self.trunk.forgiven_between(times[1], times[0]))
+            self.trunk
+                .forgiven_seconds_at(below)
+                .saturating_add(self.trunk.forgiven_seconds_between(times[1], times[0]))
         });
         self.arrivals += 1;
         TreeNode {
@@ -191,7 +193,7 @@ impl HeaderTree {
         let height = self.trunk.height_of(hash)?;
         let times = self.trunk.times_at(height);
         let work = self.trunk.work_at(height);
-        let forgiven_seconds = self.trunk.forgiven_at(height);
+        let forgiven_seconds = self.trunk.forgiven_seconds_at(height);
         Some(ParentContext { hash, time: times[0], height, work, times, forgiven_seconds, complete: true })
     }
 
@@ -239,7 +241,7 @@ impl HeaderTree {
     /// Panics if the header's parent is unknown.
     pub(super) fn insert(&mut self, header: HashedHeader, from: Option<Peer>) {
         let parent = self.parent_context(header.parent()).expect("a header is inserted above a known one");
-        let forgiven = self.trunk.forgiven_between(parent.time, header.header().time);
+        let forgiven = self.trunk.forgiven_seconds_between(parent.time, header.header().time);
         self.arrivals += 1;
         let node = TreeNode {
             header,
@@ -265,13 +267,13 @@ impl HeaderTree {
     }
 
     /// Returns the heaviest block whose branch has all its bodies available.
-    pub(super) fn heaviest_ready(&self) -> ForkChoiceRank {
+    pub(super) fn heaviest_with_all_bodies(&self) -> ForkChoiceRank {
         *self.ready.last().expect("executed blocks are ready")
     }
 
     /// Returns the heaviest block whose branch has a missing body, ignoring branches whose download is
     /// suspended.
-    pub(super) fn heaviest_wanted(&self) -> Option<ForkChoiceRank> {
+    pub(super) fn heaviest_to_download(&self) -> Option<ForkChoiceRank> {
         self.wanted.last().copied()
     }
 
@@ -291,14 +293,14 @@ impl HeaderTree {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.held = true;
         self.resume_downloads(hash);
-        self.mark_complete(hash);
+        self.propagate_completeness(hash);
     }
 
     /// Notes that the body is durable in the block log.
     pub(super) fn mark_body_logged(&mut self, hash: BlockHash) {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.logged = true;
-        self.mark_complete(hash);
+        self.propagate_completeness(hash);
     }
 
     /// Notes that the body is no longer in memory.
@@ -317,7 +319,7 @@ impl HeaderTree {
 
     /// Marks a block as ready for execution if its body and all its ancestors' bodies are available, and then
     /// checks its descendants.
-    fn mark_complete(&mut self, hash: BlockHash) {
+    fn propagate_completeness(&mut self, hash: BlockHash) {
         let mut open = vec![hash];
         while let Some(hash) = open.pop() {
             let Some(node) = self.nodes.get(&hash) else { continue };
@@ -423,7 +425,7 @@ impl HeaderTree {
     ///
     /// # Panics
     /// Panics if the block's parent is not the tip.
-    pub(super) fn extend_spine(&mut self, hash: BlockHash, recent_blocks: u64) {
+    pub(super) fn extend_chain(&mut self, hash: BlockHash, recent_blocks: u64) {
         let tip = self.tip().header.hash();
         let node = self.nodes.get(&hash).expect("an executed block is a node");
         assert_eq!(node.header.parent(), tip, "the ledger executes blocks on the tip");
@@ -437,10 +439,10 @@ impl HeaderTree {
     }
 
     /// Undoes the executed chain down to `height`; returns the undone blocks, highest first.
-    pub(super) fn rewind_spine(&mut self, height: u64) -> Vec<BlockHash> {
+    pub(super) fn rewind_chain(&mut self, height: u64) -> Vec<BlockHash> {
         while self.trunk.len() > height {
             let header = self.trunk.pop().expect("as long as it says");
-            self.prepend_to_spine(header);
+            self.prepend_executed(header);
         }
         let mut undone = Vec::new();
         while self.tip().height > height {
@@ -503,7 +505,7 @@ impl HeaderTree {
     }
 
     /// Returns the number of tree nodes, and how many of them are on side branches.
-    pub(super) fn sizes(&self) -> (usize, usize) {
+    pub(super) fn total_and_side_counts(&self) -> (usize, usize) {
         (self.nodes.len(), self.nodes.len() - self.spine.len())
     }
 }

@@ -48,9 +48,9 @@ impl OldHeaders {
             self.work.push(work);
         }
         let forgiven =
-            self.top.map_or(0, |top| self.forgiven_between(top.header().time, header.header().time));
+            self.top.map_or(0, |top| self.forgiven_seconds_between(top.header().time, header.header().time));
         if forgiven > 0 {
-            self.pauses.push((height, self.forgiven_at(height.into()).saturating_add(forgiven)));
+            self.pauses.push((height, self.forgiven_seconds_at(height.into()).saturating_add(forgiven)));
         }
         self.headers.push(*header.header());
         self.heights.insert(key(header.hash()), height);
@@ -100,12 +100,12 @@ impl OldHeaders {
     }
 
     /// Returns the seconds that are forgiven between a parent's timestamp and its child's.
-    pub(super) fn forgiven_between(&self, parent_time: u32, time: u32) -> u32 {
+    pub(super) fn forgiven_seconds_between(&self, parent_time: u32, time: u32) -> u32 {
         forgiven_seconds(self.counted_gap_seconds, parent_time, time)
     }
 
     /// Returns the total of the forgiven seconds up to and including the block at `height`.
-    pub(super) fn forgiven_at(&self, height: u64) -> u32 {
+    pub(super) fn forgiven_seconds_at(&self, height: u64) -> u32 {
         let count = self.pauses.partition_point(|(end, _)| u64::from(*end) <= height);
         self.pauses[..count].last().map_or(0, |(_, total)| *total)
     }

@@ -15,7 +15,7 @@ impl TestNode {
     }
 
     fn read_clock(&mut self, peer: u64, ahead_seconds: i64) {
-        let requested = self.wall();
+        let requested = self.wall_clock();
         let reported = UnixMillis(requested.0.saturating_add_signed(ahead_seconds * 1_000));
         let reading = ClockReading { requested, reported, received: requested };
         self.step(Input::Done(Outcome::ClockRead { peer: Peer(peer), reading }));
@@ -66,7 +66,7 @@ fn pow_17_only_future_blocks_on_a_peers_own_chain_reveal_its_clock() {
     let mut node = with_peers(config.clone(), 1);
     let old = easy_branch(&config, &[], 1, 1);
     node.receive(1, Message::NewBlock(old[0].clone()));
-    let future = block_at(&config, &old, node.wall().seconds() as u32 + 105);
+    let future = block_at(&config, &old, node.wall_clock().seconds() as u32 + 105);
     node.receive(1, Message::NewBlock(future.clone()));
     assert_eq!(node.clock_vote(), ["0", "0"], "gossip relays blocks of any age and of other nodes");
 

@@ -93,13 +93,13 @@ impl ComplaintTracker {
         let others = || committee.indexes().filter(|member| Some(*member) != common.me());
         let joins = others().filter(complains).count() > committee.faults() && !mutant!("pbft-25-join-off");
         let is_late = deadline.is_some_and(|at| at <= now);
-        if !common.votes() || !(is_late || joins) {
+        if !common.is_voter() || !(is_late || joins) {
             self.last_sent = None;
-            self.due = if common.votes() { deadline } else { None };
+            self.due = if common.is_voter() { deadline } else { None };
             return ComplaintAction::Stay;
         }
         let is_old = |member: &MemberIndex| {
-            common.timeout.reach(*member).is_some_and(|reach| reach.is_old)
+            common.timeout.measurements_of(*member).is_some_and(|reach| reach.is_old)
                 && !mutant!("pbft-25-old-are-content")
         };
         let agreeing = 1 + others().filter(|member| complains(member) || is_old(member)).count();

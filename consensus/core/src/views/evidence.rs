@@ -93,14 +93,14 @@ pub fn proves<P: Phase, C: Carried + DeserializeOwned>(
     if evidence.is_double_attestation(committee) {
         return Some("attested two blocks at one place".to_owned());
     }
-    double_vote::<P>(evidence, committee)
-        .or_else(|| double_view_change::<C>(evidence, committee))
-        .or_else(|| double_new_view::<C>(evidence, committee))
-        .or_else(|| forgotten_vote::<P, C>(evidence, committee))
+    verify_double_vote::<P>(evidence, committee)
+        .or_else(|| verify_double_view_change::<C>(evidence, committee))
+        .or_else(|| verify_double_new_view::<C>(evidence, committee))
+        .or_else(|| verify_omitted_vote::<P, C>(evidence, committee))
 }
 
 /// Decodes a statement, provided that the accused member signed it with the given domain tag.
-fn read<T: Serialize + DeserializeOwned>(
+fn decode_if_signed<T: Serialize + DeserializeOwned>(
     evidence: &Evidence,
     statement: &SignedStatement,
     tag: &'static [u8],
@@ -110,27 +110,27 @@ fn read<T: Serialize + DeserializeOwned>(
     statement.is_by(evidence.member, tag, committee).then_some(content)
 }
 
-fn double_vote<P: Phase>(evidence: &Evidence, committee: &Committee) -> Option<String> {
+fn verify_double_vote<P: Phase>(evidence: &Evidence, committee: &Committee) -> Option<String> {
     P::ALL.into_iter().find_map(|phase| {
-        let first: Choice = read(evidence, &evidence.first, phase.tag(), committee)?;
-        let second: Choice = read(evidence, &evidence.second, phase.tag(), committee)?;
+        let first: Choice = decode_if_signed(evidence, &evidence.first, phase.tag(), committee)?;
+        let second: Choice = decode_if_signed(evidence, &evidence.second, phase.tag(), committee)?;
         let Choice { view, slot, .. } = first;
         are_conflicting(first, second)
             .then(|| format!("sent two {phase} votes for slot {slot} of view {view}"))
     })
 }
 
-fn double_view_change<C: Carried + DeserializeOwned>(
+fn verify_double_view_change<C: Carried + DeserializeOwned>(
     evidence: &Evidence,
     committee: &Committee,
 ) -> Option<String> {
-    let first: C = read(evidence, &evidence.first, C::VIEW_CHANGE_TAG, committee)?;
-    let second: C = read(evidence, &evidence.second, C::VIEW_CHANGE_TAG, committee)?;
+    let first: C = decode_if_signed(evidence, &evidence.first, C::VIEW_CHANGE_TAG, committee)?;
+    let second: C = decode_if_signed(evidence, &evidence.second, C::VIEW_CHANGE_TAG, committee)?;
     (first.view() == second.view() && first != second)
         .then(|| format!("carried two different things over into view {}", first.view()))
 }
 
-fn double_new_view<C: Carried>(evidence: &Evidence, committee: &Committee) -> Option<String> {
+fn verify_double_new_view<C: Carried>(evidence: &Evidence, committee: &Committee) -> Option<String> {
     let view = |statement: &SignedStatement| {
         let view_bytes = statement.content.first_chunk::<8>()?;
         if !statement.is_by(evidence.member, C::NEW_VIEW_TAG, committee) {
@@ -144,13 +144,13 @@ fn double_new_view<C: Carried>(evidence: &Evidence, committee: &Committee) -> Op
         .then(|| format!("began view {one} in two ways"))
 }
 
-fn forgotten_vote<P: Phase, C: Carried + DeserializeOwned>(
+fn verify_omitted_vote<P: Phase, C: Carried + DeserializeOwned>(
     evidence: &Evidence,
     committee: &Committee,
 ) -> Option<String> {
     let phase = P::ALL[2];
-    let carried: C = read(evidence, &evidence.first, C::VIEW_CHANGE_TAG, committee)?;
-    let voted: Choice = read(evidence, &evidence.second, phase.tag(), committee)?;
+    let carried: C = decode_if_signed(evidence, &evidence.first, C::VIEW_CHANGE_TAG, committee)?;
+    let voted: Choice = decode_if_signed(evidence, &evidence.second, phase.tag(), committee)?;
     let Choice { view, slot, .. } = voted;
     omits_vote(&carried, voted)
         .then(|| format!("left its {phase} for slot {slot} of view {view} out of a later view change"))

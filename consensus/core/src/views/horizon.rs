@@ -59,7 +59,7 @@ impl Default for Horizon {
 impl Horizon {
     /// True if votes for this log slot are worth verifying, because the slot is neither too old nor too far
     /// ahead.
-    pub(crate) fn has(&self, slot: Slot) -> bool {
+    pub(crate) fn contains_slot(&self, slot: Slot) -> bool {
         let is_kept =
             slot.0 > self.above.load(Ordering::Relaxed) && slot.0 <= self.up_to.load(Ordering::Relaxed);
         is_kept || mutant!("pbft-17-window-last")
@@ -126,13 +126,13 @@ impl Common {
 
     /// True if the slot is between the watermarks, so that this member may vote on it.
     pub(crate) fn is_in_window(&self, slot: Slot) -> bool {
-        let low = self.certified().0;
+        let low = self.certified_slot().0;
         slot.0 > low && slot.0 <= low.saturating_add(self.config.limits.window)
     }
 
     /// True if messages for the slot are kept. The range extends above the high watermark, because members
     /// that have seen a newer checkpoint already vote there.
-    pub(crate) fn is_buffered(&self, slot: Slot) -> bool {
+    pub(crate) fn is_in_buffer_range(&self, slot: Slot) -> bool {
         slot > self.prune_floor() && slot <= self.highest_buffered_slot()
     }
 
@@ -140,6 +140,6 @@ impl Common {
     fn highest_buffered_slot(&self) -> Slot {
         let window = self.config.limits.window;
         let above = if mutant!("pbft-5-drop-above-window") { window } else { window.saturating_mul(2) };
-        Slot(self.certified().0.saturating_add(above))
+        Slot(self.certified_slot().0.saturating_add(above))
     }
 }

@@ -32,7 +32,7 @@ impl NewViewPlan {
     }
 
     /// Returns the last slot that is proposed again, or the stable checkpoint's slot if there is none.
-    pub(crate) fn last(&self) -> Slot {
+    pub(crate) fn last_slot(&self) -> Slot {
         let stable = self.stable.as_ref().map_or(Slot(0), Certificate::slot);
         self.digests.last().map_or(stable, |(slot, _)| *slot)
     }

@@ -42,7 +42,7 @@ impl ViewTimers {
         limits.timeout_ms(self.failed)
     }
 
-    pub(crate) fn view_left(&mut self) {
+    pub(crate) fn note_view_left(&mut self) {
         self.failed = self.failed.saturating_add(1);
         self.wanted_until = None;
     }
@@ -52,12 +52,12 @@ impl ViewTimers {
         self.wanted_until.get_or_insert(until);
     }
 
-    pub(crate) fn view_entered(&mut self) {
+    pub(crate) fn note_view_entered(&mut self) {
         self.wanted_until = None;
     }
 
     /// Notes that a slot was committed in the current view.
-    pub(crate) fn committed(&mut self) {
+    pub(crate) fn note_commit(&mut self) {
         if !mutant!("pbft-20-no-reset") {
             self.failed = 0;
         }
@@ -68,12 +68,12 @@ impl ViewTimers {
     }
 
     /// Returns when this member started.
-    pub(crate) fn started(&self) -> Time {
+    pub(crate) fn started_at(&self) -> Time {
         self.started
     }
 
     /// Returns the number of consecutive failed views.
-    pub(crate) fn failed(&self) -> u32 {
+    pub(crate) fn failed_view_count(&self) -> u32 {
         self.failed
     }
 }
@@ -135,11 +135,11 @@ impl Common {
     /// Enough members always time out. A quorum accepted the block, so f + 1 honest members run either this
     /// timer or the timer for an undecided proposal, and the remaining members then join them.
     fn certificate_deadline(&self, timers: &ViewTimers) -> Option<Time> {
-        let is_owed = self.votes() && self.executed > self.certified() && !mutant!("pbft-24-content");
+        let is_owed = self.is_voter() && self.executed > self.certified_slot() && !mutant!("pbft-24-content");
         let limits = &self.config.limits;
         // A member that is only faster than the others must not leave the view alone.
         let time_limit = timers.timeout_ms(limits).max(limits.base_timeout_ms.saturating_mul(TIMEOUT_FACTOR));
-        let from = self.progress_at().max(timers.certified_at);
+        let from = self.last_progress_time().max(timers.certified_at);
         (is_owed && !self.is_executing()).then(|| from.plus_ms(time_limit))
     }
 }

@@ -23,7 +23,7 @@ pub(crate) enum VoteOutcome<P> {
 }
 
 /// Stores a vote if its view is higher than the view of the member's previous vote, and detects equivocation.
-pub(crate) fn cast<P: Phase>(votes: &mut VotesByMember<P>, vote: Vote<P>) -> VoteOutcome<P> {
+pub(crate) fn store_vote<P: Phase>(votes: &mut VotesByMember<P>, vote: Vote<P>) -> VoteOutcome<P> {
     match votes.get(&vote.member) {
         Some(known) if is_double(known, &vote) => VoteOutcome::Contradicts(*known),
         Some(known) if known.choice.view >= vote.choice.view => VoteOutcome::Old,
@@ -35,7 +35,7 @@ pub(crate) fn cast<P: Phase>(votes: &mut VotesByMember<P>, vote: Vote<P>) -> Vot
 }
 
 /// Returns the signatures of `needed` members that voted for `choice`, or `None` if there are too few votes.
-pub(crate) fn gather<P: Phase>(
+pub(crate) fn collect_signatures<P: Phase>(
     votes: &VotesByMember<P>,
     choice: Choice,
     needed: usize,

@@ -184,7 +184,7 @@ impl Zab {
 
     /// Commits the slots of the log up to `through`.
     pub(super) fn commit(&mut self, through: Slot, cx: &mut Cx<'_>) {
-        for entry in self.log.above(self.committed).take_while(|entry| entry.slot <= through) {
+        for entry in self.log.entries_above(self.committed).take_while(|entry| entry.slot <= through) {
             // Every transaction in the log has its payload.
             self.common.decide(entry.slot, Some(entry.digest), cx);
         }
@@ -230,7 +230,7 @@ impl Zab {
 
     /// Sends the leader's heartbeat, or steps down if no quorum follows it (ZAB-10) or its ledger is stuck (GEN-19).
     pub(super) fn send_heartbeat(&mut self, cx: &mut Cx<'_>) {
-        if self.common.progress.is_stuck() {
+        if self.common.progress.is_ledger_stuck() {
             return self.start_election(cx);
         }
         let me = self.common.me();
@@ -248,7 +248,7 @@ impl Zab {
             }
         }
         if active_voters < self.common.quorum() && !mutant!("zab-10-no-step-down") {
-            return self.attempt_failed(cx);
+            return self.retry_election(cx);
         }
         if let Some(ping) = leading.ping(self.committed) {
             cx.broadcast(ping);
@@ -294,7 +294,7 @@ impl Zab {
         } else if is_looking {
             // This member can only follow a later epoch, so tell the leader which epoch it has accepted.
             let accepted = self.accepted.0;
-            let votes = self.common.votes();
+            let votes = self.common.is_voter();
             cx.send(from.peer(), Message::FollowerInfo { accepted, votes });
         }
     }

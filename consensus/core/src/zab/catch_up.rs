@@ -24,7 +24,7 @@ impl Zab {
             following.staged.take_if(|staged| cx.now().ms_since(staged.since) >= time_limit);
         }
         if !following.is_synced && following.staged.is_none() {
-            self.join(cx);
+            self.send_discovery_message(cx);
         }
     }
 
@@ -32,7 +32,7 @@ impl Zab {
     pub(super) fn sync_followers(&self, to: Option<Peer>, cx: &mut Cx<'_>) {
         let ZabRole::Leading(leading) = &self.role else { return };
         if leading.epoch.is_none() {
-            return cx.broadcast(Message::Vote(self.vote_for_itself()));
+            return cx.broadcast(Message::Vote(self.leadership_announcement()));
         }
         // A follower may not have received yet what was just proposed.
         let age_ms = if to.is_some() { 0 } else { self.common.limits().base_timeout_ms / 8 };
@@ -63,14 +63,14 @@ impl Zab {
             let is_old = |entry: &Entry| {
                 leading.proposed_at.get(&entry.slot).is_none_or(|at| now.ms_since(*at) >= age_ms)
             };
-            let open = self.log.above(point.slot).filter(is_old);
+            let open = self.log.entries_above(point.slot).filter(is_old);
             for entry in open.take(limits.in_flight.max(1) as usize) {
                 cx.send(member.peer(), Message::Propose { entry, body: None });
             }
-        } else if let Some(basis) = self.choose_basis(state) {
+        } else if let Some(basis) = self.choose_sync_mode(state) {
             // The follower has not synchronised yet, or the entries that it lacks have been trimmed from the
             // log.
-            let entries = self.log.above(basis.point().slot).collect();
+            let entries = self.log.entries_above(basis.point().slot).collect();
             cx.send(member.peer(), Message::NewLeader { epoch, basis, entries });
         }
     }
@@ -86,7 +86,7 @@ impl Zab {
 
     /// Detects final blocks that this member lacks and that no leader will send as proposals. Returns the
     /// finality certificate of the block up to which it must download from peers.
-    pub(super) fn missing_blocks(&self, now: Time) -> Option<&Certificate> {
+    pub(super) fn missing_blocks_certificate(&self, now: Time) -> Option<&Certificate> {
         let is_missing = |certificate: &&Certificate| certificate.slot() > self.common.executed;
         let snap = if let ZabRole::Following(following) = &self.role
             && let Some(StagedHistory { basis: Basis::Snap { certificate, .. }, .. }) = &following.staged
@@ -102,8 +102,8 @@ impl Zab {
         // On a slow link, a fetch would bring the transactions of the requested payloads a second time.
         let is_left_behind =
             has_looked_for_long && (!self.is_downloading(now) || mutant!("gen-15-fetch-beside-download"));
-        let is_alone = !self.common.votes() || (is_left_behind && !mutant!("zab-left-behind"));
-        let newest = if is_alone { self.common.attestations.newest() } else { None };
+        let is_alone = !self.common.is_voter() || (is_left_behind && !mutant!("zab-left-behind"));
+        let newest = if is_alone { self.common.attestations.newest_certificate() } else { None };
         snap.filter(is_missing).or(self.unrecoverable_blocks_certificate()).or(newest.filter(is_missing))
     }
 }

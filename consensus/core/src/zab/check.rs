@@ -10,7 +10,7 @@ use crate::committee::{Committee, Fault};
 pub(super) fn check(committee: &Committee, message: &Message) -> Result<(), Fault> {
     let is_valid_epoch = |epoch: &ZabEpoch| (1..=EPOCH_LIMIT).contains(&epoch.0);
     if let Some(epoch) = message.epoch().filter(|epoch| !is_valid_epoch(epoch)) {
-        return Err(invalid_epoch(epoch));
+        return Err(invalid_epoch_fault(epoch));
     }
     match message {
         Message::Vote(Vote { accepted, state, .. }) => {
@@ -26,12 +26,12 @@ pub(super) fn check(committee: &Committee, message: &Message) -> Result<(), Faul
     }
 }
 
-fn invalid_epoch(epoch: ZabEpoch) -> Fault {
+fn invalid_epoch_fault(epoch: ZabEpoch) -> Fault {
     Fault::AgainstTheRules(format!("uses epoch {epoch}, which no leader has"))
 }
 
 fn check_epoch(epoch: ZabEpoch) -> Result<(), Fault> {
-    if epoch.0 > EPOCH_LIMIT { Err(invalid_epoch(epoch)) } else { Ok(()) }
+    if epoch.0 > EPOCH_LIMIT { Err(invalid_epoch_fault(epoch)) } else { Ok(()) }
 }
 
 fn check_state(state: &State) -> Result<(), Fault> {

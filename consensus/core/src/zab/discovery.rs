@@ -12,15 +12,15 @@ impl Zab {
     /// Sends this follower's next discovery message: a request to join (CEPOCH) or, once the leader has
     /// proposed a Zab epoch, its acknowledgement (ACK-E). The ACK-E is marked as not counting towards a
     /// quorum if this member has promised the same epoch to another leader.
-    pub(super) fn join(&self, cx: &mut Cx<'_>) {
+    pub(super) fn send_discovery_message(&self, cx: &mut Cx<'_>) {
         let ZabRole::Following(FollowerState { leader, epoch, .. }) = self.role else { return };
         let accepted = self.accepted;
-        let votes = self.common.votes();
+        let votes = self.common.is_voter();
         let query = match epoch {
             None => Message::FollowerInfo { accepted: accepted.0, votes },
             Some(epoch) => {
                 let is_promised = accepted == (epoch, leader) || mutant!("zab-3-ack-epoch-twice");
-                Message::AckEpoch { epoch, counts: is_promised && votes, state: self.state() }
+                Message::AckEpoch { epoch, counts: is_promised && votes, state: self.history_summary() }
             }
         };
         cx.send(leader.peer(), query);
@@ -67,12 +67,12 @@ impl Zab {
         let (Some(me), ZabRole::Leading(leading)) = (self.common.me(), &mut self.role) else { return };
         let epoch = ZabEpoch(self.accepted.0.max(self.seen_epoch).0.saturating_add(1));
         leading.epoch = Some(epoch);
-        self.promise(epoch, me, cx);
+        self.accept_epoch(epoch, me, cx);
         self.sync_followers(None, cx);
-        self.on_ack_epoch(me, true, self.state(), cx);
+        self.on_ack_epoch(me, true, self.history_summary(), cx);
     }
 
-    fn promise(&mut self, epoch: ZabEpoch, leader: MemberIndex, cx: &mut Cx<'_>) {
+    fn accept_epoch(&mut self, epoch: ZabEpoch, leader: MemberIndex, cx: &mut Cx<'_>) {
         self.accepted = (epoch, leader);
         // Without this record, a restarted member could promise the same epoch to a second leader, and two
         // leaders could use the same zxid for different transactions (ZAB-3).
@@ -90,17 +90,17 @@ impl Zab {
         // Following an earlier epoch would let its leader commit transactions that the later leader lacks.
         if epoch < self.accepted.0 {
             // The leader learns the later epoch from this member's next vote.
-            return self.attempt_failed(cx);
+            return self.retry_election(cx);
         }
         if following.epoch != Some(epoch) {
             // Nothing from an earlier epoch of this leader counts in this one.
             *following = FollowerState { leader: from, epoch: Some(epoch), ..FollowerState::default() };
         }
         if epoch > self.accepted.0 {
-            self.promise(epoch, from, cx);
+            self.accept_epoch(epoch, from, cx);
         }
         self.note_leader_message(cx);
-        self.join(cx);
+        self.send_discovery_message(cx);
     }
 
     /// True if the sender and this member are leader and follower (in either order) in `epoch`. If so,
@@ -127,7 +127,7 @@ impl Zab {
 
     /// Restarts the leader timeout after a message from the leader.
     fn note_leader_message(&mut self, cx: &mut Cx<'_>) {
-        self.timers.wait_for_leader(self.timers.max_leader_silence_ms(self.common.limits()), cx);
+        self.timers.restart_leader_timeout(self.timers.max_leader_silence_ms(self.common.limits()), cx);
     }
 
     pub(super) fn on_ack_epoch(&mut self, from: MemberIndex, counts: bool, state: State, cx: &mut Cx<'_>) {
@@ -145,10 +145,10 @@ impl Zab {
             return;
         }
         // A leader that is behind one of its quorum may lack committed transactions, so it steps down (ZAB-2).
-        let ours = self.state().rank();
+        let ours = self.history_summary().rank();
         let is_behind = counted.iter().any(|state| state.rank() > ours);
         if is_behind && !mutant!("zab-2-lead-though-behind") {
-            return self.attempt_failed(cx);
+            return self.retry_election(cx);
         }
         self.begin_synchronization(cx);
     }

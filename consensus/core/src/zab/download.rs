@@ -93,7 +93,7 @@ impl Zab {
     }
 
     /// Advances the request timer if the message comes from the member that owes payloads.
-    pub(super) fn time_download(&mut self, from: MemberIndex, message: &Message, now: Time) {
+    pub(super) fn advance_download_timer(&mut self, from: MemberIndex, message: &Message, now: Time) {
         let Some(download) = self.download.as_mut().filter(|download| download.source == from) else {
             return;
         };

@@ -50,7 +50,7 @@ impl Zab {
             self.cancel_download();
         }
         self.common.retransmission.reset_back_off();
-        self.timers.attempt_began(self.common.limits(), cx);
+        self.timers.note_attempt_start(self.common.limits(), cx);
     }
 
     /// Implements three mutants (deliberate bugs) in which unlogged transactions enter the log after a role
@@ -94,14 +94,14 @@ impl Zab {
         if let ZabRole::Following(FollowerState { leader, epoch, .. }) = self.role
             && self.suspicion_deadline().is_some_and(|at| at <= cx.now())
         {
-            self.attempt_failed(cx);
+            self.retry_election(cx);
             self.abandoned_leader = epoch.map(|epoch| (epoch, leader));
         }
     }
 
     /// True if a heartbeat should be ignored, because it comes from a leader that this member abandoned for
     /// lack of progress, and that leader has still committed nothing new.
-    pub(super) fn is_still_stalled(
+    pub(super) fn is_from_stalled_leader(
         &self,
         from: MemberIndex,
         epoch: ZabEpoch,
@@ -113,8 +113,8 @@ impl Zab {
     }
 
     /// Begins another election after a failed attempt.
-    pub(super) fn attempt_failed(&mut self, cx: &mut Cx<'_>) {
-        self.timers.attempt_failed(self.common.limits(), cx.now());
+    pub(super) fn retry_election(&mut self, cx: &mut Cx<'_>) {
+        self.timers.note_failed_attempt(self.common.limits(), cx.now());
         self.start_election(cx);
     }
 
@@ -122,13 +122,13 @@ impl Zab {
     /// must exceed.
     pub(super) fn restart_above_epoch(&mut self, accepted: ZabEpoch, cx: &mut Cx<'_>) {
         self.seen_epoch = self.seen_epoch.max(accepted);
-        self.attempt_failed(cx);
+        self.retry_election(cx);
     }
 
     /// Starts following `leader`, which either has a quorum's support or already leads.
     pub(super) fn begin_to_follow(&mut self, leader: MemberIndex, cx: &mut Cx<'_>) {
         self.take_role(ZabRole::Following(FollowerState { leader, ..FollowerState::default() }), cx);
-        self.join(cx);
+        self.send_discovery_message(cx);
     }
 
     pub(super) fn on_vote(&mut self, member: MemberIndex, vote: Vote, cx: &mut Cx<'_>) {
@@ -147,13 +147,13 @@ impl Zab {
             ZabRole::Leading(LeaderState { epoch: None, .. }) => {
                 // A prospective leader yields only to a more recent history, or to an equal history of a
                 // higher-numbered member. Of two prospective leaders, one therefore always yields.
-                let ours = (self.state().rank(), self.common.me());
+                let ours = (self.history_summary().rank(), self.common.me());
                 let is_better = vote.state.is_some_and(|state| (state.rank(), Some(member)) > ours);
                 if is_better && usize::from(vote.hears) >= self.common.quorum() {
                     self.start_election(cx);
                     self.on_vote(member, vote, cx);
                 } else if vote.supports != Some(member) {
-                    cx.send(member.peer(), Message::Vote(self.vote_for_itself()));
+                    cx.send(member.peer(), Message::Vote(self.leadership_announcement()));
                 }
             }
             ZabRole::Leading(leading) => {
@@ -170,9 +170,14 @@ impl Zab {
     /// Returns the election vote with which this member announces that it has won a quorum's support and is
     /// gathering followers. Members that join the election late then follow it without counting votes
     /// themselves.
-    pub(super) fn vote_for_itself(&self) -> Vote {
+    pub(super) fn leadership_announcement(&self) -> Vote {
         let supports = self.common.me();
-        Vote { accepted: self.accepted.0, state: Some(self.state()), supports, hears: Vote::GATHERS }
+        Vote {
+            accepted: self.accepted.0,
+            state: Some(self.history_summary()),
+            supports,
+            hears: Vote::GATHERS,
+        }
     }
 
     /// Picks the best candidate from the recent votes, broadcasts this member's vote if it has changed, and
@@ -186,9 +191,10 @@ impl Zab {
         let quorum = self.common.quorum();
         // A member that lacks blocks which are no longer in its log must catch up before it can lead.
         let is_whole = self.common.fetching.is_none() && self.unrecoverable_blocks_certificate().is_none();
-        let may_lead = is_whole && (!self.common.progress.is_stuck() || mutant!("gen-19-stuck-stands"));
+        let may_lead =
+            is_whole && (!self.common.progress.is_ledger_stuck() || mutant!("gen-19-stuck-stands"));
         // The state is that of the durable log (ZAB-2).
-        let state = may_lead.then(|| self.state());
+        let state = may_lead.then(|| self.history_summary());
         let accepted = self.accepted.0;
         let recent_ms = self.common.limits().base_timeout_ms.saturating_mul(2);
         let ZabRole::Looking(looking) = &mut self.role else { return };

@@ -16,7 +16,7 @@ pub(super) struct TransactionLog {
 
 impl TransactionLog {
     /// Returns the point up to which the log has been trimmed. Earlier transactions are kept only as blocks.
-    pub(super) fn base(&self) -> Point {
+    pub(super) fn trim_point(&self) -> Point {
         self.base
     }
 
@@ -46,7 +46,7 @@ impl TransactionLog {
     }
 
     /// Returns all transactions above `slot`, in order.
-    pub(super) fn above(&self, slot: Slot) -> impl Iterator<Item = Entry> {
+    pub(super) fn entries_above(&self, slot: Slot) -> impl Iterator<Item = Entry> {
         self.entries.range(Slot(slot.0.saturating_add(1))..).map(|(_, entry)| *entry)
     }
 

@@ -196,7 +196,7 @@ pub struct Zab {
 
 impl Zab {
     /// Returns the summary of this member's history: its current epoch and last logged transaction.
-    fn state(&self) -> State {
+    fn history_summary(&self) -> State {
         State { current: self.current, last: self.log.last() }
     }
 }

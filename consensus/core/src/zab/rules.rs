@@ -79,12 +79,14 @@ impl Rules for Zab {
 
     /// Returns the records for a compacted journal, in the order in which they would normally be written.
     fn compacted_records(&mut self) -> Vec<Record> {
-        let base =
-            self.settled.clone().map(|certificate| Record::Base { point: self.log.base(), certificate });
+        let base = self
+            .settled
+            .clone()
+            .map(|certificate| Record::Base { point: self.log.trim_point(), certificate });
         let settled = self.common.executed.min(self.committed_and_certified());
-        let bodies = self.common.bodies.compact_above(settled);
+        let bodies = self.common.bodies.payloads_for_compaction(settled);
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
-        let log = self.log.above(Slot(0)).map(Record::Logged);
+        let log = self.log.entries_above(Slot(0)).map(Record::Logged);
         let (epoch, leader) = self.accepted;
         let epochs = [Record::Accepted { epoch, leader }, Record::Current(self.current)];
         let fetching = self.has_fetched_blocks.then_some(Record::Fetching);
@@ -110,14 +112,15 @@ impl Rules for Zab {
     }
 
     fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
-        self.time_download(from, &message, cx.now());
+        self.advance_download_timer(from, &message, cx.now());
         let is_shared = message.epoch().is_some_and(|epoch| self.is_own_leader_or_follower(from, epoch, cx));
         match message {
             Message::Vote(vote) => self.on_vote(from, vote, cx),
             Message::FollowerInfo { accepted, votes } => self.on_join(from, accepted, votes, cx),
             Message::NewEpoch { epoch } => self.on_new_epoch(from, epoch, cx),
             Message::Ping { through, .. } if is_shared => self.on_ping(through, cx),
-            Message::Ping { epoch, through } if self.is_still_stalled(from, epoch, through, cx.now()) => {}
+            Message::Ping { epoch, through }
+                if self.is_from_stalled_leader(from, epoch, through, cx.now()) => {}
             Message::Ping { epoch, through } => self.on_other_leader(from, epoch, through.is_some(), cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => drop(self.common.bodies.hold_if_requested(body)),
@@ -156,7 +159,7 @@ impl Rules for Zab {
     /// commit index is kept until its slot is committed, even if newer certificates arrive.
     fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
         for _ in 0..2 {
-            let newest = || self.common.attestations.newest().cloned();
+            let newest = || self.common.attestations.newest_certificate().cloned();
             let next = self
                 .unsettled
                 .take()
@@ -218,7 +221,7 @@ impl Rules for Zab {
         if self.deadline().is_some() && self.timers.due_at <= cx.now() {
             match &self.role {
                 ZabRole::Leading(leading) if leading.is_syncing => self.send_heartbeat(cx),
-                _ => self.attempt_failed(cx),
+                _ => self.retry_election(cx),
             }
         }
     }
@@ -227,7 +230,7 @@ impl Rules for Zab {
         if !self.common.may_fetch(cx.now()) {
             return;
         }
-        let Some(certificate) = self.missing_blocks(cx.now()).cloned() else {
+        let Some(certificate) = self.missing_blocks_certificate(cx.now()).cloned() else {
             return self.common.schedule_fetch_if_behind(cx.now());
         };
         // The log may lack these blocks, or have others. So a restart must not take it for what was executed.
@@ -243,7 +246,7 @@ impl Rules for Zab {
         }
         let last = self.log.last().slot;
         let is_role_pending = match &self.role {
-            ZabRole::Looking(_) => self.common.votes(),
+            ZabRole::Looking(_) => self.common.is_voter(),
             ZabRole::Following(following) => {
                 !following.is_synced || following.announced_commit > self.committed
             }
@@ -281,7 +284,7 @@ impl Zab {
             Record::Truncated(slot) => self.log.truncate(slot),
             Record::Base { point, certificate } => {
                 self.log.reset(point);
-                self.common.attestations.adopt(&certificate);
+                self.common.attestations.store_if_newer(&certificate);
                 self.settled = Some(certificate);
             }
             Record::Fetching => self.has_fetched_blocks = true,
@@ -300,7 +303,7 @@ impl Zab {
         let last = self.log.last().slot;
         let executed = self.common.executed;
         let is_of_log = !self.has_fetched_blocks && executed <= last;
-        let settled = self.log.base().slot.max(self.committed_and_certified().min(last));
+        let settled = self.log.trim_point().slot.max(self.committed_and_certified().min(last));
         self.committed = if is_of_log { executed } else { executed.min(settled) };
         self.commit(settled, cx);
     }
@@ -312,7 +315,7 @@ impl Zab {
 
     /// Appends a record to the vote journal. An observer has no voting state, so it writes nothing.
     pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
-        if self.common.votes() {
+        if self.common.is_voter() {
             self.common.persist(record, cx);
         }
     }

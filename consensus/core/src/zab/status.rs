@@ -29,8 +29,8 @@ impl Zab {
     pub fn promises(&self) -> Promises {
         let (accepted, accepted_for) = self.accepted;
         let current = self.current;
-        let base = self.log.base();
-        Promises { accepted, accepted_for, current, base, log: self.log.above(Slot(0)).collect() }
+        let base = self.log.trim_point();
+        Promises { accepted, accepted_for, current, base, log: self.log.entries_above(Slot(0)).collect() }
     }
 
     /// Checks that this member has not lost the transaction batch of a log entry. True if it still holds the

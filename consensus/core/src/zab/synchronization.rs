@@ -37,11 +37,11 @@ impl Zab {
     /// True if this member holds the transaction batches of all log entries after `slot`, and can therefore
     /// send them to a follower.
     pub(super) fn can_serve_above(&self, slot: Slot) -> bool {
-        self.log.above(slot).all(|entry| self.common.bodies.get(entry.digest).is_some())
+        self.log.entries_above(slot).all(|entry| self.common.bodies.get(entry.digest).is_some())
     }
 
     /// Chooses DIFF, TRUNC or SNAP to bring a follower with the given history in line with this leader.
-    pub(super) fn choose_basis(&self, state: State) -> Option<Basis> {
+    pub(super) fn choose_sync_mode(&self, state: State) -> Option<Basis> {
         let common = self.log.last_up_to(state.last.zxid).filter(|point| self.can_serve_above(point.slot));
         if let Some(point) = common {
             return Some(if point == state.last { Basis::Diff(point) } else { Basis::Trunc(point) });
@@ -72,7 +72,7 @@ impl Zab {
         };
         if !continues_own_log {
             // This NEWLEADER is a response to an earlier state of the log, so request a new one.
-            return self.join(cx);
+            return self.send_discovery_message(cx);
         }
         if basis.point().slot < self.committed && !mutant!("zab-8-truncate-below-commit") {
             // A quorum had these transactions, so no leader's history may lack them (ZAB-8).
@@ -153,7 +153,7 @@ impl Zab {
         // be decided in their slots. Release them, or the mempool would hold back their transactions for
         // ever.
         let log = &self.log;
-        let base = self.log.base().slot;
+        let base = self.log.trim_point().slot;
         let is_kept =
             |slot, digest| slot <= base || log.get(slot).is_some_and(|entry| entry.digest == digest);
         let lost = self.common.proposing.retain(is_kept);
@@ -162,7 +162,7 @@ impl Zab {
         }
         // With the new epoch but only part of its history, this member could win an election, and then
         // truncate committed transactions from the other logs (ZAB-4).
-        let has_whole_history = self.log.has(end) || end.slot <= self.log.base().slot;
+        let has_whole_history = self.log.has(end) || end.slot <= self.log.trim_point().slot;
         assert!(has_whole_history, "the epoch is written after the history: {end} is missing");
         let had_fetched_blocks = std::mem::take(&mut self.has_fetched_blocks);
         if had_fetched_blocks || self.current != epoch {

@@ -33,26 +33,27 @@ impl<C: Chain> World<C> {
         match fault {
             Fault::Partition => self.partition(true),
             Fault::OneWay => self.partition(false),
-            Fault::Clog => self.clog(),
+            Fault::Clog => self.stall_random_link(),
             Fault::Crash => self.crash(at),
             Fault::Amnesia => self.restart_byzantine_without_journal(),
             Fault::PowerCut if self.random.chance(300_000) => {
-                self.count("power cut");
+                self.count_coverage("power cut");
                 (0..self.processes.len()).for_each(|at| self.crash(at));
             }
             Fault::Pause => {
                 let pause = self.random.between(50, 6_000);
                 self.processes[at].paused_until = now.plus_ms(pause);
-                self.count("pause");
+                self.count_coverage("pause");
             }
             Fault::SlowDisk => {
                 let hang_ms = self.random.between(500, 12_000);
                 self.processes[at].hangs_until = now.plus_ms(hang_ms);
-                self.trace
-                    .deed(now, at, TraceKind::Other, |_| format!("has a ledger that hangs for {hang_ms} ms"));
-                self.count("ledger hangs");
+                self.trace.record_action(now, at, TraceKind::Other, |_| {
+                    format!("has a ledger that hangs for {hang_ms} ms")
+                });
+                self.count_coverage("ledger hangs");
             }
-            Fault::Clock => self.draw_clock(at),
+            Fault::Clock => self.randomize_clock(at),
             Fault::Wipe => self.wipe(at),
             _ => {}
         }
@@ -69,7 +70,7 @@ impl<C: Chain> World<C> {
                 }
             }
         }
-        self.count(if both_ways { "partition" } else { "one-way partition" });
+        self.count_coverage(if both_ways { "partition" } else { "one-way partition" });
         let lasts = self.random.between(CUT_MS.0, CUT_MS.1);
         self.cut(cut, lasts);
     }
@@ -92,7 +93,7 @@ impl<C: Chain> World<C> {
         let at = usize::from(primary.0);
         let others = (0..self.processes.len()).filter(|other| *other != at);
         let cut = others.flat_map(|other| [(at, other), (other, at)]).collect();
-        self.count("primary isolated");
+        self.count_coverage("primary isolated");
         self.cut(cut, ISOLATED_MS);
     }
 
@@ -101,7 +102,7 @@ impl<C: Chain> World<C> {
             self.network.cut(*from, *to, true);
         }
         let now = self.scheduler.now();
-        self.trace.cut(now, &directions);
+        self.trace.record_cut_links(now, &directions);
         self.scheduler.schedule(now.plus_ms(lasts_ms), Event::Heal(directions));
     }
 
@@ -117,21 +118,21 @@ impl<C: Chain> World<C> {
         }
     }
 
-    fn clog(&mut self) {
+    fn stall_random_link(&mut self) {
         let all = self.processes.len() as u64;
         let from = self.random.below(all) as usize;
         let to = self.random.below(all) as usize;
         let until = self.scheduler.now().plus_ms(self.random.between(100, 5_000));
         self.network.clog(from, to, until);
-        self.count("clog");
+        self.count_coverage("clog");
     }
 
     pub(super) fn crash(&mut self, at: usize) {
         if self.processes[at].replica.is_none() {
             return;
         }
-        self.count("crash");
-        self.trace.deed(self.scheduler.now(), at, TraceKind::Stop, |_| "loses power".to_owned());
+        self.count_coverage("crash");
+        self.trace.record_action(self.scheduler.now(), at, TraceKind::Stop, |_| "loses power".to_owned());
         self.processes[at].power_cut(&mut self.random);
         let down = self.random.between(20, 5_000);
         self.scheduler.schedule(self.scheduler.now().plus_ms(down), Event::Restart { process: at as u8 });
@@ -144,14 +145,14 @@ impl<C: Chain> World<C> {
         let Some(at) = self.random.pick(&liars).copied() else { return };
         self.crash(at);
         self.processes[at].node.forget_votes();
-        self.count("amnesia");
+        self.count_coverage("amnesia");
     }
 
     /// Simulates the loss of a member's disk (S-C4). The member restarts as a non-voting node, and counts as
     /// one of the f faulty members until the committee readmits it. In some simulations, readmission is never
     /// requested.
     fn wipe(&mut self, at: usize) {
-        let is_allowed = self.wiped.is_none() && self.liars() < self.committee.faults();
+        let is_allowed = self.wiped.is_none() && self.byzantine_count() < self.committee.faults();
         if !is_allowed || !self.processes[at].is_honest() {
             return;
         }
@@ -164,7 +165,7 @@ impl<C: Chain> World<C> {
         process.sent = <C::Ordering as Simulated>::Sent::default();
         process.attested.clear();
         self.wiped = Some(at);
-        self.count("disk wiped");
+        self.count_coverage("disk wiped");
         if self.random.chance(700_000) {
             let later = self.scheduler.now().plus_ms(self.random.between(500, 8_000));
             self.scheduler.schedule(later, Event::Rejoin { process: at as u8 });
@@ -173,10 +174,10 @@ impl<C: Chain> World<C> {
 
     /// Occasionally injects a sync failure, and returns whether it did (S-D3). The failure stops the replica
     /// and crashes its process.
-    pub(super) fn sync_fails(&mut self, at: usize) -> bool {
+    pub(super) fn maybe_inject_sync_failure(&mut self, at: usize) -> bool {
         let fails = self.swarm.has(Fault::SyncError) && self.healed_at.is_none() && self.random.chance(3_000);
         if fails {
-            self.count("sync error");
+            self.count_coverage("sync error");
             self.processes[at].has_failed_sync = true;
             if let Some(replica) = self.processes[at].replica.as_mut() {
                 replica.stop("the journal: sync failed: EIO".to_owned());
@@ -191,7 +192,7 @@ impl<C: Chain> World<C> {
         fails
     }
 
-    pub(super) fn draw_clock(&mut self, at: usize) {
+    pub(super) fn randomize_clock(&mut self, at: usize) {
         let reach = match (self.swarm.has(Fault::Clock), self.random.chance(200_000)) {
             (true, true) => 3_600_000,
             (true, false) => 4_000,
@@ -214,7 +215,7 @@ impl<C: Chain> World<C> {
             *sides = [cut | both, !cut | both];
         }
         let mut common = None;
-        let do_conspire = self.is_beyond_budget() && self.random.chance(900_000);
+        let do_conspire = self.exceeds_fault_tolerance() && self.random.chance(900_000);
         let honest: Vec<MemberIndex> =
             self.committee.indexes().filter(|member| self.is_honest(*member)).collect();
         // Two conflicting decisions need a quorum each, so half of the honest members receive the conflicting
@@ -233,7 +234,7 @@ impl<C: Chain> World<C> {
                 liar.conspire(lie, victims);
             }
             let messages = liar.volunteer(view.map_or(0, |((view, _), _)| view), &mut self.random);
-            self.trace.deed(now, at, TraceKind::NewAttack, |_| {
+            self.trace.record_action(now, at, TraceKind::NewAttack, |_| {
                 format!("lies now: {}", liar.lie().map_or("not at all", Fault::name))
             });
             if let Some(lie) = liar.lie() {
@@ -277,8 +278,8 @@ impl<C: Chain> World<C> {
         for (from, to) in &self.lasting_cuts {
             self.network.cut(*from, *to, true);
         }
-        self.trace.cut(self.scheduler.now(), &self.lasting_cuts);
-        self.count("minority stays partitioned");
+        self.trace.record_cut_links(self.scheduler.now(), &self.lasting_cuts);
+        self.count_coverage("minority stays partitioned");
     }
 
     /// Ends fault injection, so that the simulator can check that the chain makes progress again.
@@ -298,7 +299,7 @@ impl<C: Chain> World<C> {
         let quorum = if C::Ordering::SWITCHES { self.committee.len() - 1 } else { self.committee.quorum() };
         let lasting_partition = self.draw_lasting_partition();
         let left = match self.trial {
-            Some(trial) => self.committee.len().saturating_sub(self.liars() + trial.stopped),
+            Some(trial) => self.committee.len().saturating_sub(self.byzantine_count() + trial.stopped),
             None if self.ending.crashes || self.script.is_some() || lasting_partition.is_some() => quorum,
             None => voters.len(),
         };

@@ -28,10 +28,10 @@ impl<C: Chain> World<C> {
         let seed = self.random.next_u64();
         let now = self.scheduler.now();
         let wall = self.wall_clock(at);
-        let has_ended = self.enter(at);
+        let has_ended = self.load_epoch_from_disk(at);
         let config = self.config(at);
         self.processes[at].start(config, has_ended, seed, now, wall);
-        self.check_kept(at);
+        self.check_votes_survived_restart(at);
         for transaction in self.submitted.keys() {
             self.processes[at].node.hear(transaction, now);
         }
@@ -63,7 +63,7 @@ impl<C: Chain> World<C> {
         self.trace.event(self.scheduler.now(), 6, at, 0);
         let is_left_broken = self.healed_at.is_some() && !self.core.contains(&at);
         if self.processes[at].replica.is_none() && (!is_left_broken || !self.processes[at].is_honest()) {
-            self.trace.deed(self.scheduler.now(), at, TraceKind::Restart, |_| {
+            self.trace.record_action(self.scheduler.now(), at, TraceKind::Restart, |_| {
                 "starts again from its disk".to_owned()
             });
             self.start(at);
@@ -86,7 +86,7 @@ impl<C: Chain> World<C> {
         if let Some(delayed) = &mut self.delayed {
             delayed.steps += 1;
         }
-        self.trace.message(now, from.into(), at, |names| match &envelope.packet {
+        self.trace.record_delivery(now, from.into(), at, |names| match &envelope.packet {
             Packet::Protocol(message) => message.words(names),
             Packet::AskBlocks { from } => Words::new("ASK-BLOCKS", format!("from {from} on")),
             Packet::Blocks { from, bodies } => {
@@ -96,7 +96,7 @@ impl<C: Chain> World<C> {
         });
         match &envelope.packet {
             Packet::AskBlocks { from } => self.serve_blocks(at, envelope.from, *from),
-            Packet::Blocks { from, bodies } => self.take_blocks(at, *from, bodies),
+            Packet::Blocks { from, bodies } => self.receive_fetched_blocks(at, *from, bodies),
             _ if envelope.epoch != self.processes[at].committee.epoch() => {
                 self.handle_message_from_other_epoch(at, envelope.from, envelope.epoch);
             }
@@ -159,7 +159,7 @@ impl<C: Chain> World<C> {
             return;
         }
         self.trace.event(self.scheduler.now(), 5, at, 0);
-        if self.sync_fails(at) {
+        if self.maybe_inject_sync_failure(at) {
             return;
         }
         let state = &mut self.processes[at];
@@ -170,7 +170,7 @@ impl<C: Chain> World<C> {
         self.perform_effects(at);
         // A vote that a failed sync has lost is usually obsolete before the next periodic check.
         if std::mem::take(&mut self.processes[at].has_failed_sync) {
-            self.imagine_power_cut(at);
+            self.check_sent_votes_are_durable(at);
         }
         self.feed_queued_inputs();
     }
@@ -190,7 +190,7 @@ impl<C: Chain> World<C> {
             return self.scheduler.schedule(now.plus_ms(10), Event::BlocksSynced { process, run });
         }
         self.trace.event(now, 4, at, 0);
-        if self.sync_fails(at) {
+        if self.maybe_inject_sync_failure(at) {
             return;
         }
         let state = &mut self.processes[at];
@@ -226,7 +226,7 @@ impl<C: Chain> World<C> {
         let Some(replica) = state.replica.as_mut() else { return };
         if let Some(frame) = replica.take_frame() {
             let before = state.journal_bytes;
-            state.write(frame);
+            state.write_journal_frame(frame);
             // The start's own records are written before the first step can trim the journal.
             let is_too_long =
                 before.min(state.journal_bytes) > self.limits.journal_bytes && state.has_stepped;
@@ -267,11 +267,11 @@ impl<C: Chain> World<C> {
             }
             Effect::Append { position, body, .. } => self.append(at, position, &body),
             Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
-                self.assemble(at, max_bytes, max_transactions);
+                self.assemble_payload(at, max_bytes, max_transactions);
             }
             Effect::Start(Job::Heartbeat) => {
-                self.count("heartbeat block");
-                self.assemble(at, 0, 0);
+                self.count_coverage("heartbeat block");
+                self.assemble_payload(at, 0, 0);
             }
             Effect::Start(Job::Fetch { certificate }) => self.begin_fetch(at, certificate),
             Effect::Accuse { peer, fault } => self.record_accusation(at, peer, &fault),
@@ -356,12 +356,15 @@ impl<C: Chain> World<C> {
     }
 
     fn post_envelope(&mut self, at: usize, to: usize, envelope: &Rc<Envelope<C::Ordering>>) {
-        let is_apart = !self.is_heard(at, to) || !self.is_heard(to, at);
-        if is_apart || self.is_unreadable(at, to, &envelope.packet) || self.keeps_back(at, to, envelope) {
+        let is_apart = !self.twin_split_allows_link(at, to) || !self.twin_split_allows_link(to, at);
+        if is_apart
+            || self.is_unsupported_complaint(at, to, &envelope.packet)
+            || self.keeps_back(at, to, envelope)
+        {
             return;
         }
         if let Some(meter) = &mut self.meter {
-            meter.sent(to, &envelope.packet);
+            meter.record_sent(to, &envelope.packet);
         }
         self.dispatch(at, to, envelope);
     }
@@ -373,7 +376,7 @@ impl<C: Chain> World<C> {
             && let Some(payload) = message.payload()
         {
             if self.network.overflows(at, to, payload.bytes().len(), now) {
-                return self.count("send queue overflowed");
+                return self.count_coverage("send queue overflowed");
             }
             self.network.load(at, to, payload.bytes().len(), now);
         }
@@ -385,7 +388,7 @@ impl<C: Chain> World<C> {
 
     /// True if two processes are connected. Each of two twins (processes that share one member's key) is
     /// connected to only some of the other processes.
-    fn is_heard(&self, at: usize, to: usize) -> bool {
+    fn twin_split_allows_link(&self, at: usize, to: usize) -> bool {
         let Some((original, sides)) = self.twins else { return true };
         let copy = self.committee.len();
         match at {
@@ -397,13 +400,15 @@ impl<C: Chain> World<C> {
 
     fn append(&mut self, at: usize, position: synod_types::Position, body: &alloy_primitives::Bytes) {
         let now = self.scheduler.now();
-        let Some(expected) = self.next_position(at) else { return self.count("void after an epoch's end") };
+        let Some(expected) = self.next_position(at) else {
+            return self.count_coverage("void after an epoch's end");
+        };
         if position != expected {
             return self
                 .report_violation("A1", || format!("process {at} appends {position}, expected {expected}"));
         }
         if let Some(meter) = &mut self.meter {
-            meter.decided(body, self.processes[at].node.length() + 1);
+            meter.record_decided(body, self.processes[at].node.length() + 1);
         }
         let hash = match self.processes[at].node.append(body) {
             Ok(hash) => hash,
@@ -414,11 +419,11 @@ impl<C: Chain> World<C> {
         };
         self.collect_node_reports(at);
         self.trace.event(now, 7, at, position.slot.0);
-        self.trace.deed(now, at, TraceKind::Decision, |names| {
-            format!("decides {} for slot {}: block {}", names.body(body), position.slot, short(hash))
+        self.trace.record_action(now, at, TraceKind::Decision, |names| {
+            format!("decides {} for slot {}: block {}", names.body_name(body), position.slot, short(hash))
         });
         if body.is_empty() {
-            self.count("null slot");
+            self.count_coverage("null slot");
         }
         let height = self.processes[at].node.length();
         self.check_block(at, height);
@@ -445,7 +450,7 @@ impl<C: Chain> World<C> {
 
     /// Responds to the protocol's request for a payload. A `max_bytes` of 0 requests an empty heartbeat
     /// payload.
-    pub(super) fn assemble(&mut self, at: usize, max_bytes: usize, max_transactions: usize) {
+    pub(super) fn assemble_payload(&mut self, at: usize, max_bytes: usize, max_transactions: usize) {
         // In a real node, the thread that executes blocks also makes payloads.
         let is_executing = self.execution_us > 0 && self.processes[at].syncing.is_some();
         if is_executing || self.processes[at].hangs_until > self.scheduler.now() {
@@ -467,7 +472,7 @@ impl<C: Chain> World<C> {
         let wanted = Wanted { wall, salt, max_bytes, max_transactions, censors: is_slow };
         let offer = if is_empty { process.node.empty_payload(wanted) } else { process.node.assemble(wanted) };
         if let (Some(meter), Some(offer)) = (&mut self.meter, &offer) {
-            meter.proposed(offer, self.scheduler.now());
+            meter.record_proposed(offer, self.scheduler.now());
         }
         self.inputs.push_back((at, Input::Done(Outcome::Assembled(offer))));
     }
@@ -482,7 +487,7 @@ impl<C: Chain> World<C> {
     /// Collects the events and violations that the node itself reports.
     pub(super) fn collect_node_reports(&mut self, at: usize) {
         for name in self.processes[at].node.happened() {
-            self.count(name);
+            self.count_coverage(name);
         }
         let complaint = self.processes[at].node.complaint();
         // A Byzantine member's ledger need not be correct.
@@ -494,30 +499,30 @@ impl<C: Chain> World<C> {
     }
 
     fn handle_protocol_event(&mut self, at: usize, event: ProtocolEvent) {
-        self.trace.deed(self.scheduler.now(), at, TraceKind::of_committee_event(&event), |names| {
+        self.trace.record_action(self.scheduler.now(), at, TraceKind::of_committee_event(&event), |names| {
             committee_event(&event, names)
         });
         match event {
             ProtocolEvent::Certified(certificate) => {
                 self.check_certificate(at, &certificate);
                 if let Some(meter) = &mut self.meter {
-                    meter.certified(certificate.statement.height.0, self.scheduler.now());
+                    meter.record_certified(certificate.statement.height.0, self.scheduler.now());
                 }
                 self.processes[at].node.store_certificate(certificate);
             }
             ProtocolEvent::Abandoned { digest } => {
                 self.processes[at].node.abandoned(digest);
                 self.pool_changed(at);
-                self.count("proposal abandoned");
+                self.count_coverage("proposal abandoned");
             }
             ProtocolEvent::LeaderChanged { view, .. } if view <= C::Ordering::FIRST_VIEW => {}
-            ProtocolEvent::LeaderChanged { .. } => self.count("view change"),
+            ProtocolEvent::LeaderChanged { .. } => self.count_coverage("view change"),
             ProtocolEvent::Pickup(pickup) => self.processes[at].pickup = pickup,
-            ProtocolEvent::Urge { leader } => self.urge(at, leader),
+            ProtocolEvent::Urge { leader } => self.forward_overdue_transaction(at, leader),
             // The oracles compare the honest members' blocks directly.
             ProtocolEvent::Dissent { .. } => {}
             ProtocolEvent::Caught(evidence) => {
-                self.count("liar caught");
+                self.count_coverage("liar caught");
                 let is_proof = C::Ordering::is_proof(&evidence, &self.processes[at].committee);
                 if !is_proof || self.is_honest(evidence.member) {
                     self.report_violation("A9", || {
@@ -537,24 +542,29 @@ impl<C: Chain> World<C> {
 
     /// Records an accusation, and checks that an honest member never accuses another honest member (A9).
     fn record_accusation(&mut self, at: usize, peer: Peer, fault: &FaultOf<C>) {
-        self.trace
-            .deed(self.scheduler.now(), at, TraceKind::Objection, |_| format!("accuses {peer}: it {fault}"));
+        self.trace.record_action(self.scheduler.now(), at, TraceKind::Objection, |_| {
+            format!("accuses {peer}: it {fault}")
+        });
         let Some(member) = self.committee.member(peer) else { return };
         // A Byzantine member's accusations need not be true.
         if self.processes[at].is_honest() && self.is_honest(member) {
             self.report_violation("A9", || format!("process {at} accuses the honest member {peer}: {fault}"));
         }
-        self.count("liar accused");
+        self.count_coverage("liar accused");
     }
 
     /// Submits a few client transactions, and schedules the next submission.
-    pub(super) fn submit(&mut self) {
+    pub(super) fn submit_client_transactions(&mut self) {
         let now = self.scheduler.now();
         self.trace.event(now, 8, 0, 0);
         if !self.is_submitting() {
             return;
         }
-        let wishes = if self.pending() < backlog_limit(&self.limits) { self.random.between(1, 3) } else { 0 };
+        let wishes = if self.pending_transaction_count() < backlog_limit(&self.limits) {
+            self.random.between(1, 3)
+        } else {
+            0
+        };
         for _ in 0..wishes {
             let running = self.processes.iter().filter(|process| process.replica.is_some());
             let nodes: Vec<&C::Node> = running.map(|process| &process.node).collect();
@@ -585,13 +595,13 @@ impl<C: Chain> World<C> {
     }
 
     /// Returns the number of submitted transactions that the longest honest chain has not executed.
-    fn pending(&self) -> usize {
+    fn pending_transaction_count(&self) -> usize {
         let honest = self.processes.iter().filter(|process| process.is_honest());
         let Some(longest) = honest.max_by_key(|process| process.node.length()) else { return 0 };
         self.submitted.keys().filter(|transaction| !longest.node.is_over(transaction)).count()
     }
 
-    pub(super) fn arrive(&mut self, at: usize, transaction: &C::Transaction) {
+    pub(super) fn receive_transaction(&mut self, at: usize, transaction: &C::Transaction) {
         let now: Time = self.scheduler.now();
         if self.processes[at].replica.is_some() {
             self.processes[at].node.hear(transaction, now);

@@ -72,7 +72,7 @@ impl<C: Chain> World<C> {
 
     /// Determines from a simulated node's disk which epoch it is in, and whether it may vote. Returns true if
     /// the node already has that epoch's last block.
-    pub(super) fn enter(&mut self, at: usize) -> bool {
+    pub(super) fn load_epoch_from_disk(&mut self, at: usize) -> bool {
         let process = &self.processes[at];
         let (committee, has_ended) = self.current_committee(&process.node, &process.ends);
         let process = &mut self.processes[at];
@@ -108,7 +108,7 @@ impl<C: Chain> World<C> {
             process.node.forget_votes();
             if is_back {
                 self.wiped = self.wiped.filter(|wiped| *wiped != at);
-                self.count("member taken back");
+                self.count_coverage("member taken back");
             }
         }
         has_ended
@@ -153,11 +153,11 @@ impl<C: Chain> World<C> {
         process.node.give_up_offers();
         process.replica = None;
         self.entered_at = self.scheduler.now();
-        self.count("epoch begun");
+        self.count_coverage("epoch begun");
         let was_member = self.processes[at].is_member();
         self.start(at);
         if self.processes[at].is_member() != was_member {
-            self.count(if was_member { "member removed" } else { "member added" });
+            self.count_coverage(if was_member { "member removed" } else { "member added" });
         }
     }
 
@@ -216,7 +216,7 @@ impl<C: Chain> World<C> {
     /// Simulates an operator who occasionally switches the consensus protocol, which requires a new epoch.
     /// The simulated ledger starts a new epoch only when a member rejoins, so the operator submits a rejoin
     /// for member 31, which does not exist.
-    pub(super) fn switch_now_and_then(&mut self) {
+    pub(super) fn maybe_switch_protocol(&mut self) {
         if !C::Ordering::SWITCHES || !self.is_submitting() || !self.random.chance(40_000) {
             return;
         }
@@ -224,7 +224,7 @@ impl<C: Chain> World<C> {
         let nobody = MemberIndex(31);
         let before = self.newest.1.get(usize::from(nobody.0)).copied().unwrap_or(0);
         let Some(change) = self.chain.rejoin(nobody, epoch, before + 1) else { return };
-        self.count("switch asked for");
+        self.count_coverage("switch asked for");
         self.submit_transaction(&change);
     }
 
@@ -233,7 +233,7 @@ impl<C: Chain> World<C> {
     ///
     /// A real operator must query a quorum for the current incarnation. A single lagging member could report
     /// an old value, and the member would then reuse an incarnation whose votes it has forgotten.
-    pub(super) fn rejoin(&mut self, at: usize) {
+    pub(super) fn request_rejoin(&mut self, at: usize) {
         if !self.is_submitting() || self.wiped != Some(at) {
             return;
         }
@@ -242,7 +242,7 @@ impl<C: Chain> World<C> {
         let incarnation = self.newest.1[usize::from(member.0)] + 1;
         let Some(change) = self.chain.rejoin(member, epoch, incarnation) else { return };
         self.processes[at].memory = Some(Memory { incarnation, epoch: None });
-        self.count("rejoin asked for");
+        self.count_coverage("rejoin asked for");
         self.submit_transaction(&change);
     }
 }

@@ -42,7 +42,7 @@ pub(super) struct Meter {
 
 impl Meter {
     /// Counts one message to one member.
-    pub(super) fn sent<P: Simulated>(&mut self, to: usize, packet: &Packet<P>) {
+    pub(super) fn record_sent<P: Simulated>(&mut self, to: usize, packet: &Packet<P>) {
         let Packet::Protocol(message) = packet else { return };
         let (messages, bytes) = self.kinds.entry(P::kind(message)).or_default();
         *messages += 1;
@@ -52,12 +52,12 @@ impl Meter {
     }
 
     /// Records when a payload was first proposed.
-    pub(super) fn proposed(&mut self, payload: &Payload, now: Time) {
+    pub(super) fn record_proposed(&mut self, payload: &Payload, now: Time) {
         self.proposed.entry(payload.digest()).or_insert(now);
     }
 
     /// Records the height of a decided payload.
-    pub(super) fn decided(&mut self, body: &Bytes, height: u64) {
+    pub(super) fn record_decided(&mut self, body: &Bytes, height: u64) {
         let digest = Payload::new(body.clone()).map(|payload| payload.digest());
         if let Some(proposed) = digest.ok().and_then(|digest| self.proposed.get(&digest)) {
             self.decided.insert(height, *proposed);
@@ -65,7 +65,7 @@ impl Meter {
     }
 
     /// Measures the time from a block's proposal to its certificate.
-    pub(super) fn certified(&mut self, height: u64, now: Time) {
+    pub(super) fn record_certified(&mut self, height: u64, now: Time) {
         if let Some(proposed) = self.decided.get(&height) {
             let us = now.0 - proposed.0;
             self.shortest_us = Some(self.shortest_us.map_or(us, |shortest| shortest.min(us)));

@@ -42,12 +42,12 @@ pub(super) struct Transfer {
 impl Transfer {
     /// Creates a committee change that ends `epoch`, and readmits `member` with the given incarnation (rejoin
     /// count).
-    pub(super) fn change(member: u8, epoch: u32, incarnation: u16) -> Self {
+    pub(super) fn committee_change(member: u8, epoch: u32, incarnation: u16) -> Self {
         Self { from: CHANGE, nonce: epoch, to: member, amount: incarnation }
     }
 
     /// True if the transaction is a committee change rather than a transfer.
-    pub(super) fn is_change(self) -> bool {
+    pub(super) fn is_committee_change(self) -> bool {
         self.from == CHANGE
     }
 
@@ -70,7 +70,7 @@ impl Transfer {
             amount: u16::from_be_bytes([bytes[2], bytes[3]]),
             nonce: u32::from_be_bytes([bytes[4], bytes[5], bytes[6], bytes[7]]),
         };
-        let is_known = if transfer.is_change() {
+        let is_known = if transfer.is_committee_change() {
             usize::from(transfer.to) < MEMBERS
         } else {
             usize::from(transfer.from.max(transfer.to)) < ACCOUNTS
@@ -104,7 +104,7 @@ impl Validity for ModelValidity {
         let transfers = transfers(payload.bytes()).unwrap_or_default();
         let account = |index: u8| Address::with_last_byte(index);
         Footprint {
-            is_everywhere: transfers.iter().any(|transfer| transfer.is_change()),
+            is_everywhere: transfers.iter().any(|transfer| transfer.is_committee_change()),
             pays: transfers.iter().map(|transfer| account(transfer.from)).collect(),
             is_paid: transfers.iter().map(|transfer| account(transfer.to)).collect(),
         }
@@ -135,8 +135,8 @@ impl Default for State {
 
 impl State {
     /// Whether the transfer was executed, or can never be executed.
-    pub(super) fn is_over(&self, transfer: &Transfer) -> bool {
-        if transfer.is_change() {
+    pub(super) fn is_executed_or_obsolete(&self, transfer: &Transfer) -> bool {
+        if transfer.is_committee_change() {
             return transfer.nonce < self.epoch
                 || transfer.amount <= self.incarnations[usize::from(transfer.to)];
         }
@@ -145,8 +145,8 @@ impl State {
 
     /// Executes a transfer in a block of `epoch`, and returns whether it succeeded.
     fn apply(&mut self, transfer: Transfer, epoch: u32) -> bool {
-        if transfer.is_change() {
-            return self.change(transfer, epoch);
+        if transfer.is_committee_change() {
+            return self.apply_committee_change(transfer, epoch);
         }
         let from = usize::from(transfer.from);
         let to = usize::from(transfer.to);
@@ -162,7 +162,7 @@ impl State {
 
     /// Applies a committee change, which ends the epoch. If a block contains several changes, only the first
     /// valid one takes effect.
-    fn change(&mut self, change: Transfer, epoch: u32) -> bool {
+    fn apply_committee_change(&mut self, change: Transfer, epoch: u32) -> bool {
         let incarnation = &mut self.incarnations[usize::from(change.to)];
         let is_next = incarnation.checked_add(1) == Some(change.amount);
         if change.nonce != epoch || self.epoch != epoch || !is_next {

@@ -71,7 +71,7 @@ use self::observer::Observer;
 use self::ordering::{Lies, Simulated};
 use self::process::Process;
 use self::twins::Script;
-use super::adjust_options::{Ending, stretched};
+use super::adjust_options::{Ending, scale_limit_to_blocks};
 use super::network::Network;
 use super::report::{Options, Report, Subject, Timing, Violation};
 use super::scheduler::Scheduler;
@@ -328,18 +328,20 @@ impl<C: Chain> World<C> {
         // Any four of five nodes contain a quorum of each committee that `switching` makes.
         let count = if C::Ordering::SWITCHES { 5 } else { options.nodes.unwrap_or(drawn).clamp(least, 32) };
         let timing = *random.pick(Timing::ALL).expect("not empty");
-        let is_too_good = timing == Timing::Synchronous && options.demands(Fault::breaks_synchrony);
+        let is_too_good =
+            timing == Timing::Synchronous && options.requests_fault_kind(Fault::breaks_synchrony);
         let timing = options.timing.unwrap_or(if is_too_good { Timing::UnknownMoment } else { timing });
         let can_happen = if is_lying { Fault::is_of_committees } else { Fault::is_of_crashes };
         let drawn = Swarm::draw(&mut random, &options.without, can_happen);
-        let swarm =
-            options.swarm(drawn).filter(|fault| timing != Timing::Synchronous || !fault.breaks_synchrony());
+        let swarm = options
+            .faults_to_inject(drawn)
+            .filter(|fault| timing != Timing::Synchronous || !fault.breaks_synchrony());
         let keys: Vec<_> = known_keys(count).iter().map(SecretKey::public).collect();
         let chain = C::begin(&keys);
         let (committee, signers) = known_committee::<C::Ordering>(chain.genesis(), count, options.seed);
         let liars = random.between(0, committee.faults() as u64) as usize;
         let liars = match options.only {
-            Some(_) if options.demands(Fault::is_lie) => liars.max(1),
+            Some(_) if options.requests_fault_kind(Fault::is_lie) => liars.max(1),
             Some(_) => 0,
             None => liars,
         };
@@ -367,7 +369,7 @@ impl<C: Chain> World<C> {
             submitted: BTreeMap::new(),
             healed_at: None,
             healed_height: None,
-            ending: options.ending(),
+            ending: options.allowed_closing_faults(),
             entered_at: Time(0),
             isolated_until: Time(0),
             core: Vec::new(),
@@ -416,14 +418,14 @@ impl<C: Chain> World<C> {
         }
         for (at, process) in self.processes.iter().enumerate().filter(|(_, process)| !process.is_honest()) {
             let twin = format!("is a second copy of {}, with the same key", process.member);
-            self.trace.liar(
+            self.trace.mark_byzantine(
                 Time(0),
                 at,
                 if at < signers.len() { "is a liar; a star marks it" } else { &twin },
             );
         }
         for index in 0..self.processes.len() {
-            self.draw_clock(index);
+            self.randomize_clock(index);
             self.start(index);
         }
         let now = self.scheduler.now();
@@ -458,7 +460,7 @@ impl<C: Chain> World<C> {
     }
 
     fn run(&mut self) {
-        let most = stretched(EVENTS, self.target_blocks);
+        let most = scale_limit_to_blocks(EVENTS, self.target_blocks);
         while !self.is_finished()
             && let Some(event) = self.scheduler.take()
         {
@@ -473,7 +475,7 @@ impl<C: Chain> World<C> {
     /// for a while after a violation, to collect evidence.
     fn is_finished(&self) -> bool {
         let broken_ms = self.violation.as_ref().map(|violation| violation.at_ms);
-        let wait_ms = if self.is_beyond_budget() { EVIDENCE_MS } else { 0 };
+        let wait_ms = if self.exceeds_fault_tolerance() { EVIDENCE_MS } else { 0 };
         self.is_over || broken_ms.is_some_and(|at_ms| self.scheduler.now().0 / 1000 >= at_ms + wait_ms)
     }
 
@@ -486,7 +488,7 @@ impl<C: Chain> World<C> {
             Event::Installed { process, run } => self.complete_block_fetch(process.into(), run),
             Event::Assemble { process, run, max_bytes, max_transactions } => {
                 if self.processes[usize::from(process)].run == run {
-                    self.assemble(process.into(), max_bytes, max_transactions);
+                    self.assemble_payload(process.into(), max_bytes, max_transactions);
                 }
             }
             Event::AskNext { process, run } => {
@@ -495,9 +497,9 @@ impl<C: Chain> World<C> {
                 }
             }
             Event::Restart { process } => self.restart(process.into()),
-            Event::Rejoin { process } => self.rejoin(process.into()),
-            Event::Submit => self.submit(),
-            Event::Arrive { process, transaction } => self.arrive(process.into(), &transaction),
+            Event::Rejoin { process } => self.request_rejoin(process.into()),
+            Event::Submit => self.submit_client_transactions(),
+            Event::Arrive { process, transaction } => self.receive_transaction(process.into(), &transaction),
             Event::Chaos => self.inject_random_fault(),
             Event::Heal(directions) => self.reconnect(&directions),
             Event::Strategies => self.change_strategies(),
@@ -507,13 +509,15 @@ impl<C: Chain> World<C> {
             Event::Audit => self.audit(),
             Event::Round(round) => self.begin_round(round),
             Event::RoundTripProbe => self.probe_round_trips(),
-            Event::Urged { from, to, member, transaction } => self.urged(from, to, member, &transaction),
+            Event::Urged { from, to, member, transaction } => {
+                self.receive_overdue_transaction(from, to, member, &transaction);
+            }
         }
     }
 
     /// Handles a simulation event, but skips the default client traffic, fault injection and periodic checks.
     /// Used by scenarios that script these themselves.
-    fn handle_undisturbed(&mut self, event: Event<C::Transaction, C::Ordering>) {
+    fn handle_scripted_event(&mut self, event: Event<C::Transaction, C::Ordering>) {
         if !matches!(event, Event::Submit | Event::Chaos | Event::Strategies | Event::Audit) {
             self.handle(event);
         }
@@ -541,17 +545,17 @@ impl<C: Chain> World<C> {
     }
 
     /// Returns the number of Byzantine members.
-    fn liars(&self) -> usize {
+    fn byzantine_count(&self) -> usize {
         self.committee.indexes().filter(|member| !self.is_honest(*member)).count()
     }
 
     /// True if more members are Byzantine than the committee tolerates.
-    fn is_beyond_budget(&self) -> bool {
+    fn exceeds_fault_tolerance(&self) -> bool {
         let is_lying = C::Ordering::MODEL == FaultModel::Byzantine;
-        self.liars() > if is_lying { self.committee.faults() } else { 0 }
+        self.byzantine_count() > if is_lying { self.committee.faults() } else { 0 }
     }
 
-    fn count(&mut self, name: &'static str) {
+    fn count_coverage(&mut self, name: &'static str) {
         *self.coverage.entry(name).or_default() += 1;
     }
 
@@ -563,7 +567,7 @@ impl<C: Chain> World<C> {
     }
 
     fn report(mut self, options: &Options) -> Report {
-        let named = self.named();
+        let named = self.proven_byzantine_members();
         if let Some(violation) = &mut self.violation
             && !named.is_empty()
         {
@@ -576,7 +580,7 @@ impl<C: Chain> World<C> {
         let blocks = heights.max().unwrap_or(0);
         let events = self.trace.events();
         let virtual_ms = self.scheduler.now().0 / 1000;
-        let has_liars = self.liars() > 0;
+        let has_liars = self.byzantine_count() > 0;
         let (trace_hash, trace_events) = self.trace.into_events();
         Report {
             options: options.clone(),

@@ -95,7 +95,8 @@ impl<P: Simulated> Chain for ModelChain<P> {
     }
 
     fn rejoin(&mut self, member: MemberIndex, epoch: Epoch, incarnation: u32) -> Option<Transfer> {
-        let change = Transfer::change(member.0, epoch.0.try_into().ok()?, incarnation.try_into().ok()?);
+        let change =
+            Transfer::committee_change(member.0, epoch.0.try_into().ok()?, incarnation.try_into().ok()?);
         self.books.borrow_mut().submit(change);
         Some(change)
     }
@@ -126,7 +127,7 @@ impl<R> ModelNode<R> {
         let mut found: Vec<(u32, Transfer, Time)> = Vec::new();
         // Ordered by sender, then nonce.
         for (transfer, since) in &self.pool {
-            if transfer.is_change() {
+            if transfer.is_committee_change() {
                 if transfer.nonce == self.ledger.state().epoch {
                     found.push((0, *transfer, *since));
                 }
@@ -148,8 +149,8 @@ impl<R> ModelNode<R> {
     /// Drops transactions from the mempool that have been executed or can never be executed.
     fn clean_pool(&mut self) {
         let state = self.ledger.state();
-        self.pool.retain(|transfer, _| !state.is_over(transfer));
-        self.offered.retain(|transfer| !state.is_over(transfer));
+        self.pool.retain(|transfer, _| !state.is_executed_or_obsolete(transfer));
+        self.offered.retain(|transfer| !state.is_executed_or_obsolete(transfer));
     }
 
     fn check_tip(&mut self) {
@@ -268,7 +269,7 @@ impl<R: Clone> Node for ModelNode<R> {
     }
 
     fn is_over(&self, transfer: &Transfer) -> bool {
-        self.ledger.state().is_over(transfer)
+        self.ledger.state().is_executed_or_obsolete(transfer)
     }
 
     fn waiting(&mut self) -> Waiting {
@@ -281,14 +282,18 @@ impl<R: Clone> Node for ModelNode<R> {
 
     fn turn_since(&mut self, now: Time) -> Option<Time> {
         let state = self.ledger.state();
-        if self.firsts.values().min().is_some_and(|(_, first)| state.is_over(first)) {
+        if self.firsts.values().min().is_some_and(|(_, first)| state.is_executed_or_obsolete(first)) {
             self.served_at = now;
         }
         let is_first = |transfer: &Transfer| {
             transfer.nonce
-                == if transfer.is_change() { state.epoch } else { state.nonces[usize::from(transfer.from)] }
+                == if transfer.is_committee_change() {
+                    state.epoch
+                } else {
+                    state.nonces[usize::from(transfer.from)]
+                }
         };
-        self.firsts.retain(|_, (_, first)| is_first(first) && !state.is_over(first));
+        self.firsts.retain(|_, (_, first)| is_first(first) && !state.is_executed_or_obsolete(first));
         for first in self.pool.keys().filter(|transfer| is_first(transfer)) {
             self.firsts.entry(first.from).or_insert((now, *first));
         }

@@ -19,7 +19,7 @@ use synod_types::{BlockHash, Height};
 use super::application::{Chain, Node};
 use super::ordering::{Broken, Judge, Simulated};
 use super::{AFTER_MS, AUDIT_MS, DELTA_MS, Event, MessageOf, SAFETY_MS, TIMEOUT_CAP_MS, World};
-use crate::adjust_options::stretched;
+use crate::adjust_options::scale_limit_to_blocks;
 use crate::ledger::Complaint;
 use crate::report::Timing;
 use synod_consensus_core::committee::{
@@ -130,14 +130,14 @@ impl<C: Chain> World<C> {
     }
 
     /// Returns the members that are proven to be Byzantine, in any epoch.
-    pub(super) fn named(&self) -> BTreeSet<MemberIndex> {
+    pub(super) fn proven_byzantine_members(&self) -> BTreeSet<MemberIndex> {
         self.judges.values().flat_map(Judge::named).collect()
     }
 
     fn report_violations(&mut self, at: usize, broken: Broken) {
         // Crash-fault-tolerant protocols trust every message, so their protocol-specific checks are
         // meaningless once a member is Byzantine.
-        if self.is_beyond_budget() && C::Ordering::MODEL == FaultModel::Crash {
+        if self.exceeds_fault_tolerance() && C::Ordering::MODEL == FaultModel::Crash {
             return;
         }
         for (oracle, message) in broken {
@@ -147,13 +147,14 @@ impl<C: Chain> World<C> {
 
     /// Checks that a restarted member still remembers all votes that it sent (A10), and still has all blocks
     /// that it attested (A5).
-    pub(super) fn check_kept(&mut self, at: usize) {
+    pub(super) fn check_votes_survived_restart(&mut self, at: usize) {
         let process = &mut self.processes[at];
         let Some(replica) = &process.replica else { return };
         if !process.is_honest() || process.signer.is_none() {
             return;
         }
-        let lost = lost_promise(replica.protocol(), &process.node, &process.sent, &process.attested);
+        let lost =
+            describe_lost_vote_or_block(replica.protocol(), &process.node, &process.sent, &process.attested);
         replica.protocol().note_restored(&mut process.sent);
         if let Some(lost) = lost {
             self.report_violation("A10", || format!("process {at} forgot {lost}"));
@@ -162,7 +163,7 @@ impl<C: Chain> World<C> {
 
     /// Checks that the member would still remember all votes that it has sent if it lost power at this moment
     /// (A10).
-    pub(super) fn imagine_power_cut(&mut self, at: usize) {
+    pub(super) fn check_sent_votes_are_durable(&mut self, at: usize) {
         let process = &self.processes[at];
         if process.replica.is_none() || !process.is_honest() || process.signer.is_none() {
             return;
@@ -186,7 +187,9 @@ impl<C: Chain> World<C> {
             self.report_violation(oracle, || format!("process {at} after a power cut: {message}"));
         }
         let process = &self.processes[at];
-        if let Some(lost) = lost_promise(replica.protocol(), &left, &process.sent, &process.attested) {
+        if let Some(lost) =
+            describe_lost_vote_or_block(replica.protocol(), &left, &process.sent, &process.attested)
+        {
             self.report_violation("A10", || format!("process {at} would forget {lost} in a power cut"));
         }
     }
@@ -200,21 +203,23 @@ impl<C: Chain> World<C> {
             self.check_bounds(at);
         }
         if self.trial.is_none() {
-            self.imagine_power_cut((now.0 / 1000 / AUDIT_MS) as usize % self.processes.len());
+            self.check_sent_votes_are_durable((now.0 / 1000 / AUDIT_MS) as usize % self.processes.len());
         }
         if self.judges.values().any(|judge| judge.worthless() > 0) {
             self.report_violation("A9", || "evidence does not hold when a stranger checks it".to_owned());
         }
-        if let Some(named) = self.named().into_iter().find(|member| self.is_honest(*member)) {
+        if let Some(named) =
+            self.proven_byzantine_members().into_iter().find(|member| self.is_honest(*member))
+        {
             self.report_violation("A9", || format!("the honest member {named} is named a liar"));
         }
         // For the fault-model table, the run can end as soon as the members disagree.
         self.is_over |= self.trial.is_some() && self.violation.is_some() && self.split().is_some();
         self.announce_epochs_periodically(now);
-        self.switch_now_and_then();
+        self.maybe_switch_protocol();
         match self.healed_at {
             None => self.heal_if_due(now),
-            Some(healed) => self.demand_progress(now, healed),
+            Some(healed) => self.check_progress(now, healed),
         }
         self.scheduler.schedule(now.plus_ms(AUDIT_MS), Event::Audit);
     }
@@ -231,24 +236,24 @@ impl<C: Chain> World<C> {
         };
         // If more members are Byzantine than the committee tolerates, give them more time to cause a
         // violation.
-        let time_limit = if self.is_beyond_budget() { 4 } else { 1 };
+        let time_limit = if self.exceeds_fault_tolerance() { 4 } else { 1 };
         let height = self.observer.chain.len() as u64 / time_limit;
         let is_led_honestly = || self.leader().is_some_and(|leader| self.is_honest(leader));
         if time_limit > 1 && !is_strict && is_led_honestly() && self.random.chance(50_000) {
             self.isolate_primary();
         }
         // A slow asynchronous run continues until it has enough blocks. If it never gets them, it is healed.
-        let is_slow =
-            self.timing == Timing::Asynchronous && (self.observer.chain.len() as u64) < self.least_blocks();
-        let is_long =
-            now.0 / 1000 >= stretched(if is_slow { 8 * SAFETY_MS } else { SAFETY_MS }, self.target_blocks);
+        let is_slow = self.timing == Timing::Asynchronous
+            && (self.observer.chain.len() as u64) < self.required_block_count();
+        let is_long = now.0 / 1000
+            >= scale_limit_to_blocks(if is_slow { 8 * SAFETY_MS } else { SAFETY_MS }, self.target_blocks);
         let has_changed = is_strict || self.coverage.contains_key("view change");
         if height >= self.target_blocks && !has_changed && !is_long {
             return self.isolate_primary();
         }
         if (height >= self.target_blocks && has_changed) || is_long {
             let has_shown_enough = self.timing == Timing::Asynchronous && has_changed && !is_slow;
-            if has_shown_enough || self.is_beyond_budget() {
+            if has_shown_enough || self.exceeds_fault_tolerance() {
                 self.is_over = true;
                 return;
             }
@@ -258,7 +263,7 @@ impl<C: Chain> World<C> {
 
     /// Returns the minimum number of blocks that this simulation must produce. It is below the default for
     /// `synod sim table`, and if the user has requested fewer blocks.
-    fn least_blocks(&self) -> u64 {
+    fn required_block_count(&self) -> u64 {
         if self.trial.is_some() { self.target_blocks } else { self.target_blocks.min(ENOUGH_BLOCKS) }
     }
 
@@ -268,16 +273,19 @@ impl<C: Chain> World<C> {
         if self.script.is_some() {
             return self.healed_at.is_none();
         }
-        let is_short = (self.observer.chain.len() as u64) < self.least_blocks();
-        let after_ms =
-            if self.trial.is_some() { AFTER_MS } else { AFTER_MS * self.least_blocks() / ENOUGH_BLOCKS };
+        let is_short = (self.observer.chain.len() as u64) < self.required_block_count();
+        let after_ms = if self.trial.is_some() {
+            AFTER_MS
+        } else {
+            AFTER_MS * self.required_block_count() / ENOUGH_BLOCKS
+        };
         self.healed_at.is_none_or(|healed| is_short || now < healed.plus_ms(after_ms))
     }
 
     /// Returns the time within which pending transactions must execute once fault injection has ended (A6):
     /// f + 1 maximum timeouts plus eight message delays. If members do not know the delay bound, the limit is
     /// longer, because their timeouts must first grow to fit the network.
-    fn bound_ms(&self, healed: Time) -> u64 {
+    fn liveness_bound_ms(&self, healed: Time) -> u64 {
         let faults = self.committee.faults() as u64;
         match self.timing {
             // A timeout that has kept doubling is as long as the whole run so far.
@@ -290,8 +298,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    fn demand_progress(&mut self, now: Time, healed: Time) {
-        let bound = self.bound_ms(healed);
+    fn check_progress(&mut self, now: Time, healed: Time) {
+        let bound = self.liveness_bound_ms(healed);
         let mut is_done = true;
         let mut late = None;
         for at in self.core.clone() {
@@ -314,13 +322,13 @@ impl<C: Chain> World<C> {
             });
         }
         if is_done && !self.is_submitting() {
-            self.demand_what_is_certified(now, bound);
+            self.check_members_caught_up(now, bound);
         }
     }
 
     /// Checks that, within `bound` milliseconds, every surviving honest member has all final blocks (A5) and
     /// a finality certificate for the executed transactions (A6). Ends the simulation once both hold.
-    fn demand_what_is_certified(&mut self, now: Time, bound: u64) {
+    fn check_members_caught_up(&mut self, now: Time, bound: u64) {
         let length = |at: &usize| self.processes[*at].node.length();
         let longest = self.core.iter().map(length).max().unwrap_or(0);
         let (since, executed) = *self.observer.done_since.get_or_insert((now, longest));
@@ -334,7 +342,7 @@ impl<C: Chain> World<C> {
         let is_late = now > since.plus_ms(bound);
         match (lacking, unsure) {
             (None, None) => {
-                self.count("healed");
+                self.count_coverage("healed");
                 self.is_over = true;
             }
             (Some(at), _) if is_late => {
@@ -385,7 +393,7 @@ impl<C: Chain> World<C> {
 
 /// Describes a sent vote that the member has forgotten, or an attested block that its log has lost, if there
 /// is one.
-fn lost_promise<N: Node, P: Simulated>(
+fn describe_lost_vote_or_block<N: Node, P: Simulated>(
     machine: &P,
     node: &N,
     sent: &P::Sent,

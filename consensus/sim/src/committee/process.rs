@@ -129,7 +129,7 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
     /// Returns the height of the newest certificate that the process knows, or 0 while it is down.
     pub(super) fn certified_height(&self) -> u64 {
         let common = self.replica.as_ref().map(|replica| replica.protocol().common());
-        common.map_or(0, |common| common.height(common.certified()).0)
+        common.map_or(0, |common| common.height(common.certified_slot()).0)
     }
 
     pub(super) fn start(
@@ -161,7 +161,7 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
     }
 
     /// Writes a batch of records to the simulated vote journal, and tracks the journal's size.
-    pub(super) fn write(&mut self, frame: Frame<P::Record>) {
+    pub(super) fn write_journal_frame(&mut self, frame: Frame<P::Record>) {
         let bytes = Self::bytes_of(&frame.records);
         self.journal_bytes = if frame.restates { 0 } else { self.journal_bytes + bytes };
         self.node.write(frame);

@@ -74,7 +74,7 @@ impl Book {
         let ended = self.ended;
         for transfer in transfers(body).unwrap_or_default() {
             let Transfer { from, nonce, to, amount } = transfer;
-            if transfer.is_change() {
+            if transfer.is_committee_change() {
                 let known = self.taken_back.get(&to).copied().unwrap_or_default();
                 if (nonce, self.ended, amount) == (ended, ended, known + 1) {
                     self.ended += 1;

@@ -148,7 +148,7 @@ fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
         && let Some(event) = world.scheduler.take()
     {
         clients.note_proposal(&event, world.scheduler.now());
-        world.handle_undisturbed(event);
+        world.handle_scripted_event(event);
         if let Some(violation) = &world.violation {
             return Err(format!("{}: {}", violation.oracle, violation.message));
         }
@@ -207,7 +207,7 @@ impl Clients {
     /// Records the latency of each payment that has become final, and replaces it with a new payment.
     fn record_finalised_payments<P: Simulated>(&mut self, world: &mut World<ModelChain<P>>) {
         for region in 0..REGIONS.len() {
-            while let Some(since) = self.next_final(region, world) {
+            while let Some(since) = self.pop_finalised_payment(region, world) {
                 if since >= Time(0).plus_ms(WARM_UP_MS) {
                     self.times_us[region].push(world.scheduler.now().0 - since.0);
                 }
@@ -217,10 +217,14 @@ impl Clients {
         }
     }
 
-    fn next_final<P: Simulated>(&mut self, region: usize, world: &World<ModelChain<P>>) -> Option<Time> {
+    fn pop_finalised_payment<P: Simulated>(
+        &mut self,
+        region: usize,
+        world: &World<ModelChain<P>>,
+    ) -> Option<Time> {
         let process = &world.processes[region];
         let first = self.waiting[region].front()?;
-        let certified = process.replica.as_ref().map(Replica::protocol)?.common().certified();
+        let certified = process.replica.as_ref().map(Replica::protocol)?.common().certified_slot();
         first.height.filter(|height| *height <= certified.0)?;
         self.waiting[region].pop_front().map(|payment| payment.since)
     }

@@ -35,27 +35,32 @@ impl<C: Chain> World<C> {
             sync_ms: there.sync_us / 1_000,
             // A member of an old release leaves a view without waiting for complaints. A current member does
             // the same if it sees only old peers.
-            is_old: self.is_old(at) || self.is_old(other),
+            is_old: self.is_old_release(at) || self.is_old_release(other),
             ..Reach::new(member, self.network.round_trip_us(at, other) / 1_000)
         })
     }
 
     /// True if the process simulates an old release that does not support complaints, the messages that
     /// request a new primary (S-C7). The simulation's seed determines which processes do.
-    fn is_old(&self, at: usize) -> bool {
+    fn is_old_release(&self, at: usize) -> bool {
         self.swarm.has(Fault::OldRelease) && self.seed >> (self.processes[at].member.0 % 8) & 1 == 1
     }
 
     /// True if the packet must be dropped because it is a complaint (a request for a new primary), and the
     /// sender or receiver simulates an old release without that message.
-    pub(super) fn is_unreadable(&self, at: usize, to: usize, packet: &Packet<C::Ordering>) -> bool {
+    pub(super) fn is_unsupported_complaint(
+        &self,
+        at: usize,
+        to: usize,
+        packet: &Packet<C::Ordering>,
+    ) -> bool {
         let is_complaint = |message: &MessageOf<C>| C::Ordering::kind(message) == "complaint";
-        (self.is_old(at) || self.is_old(to))
+        (self.is_old_release(at) || self.is_old_release(to))
             && matches!(packet, Packet::Protocol(message) if is_complaint(message))
     }
 
     /// Forwards the overdue transaction at the head of a process's mempool queue to the leader.
-    pub(super) fn urge(&mut self, at: usize, leader: MemberIndex) {
+    pub(super) fn forward_overdue_transaction(&mut self, at: usize, leader: MemberIndex) {
         let Some(transaction) = self.processes[at].node.urge_with() else { return };
         let member = self.processes[at].member;
         let to = usize::from(leader.0);
@@ -67,10 +72,16 @@ impl<C: Chain> World<C> {
         }
     }
 
-    pub(super) fn urged(&mut self, from: u8, to: u8, member: MemberIndex, transaction: &C::Transaction) {
+    pub(super) fn receive_overdue_transaction(
+        &mut self,
+        from: u8,
+        to: u8,
+        member: MemberIndex,
+        transaction: &C::Transaction,
+    ) {
         let at = usize::from(to);
         if self.network.arrive(from.into(), at) && self.processes[at].replica.is_some() {
-            self.count("leader urged");
+            self.count_coverage("leader urged");
             self.processes[at].node.urged(member, transaction, self.scheduler.now());
             self.pool_changed(at);
             self.feed_queued_inputs();

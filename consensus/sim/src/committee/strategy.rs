@@ -61,12 +61,12 @@ impl Strategy {
     }
 
     /// True if the current attack targets member `to`.
-    pub(super) fn is_on_side(&self, to: MemberIndex) -> bool {
+    pub(super) fn is_victim(&self, to: MemberIndex) -> bool {
         self.side >> to.0 & 1 == 1
     }
 
     /// Drops or corrupts blocks in a sync response, if that is the current attack (S-B9).
-    pub(super) fn spoil_blocks(&self, bodies: &mut Vec<Bytes>, random: &mut Random) {
+    pub(super) fn corrupt_blocks(&self, bodies: &mut Vec<Bytes>, random: &mut Random) {
         if self.lie != Some(Fault::LyingSync) || bodies.is_empty() {
             return;
         }
@@ -81,7 +81,7 @@ impl Strategy {
 }
 
 /// Damages a certificate's signatures, so that they no longer prove a quorum (S-B5).
-pub(super) fn spoil_signatures(signatures: &Signatures, random: &mut Random) -> Signatures {
+pub(super) fn corrupt_signatures(signatures: &Signatures, random: &mut Random) -> Signatures {
     let (bits, list) = signatures.parts();
     let mut list = list.to_vec();
     let Some(first) = list.first().copied() else { return signatures.clone() };

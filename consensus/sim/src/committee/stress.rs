@@ -82,7 +82,7 @@ impl<P: Simulated> Scene<P> {
             {
                 self.carried += message.payload().map_or(0, |payload| codec::encode(payload).len());
             }
-            self.world.handle_undisturbed(event);
+            self.world.handle_scripted_event(event);
         }
         self.now_ms() - began
     }
@@ -98,7 +98,7 @@ impl<P: Simulated> Scene<P> {
         let transfer = self.world.chain.pay(account, 0, 0);
         let hears = |at: &usize| *at == member || self.world.processes[*at].pickup == Pickup::AtOnce;
         for at in (0..self.world.processes.len()).filter(hears).collect::<Vec<usize>>() {
-            self.world.arrive(at, &transfer);
+            self.world.receive_transaction(at, &transfer);
         }
         transfer
     }
@@ -112,7 +112,7 @@ impl<P: Simulated> Scene<P> {
     }
 
     /// Submits payments one at a time to each running member in turn, and returns the highest latency.
-    fn pay_in_turn(&mut self, payments: usize) -> u64 {
+    fn max_sequential_payment_latency_ms(&mut self, payments: usize) -> u64 {
         let members: Vec<usize> = self.running.iter().copied().cycle().take(payments).collect();
         let pay = |member| {
             let transfer = self.submit(1, member);
@@ -138,12 +138,12 @@ impl<P: Simulated> Scene<P> {
 
     /// True if no invariant has been violated, and no leader change has occurred since the scenario's
     /// warm-up.
-    fn is_steady(&self) -> bool {
+    fn has_no_violation_or_leader_change(&self) -> bool {
         self.world.violation.is_none() && !self.world.coverage.contains_key("view change")
     }
 
     /// Cuts or restores the link between two members, without notifying them.
-    fn cut(&mut self, one: usize, other: usize, is_cut: bool) {
+    fn set_link_cut(&mut self, one: usize, other: usize, is_cut: bool) {
         self.world.network.cut(one, other, is_cut);
         self.world.network.cut(other, one, is_cut);
     }
@@ -200,7 +200,7 @@ impl<P: Simulated> Scene<P> {
 
     /// Starts the absent one of three members, stops the other follower, and returns the milliseconds that the next
     /// payment takes.
-    fn pay_after_return_of(&mut self, absent: usize) -> u64 {
+    fn payment_latency_after_return_of(&mut self, absent: usize) -> u64 {
         let leader = self.leader();
         for other in (0..3).filter(|at| ![leader, absent].contains(at)) {
             self.kill(other);
@@ -208,7 +208,7 @@ impl<P: Simulated> Scene<P> {
         self.world.start(absent);
         self.running.push(absent);
         let transfer = self.submit(2, leader);
-        self.world.arrive(absent, &transfer);
+        self.world.receive_transaction(absent, &transfer);
         self.wait_for(&[transfer])
     }
 
@@ -220,14 +220,14 @@ impl<P: Simulated> Scene<P> {
 /// Checks that a message delay of 250 ms between members causes no leader change (GEN-14).
 pub fn high_latency_causes_no_leader_change<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 250, Limits::default());
-    scene.pay_in_turn(6) < 4_000 && scene.is_steady()
+    scene.max_sequential_payment_latency_ms(6) < 4_000 && scene.has_no_violation_or_leader_change()
 }
 
 /// Checks that disk syncs of 250 ms on all members cause no leader change (GEN-14).
 pub fn slow_disks_cause_no_leader_change<P: Simulated>() -> bool {
     let slow = |world: &mut World<_>| world.processes.iter_mut().for_each(|it| it.sync_us = 250_000);
     let mut scene = Scene::<P>::with(4, 1, Limits::default(), slow);
-    scene.pay_in_turn(6) < 4_000 && scene.is_steady()
+    scene.max_sequential_payment_latency_ms(6) < 4_000 && scene.has_no_violation_or_leader_change()
 }
 
 /// Checks that the leader is not replaced when each transaction fills a block and takes 4 s to execute
@@ -242,7 +242,7 @@ pub fn slowly_executing_blocks_cause_no_leader_change<P: Simulated>() -> bool {
         })
         .collect();
     scene.pass_ms(30_000);
-    scene.wait_for(&transfers) == 0 && scene.is_steady()
+    scene.wait_for(&transfers) == 0 && scene.has_no_violation_or_leader_change()
 }
 
 /// Checks that a burst of 8 MiB over 10 Mbit/s links causes no leader change, is sent only once to each
@@ -257,7 +257,9 @@ pub fn low_bandwidth_links_carry_each_payload_once<P: Simulated>() -> bool {
     let transfers: Vec<Transfer> =
         (0..BYTES / TRANSFER).map(|number| scene.submit((number % 8) as u8, member)).collect();
     let took_ms = scene.wait_for(&transfers[transfers.len() - 8..]);
-    took_ms < 2 * BYTES as u64 * US_PER_BYTE / 1_000 && scene.carried < 3 * BYTES * 5 / 4 && scene.is_steady()
+    took_ms < 2 * BYTES as u64 * US_PER_BYTE / 1_000
+        && scene.carried < 3 * BYTES * 5 / 4
+        && scene.has_no_violation_or_leader_change()
 }
 
 /// Checks that a committee that needs a returning member resumes promptly, although the member has missed more
@@ -270,7 +272,7 @@ pub(super) fn a_returning_member_restores_the_quorum<P: Simulated>() -> bool {
         scene.world.network.narrow(100);
         scene.world.network.bound_send_queues(queue_bytes);
         let absent = scene.miss_blocks(30);
-        let is_prompt = scene.pay_after_return_of(absent) < 3_000;
+        let is_prompt = scene.payment_latency_after_return_of(absent) < 3_000;
         let has_overflowed = scene.world.coverage.contains_key("send queue overflowed");
         // The other protocols fetch the blocks of any payloads that they lose.
         let has_lost_time = has_overflowed && P::SUBJECT == Zab::SUBJECT;
@@ -301,14 +303,14 @@ pub(super) fn a_returning_member_adopts_a_long_uncertified_history<P: Simulated>
     let absent = scene.miss_blocks(0);
     scene.hang((absent + 1) % 3);
     scene.make_blocks(100);
-    scene.pay_after_return_of(absent) < 5_000 && scene.world.violation.is_none()
+    scene.payment_latency_after_return_of(absent) < 5_000 && scene.world.violation.is_none()
 }
 
 /// Checks that on a high-latency network, a payment does not wait for the previous consensus instance
 /// (GEN-15).
 pub fn small_payloads_are_pipelined<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 100, Limits::default());
-    let lone_ms = scene.pay_in_turn(1);
+    let lone_ms = scene.max_sequential_payment_latency_ms(1);
     scene.submit(2, 0);
     scene.pass_ms(50);
     let second = scene.submit(3, 0);
@@ -322,9 +324,9 @@ pub fn followers_forward_an_overdue_transaction_to_the_leader<P: Simulated>() ->
     let transfer = scene.world.chain.pay(1, 0, 0);
     let leader = scene.world.leader();
     for at in (0..4).filter(|at| leader.is_none_or(|leader| leader.0 != *at)) {
-        scene.world.arrive(at.into(), &transfer);
+        scene.world.receive_transaction(at.into(), &transfer);
     }
-    scene.wait_for(&[transfer]) < 400 && scene.is_steady()
+    scene.wait_for(&[transfer]) < 400 && scene.has_no_violation_or_leader_change()
 }
 
 /// Checks that an idle chain produces one empty block per heartbeat interval, and no blocks if no interval is
@@ -334,7 +336,7 @@ pub fn an_idle_chain_produces_one_empty_block_per_interval<P: Simulated>() -> bo
         let mut scene = Scene::<P>::new(4, 1, Limits { idle_block_ms, ..Limits::default() });
         let before = scene.world.processes[1].node.length();
         scene.pass_ms(10_000);
-        (scene.world.processes[1].node.length() - before, scene.is_steady())
+        (scene.world.processes[1].node.length() - before, scene.has_no_violation_or_leader_change())
     };
     matches!((blocks(Some(2_000)), blocks(None)), ((4..=5, true), (0, true)))
 }
@@ -349,7 +351,7 @@ pub fn the_block_interval_is_capped<P: Simulated>() -> bool {
     }
     let waited_ms = scene.wait_for(&[last]);
     let blocks = scene.world.processes[1].node.length();
-    waited_ms <= 300 && (9..=15).contains(&blocks) && scene.is_steady()
+    waited_ms <= 300 && (9..=15).contains(&blocks) && scene.has_no_violation_or_leader_change()
 }
 
 /// Checks that in a single-member committee, only the member's own timeout caps the block interval (GEN-17).
@@ -443,12 +445,13 @@ pub fn a_briefly_isolated_member_stays_in_its_view<P: Simulated>() -> bool {
         (0..4).for_each(|other| scene.world.network.cut(other, alone, true));
         let transfer = scene.submit(1, alone);
         scene.pass_ms(3_000);
-        (0..4).for_each(|other| scene.cut(other, alone, false));
+        (0..4).for_each(|other| scene.set_link_cut(other, alone, false));
         scene.wait_for(&[transfer]);
         scene.pass_ms(2_000);
     }
     let mut replicas = scene.world.processes.iter().flat_map(|process| &process.replica);
-    replicas.all(|replica| replica.protocol().leadership() == view) && scene.is_steady()
+    replicas.all(|replica| replica.protocol().leadership() == view)
+        && scene.has_no_violation_or_leader_change()
 }
 
 /// Checks that Fast Paxos falls back to classic rounds when one of three members is down, so that payments do
@@ -457,7 +460,7 @@ pub fn without_a_fast_quorum_rounds_are_classic() -> bool {
     let mut scene = Scene::<FastPaxos>::new(3, 1, Limits::default());
     scene.kill(scene.follower());
     scene.pass_ms(2_000);
-    scene.pay_in_turn(4) < 20
+    scene.max_sequential_payment_latency_ms(4) < 20
 }
 
 /// Checks that EPaxos stays fast when four of five members can reach only the fifth. The fifth must order
@@ -465,13 +468,13 @@ pub fn without_a_fast_quorum_rounds_are_classic() -> bool {
 pub fn one_member_with_a_quorum_is_enough() -> bool {
     let mut scene = Scene::<EPaxos>::new(5, 1, Limits::default());
     for (from, to) in (0..4).flat_map(|from| (0..4).map(move |to| (from, to))) {
-        scene.cut(from, to, true);
+        scene.set_link_cut(from, to, true);
         scene.world.feed(from, Input::Disconnected(Peer(to as u64)));
     }
     let mut pay = |_| {
         let transfers = [0, 1].map(|member| scene.submit(member, member.into()));
         scene.pass_ms(100);
-        transfers.iter().for_each(|transfer| scene.world.arrive(4, transfer));
+        transfers.iter().for_each(|transfer| scene.world.receive_transaction(4, transfer));
         scene.wait_for(&transfers)
     };
     (0..3).all(|round| pay(round) < 100)

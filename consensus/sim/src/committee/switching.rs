@@ -9,10 +9,10 @@
 pub mod mutants {
     //! Lists the mutant (deliberate bug) that affects switching between protocols.
 
-    use crate::mutants::{Mutant, running};
+    use crate::mutants::{Mutant, caught_by_simulation};
 
     /// All mutants (deliberate bugs) that the protocol-switching tests must detect.
-    pub const MUTANTS: &[Mutant] = &[running(
+    pub const MUTANTS: &[Mutant] = &[caught_by_simulation(
         "certificate-of-one-ordering",
         "a certificate is read only out of the own ordering's message",
     )];

@@ -67,7 +67,7 @@ impl<C: Chain> World<C> {
         self.transmit(at, to, Packet::Blocks { from, bodies });
     }
 
-    pub(super) fn take_blocks(&mut self, at: usize, from: Height, bodies: &[Bytes]) {
+    pub(super) fn receive_fetched_blocks(&mut self, at: usize, from: Height, bodies: &[Bytes]) {
         let process = &mut self.processes[at];
         let Some(fetching) = process.fetching.as_mut().filter(|known| !known.is_writing) else { return };
         let goal = fetching.goal.statement;
@@ -87,7 +87,7 @@ impl<C: Chain> World<C> {
             }
         }
         if !process.node.install(&bodies[..count], last_hash) {
-            return self.count("lying sync seen through");
+            return self.count_coverage("lying sync seen through");
         }
         self.end_fetch(at, if count < missing { "blocks partly fetched" } else { "blocks fetched" });
         self.collect_node_reports(at);
@@ -100,7 +100,7 @@ impl<C: Chain> World<C> {
         fetching.is_writing = true;
         let event = Event::Installed { process: at as u8, run: process.run };
         self.scheduler.schedule(self.scheduler.now().plus_us(process.sync_us), event);
-        self.count(outcome);
+        self.count_coverage(outcome);
     }
 
     /// Completes a block fetch: syncs and checks the fetched blocks, and reports the tip to the protocol.

@@ -104,16 +104,16 @@ pub(super) fn two_liars_of_four_are_named(options_of: fn(u64) -> Options) {
 /// Multi-Paxos: ordinary runs keep all rules, and contain the expected events (A15).
 #[test]
 fn a1_to_a15_hold_under_paxos_over_some_seeds() {
-    holds_where_members_crash(Subject::Paxos, 30);
+    assert_invariants_hold_under_crashes(Subject::Paxos, 30);
 }
 
 /// Zab: the same.
 #[test]
 fn a1_to_a15_hold_under_zab_over_some_seeds() {
-    holds_where_members_crash(Subject::Zab, 60);
+    assert_invariants_hold_under_crashes(Subject::Zab, 60);
 }
 
-fn holds_where_members_crash(subject: Subject, count: u64) {
+fn assert_invariants_hold_under_crashes(subject: Subject, count: u64) {
     let range = run_without_violation(&Options::of(subject, 0), seeds(count));
     assert!(range.short_runs * 20 <= range.runs, "nearly every run sees a change of the leader");
     for name in [

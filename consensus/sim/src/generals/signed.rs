@@ -100,7 +100,7 @@ pub(crate) fn run_scripted(
         for sender in traitors {
             for to in loyal_lieutenants(army) {
                 if let Some(order) = script(round, sender.0, to) {
-                    sent.push((to, most_credible(order, sender, seen, traitors, round)));
+                    sent.push((to, sign_with_best_chain(order, sender, seen, traitors, round)));
                 }
             }
         }
@@ -111,7 +111,7 @@ pub(crate) fn run_scripted(
 
 /// Returns `order` with a valid chain of signatures that ends with the sender's. If the traitors cannot build such a
 /// chain, the order has only the sender's signature.
-fn most_credible(
+fn sign_with_best_chain(
     order: Order,
     sender: &Seal,
     seen: &BTreeSet<Signed>,

@@ -24,7 +24,7 @@ fn armies(generals: u8, traitors: u8) -> Vec<Army> {
 const LIES: u64 = 1_000_000;
 
 /// Tries every lie, and counts the runs in which the loyal generals were divided or disobeyed.
-fn failures(name: &str, algorithm: Algorithm, generals: u8, traitors: u8, m: u8) -> u64 {
+fn count_failing_runs(name: &str, algorithm: Algorithm, generals: u8, traitors: u8, m: u8) -> u64 {
     let mut runs = 0;
     let mut failures = 0;
     for army in armies(generals, traitors) {
@@ -55,7 +55,7 @@ fn first_failure(algorithm: Algorithm, generals: u8, traitors: usize, m: u8, run
     })
 }
 
-fn count(algorithm: Algorithm, army: &Army, m: u8) -> u64 {
+fn count_messages(algorithm: Algorithm, army: &Army, m: u8) -> u64 {
     let mut messages = 0;
     algorithm(army, m, &mut Choices::seeded(1), &mut |_| messages += 1);
     messages
@@ -70,7 +70,11 @@ fn lsp_1_the_number_of_oral_messages_matches_the_papers_formula() {
     assert_eq!([(4, 1), (7, 2), (10, 3)].map(|(n, m)| oral::messages(n, m)), [9, 156, 3609]);
     for generals in 2..=8 {
         for m in 0..=generals - 2 {
-            assert_eq!(count(oral::run, &loyal(generals), m), oral::messages(generals, m), "{generals}, {m}");
+            assert_eq!(
+                count_messages(oral::run, &loyal(generals), m),
+                oral::messages(generals, m),
+                "{generals}, {m}"
+            );
         }
     }
 }
@@ -80,7 +84,7 @@ fn lsp_2_the_number_of_signed_messages_matches_its_formula_and_is_bounded_under_
     for generals in 2..=8 {
         for m in 0..=generals - 2 {
             let messages = signed::messages(generals, m);
-            assert_eq!(count(signed::run, &loyal(generals), m), messages, "{generals}, {m}");
+            assert_eq!(count_messages(signed::run, &loyal(generals), m), messages, "{generals}, {m}");
         }
     }
     // A loyal lieutenant passes on two orders at most, whatever traitors do.
@@ -95,7 +99,10 @@ fn lsp_2_the_number_of_signed_messages_matches_its_formula_and_is_bounded_under_
                 .all(|general| !army.is_loyal(general) || sent[usize::from(general.0)] <= 2 * 5)
         );
     }
-    assert!(mutant::with("lsp-2-known-again", || count(signed::run, &loyal(4), 2)) > signed::messages(4, 2));
+    assert!(
+        mutant::with("lsp-2-known-again", || count_messages(signed::run, &loyal(4), 2))
+            > signed::messages(4, 2)
+    );
 }
 
 /// LSP-3 for up to four generals: the bound is exact.
@@ -103,12 +110,12 @@ fn lsp_2_the_number_of_signed_messages_matches_its_formula_and_is_bounded_under_
 fn lsp_3_oral_messages_need_more_than_three_generals_for_each_traitor() {
     for generals in 2..=4 {
         for m in 0..=generals - 2 {
-            let holds = failures("OM", oral::run, generals, m, m) == 0;
+            let holds = count_failing_runs("OM", oral::run, generals, m, m) == 0;
             assert_eq!(holds, generals > 3 * m, "{generals} generals, {m} traitors");
         }
     }
-    assert_eq!(failures("OM", oral::run, 4, 0, 1), 0);
-    assert!(mutant::with("lsp-1-no-second-round", || failures("OM", oral::run, 4, 1, 1)) > 0);
+    assert_eq!(count_failing_runs("OM", oral::run, 4, 0, 1), 0);
+    assert!(mutant::with("lsp-1-no-second-round", || count_failing_runs("OM", oral::run, 4, 1, 1)) > 0);
 }
 
 /// `SYNOD_GENERALS_RUNS=1000000` tries a million.
@@ -127,15 +134,19 @@ fn lsp_2_signed_messages_tolerate_any_number_of_traitors() {
     for generals in 2..=4 {
         for traitors in 0..=generals {
             let m = traitors.min(generals - 2);
-            assert_eq!(failures("SM", signed::run, generals, traitors, m), 0, "{generals}, {traitors}");
+            assert_eq!(
+                count_failing_runs("SM", signed::run, generals, traitors, m),
+                0,
+                "{generals}, {traitors}"
+            );
         }
     }
     for traitors in 0..=6 {
         assert_eq!(first_failure(signed::run, 8, traitors, traitors as u8, 2_000), None, "{traitors} of 8");
     }
     // One round fewer than that is not enough.
-    assert!(failures("SM", signed::run, 3, 1, 0) > 0);
-    assert!(failures("SM", signed::run, 4, 2, 1) > 0);
+    assert!(count_failing_runs("SM", signed::run, 3, 1, 0) > 0);
+    assert!(count_failing_runs("SM", signed::run, 4, 2, 1) > 0);
 }
 
 #[test]
@@ -147,7 +158,7 @@ fn lsp_2_every_mutant_of_the_signed_messages_algorithm_is_detected() {
         "lsp-2-same-signer",
         "lsp-2-no-relay",
     ] {
-        let failures = mutant::with(wrong, || failures("SM", signed::run, 4, 2, 2));
+        let failures = mutant::with(wrong, || count_failing_runs("SM", signed::run, 4, 2, 2));
         assert!(failures > 0, "{wrong} survives");
     }
 }

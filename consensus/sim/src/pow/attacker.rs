@@ -44,7 +44,7 @@ pub(super) struct Attacker<L> {
 }
 
 /// Whether any fault of this run needs an attacker.
-pub(super) fn is_wanted(swarm: &Swarm) -> bool {
+pub(super) fn needs_attacker(swarm: &Swarm) -> bool {
     use Fault::{Eclipse, Flood, Garble, InvalidBlock, Liar, Selfish, Timewarp, Withhold, WrongBody};
     [Garble, Selfish, Timewarp, Flood, InvalidBlock, WrongBody, Withhold, Liar, Eclipse]
         .iter()
@@ -70,7 +70,7 @@ impl<L: Ledger> Attacker<L> {
 
     /// Gives the attacker the hash rate `power`, and makes it aim only to revert blocks that are `depth`
     /// blocks deep.
-    pub(super) fn replace_settled(&mut self, power: u64, depth: u64) {
+    pub(super) fn target_settled_blocks(&mut self, power: u64, depth: u64) {
         self.power = power;
         self.deeper_than = Some(depth);
     }
@@ -97,7 +97,7 @@ impl<L: Ledger> World<'_, L> {
     /// Lets the attacker's miner try a few hashes.
     pub(super) fn attacker_mines(&mut self) {
         let Some(attacker) = &self.attacker else { return };
-        if !self.has_faults() {
+        if !self.is_injecting_faults() {
             return;
         }
         let now = self.scheduler.now();
@@ -119,7 +119,7 @@ impl<L: Ledger> World<'_, L> {
     /// Builds the next block for the attacker to mine. The block extends the attacker's secret branch, unless
     /// the public chain is so far ahead that the attacker starts again from the public tip.
     fn attacker_prepares(&mut self) {
-        let public = self.public_tip();
+        let public = self.heaviest_honest_tip();
         let Some(attacker) = &self.attacker else { return };
         let own = attacker.ledger.tip();
         let is_behind = self.facts.height(public) > self.facts.height(own) + 2
@@ -155,7 +155,7 @@ impl<L: Ledger> World<'_, L> {
     /// the lowest, or the true time.
     fn attacker_time(&mut self, parent: BlockHash) -> UnixMillis {
         let true_ms = self.true_ms();
-        let lowest = self.lowest_time(parent);
+        let lowest = self.min_child_timestamp(parent);
         let highest = true_ms / 1000 + u64::from(self.config.rules.future_limit_seconds);
         let seconds = match self.swarm.has(Fault::Timewarp).then(|| self.random.below(4)) {
             Some(0) => lowest,
@@ -170,7 +170,7 @@ impl<L: Ledger> World<'_, L> {
 
     /// Returns the lowest valid timestamp for a child of `parent`: one second above the median of the last
     /// eleven blocks, and at least the parent's timestamp if time must be monotonic.
-    fn lowest_time(&self, parent: BlockHash) -> u64 {
+    fn min_child_timestamp(&self, parent: BlockHash) -> u64 {
         let mut times = Vec::new();
         let mut at = parent;
         while times.len() < 11
@@ -209,7 +209,8 @@ impl<L: Ledger> World<'_, L> {
     }
 
     fn attacker_solved(&mut self, body: Body, valid: bool) {
-        let is_too_old = u64::from(body.header().header().time) < self.lowest_time(body.header().parent());
+        let is_too_old =
+            u64::from(body.header().header().time) < self.min_child_timestamp(body.header().parent());
         self.facts.add(&body, valid && !is_too_old);
         if !valid || is_too_old {
             return self.attacker_broadcast(Message::NewBlock(body));
@@ -221,7 +222,7 @@ impl<L: Ledger> World<'_, L> {
 
     /// Decides whether to release the secret branch.
     fn attacker_considers_release(&mut self) {
-        let public = self.public_tip();
+        let public = self.heaviest_honest_tip();
         let selfish = self.swarm.has(Fault::Selfish);
         let Some(attacker) = &mut self.attacker else { return };
         let Some(tip) = attacker.private.last().cloned() else { return };
@@ -257,18 +258,18 @@ impl<L: Ledger> World<'_, L> {
         }
         let Ok(mut block) = Block::from_bytes(body.bytes()) else { return };
         block.commitment.extra_nonce ^= 1;
-        self.count("wrong body sent");
+        self.count_coverage("wrong body sent");
         self.attacker_broadcast(Message::NewBlock(Body::from_block(&block)));
     }
 
     /// Runs the attacker's periodic network attacks, if they are enabled: floods nodes with junk headers, and
     /// advertises chain tips that do not exist.
-    pub(super) fn attack(&mut self) {
+    pub(super) fn run_network_attacks(&mut self) {
         let now = self.scheduler.now();
         let wait = self.random.between(ATTACK_MS.0, ATTACK_MS.1);
         self.scheduler.schedule(now.plus_ms(wait), Event::Attack);
         self.trace.event(now, 13, self.nodes.len(), 0);
-        if self.swarm.has(Fault::Flood) && self.has_faults() {
+        if self.swarm.has(Fault::Flood) && self.is_injecting_faults() {
             self.flood_orphans();
             self.flood_light_headers();
         }
@@ -287,7 +288,7 @@ impl<L: Ledger> World<'_, L> {
                 self.attacker_send_to_one(Message::NewHeader(header));
             }
         }
-        self.count("orphan flood");
+        self.count_coverage("orphan flood");
     }
 
     /// Floods a node with the headers of a branch from the genesis block. Late timestamps lower the branch's
@@ -303,7 +304,7 @@ impl<L: Ledger> World<'_, L> {
             parent = header.hash();
             self.transmit(self.attacker_peer(), Peer(node), &Rc::new(Message::NewHeader(header)));
         }
-        self.count("light header flood");
+        self.count_coverage("light header flood");
     }
 
     fn cheap_header(&mut self, parent: BlockHash, time: u32, bits: u32) -> Option<HashedHeader> {

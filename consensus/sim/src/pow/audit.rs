@@ -26,7 +26,7 @@ impl<L: Ledger> World<'_, L> {
         for node in 0..self.nodes.len() {
             self.check_bounds(node);
             self.check_full_disk(node);
-            if self.nodes[node].is_quiet() {
+            if self.nodes[node].is_running_and_durable() {
                 self.check_heaviest(node);
             }
         }
@@ -94,14 +94,14 @@ impl<L: Ledger> World<'_, L> {
         self.nodes[node].settled = self.nodes[node].settled.max(settled);
     }
 
-    pub(super) fn check_refused(&mut self, node: usize, hash: BlockHash) {
+    pub(super) fn check_rejected_block_is_invalid(&mut self, node: usize, hash: BlockHash) {
         if self.facts.get(hash).is_some_and(|fact| fact.valid) {
             self.report_violation("A2", || format!("node {node} refused the valid block {hash}"));
         }
     }
 
     pub(super) fn check_rewound(&mut self, node: usize, before: BlockHash, to: BlockHash) {
-        if !self.facts.is_below(to, before) {
+        if !self.facts.is_ancestor_or_self(to, before) {
             return self.report_violation("A1", || {
                 format!("node {node} rewound to {to}, which is not below {before}")
             });
@@ -141,7 +141,7 @@ impl<L: Ledger> World<'_, L> {
     }
 
     /// Checks that a restarted node still remembers the last block that it marked invalid (A10).
-    pub(super) fn check_condemned(&mut self, node: usize) {
+    pub(super) fn check_invalid_mark_survived(&mut self, node: usize) {
         let (Some(replica), Some(hash)) = (&self.nodes[node].replica, self.nodes[node].condemned) else {
             return;
         };
@@ -151,9 +151,9 @@ impl<L: Ledger> World<'_, L> {
     }
 
     /// Collects the events and violations that the ledger itself reports.
-    pub(super) fn listen_to_ledger(&mut self, node: usize) {
+    pub(super) fn collect_ledger_reports(&mut self, node: usize) {
         for name in self.nodes[node].ledger.happened() {
-            self.count(name);
+            self.count_coverage(name);
         }
         if let Some(complaint) = self.nodes[node].ledger.complaint() {
             self.report_violation(complaint.oracle, || format!("node {node}: {}", complaint.message));

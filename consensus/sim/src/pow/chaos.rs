@@ -27,7 +27,7 @@ pub(super) enum Heal {
 impl<L: Ledger> World<'_, L> {
     /// Injects a random fault from those enabled for this simulation, and schedules the next injection.
     pub(super) fn inject_random_fault(&mut self) {
-        if !self.has_faults() {
+        if !self.is_injecting_faults() {
             return;
         }
         let now = self.scheduler.now();
@@ -41,22 +41,22 @@ impl<L: Ledger> World<'_, L> {
             Fault::Partition => self.partition(true),
             Fault::OneWay => self.partition(false),
             Fault::Eclipse if self.attacker.is_some() => self.isolate(node),
-            Fault::Clog => self.clog(),
+            Fault::Clog => self.stall_random_link(),
             Fault::Crash => self.crash(node),
             Fault::PowerCut if self.random.chance(300_000) => {
-                self.count("power cut");
+                self.count_coverage("power cut");
                 (0..self.nodes.len()).for_each(|node| self.crash(node));
             }
             Fault::Pause => {
                 let pause = self.random.between(100, 15_000);
                 self.nodes[node].paused_until = now.plus_ms(pause);
-                self.count("pause");
+                self.count_coverage("pause");
             }
-            Fault::Clock => self.draw_clock(node),
+            Fault::Clock => self.randomize_clock(node),
             Fault::DiskFull => self.fill_disk(node),
             Fault::Wipe => self.wipe(node),
-            Fault::Rollback => self.roll_back(node),
-            Fault::Rot if L::ROTS => self.rot(node),
+            Fault::Rollback => self.back_up_or_restore_disk(node),
+            Fault::Rot if L::ROTS => self.inject_bit_rot(node),
             _ => {}
         }
     }
@@ -72,7 +72,7 @@ impl<L: Ledger> World<'_, L> {
                 }
             }
         }
-        self.count(if both_ways { "partition" } else { "one-way partition" });
+        self.count_coverage(if both_ways { "partition" } else { "one-way partition" });
         self.cut(cut);
     }
 
@@ -80,7 +80,7 @@ impl<L: Ledger> World<'_, L> {
     fn isolate(&mut self, victim: usize) {
         let others = (0..self.nodes.len()).filter(|other| *other != victim);
         let cut = others.flat_map(|other| [(victim, other), (other, victim)]).collect();
-        self.count("eclipse");
+        self.count_coverage("eclipse");
         self.cut(cut);
     }
 
@@ -88,7 +88,7 @@ impl<L: Ledger> World<'_, L> {
         for (from, to) in &directions {
             self.network.cut(*from, *to, true);
         }
-        self.trace.cut(self.scheduler.now(), &directions);
+        self.trace.record_cut_links(self.scheduler.now(), &directions);
         let lasts = self.random.between(PARTITION_MS.0, PARTITION_MS.1);
         self.scheduler.schedule(self.scheduler.now().plus_ms(lasts), Event::Heal(Heal::Join(directions)));
     }
@@ -112,13 +112,13 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    fn clog(&mut self) {
+    fn stall_random_link(&mut self) {
         let all = self.nodes.len() as u64;
         let from = self.random.below(all) as usize;
         let to = self.random.below(all) as usize;
         let until = self.scheduler.now().plus_ms(self.random.between(100, 5_000));
         self.network.clog(from, to, until);
-        self.count("clog");
+        self.count_coverage("clog");
     }
 
     /// Cuts a node's power, and restarts the node after a while.
@@ -127,18 +127,18 @@ impl<L: Ledger> World<'_, L> {
             return;
         }
         if !self.nodes[node].written.is_empty() {
-            self.count("crash with unsynced blocks");
+            self.count_coverage("crash with unsynced blocks");
         }
-        self.count("crash");
-        self.trace.deed(self.scheduler.now(), node, TraceKind::Stop, |_| "loses power".to_owned());
+        self.count_coverage("crash");
+        self.trace.record_action(self.scheduler.now(), node, TraceKind::Stop, |_| "loses power".to_owned());
         self.nodes[node].power_cut(&mut self.random);
         let down = self.random.between(50, 8_000);
         self.scheduler.schedule(self.scheduler.now().plus_ms(down), Event::Restart { node: node as u8 });
     }
 
     /// Occasionally schedules a power failure between a write and the end of its sync (S-C1).
-    pub(super) fn crash_within(&mut self, node: usize, sync_us: u64) {
-        if self.swarm.has(Fault::Crash) && self.has_faults() && self.random.chance(20_000) {
+    pub(super) fn maybe_crash_during_sync(&mut self, node: usize, sync_us: u64) {
+        if self.swarm.has(Fault::Crash) && self.is_injecting_faults() && self.random.chance(20_000) {
             let at = self.scheduler.now().plus_us(self.random.below(sync_us));
             self.scheduler.schedule(at, Event::Crash { node: node as u8, run: self.nodes[node].run });
         }
@@ -146,7 +146,7 @@ impl<L: Ledger> World<'_, L> {
 
     /// Gives a node a random clock offset and drift. Most offsets are within the limit for future timestamps.
     /// With the clock fault enabled, some offsets are much larger, and some clocks stop.
-    pub(super) fn draw_clock(&mut self, node: usize) {
+    pub(super) fn randomize_clock(&mut self, node: usize) {
         let is_wild = self.swarm.has(Fault::Clock) && self.random.chance(200_000);
         let (reach, drift) = match (self.swarm.has(Fault::Clock), is_wild) {
             (true, true) => (60_000, 100_000),
@@ -156,11 +156,11 @@ impl<L: Ledger> World<'_, L> {
         let mut offset_ms = self.random.between(0, 2 * reach) as i64 - reach as i64;
         let mut drift_ppm = self.random.between(0, 2 * drift) as i64 - drift as i64;
         if is_wild && self.random.chance(300_000) {
-            self.count("clock an hour behind");
+            self.count_coverage("clock an hour behind");
             offset_ms = -HOUR_MS;
         }
         if is_wild && self.random.chance(200_000) {
-            self.count("clock stands still");
+            self.count_coverage("clock stands still");
             drift_ppm = -1_000_000;
         }
         self.nodes[node].clock = Clock { offset_ms, drift_ppm };
@@ -177,7 +177,7 @@ impl<L: Ledger> World<'_, L> {
             let offset_ms = self.random.between(0, 1_000) as i64 - 500;
             // This removes the drift so far. From now on the clock is off only by the offset.
             self.nodes[node].clock = Clock { offset_ms, drift_ppm: 0 };
-            assert!(self.wall(node).0.abs_diff(true_ms) <= 500);
+            assert!(self.wall_clock(node).0.abs_diff(true_ms) <= 500);
             self.nodes[node].paused_until = now;
             self.nodes[node].sync_us = self.nodes[node].sync_us.min(20_000);
             self.free_disk(node);

@@ -23,7 +23,7 @@ impl<L: Ledger> World<'_, L> {
             return self.scheduler.schedule(at, Event::Deliver { from: sender, to: receiver, run, message });
         }
         let bytes = corrupt_bytes(message.to_bytes(), &mut self.random);
-        self.count("frame damaged");
+        self.count_coverage("frame damaged");
         self.scheduler.schedule(at, Event::Garbled { from: sender, to: receiver, bytes });
     }
 
@@ -38,19 +38,19 @@ impl<L: Ledger> World<'_, L> {
         }
         let peer = Peer(from.into());
         let Ok(message) = Message::from_bytes(bytes) else {
-            self.count("damaged frame refused");
+            self.count_coverage("damaged frame refused");
             return self.reconnect(sender, receiver);
         };
         assert!(bytes.len() <= MESSAGE_LIMIT, "the codec reads no more than its limit");
         let is_attacker = sender == self.nodes.len();
         match ProofOfWork::check(&self.config, peer, message) {
             Ok(message) if is_attacker => {
-                self.count("odd message of the attacker taken");
+                self.count_coverage("odd message of the attacker taken");
                 self.feed(receiver, Input::Message { from: peer, message });
             }
             Err(fault) if is_attacker => self.record_accusation(receiver, peer, &fault),
             Ok(_) | Err(_) => {
-                self.count("damaged frame reads as a message");
+                self.count_coverage("damaged frame reads as a message");
                 self.reconnect(sender, receiver);
             }
         }

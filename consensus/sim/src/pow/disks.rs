@@ -23,19 +23,19 @@ impl<L: Ledger> World<'_, L> {
     /// Syncs the block log. If that fails, it schedules another attempt or stops the node, and returns
     /// `false`.
     pub(super) fn sync(&mut self, node: usize) -> bool {
-        if self.swarm.has(Fault::SyncError) && self.has_faults() && self.random.chance(10_000) {
+        if self.swarm.has(Fault::SyncError) && self.is_injecting_faults() && self.random.chance(10_000) {
             self.nodes[node].ledger.set_disk(DiskState::Failing);
         }
         match self.nodes[node].ledger.sync() {
             Ok(()) => true,
             Err(SyncError::Full) => {
-                self.count("sync on a full disk");
+                self.count_coverage("sync on a full disk");
                 let event = Event::Synced { node: node as u8, run: self.nodes[node].run };
                 self.scheduler.schedule(self.scheduler.now().plus_ms(RETRY_MS), event);
                 false
             }
             Err(SyncError::Failed) => {
-                self.count("sync error");
+                self.count_coverage("sync error");
                 self.stop_after_failed_sync(node)
             }
         }
@@ -57,8 +57,9 @@ impl<L: Ledger> World<'_, L> {
         if self.nodes[node].replica.is_none() || self.nodes[node].is_full {
             return;
         }
-        self.count("disk full");
-        self.trace.deed(self.scheduler.now(), node, TraceKind::Other, |_| "has a full disk".to_owned());
+        self.count_coverage("disk full");
+        self.trace
+            .record_action(self.scheduler.now(), node, TraceKind::Other, |_| "has a full disk".to_owned());
         self.nodes[node].is_full = true;
         self.nodes[node].ledger.set_disk(DiskState::Full);
         let lasts = self.random.between(FULL_MS.0, FULL_MS.1);
@@ -73,7 +74,7 @@ impl<L: Ledger> World<'_, L> {
         self.nodes[node].is_full = false;
         self.nodes[node].ledger.set_disk(DiskState::Good);
         if self.nodes[node].syncing.is_some() {
-            self.count("full disk freed while blocks wait");
+            self.count_coverage("full disk freed while blocks wait");
         }
     }
 
@@ -92,7 +93,7 @@ impl<L: Ledger> World<'_, L> {
         if was || height < WORTH_LOSING || self.nodes[node].replica.is_none() {
             return;
         }
-        self.count("disk wiped");
+        self.count_coverage("disk wiped");
         self.crash(node);
         self.nodes[node].has_image = false;
         self.nodes[node].ledger.drop_image();
@@ -103,7 +104,7 @@ impl<L: Ledger> World<'_, L> {
 
     /// Simulates a restore from an old backup, in two calls. The first call saves a copy of the node's disk.
     /// A later call crashes the node, and replaces its disk with that copy.
-    pub(super) fn roll_back(&mut self, node: usize) {
+    pub(super) fn back_up_or_restore_disk(&mut self, node: usize) {
         let height = self.facts.height(self.nodes[node].ledger.tip());
         if self.nodes[node].replica.is_none() || height < WORTH_LOSING {
             return;
@@ -113,31 +114,31 @@ impl<L: Ledger> World<'_, L> {
             self.nodes[node].ledger.keep_image();
             return self.nodes[node].journal.keep_image();
         }
-        self.count("disk rolled back");
+        self.count_coverage("disk rolled back");
         self.crash(node);
         self.nodes[node].restore_image();
     }
 
     /// Simulates bit rot: crashes a node, and flips one bit on its disk. If the node detects lost data, the
     /// simulator stops checking that it still has every block that it announced.
-    pub(super) fn rot(&mut self, node: usize) {
+    pub(super) fn inject_bit_rot(&mut self, node: usize) {
         let height = self.facts.height(self.nodes[node].ledger.tip());
         if self.nodes[node].replica.is_none() || height < WORTH_LOSING {
             return;
         }
-        self.count("disk rotted");
+        self.count_coverage("disk rotted");
         self.crash(node);
         if self.nodes[node].ledger.rot(&mut self.random) {
             self.nodes[node].heaviest_announced = None;
         }
-        self.listen_to_ledger(node);
+        self.collect_ledger_reports(node);
     }
 
     /// Records in the test coverage statistics that a node has resynced the chain after its disk was wiped.
     /// Called once all nodes' chains have converged (A6).
-    pub(super) fn count_wiped(&mut self) {
+    pub(super) fn count_resync_after_wipe(&mut self) {
         if self.nodes.iter().any(|node| node.wiped_at.is_some()) {
-            self.count("wiped disk filled again");
+            self.count_coverage("wiped disk filled again");
         }
     }
 }

@@ -27,15 +27,16 @@ impl<L: Ledger> World<'_, L> {
     pub(super) fn start(&mut self, node: usize) {
         let seed = self.random.next_u64();
         let now = self.scheduler.now();
-        let wall = self.wall(node);
+        let wall = self.wall_clock(node);
         if self.nodes[node].run > 0 {
-            self.trace.deed(now, node, TraceKind::Restart, |_| "starts again from its disk".to_owned());
+            self.trace
+                .record_action(now, node, TraceKind::Restart, |_| "starts again from its disk".to_owned());
         }
         let config = self.config.clone();
         self.nodes[node].start(config, seed, now, wall);
         self.check_announced_block_survived(node);
-        self.check_condemned(node);
-        self.listen_to_ledger(node);
+        self.check_invalid_mark_survived(node);
+        self.collect_ledger_reports(node);
         self.perform_effects(node);
         self.feed_queued_inputs(node);
         for peer in self.nodes[node].peers.clone() {
@@ -63,7 +64,7 @@ impl<L: Ledger> World<'_, L> {
         if !arrived || is_of_another_life {
             return;
         }
-        self.trace.message(now, from.into(), index, |names| message.words(names));
+        self.trace.record_delivery(now, from.into(), index, |names| message.words(names));
         if index >= self.nodes.len() {
             return self.attacker_answers_request(from, message);
         }
@@ -109,7 +110,7 @@ impl<L: Ledger> World<'_, L> {
         if let Some(body) = solved {
             state.search = None;
             self.facts.add(&body, true);
-            self.trace.deed(now, index, TraceKind::Other, |names| {
+            self.trace.record_action(now, index, TraceKind::Other, |names| {
                 format!("finds block {}", names.block_at(body.hash(), body.height()))
             });
             self.attacker_sends_wrong_body(&body);
@@ -183,7 +184,7 @@ impl<L: Ledger> World<'_, L> {
     fn feed_queued_inputs(&mut self, node: usize) {
         while let Some(input) = self.inputs.pop_front() {
             let now = self.scheduler.now();
-            let wall = self.wall(node);
+            let wall = self.wall_clock(node);
             let Some(replica) = self.nodes[node].replica.as_mut() else { return self.inputs.clear() };
             replica.step(input, now, wall);
             self.perform_effects(node);
@@ -199,7 +200,7 @@ impl<L: Ledger> World<'_, L> {
             let event = Event::JournalSynced { node: node as u8, run: state.run };
             let sync_us = state.sync_us;
             self.scheduler.schedule(now.plus_us(sync_us), event);
-            self.crash_within(node, sync_us);
+            self.maybe_crash_during_sync(node, sync_us);
         }
         while let Some(effect) =
             self.nodes[node].replica.as_mut().and_then(synod_consensus_core::replica::Replica::next_effect)
@@ -274,7 +275,7 @@ impl<L: Ledger> World<'_, L> {
         body: &alloy_primitives::Bytes,
     ) {
         self.trace.event(self.scheduler.now(), 7, node, short(hash));
-        self.trace.deed(self.scheduler.now(), node, TraceKind::Decision, |names| {
+        self.trace.record_action(self.scheduler.now(), node, TraceKind::Decision, |names| {
             format!("makes {} its tip", names.block(hash))
         });
         let parent = self.facts.parent(hash);
@@ -290,7 +291,7 @@ impl<L: Ledger> World<'_, L> {
             Ok(()) => {
                 self.check_executed(node, hash);
                 self.note_settled(node, hash);
-                self.listen_to_ledger(node);
+                self.collect_ledger_reports(node);
                 if mutant!("sto-1-ack-before-sync") {
                     return self.inputs.push_back(Input::Executed { position, block_hash: hash });
                 }
@@ -298,7 +299,7 @@ impl<L: Ledger> World<'_, L> {
                 self.begin_sync(node);
             }
             Err(reason) => {
-                self.check_refused(node, hash);
+                self.check_rejected_block_is_invalid(node, hash);
                 self.inputs.push_back(Input::Refused { block_hash: hash, reason });
             }
         }
@@ -312,7 +313,7 @@ impl<L: Ledger> World<'_, L> {
             let event = Event::Synced { node: node as u8, run: state.run };
             let sync_us = state.sync_us;
             self.scheduler.schedule(self.scheduler.now().plus_us(sync_us), event);
-            self.crash_within(node, sync_us);
+            self.maybe_crash_during_sync(node, sync_us);
         }
     }
 
@@ -323,15 +324,15 @@ impl<L: Ledger> World<'_, L> {
             return self.report_violation("A1", || format!("node {node} cannot rewind: {reason}"));
         }
         self.check_rewound(node, before, to);
-        self.listen_to_ledger(node);
+        self.collect_ledger_reports(node);
     }
 
     /// Lets a simulated client submit a transaction to a random node, and schedules the next submission.
-    pub(super) fn client(&mut self) {
+    pub(super) fn submit_client_transaction(&mut self) {
         let now = self.scheduler.now();
         let node = self.random.below(self.nodes.len() as u64) as usize;
         self.trace.event(now, 17, node, 0);
-        let wall = self.wall(node);
+        let wall = self.wall_clock(node);
         if self.nodes[node].replica.is_some() && self.nodes[node].paused_until <= now {
             self.nodes[node].ledger.client(now, wall, &mut self.random);
             self.feed(node, Input::Demand { oldest_since: Some(now), turn_since: Some(now), bytes: 1 });
@@ -343,7 +344,7 @@ impl<L: Ledger> World<'_, L> {
     fn start_job(&mut self, node: usize, job: Job) {
         match job {
             Job::Assemble { parent, height, bits, earliest } => {
-                let time = UnixMillis(self.wall(node).0.max(u64::from(earliest) * 1000));
+                let time = UnixMillis(self.wall_clock(node).0.max(u64::from(earliest) * 1000));
                 let template = Template { parent, height, bits, time, recipient: recipient(node) };
                 let Some(block) = self.nodes[node].ledger.assemble(&template) else { return };
                 let body = Body::from_block(&block);
@@ -362,27 +363,29 @@ impl<L: Ledger> World<'_, L> {
     }
 
     fn handle_protocol_event(&mut self, node: usize, event: &ProtocolEvent) {
-        self.trace.deed(self.scheduler.now(), node, TraceKind::Objection, |names| mining_event(event, names));
+        self.trace.record_action(self.scheduler.now(), node, TraceKind::Objection, |names| {
+            mining_event(event, names)
+        });
         match event {
             ProtocolEvent::Reorganised { depth, .. } => {
-                self.count("reorg");
+                self.count_coverage("reorg");
                 if *depth >= 3 {
-                    self.count("deep reorg");
+                    self.count_coverage("deep reorg");
                 }
             }
             ProtocolEvent::SettledReversed { .. } => {
                 self.nodes[node].owes_event = false;
-                self.count("settled reversed");
+                self.count_coverage("settled reversed");
             }
             ProtocolEvent::Condemned { block_hash, .. } => {
                 self.nodes[node].condemned = Some(*block_hash);
-                self.count("block condemned");
+                self.count_coverage("block condemned");
             }
         }
     }
 
     pub(super) fn record_accusation(&mut self, node: usize, peer: Peer, fault: &Fault) {
-        self.trace.deed(self.scheduler.now(), node, TraceKind::Objection, |_| {
+        self.trace.record_action(self.scheduler.now(), node, TraceKind::Objection, |_| {
             format!("accuses {peer}: it {fault}")
         });
         let is_soft = matches!(fault, Fault::TimedOut(_) | Fault::EmptyPromise);
@@ -390,9 +393,9 @@ impl<L: Ledger> World<'_, L> {
             self.report_violation("A9", || format!("node {node} accuses the honest node {peer}: {fault}"));
         }
         if *fault == Fault::Flood {
-            self.count("flood found out");
+            self.count_coverage("flood found out");
         }
-        self.count(if is_soft { "peer slow" } else { "attacker accused" });
+        self.count_coverage(if is_soft { "peer slow" } else { "attacker accused" });
     }
 
     /// Returns the true Unix time in milliseconds, without any node's clock error.

@@ -15,7 +15,7 @@ use synod_types::BlockHash;
 
 use super::mined_blocks::target;
 use super::{GENESIS_BITS, World};
-use crate::adjust_options::stretched;
+use crate::adjust_options::scale_limit_to_blocks;
 use crate::ledger::Ledger;
 use synod_consensus_core::time::Time;
 
@@ -75,39 +75,41 @@ impl<L: Ledger> World<'_, L> {
     /// Advances the simulation to its next `Stage` once the current stage's goal or time limit is reached.
     pub(super) fn advance_stage(&mut self) {
         if self.trial.is_some() {
-            return self.go_on_with_trial();
+            return self.advance_fault_scenario();
         }
         let now = self.scheduler.now();
         match self.stage {
-            Stage::Faults if self.is_enough() => self.end_faults(),
-            Stage::Parted { since } if self.both_parts_mined() || now > since.plus_ms(PARTED_MS) => {
+            Stage::Faults if self.has_reached_block_or_time_target() => self.end_faults(),
+            Stage::Parted { since }
+                if self.partition_sides_have_forked() || now > since.plus_ms(PARTED_MS) =>
+            {
                 self.network.part(None);
                 self.heal();
                 self.stage = Stage::Healed { since: now };
             }
-            Stage::Healed { since } => self.look_for_calm(since),
+            Stage::Healed { since } => self.check_recovery(since),
             Stage::Calm { since, height, converged, apart } => {
-                self.look_for_progress(since, height, converged, apart);
+                self.check_convergence_and_progress(since, height, converged, apart);
             }
-            Stage::LastWords { since } => self.look_for_last_words(since),
+            Stage::LastWords { since } => self.check_final_convergence(since),
             Stage::Faults | Stage::Parted { .. } | Stage::LastBlock | Stage::Over => {}
         }
     }
 
-    fn is_enough(&self) -> bool {
-        let is_long = self.scheduler.now().0 / 1000 >= stretched(SAFETY_MS, self.target_blocks);
-        is_long || self.facts.height(self.public_tip()) >= self.target_blocks
+    fn has_reached_block_or_time_target(&self) -> bool {
+        let is_long = self.scheduler.now().0 / 1000 >= scale_limit_to_blocks(SAFETY_MS, self.target_blocks);
+        is_long || self.facts.height(self.heaviest_honest_tip()) >= self.target_blocks
     }
 
     fn end_faults(&mut self) {
         let since = self.scheduler.now();
         self.heal();
-        self.healed_height = Some(self.facts.height(self.public_tip()));
+        self.healed_height = Some(self.facts.height(self.heaviest_honest_tip()));
         if !self.lacks_reorganisation() {
             self.stage = Stage::Healed { since };
             return;
         }
-        self.part_for_a_reorganisation();
+        self.partition_to_force_reorg();
     }
 
     /// True if no chain reorganisation has occurred in this simulation yet, and the options allow a network
@@ -116,9 +118,9 @@ impl<L: Ledger> World<'_, L> {
         self.ending.cuts && self.nodes.len() > 1 && !self.coverage.contains_key("reorg")
     }
 
-    fn part_for_a_reorganisation(&mut self) {
+    fn partition_to_force_reorg(&mut self) {
         let since = self.scheduler.now();
-        self.count("parted for a reorganisation");
+        self.count_coverage("parted for a reorganisation");
         let mut sides: Vec<bool> = (0..=self.nodes.len()).map(|_| self.random.chance(500_000)).collect();
         sides[0] = true;
         sides[1] = false;
@@ -131,25 +133,25 @@ impl<L: Ledger> World<'_, L> {
         self.stage = Stage::Parted { since };
     }
 
-    fn may_part_again(&self) -> bool {
+    fn may_partition_again(&self) -> bool {
         self.coverage.get("parted for a reorganisation").is_some_and(|count| *count < PARTINGS)
     }
 
     /// True if the two sides of the network partition have mined conflicting branches, so that reconnecting
     /// them causes a reorganisation.
-    fn both_parts_mined(&self) -> bool {
+    fn partition_sides_have_forked(&self) -> bool {
         let best = |side: bool| {
             let tips = self.nodes.iter().zip(&self.sides).filter(|(_, at)| **at == side);
             tips.map(|(node, _)| node.ledger.tip()).max_by_key(|tip| self.facts.work(*tip))
         };
         let (Some(left), Some(right)) = (best(true), best(false)) else { return false };
-        !self.facts.is_below(left, right) && !self.facts.is_below(right, left)
+        !self.facts.is_ancestor_or_self(left, right) && !self.facts.is_ancestor_or_self(right, left)
     }
 
-    fn look_for_calm(&mut self, healed: Time) {
+    fn check_recovery(&mut self, healed: Time) {
         let now = self.scheduler.now();
-        if self.is_calm() {
-            let height = self.facts.height(self.public_tip());
+        if self.has_chain_recovered() {
+            let height = self.facts.height(self.heaviest_honest_tip());
             self.stage = Stage::Calm { since: now, height, converged: false, apart: None };
         } else if now >= healed.plus_ms(CALM_MS) {
             self.report_violation("A6", || {
@@ -160,58 +162,64 @@ impl<L: Ledger> World<'_, L> {
 
     /// True if the chain has recovered from the injected faults: no block timestamp is in the future, and the
     /// difficulty is between 0.25 and 2 times its initial value.
-    fn is_calm(&self) -> bool {
+    fn has_chain_recovered(&self) -> bool {
         let ordinary = target(GENESIS_BITS);
         let has_ordinary_pace = |tip: BlockHash| {
             let bits = self.facts.get(tip).map_or(0, |fact| fact.header.bits);
             (ordinary >> 1..=ordinary << 2).contains(&target(bits))
         };
-        self.times_have_come() && self.nodes.iter().all(|node| has_ordinary_pace(node.ledger.tip()))
+        self.has_no_future_timestamps() && self.nodes.iter().all(|node| has_ordinary_pace(node.ledger.tip()))
     }
 
-    fn times_have_come(&self) -> bool {
+    fn has_no_future_timestamps(&self) -> bool {
         let now = self.true_ms() / 1000;
         let latest = |tip: BlockHash| u64::from(self.facts.latest_time(tip));
         self.nodes.iter().all(|node| latest(node.ledger.tip()) <= now + 1)
     }
 
-    fn look_for_progress(&mut self, since: Time, height: u64, converged: bool, apart: Option<Time>) {
+    fn check_convergence_and_progress(
+        &mut self,
+        since: Time,
+        height: u64,
+        converged: bool,
+        apart: Option<Time>,
+    ) {
         let now = self.scheduler.now();
         if !converged && self.fork_depth() <= PREFIX {
-            self.count("healing");
-            self.count_wiped();
+            self.count_coverage("healing");
+            self.count_resync_after_wipe();
             self.stage = Stage::Calm { since, height, converged: true, apart };
-        } else if !converged && !self.times_have_come() {
+        } else if !converged && !self.has_no_future_timestamps() {
             // A node may have accepted a branch while its clock was ahead, and switch to it only now. The
             // other nodes cannot accept the branch before its times have passed.
             self.stage = Stage::Healed { since: now };
             return;
         } else if !converged && now > since.plus_ms(CONVERGE_MS) {
-            return self.violate_divergence("within ten block intervals after healing");
+            return self.report_divergence("within ten block intervals after healing");
         }
         if now < since.plus_ms(CONVERGE_MS + STAY_MS) {
             return;
         }
-        let is_higher = self.facts.height(self.public_tip()) > height;
+        let is_higher = self.facts.height(self.heaviest_honest_tip()) > height;
         let decided = self.lowest_tip_height();
         let has_reorg = !self.lacks_reorganisation();
         if is_higher && decided >= DECIDED.min(self.target_blocks) && has_reorg {
             // The nodes must still agree if the difficulty is ordinary. But a secret branch that is heavier
             // may be released at this very moment. Then the nodes get the same time to converge as after
             // healing.
-            if self.fork_depth() > PREFIX && self.is_calm() {
+            if self.fork_depth() > PREFIX && self.has_chain_recovered() {
                 let apart = apart.unwrap_or(now);
                 self.stage = Stage::Calm { since, height, converged, apart: Some(apart) };
                 if now > apart.plus_ms(CONVERGE_MS) {
-                    self.violate_divergence("at the end");
+                    self.report_divergence("at the end");
                 }
                 return;
             }
-            self.check_waiting(since);
+            self.check_pending_transactions_executed(since);
             self.stage = Stage::LastBlock;
-        } else if is_higher && decided >= DECIDED.min(self.target_blocks) && self.may_part_again() {
+        } else if is_higher && decided >= DECIDED.min(self.target_blocks) && self.may_partition_again() {
             // One part may have found no block in time, or both may be on the same branch.
-            self.part_for_a_reorganisation();
+            self.partition_to_force_reorg();
         } else if now >= since.plus_ms(DECIDE_MS) {
             self.report_violation("A6", || {
                 format!(
@@ -222,8 +230,8 @@ impl<L: Ledger> World<'_, L> {
     }
 
     /// Checks that all transactions submitted before the network recovered have been executed.
-    fn check_waiting(&mut self, calm: Time) {
-        let tip = self.public_tip();
+    fn check_pending_transactions_executed(&mut self, calm: Time) {
+        let tip = self.heaviest_honest_tip();
         let Some(node) = self.nodes.iter().position(|node| node.ledger.tip() == tip) else { return };
         if self.nodes[node].ledger.waits_since().is_some_and(|since| since < calm) {
             self.report_violation("A6", || {
@@ -249,17 +257,17 @@ impl<L: Ledger> World<'_, L> {
         matches!(self.stage, Stage::LastWords { .. } | Stage::Over)
     }
 
-    fn look_for_last_words(&mut self, since: Time) {
+    fn check_final_convergence(&mut self, since: Time) {
         let works: Vec<_> = self.nodes.iter().map(|node| self.facts.work(node.ledger.tip())).collect();
         let now = self.scheduler.now();
         if now > since.plus_ms(HUSH_MS) && works.windows(2).all(|pair| pair[0] == pair[1]) {
             self.stage = Stage::Over;
         } else if now > since.plus_ms(LAST_WORDS_MS) {
-            self.violate_divergence("though nothing was lost but the last block's announcement");
+            self.report_divergence("though nothing was lost but the last block's announcement");
         }
     }
 
-    fn violate_divergence(&mut self, when: &str) {
+    fn report_divergence(&mut self, when: &str) {
         let tips: Vec<String> = self
             .nodes
             .iter()

@@ -80,7 +80,7 @@ pub(crate) fn run(options: &Options, stopped: usize) -> (Report, Option<String>)
     let setting = Setting { parameters, genesis: genesis(), open: &open };
     let mut world = World::new(&options, &setting, Some(trial));
     if let Some(attacker) = &mut world.attacker {
-        attacker.replace_settled(POWER * liars as u64 / miners as u64, depth);
+        attacker.target_settled_blocks(POWER * liars as u64 / miners as u64, depth);
     }
     let blocks = world.run_to_end();
     let split = world.trial.as_mut().and_then(|trial| trial.split.take());
@@ -138,7 +138,7 @@ impl<L: Ledger> World<'_, L> {
             trial.split = Some(split.clone());
             return self.report_violation("A1", || split);
         }
-        let is_served = self.has_transaction(settled);
+        let is_served = self.contains_test_transaction(settled);
         if let Some(trial) = &mut self.trial {
             trial.served[node] |= is_served;
         }
@@ -147,7 +147,7 @@ impl<L: Ledger> World<'_, L> {
     /// True if the block counts as containing the test transaction. Simulated blocks hold no real
     /// transactions, so any block counts that an honest miner started after the submission. Byzantine miners'
     /// blocks do not count, because those miners censor the transaction.
-    fn has_transaction(&self, hash: BlockHash) -> bool {
+    fn contains_test_transaction(&self, hash: BlockHash) -> bool {
         let Some(fact) = self.facts.get(hash) else { return false };
         let is_later = u64::from(fact.header.time) > (EPOCH_MS + SUBMITTED_MS) / 1000;
         if !is_later {
@@ -160,7 +160,7 @@ impl<L: Ledger> World<'_, L> {
 
     /// Crashes the faulty miners at the scheduled time. Then ends the simulation once the test transaction is
     /// 100 blocks deep on every running node, or reports a liveness failure at the deadline.
-    pub(super) fn go_on_with_trial(&mut self) {
+    pub(super) fn advance_fault_scenario(&mut self) {
         let now = self.scheduler.now();
         let Some(stopped) = self.trial.as_ref().map(|trial| trial.stopped) else { return };
         if now < Time(0).plus_ms(SUBMITTED_MS) {
@@ -170,7 +170,7 @@ impl<L: Ledger> World<'_, L> {
         let mut running: Vec<usize> = (0..self.nodes.len()).filter(is_running).collect();
         while running.len() > self.nodes.len().saturating_sub(stopped) {
             let node = running.swap_remove(self.random.below(running.len() as u64) as usize);
-            self.trace.deed(now, node, TraceKind::Stop, |_| "stops for good".to_owned());
+            self.trace.record_action(now, node, TraceKind::Stop, |_| "stops for good".to_owned());
             self.nodes[node].power_cut(&mut self.random);
         }
         let is_served = |node: &usize| self.trial.as_ref().is_some_and(|trial| trial.served[*node]);

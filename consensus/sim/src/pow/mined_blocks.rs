@@ -105,7 +105,7 @@ impl Facts {
     }
 
     /// True if `ancestor` is the block `hash` or one of its ancestors.
-    pub(super) fn is_below(&self, ancestor: BlockHash, hash: BlockHash) -> bool {
+    pub(super) fn is_ancestor_or_self(&self, ancestor: BlockHash, hash: BlockHash) -> bool {
         self.common_ancestor(ancestor, hash) == ancestor
     }
 

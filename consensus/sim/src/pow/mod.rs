@@ -34,7 +34,7 @@ use self::fault_model_cells::Trial;
 use self::mined_blocks::Facts;
 use self::node::{Node, NodeInput};
 pub use self::setting::{Setting, genesis, parameters};
-use super::adjust_options::{Ending, stretched};
+use super::adjust_options::{Ending, scale_limit_to_blocks};
 use super::ledger::Ledger;
 use super::network::Network;
 use super::report::{Options, Report, Violation};
@@ -121,7 +121,7 @@ impl<'a, L: Ledger> World<'a, L> {
         let can_happen: fn(Fault) -> bool =
             if L::ROTS { Fault::is_of_miners } else { |fault| fault.is_of_miners() && fault != Fault::Rot };
         let drawn = Swarm::draw(&mut random, &options.without, can_happen);
-        let swarm = options.swarm(drawn);
+        let swarm = options.faults_to_inject(drawn);
         let mut config = setting::config(setting);
         // In networks of the first release, block times may go back. Every other seed runs such a network.
         config.rules.monotonic_time = options.seed % 2 == 1;
@@ -129,7 +129,7 @@ impl<'a, L: Ledger> World<'a, L> {
             config.limits = trial.limits();
         }
         let network = Network::new(count + 1, &swarm, &mut random);
-        let attacker = attacker::is_wanted(&swarm)
+        let attacker = attacker::needs_attacker(&swarm)
             .then(|| Attacker::new((setting.open)(random.next_u64()), &mut random));
         let mut world = Self {
             nodes: Vec::new(),
@@ -147,7 +147,7 @@ impl<'a, L: Ledger> World<'a, L> {
             sides: Vec::new(),
             target_blocks: options.blocks.max(1),
             healed_height: None,
-            ending: options.ending(),
+            ending: options.allowed_closing_faults(),
             trial,
             setting,
             random,
@@ -166,7 +166,7 @@ impl<'a, L: Ledger> World<'a, L> {
                 if slow { self.random.between(10_000, 1_000_000) } else { self.random.between(100, 4_000) };
             let ledger = (self.setting.open)(self.random.next_u64());
             self.nodes.push(Node::new(ledger, power, sync_us, peers));
-            self.draw_clock(index);
+            self.randomize_clock(index);
         }
         for index in 0..count {
             self.start(index);
@@ -178,7 +178,7 @@ impl<'a, L: Ledger> World<'a, L> {
             self.scheduler.schedule(now.plus_ms(700), Event::Client);
         }
         if self.attacker.is_some() {
-            self.trace.liar(now, self.nodes.len(), "is an attacker; a star marks it");
+            self.trace.mark_byzantine(now, self.nodes.len(), "is an attacker; a star marks it");
             self.scheduler.schedule(now.plus_ms(500), Event::Attack);
             self.scheduler.schedule(now.plus_ms(100), Event::AttackerMines);
         }
@@ -198,7 +198,7 @@ impl<'a, L: Ledger> World<'a, L> {
     }
 
     fn run(&mut self) {
-        let most = stretched(EVENTS, self.target_blocks);
+        let most = scale_limit_to_blocks(EVENTS, self.target_blocks);
         while self.violation.is_none()
             && let Some(event) = self.scheduler.take()
         {
@@ -233,32 +233,32 @@ impl<'a, L: Ledger> World<'a, L> {
                     self.crash(node.into());
                 }
             }
-            Event::Client => self.client(),
+            Event::Client => self.submit_client_transaction(),
             Event::Chaos => self.inject_random_fault(),
             Event::Heal(heal) => self.end_fault(&heal),
-            Event::Attack => self.attack(),
+            Event::Attack => self.run_network_attacks(),
             Event::AttackerMines => self.attacker_mines(),
             Event::Audit => self.audit(),
         }
     }
 
     /// Returns the wall-clock time of a node, including its clock error.
-    fn wall(&self, node: usize) -> synod_types::UnixMillis {
+    fn wall_clock(&self, node: usize) -> synod_types::UnixMillis {
         self.nodes[node].clock.wall(EPOCH_MS, self.scheduler.now())
     }
 
     /// Returns the heaviest tip of any honest node.
-    fn public_tip(&self) -> BlockHash {
+    fn heaviest_honest_tip(&self) -> BlockHash {
         let tips = self.nodes.iter().map(|node| node.ledger.tip());
         tips.max_by_key(|tip| self.facts.work(*tip)).unwrap_or(self.facts.genesis())
     }
 
     /// Whether faults may still happen.
-    fn has_faults(&self) -> bool {
+    fn is_injecting_faults(&self) -> bool {
         self.stage == Stage::Faults
     }
 
-    fn count(&mut self, name: &'static str) {
+    fn count_coverage(&mut self, name: &'static str) {
         *self.coverage.entry(name).or_default() += 1;
     }
 

@@ -162,7 +162,7 @@ impl<L: Ledger> Node<L> {
     }
 
     /// True if the node is running and all its appended blocks are executed and durable.
-    pub(super) fn is_quiet(&self) -> bool {
+    pub(super) fn is_running_and_durable(&self) -> bool {
         self.written.is_empty()
             && self.replica.as_ref().is_some_and(|replica| !replica.protocol().is_executing())
     }

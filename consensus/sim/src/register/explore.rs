@@ -130,7 +130,7 @@ pub(super) fn explore(algorithms: &[Algorithm<'_>], bound: usize) -> Explored {
 
 /// Runs an adversarial scheduler that looks one step ahead, and never lets a process decide while another can
 /// move without deciding. Returns the number of steps until a decision is unavoidable, or `limit`.
-pub(super) fn delay(algorithms: &[Algorithm<'_>], limit: usize) -> usize {
+pub(super) fn steps_under_adversarial_scheduler(algorithms: &[Algorithm<'_>], limit: usize) -> usize {
     let mut world = World::new(algorithms.len());
     let mut last = 0;
     for steps in 0..limit {
@@ -166,7 +166,7 @@ impl Memory for Waiting<'_, '_> {
 
 impl Assign for Step<'_> {
     fn assign(&mut self, written: &[(usize, u64)]) -> Answer<()> {
-        let assigned = self.answer(|words| {
+        let assigned = self.replay_or_perform(|words| {
             words.extend(written.iter().copied());
             0
         });

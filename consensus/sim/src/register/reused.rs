@@ -12,7 +12,7 @@ const WORD: usize = 0;
 
 /// Packs the sequence number of a consensus instance and its decided value into one 64-bit word. The value is
 /// 0 while the instance is undecided.
-fn word(number: u32, value: u32) -> u64 {
+fn pack_word(number: u32, value: u32) -> u64 {
     let number = if mutant!("shm-4-no-number") { 0 } else { number };
     u64::from(number) << 32 | u64::from(value)
 }
@@ -23,13 +23,13 @@ fn word(number: u32, value: u32) -> u64 {
 /// # Errors
 /// Fails if the process crashes.
 pub fn decide(memory: &mut dyn Memory, number: u32, value: u32) -> Answer<Option<u32>> {
-    let open = word(number, 0);
-    let held = memory.compare_and_swap(WORD, open, word(number, value))?;
+    let open = pack_word(number, 0);
+    let held = memory.compare_and_swap(WORD, open, pack_word(number, value))?;
     if held == open {
         return Ok(Some(value));
     }
     let decided = held as u32;
-    Ok((held == word(number, decided)).then_some(decided))
+    Ok((held == pack_word(number, decided)).then_some(decided))
 }
 
 /// Resets the shared memory word for the next consensus instance, after instance `number` has decided
@@ -39,7 +39,7 @@ pub fn decide(memory: &mut dyn Memory, number: u32, value: u32) -> Answer<Option
 /// Fails if the process crashes, or after 2³² instances.
 pub fn open_next(memory: &mut dyn Memory, number: u32, value: u32) -> Answer<u32> {
     let next = if mutant!("shm-4-wraps") { number.wrapping_add(1) } else { successor(number)? };
-    memory.compare_and_swap(WORD, word(number, value), word(next, 0))?;
+    memory.compare_and_swap(WORD, pack_word(number, value), pack_word(next, 0))?;
     Ok(next)
 }
 

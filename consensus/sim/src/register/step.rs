@@ -22,7 +22,10 @@ impl<'a> Step<'a> {
         Self { words, answers, replayed: 0, is_taken: false }
     }
 
-    pub(super) fn answer(&mut self, perform: impl FnOnce(&mut BTreeMap<usize, u64>) -> u64) -> Answer {
+    pub(super) fn replay_or_perform(
+        &mut self,
+        perform: impl FnOnce(&mut BTreeMap<usize, u64>) -> u64,
+    ) -> Answer {
         if self.replayed == self.answers.len() {
             if self.is_taken {
                 return Err(Stopped::Crashed);
@@ -37,7 +40,7 @@ impl<'a> Step<'a> {
 
 impl Memory for Step<'_> {
     fn apply(&mut self, word: usize, operation: Operation) -> Answer {
-        self.answer(|words| {
+        self.replay_or_perform(|words| {
             let word = words.entry(word).or_default();
             let held = *word;
             match operation {

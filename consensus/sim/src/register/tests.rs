@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use synod_types::mutant;
 
-use super::explore::{Algorithm, Explored, Waiting, World, delay, explore};
+use super::explore::{Algorithm, Explored, Waiting, World, explore, steps_under_adversarial_scheduler};
 use super::memory::{Answer, Memory, Operation, Shared, Stopped};
 use super::step::Step;
 use super::{assignment, coin, compare_and_swap, lock, many_writers, reused, two, versioned};
@@ -122,7 +122,7 @@ fn a_versioned_register_is_safe_and_terminates_for_a_process_that_runs_alone() {
     let alone = max_steps_to_decide_alone(&found, &again(3), 100).expect("an end");
     println!("versioned: {alone} steps alone are enough");
     // But two that always come between each other never end.
-    assert_eq!(delay(&again(2), 10_000), 10_000);
+    assert_eq!(steps_under_adversarial_scheduler(&again(2), 10_000), 10_000);
 }
 
 /// Three processes, three machines, and of each process another machine is down: a majority answers.
@@ -178,7 +178,7 @@ fn atomic_assignment_of_n_words_solves_consensus_for_n_processes() {
 /// it knows and reads all that the other knows, which is the most that an algorithm can learn. A process that saw no
 /// other must decide its own proposal. Two processes that end in the same run must decide the same. If a chain of such
 /// pairs connects the two lonely views, no rule can decide.
-fn is_chained(rounds: usize, asks_who_is_first: bool) -> bool {
+fn has_indistinguishability_chain(rounds: usize, asks_who_is_first: bool) -> bool {
     let known = RefCell::new(BTreeMap::new());
     // A number for each pair of what was known and what was read.
     let view = |mine: u64, read: u64| {
@@ -223,9 +223,9 @@ fn is_chained(rounds: usize, asks_who_is_first: bool) -> bool {
 #[test]
 fn shm_1_reads_and_writes_alone_cannot_solve_consensus_for_two_processes() {
     for rounds in 1..=4 {
-        assert!(is_chained(rounds, false), "{rounds} rounds");
+        assert!(has_indistinguishability_chain(rounds, false), "{rounds} rounds");
         // One test-and-set more, and the chain is broken.
-        assert!(!is_chained(rounds, true), "{rounds} rounds");
+        assert!(!has_indistinguishability_chain(rounds, true), "{rounds} rounds");
     }
 }
 
@@ -319,7 +319,7 @@ fn randomised_consensus_with_registers_and_a_coin_agrees_and_terminates() {
         most = most.max(steps);
     }
     // The scheduler that keeps two versioned processes undecided fails here.
-    let delays = (0..100).map(|seed| delay(&racers(2, seed), 20_000));
+    let delays = (0..100).map(|seed| steps_under_adversarial_scheduler(&racers(2, seed), 20_000));
     let longest = delays.max().expect("some seeds");
     println!("coin: {SEEDS} seeds, {most} steps at most; against a scheduler that sees it fall, {longest}");
     assert!(longest < 20_000);

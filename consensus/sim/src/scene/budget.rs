@@ -56,7 +56,7 @@ impl FaultBudget {
     }
 
     /// True if the budget covers a move that affects a single message, member, link or block.
-    pub(super) fn allows_one(&self, action: &Move, stage: &dyn Stage) -> bool {
+    pub(super) fn allows_single_target_move(&self, action: &Move, stage: &dyn Stage) -> bool {
         match self.allowances.iter().find(|allowance| allowance.verb == action.verb()) {
             Some(allowance) => allowance.used < allowance.limit,
             None => is_free(action, stage),

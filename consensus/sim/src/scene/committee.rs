@@ -126,7 +126,7 @@ impl<P: Simulated<Record: Written>> Members<P> {
         let nodes = signers.into_iter().map(node).collect();
         let mut names = Names::default();
         for letter in b'A'..=b'Z' {
-            names.prefer(plain_payload(letter).digest(), letter.into());
+            names.set_preferred_letter(plain_payload(letter).digest(), letter.into());
         }
         Network::open(Self { committee, nodes, payloads: BTreeMap::new(), adversary }, names, count, log)
     }
@@ -163,8 +163,8 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         if *self.host.payloads.entry(letter).or_insert(payload.clone()) != payload {
             return Err(format!("{} was submitted before, and touches another account", char::from(letter)));
         }
-        self.names.prefer(payload.digest(), letter.into());
-        let name = self.names.payload(payload.digest());
+        self.names.set_preferred_letter(payload.digest(), letter.into());
+        let name = self.names.payload_name(payload.digest());
         let touches = account.map(|account| format!(", which touches account {account}")).unwrap_or_default();
         let has_liar = self.host.nodes.iter().any(|node| node.liar.is_some() || node.is_traitor);
         for at in to {
@@ -174,7 +174,7 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
                 log.note(Kind::Act, at, format!("gets {name} from a client, but has already decided it"));
                 continue;
             }
-            if node.has(&payload) {
+            if node.has_payload(&payload) {
                 return Err(format!("member {at} has {name} already"));
             }
             node.pool.push(PendingPayload {
@@ -185,7 +185,9 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
             });
             log.note(Kind::Act, at, format!("gets {name} from a client{touches}"));
             if name.len() > 1 {
-                log.because("a liar has invented another value with this letter, so the letter is doubled");
+                log.explain_last_event(
+                    "a liar has invented another value with this letter, so the letter is doubled",
+                );
             }
             self.pool_changed(at);
         }
@@ -270,7 +272,7 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         let text = committee_event(&event, &mut self.names);
         let node = &mut self.host.nodes[at];
         let is_news = matches!(event, Event::Abandoned { .. } | Event::Caught(_) | Event::Diverged { .. });
-        if node.liar.is_none() && (is_news || log.is_all()) {
+        if node.liar.is_none() && (is_news || log.includes_housekeeping()) {
             log.note(if is_news { Kind::Object } else { Kind::Know }, at, text);
         }
         match event {
@@ -291,7 +293,7 @@ impl<P: Simulated> Node<P> {
         self.chain.last().map_or_else(BlockHash::default, |block| block.hash)
     }
 
-    fn has(&self, payload: &Payload) -> bool {
+    fn has_payload(&self, payload: &Payload) -> bool {
         self.pool.iter().any(|pending| pending.payload == *payload) || self.has_decided(payload)
     }
 
@@ -351,11 +353,15 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
             Effect::Append { position, body, .. } => {
                 let block_hash = BlockHash(sha256(&[node.tip().0.as_slice(), &body]));
                 let digest = Payload::new(body).ok().map(|payload| payload.digest());
-                let name = network.names.payload(digest);
+                let name = network.names.payload_name(digest);
                 node.append(DecidedBlock { name: name.clone(), digest, hash: block_hash });
                 if node.liar.is_none() {
                     log.note(Kind::Decide, at, format!("decides {name} for slot {}", position.slot));
-                    log.because(network.reasons[at].for_decision(P::NAME, position.slot, network.count()));
+                    log.explain_last_event(network.reasons[at].for_decision(
+                        P::NAME,
+                        position.slot,
+                        network.count(),
+                    ));
                 }
                 network.pool_changed(at);
                 network.feed(at, Input::Executed { position, block_hash });
@@ -376,14 +382,15 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
             Move::Submit { letter, to, account } => network.submit(*letter, to, account.as_deref(), log),
             Move::Traitor(members) => network.make_traitors(members, log),
             Move::Lie { liars, lie, to } => network.lie(liars, *lie, to, log),
-            _ => Err(action.unsupported()),
+            _ => Err(action.unsupported_error()),
         }
     }
 
     fn moves(&self, at: usize) -> Vec<Move> {
         let used_letters: Vec<u8> = self.payloads.keys().copied().collect();
-        let mut moves =
-            offers::submissions(&used_letters, at, &|letter| self.nodes[at].has(&self.value(letter, None)));
+        let mut moves = offers::submissions(&used_letters, at, &|letter| {
+            self.nodes[at].has_payload(&self.value(letter, None))
+        });
         if self.adversary.is_some() {
             moves.push(Move::Traitor(vec![at]));
         }

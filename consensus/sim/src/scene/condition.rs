@@ -64,7 +64,7 @@ impl Condition {
                 vocabulary.deciders.clone().collect()
             }
             ["any"] | ["any", _] => (0..count).collect(),
-            _ => script::members(subject, count)?,
+            _ => script::parse_members(subject, count)?,
         };
         let needed = match subject {
             ["any"] => 1,
@@ -78,9 +78,9 @@ impl Condition {
     }
 
     /// Fails if the condition has the same result in every game, because it names something that cannot happen.
-    pub(super) fn check_meaning(&self, vocabulary: &Vocabulary) -> Result<(), String> {
+    pub(super) fn check_not_vacuous(&self, vocabulary: &Vocabulary) -> Result<(), String> {
         let Self::Members { members, needed, claim } = self else {
-            if vocabulary.is_mined() {
+            if vocabulary.is_proof_of_work() {
                 return Err(
                     "a fork is no disagreement; write `0 reversed A after 2 confirmations`".to_owned()
                 );
@@ -97,17 +97,17 @@ impl Condition {
                 ));
             }
         }
-        claim.check_meaning(members, *needed, vocabulary)
+        claim.check_not_vacuous(members, *needed, vocabulary)
     }
 
     /// Returns what has happened instead, or `None` if the condition holds.
-    pub(super) fn unmet(&self, act: &Act, history: &DecisionHistory) -> Option<String> {
+    pub(super) fn failure_reason(&self, act: &Act, history: &DecisionHistory) -> Option<String> {
         match self {
             Self::Disagreement if history.has_disagreement() => None,
             Self::Disagreement => Some("the members agree".to_owned()),
             Self::Members { members, needed, claim } => {
                 let failure = |&member: &usize| {
-                    let instead = claim.unmet(member, act, history.member(member))?;
+                    let instead = claim.failure_reason(member, act, history.member(member))?;
                     Some(format!("{} {instead}", act.cast[member]))
                 };
                 let failures: Vec<String> = members.iter().filter_map(failure).collect();
@@ -140,7 +140,7 @@ impl MemberClaim {
             }
             ["wrote", record @ ..] => Self::Wrote(filter::pattern(record)?),
             ["reversed", payment, "after", number, "confirmation" | "confirmations"] => Self::Reversed {
-                payment: script::letter(&[payment])?.into(),
+                payment: script::parse_letter(&[payment])?.into(),
                 confirmations: number
                     .parse()
                     .map_err(|_| format!("\"{number}\" is not a number of confirmations"))?,
@@ -153,7 +153,12 @@ impl MemberClaim {
         matches!(self, Self::Decided(_) | Self::FirstDecided(_))
     }
 
-    fn check_meaning(&self, members: &[usize], needed: usize, vocabulary: &Vocabulary) -> Result<(), String> {
+    fn check_not_vacuous(
+        &self,
+        members: &[usize],
+        needed: usize,
+        vocabulary: &Vocabulary,
+    ) -> Result<(), String> {
         match self {
             Self::Decided(decisions) | Self::FirstDecided(decisions) => {
                 for (index, Decision { name, payment }) in decisions.iter().enumerate() {
@@ -182,7 +187,7 @@ impl MemberClaim {
     }
 
     /// Returns what the member did instead, as a phrase that follows its name, or `None` if the claim is true.
-    fn unmet(&self, member: usize, act: &Act, history: &MemberHistory) -> Option<String> {
+    fn failure_reason(&self, member: usize, act: &Act, history: &MemberHistory) -> Option<String> {
         let events = |kind: Kind| {
             let all = act.steps.iter().flat_map(|step| &step.events);
             all.filter(move |event| event.kind == kind && event.member == member)

@@ -68,7 +68,7 @@ impl DecisionHistory {
             if held.is_honest {
                 self.check_agreement(&held.decisions);
             }
-            self.members[index].keep_decisions(held);
+            self.members[index].update_decisions(held);
         }
     }
 
@@ -97,7 +97,7 @@ impl DecisionHistory {
 }
 
 impl MemberHistory {
-    fn keep_decisions(&mut self, HeldDecisions { decisions, is_honest }: HeldDecisions) {
+    fn update_decisions(&mut self, HeldDecisions { decisions, is_honest }: HeldDecisions) {
         let goes_beyond =
             |earlier: &[Decision]| earlier.len() > decisions.len() && earlier.starts_with(&decisions);
         if !goes_beyond(&self.forgotten) {

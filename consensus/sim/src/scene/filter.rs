@@ -69,12 +69,12 @@ pub(super) struct MessageFilter {
 
 impl MessageFilter {
     pub(super) fn parse(words: &[&str], is_quotation: bool, count: usize) -> Result<Self, String> {
-        let (content, [from, to]) = script::parts(words, ["from", "to"]);
+        let (content, [from, to]) = script::split_at_keywords(words, ["from", "to"]);
         Ok(Self {
             pattern: pattern(&content)?,
             is_quotation,
-            from: script::members(&from.unwrap_or(vec!["all"]), count)?,
-            to: script::members(&to.unwrap_or(vec!["all"]), count)?,
+            from: script::parse_members(&from.unwrap_or(vec!["all"]), count)?,
+            to: script::parse_members(&to.unwrap_or(vec!["all"]), count)?,
         })
     }
 

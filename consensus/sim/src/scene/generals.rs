@@ -123,7 +123,7 @@ impl Generals {
                 );
             }
         });
-        Choices::given(choices)
+        Choices::replaying(choices)
     }
 
     fn next_round(&mut self, log: &mut Log) -> Result<(), String> {
@@ -143,10 +143,12 @@ impl Generals {
             self.heard[usize::from(to.0)].push((format!("{subject} {from}"), text));
         }
         for (ticket, RelayedOrder { from, to, is_valid, .. }) in arrivals {
-            log.mark(Kind::Receive, &ticket);
+            log.record_message_event(Kind::Receive, &ticket);
             if !is_valid {
                 log.note(Kind::Object, to.0.into(), format!("rejects the order from {from}"));
-                log.because("an order needs the commander's signature, and one more for each later round");
+                log.explain_last_event(
+                    "an order needs the commander's signature, and one more for each later round",
+                );
             }
         }
         if self.round == self.rounds() {
@@ -162,7 +164,7 @@ impl Generals {
             let heard = list(accepted.map(|message| message.order.unwrap_or_default()));
             let heard = if self.round == 2 { format!(", after hearing {heard}") } else { String::new() };
             log.note(Kind::Decide, general.0.into(), format!("decides to {order}{heard}"));
-            log.because(match self.messengers {
+            log.explain_last_event(match self.messengers {
                 Messengers::Oral => "he follows the majority, and retreats if there is none",
                 Messengers::Signed => {
                     "he obeys if the commander has signed exactly one order, and otherwise retreats"
@@ -221,7 +223,7 @@ impl Stage for Generals {
                 return Err("write `lie 3 retreat to 1`; he may say attack, retreat or nothing".to_owned());
             }
             Move::Round => self.next_round(log)?,
-            _ => return Err(action.unsupported()),
+            _ => return Err(action.unsupported_error()),
         }
         Ok(false)
     }

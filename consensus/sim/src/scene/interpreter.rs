@@ -136,7 +136,7 @@ impl Interpreter {
     fn begin_act(&mut self, line: &Line) -> Result<(), String> {
         self.log.spend_work(WORK_PER_ACT)?;
         self.log.forget_reasons();
-        let (vocabulary, stage) = protocols::open(&line.words(), &mut self.log)?;
+        let (vocabulary, stage) = protocols::open(&line.arguments(), &mut self.log)?;
         let protocol = vocabulary.protocol.to_owned();
         self.story.acts.push(Act { protocol, cast: stage.cast(), ..Act::default() });
         self.stage = Some(stage);
@@ -178,14 +178,15 @@ impl Interpreter {
         act.steps.push(Step {
             line: line.number,
             note: std::mem::take(&mut self.note).join(" "),
-            told: narration::narrate(&act.cast, &events, self.log.is_all()),
+            told: narration::narrate(&act.cast, &events, self.log.includes_housekeeping()),
             events,
             states: stage.states(),
             graph: stage.graph(),
             background: self.log.take_background(),
             is_defence: std::mem::take(&mut self.next_step_is_defence),
         });
-        self.history.record(stage.decisions(), self.vocabulary.as_ref().is_some_and(Vocabulary::is_mined));
+        self.history
+            .record(stage.decisions(), self.vocabulary.as_ref().is_some_and(Vocabulary::is_proof_of_work));
         if let Some(referee) = &mut self.referee {
             self.log.spend_work(self.events / CHECKED_EVENTS_PER_WORK)?;
             referee.check_goals(act, &self.history);
@@ -199,12 +200,12 @@ impl Interpreter {
         let act = self.story.acts.last().ok_or(NO_PROTOCOL)?;
         let vocabulary = self.vocabulary.as_ref().ok_or(NO_PROTOCOL)?;
         self.log.spend_work(self.events / CHECKED_EVENTS_PER_WORK)?;
-        let condition = Condition::parse(&line.words(), vocabulary)?;
+        let condition = Condition::parse(&line.arguments(), vocabulary)?;
         // Released versions run such a line, so it is not rejected.
-        if let Err(reason) = condition.check_meaning(vocabulary) {
+        if let Err(reason) = condition.check_not_vacuous(vocabulary) {
             self.story.warnings.push(format!("line {}: {reason}", line.number));
         }
-        if let Some(instead) = condition.unmet(act, &self.history) {
+        if let Some(instead) = condition.failure_reason(act, &self.history) {
             self.story.unmet.push(format!("line {} expects \"{}\", but {instead}", line.number, line.text));
         }
         Ok(())
@@ -217,7 +218,7 @@ impl Interpreter {
         }
         let mut moves = stage.moves();
         if let Some(referee) = &self.referee {
-            moves.retain(|action| referee.budget.allows_one(action, stage.as_ref()));
+            moves.retain(|action| referee.budget.allows_single_target_move(action, stage.as_ref()));
         }
         moves
     }

@@ -91,7 +91,7 @@ impl Miners {
     pub(super) fn open(count: usize, log: &mut Log) -> Result<Box<dyn Stage>, String> {
         let node = |_| Node { ledger: empty_ledger(), job: None, pool: [].into() };
         let mut names = Names::default();
-        names.call(genesis().hash().0, "genesis".to_owned());
+        names.set_name(genesis().hash().0, "genesis".to_owned());
         Network::open(
             Self { nodes: (0..count).map(node).collect(), blocks: Vec::new(), accounts: BTreeMap::new() },
             names,
@@ -260,7 +260,9 @@ impl Host for Miners {
                     Err(reason) => Input::Refused { block_hash, reason },
                 };
                 log.note(Kind::Decide, at, format!("makes {} its tip", network.names.block(block_hash)));
-                log.because("no valid chain that it knows has more work than the one with this block");
+                log.explain_last_event(
+                    "no valid chain that it knows has more work than the one with this block",
+                );
                 network.feed(at, input);
             }
             Effect::Rewind { block_hash, .. } => {
@@ -286,7 +288,7 @@ impl Host for Miners {
                 miners.iter().try_for_each(|at| network.mine(*at, parent.as_deref(), log))
             }
             Move::Submit { letter, to, account } => network.submit(*letter, to, account.as_deref(), log),
-            _ => Err(action.unsupported()),
+            _ => Err(action.unsupported_error()),
         }
     }
 
@@ -318,7 +320,7 @@ impl Host for Miners {
         while target.is_met_by(block.header.hash()) {
             block.header.nonce += 1;
         }
-        names.call(block.header.hash().0, format!("{}-altered", names.block(body.hash())));
+        names.set_name(block.header.hash().0, format!("{}-altered", names.block(body.hash())));
         Some(Message::NewBlock(Body::from_block(&block)))
     }
 

@@ -81,9 +81,9 @@ pub(super) struct Links {
 impl Move {
     /// Parses a line of a scene with `count` members.
     pub(super) fn parse(line: &Line, count: usize) -> Result<Self, String> {
-        let words = line.words();
+        let words = line.arguments();
         let filter = || MessageFilter::parse(&words, line.quotes_message(), count);
-        let members = || script::members(&words, count);
+        let members = || script::parse_members(&words, count);
         Ok(match line.verb.as_str() {
             "deliver" => Self::Deliver(filter()?),
             "drop" => Self::Drop(filter()?),
@@ -104,11 +104,11 @@ impl Move {
             "traitor" => Self::Traitor(members()?),
             "send" => Self::Send(filter()?),
             "lie" => parse_lie(&words, count)?,
-            "step" => Self::Step(script::member(&words, count)?),
+            "step" => Self::Step(script::parse_member(&words, count)?),
             "round" => Self::Round,
             "leader" => {
-                let (leader, _remarks) = script::parts(&words, ["from", "to"]);
-                Self::Leader(script::member(&leader, count)?)
+                let (leader, _remarks) = script::split_at_keywords(&words, ["from", "to"]);
+                Self::Leader(script::parse_member(&leader, count)?)
             }
             verb => return Err(format!("\"{verb}\" is no step of this protocol")),
         })
@@ -142,23 +142,23 @@ impl Move {
     }
 
     /// Returns the error for a protocol that has no such move.
-    pub(super) fn unsupported(&self) -> String {
+    pub(super) fn unsupported_error(&self) -> String {
         format!("\"{}\" is no step of this protocol", self.verb())
     }
 }
 
 fn parse_submit(words: &[&str], count: usize) -> Result<Move, String> {
-    let (name, [to, account]) = script::parts(words, ["to", "touching"]);
+    let (name, [to, account]) = script::split_at_keywords(words, ["to", "touching"]);
     Ok(Move::Submit {
-        letter: script::letter(&name)?,
-        to: script::members(&to.unwrap_or_default(), count)?,
+        letter: script::parse_letter(&name)?,
+        to: script::parse_members(&to.unwrap_or_default(), count)?,
         account: account.map(|account| account.join(" ")),
     })
 }
 
 /// Parses a `heal` line. Only a line that names no member restores all links.
 fn parse_heal(line: &Line, count: usize) -> Result<Move, String> {
-    let words = line.words();
+    let words = line.arguments();
     if words.contains(&"from")
         && let Ok(links) = Links::parse(line, count)
     {
@@ -172,7 +172,7 @@ fn parse_heal(line: &Line, count: usize) -> Result<Move, String> {
     if numbers.is_empty() {
         return Ok(Move::Heal(None));
     }
-    let side = script::members(&numbers, count)?;
+    let side = script::parse_members(&numbers, count)?;
     // `heal 0-1` and `heal 0 to 1` name the link between the members. A plain list names all of their links.
     let names_link_ends = side.len() > 1 && numbers != words;
     let others = if names_link_ends { side.clone() } else { (0..count).collect() };
@@ -180,17 +180,17 @@ fn parse_heal(line: &Line, count: usize) -> Result<Move, String> {
 }
 
 fn parse_mine(words: &[&str], count: usize) -> Result<Move, String> {
-    let (miners, [parent]) = script::parts(words, ["on"]);
+    let (miners, [parent]) = script::split_at_keywords(words, ["on"]);
     let parent = match parent.as_deref() {
         None => None,
         Some([name]) => Some((*name).to_owned()),
         Some(_) => return Err("a block has one parent: write `mine 0 on genesis`".to_owned()),
     };
-    Ok(Move::Mine { miners: script::members(&miners, count)?, parent })
+    Ok(Move::Mine { miners: script::parse_members(&miners, count)?, parent })
 }
 
 fn parse_lie(words: &[&str], count: usize) -> Result<Move, String> {
-    let (mut liars, [remark, to]) = script::parts(words, ["from", "to"]);
+    let (mut liars, [remark, to]) = script::split_at_keywords(words, ["from", "to"]);
     let lie = match liars.pop().unwrap_or_default() {
         "equivocate" => Lie::Equivocate,
         "silence" => Lie::Silence,
@@ -199,22 +199,22 @@ fn parse_lie(words: &[&str], count: usize) -> Result<Move, String> {
         "retreat" => Lie::Order(Some(Order::Retreat)),
         "nothing" => Lie::Order(None),
         word => Lie::Value(
-            script::letter(&[word])
+            script::parse_letter(&[word])
                 .map_err(|_| "write `lie MEMBER LIE to MEMBER`, with a lie that this protocol has")?,
         ),
     };
     if remark.is_some() && !matches!(lie, Lie::Value(_)) {
         return Err("write `lie MEMBER LIE to MEMBER`, without `from`".to_owned());
     }
-    let to = script::members(&to.unwrap_or(vec!["all"]), count)?;
-    Ok(Move::Lie { liars: script::members(&liars, count)?, lie, to })
+    let to = script::parse_members(&to.unwrap_or(vec!["all"]), count)?;
+    Ok(Move::Lie { liars: script::parse_members(&liars, count)?, lie, to })
 }
 
 impl Links {
     fn parse(line: &Line, count: usize) -> Result<Self, String> {
-        let (side, [others]) = script::parts(&line.words(), ["from"]);
-        let side = script::members(&side, count)?;
-        let mut others = script::members(&others.unwrap_or(vec!["all"]), count)?;
+        let (side, [others]) = script::split_at_keywords(&line.arguments(), ["from"]);
+        let side = script::parse_members(&side, count)?;
+        let mut others = script::parse_members(&others.unwrap_or(vec!["all"]), count)?;
         others.retain(|other| !side.contains(other));
         if others.is_empty() {
             return Err(format!("a link has two sides: `{} 0 from 1`", line.verb));
@@ -223,7 +223,7 @@ impl Links {
     }
 
     /// True if the link between two members is one of these links.
-    pub(super) fn connect(&self, one: usize, other: usize) -> bool {
+    pub(super) fn contains_link(&self, one: usize, other: usize) -> bool {
         let crosses = |from, to| self.side.contains(&from) && self.others.contains(&to);
         crosses(one, other) || crosses(other, one)
     }

@@ -50,7 +50,7 @@ fn merge_similar_groups(singles: Vec<Group<'_>>, in_order: bool) -> Vec<Group<'_
     let mut groups: Vec<Group<'_>> = Vec::new();
     for group in singles {
         let first = if in_order { groups.len().saturating_sub(1) } else { 0 };
-        match groups[first..].iter_mut().find(|known| known.is_like(&group)) {
+        match groups[first..].iter_mut().find(|known| known.can_share_paragraph_with(&group)) {
             Some(known) => known.members.extend(group.members),
             None => groups.push(group),
         }
@@ -99,7 +99,7 @@ impl Group<'_> {
 
     /// True if the validator in `other` can be described in the same paragraph as this group. It must perform
     /// the same actions towards the same peers, except that no validator counts as its own peer.
-    fn is_like(&self, other: &Self) -> bool {
+    fn can_share_paragraph_with(&self, other: &Self) -> bool {
         let is_same = |(ours, theirs): (&Clause<'_>, &Clause<'_>)| {
             let with = |peers: &[usize], member: usize| {
                 let mut all = [peers, &[member]].concat();

@@ -67,7 +67,11 @@ impl Puzzle {
                 "hint" => puzzle.hints.push(line.text),
                 "goal" => goals.push(line),
                 "budget" => {
-                    puzzle.referee.budget.extend(&line.words()).map_err(|reason| line.rejected(reason))?;
+                    puzzle
+                        .referee
+                        .budget
+                        .extend(&line.arguments())
+                        .map_err(|reason| line.rejected(reason))?;
                 }
                 "protocol" if puzzle.setup.iter().any(|earlier| earlier.verb == "protocol") => {
                     return Err(line.rejected("a puzzle has only one protocol"));
@@ -186,14 +190,14 @@ impl Puzzle {
 fn check_expectations(lines: &[Line], mut vocabulary: Option<Vocabulary>) -> Result<(), Refusal> {
     for line in lines {
         if line.verb == "protocol" {
-            let opened = protocols::open(&line.words(), &mut Log::new(false));
+            let opened = protocols::open(&line.arguments(), &mut Log::new(false));
             vocabulary = opened.ok().map(|(vocabulary, _)| vocabulary);
         }
         if line.verb == "expect"
             && let Some(vocabulary) = &vocabulary
-            && let Ok(condition) = Condition::parse(&line.words(), vocabulary)
+            && let Ok(condition) = Condition::parse(&line.arguments(), vocabulary)
         {
-            condition.check_meaning(vocabulary).map_err(|reason| line.rejected(reason))?;
+            condition.check_not_vacuous(vocabulary).map_err(|reason| line.rejected(reason))?;
         }
     }
     Ok(())
@@ -202,7 +206,7 @@ fn check_expectations(lines: &[Line], mut vocabulary: Option<Vocabulary>) -> Res
 /// Removes a section's heading and all later lines from `lines`, and returns the lines after the heading.
 fn split_off_section(lines: &mut Vec<Line>, heading: &str) -> Result<Vec<Line>, Refusal> {
     let Some(start) = lines.iter().position(|line| line.verb == heading) else { return Ok(Vec::new()) };
-    if !lines[start].words().is_empty() {
+    if !lines[start].arguments().is_empty() {
         return Err(lines[start]
             .rejected(format!("`{heading}` stands alone, and its section follows on the next lines")));
     }

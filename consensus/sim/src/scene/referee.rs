@@ -26,7 +26,7 @@ impl Referee {
         let source = line.text.split('#').next().unwrap_or_default();
         let (condition, text) = split_goal(source);
         let condition = Condition::parse(&script::words(&condition.to_lowercase()), vocabulary)?;
-        condition.check_meaning(vocabulary)?;
+        condition.check_not_vacuous(vocabulary)?;
         self.goals.push((condition, GoalStatus { text: text.trim().to_owned(), met: false }));
         Ok(())
     }
@@ -37,7 +37,7 @@ impl Referee {
             return;
         }
         for (condition, status) in &mut self.goals {
-            status.met = condition.unmet(act, history).is_none();
+            status.met = condition.failure_reason(act, history).is_none();
         }
     }
 

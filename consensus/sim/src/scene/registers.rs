@@ -64,7 +64,7 @@ impl Algorithm {
     }
 
     /// Returns the display name and the formatted content of a memory word.
-    fn word(self, word: usize, held: u64) -> (String, String) {
+    fn describe_word(self, word: usize, held: u64) -> (String, String) {
         let (name, content) = match (self, word) {
             (Self::Lock, 0) => ("lock", if held == 0 { "free" } else { "taken" }.to_owned()),
             (Self::Torn, 0) => ("version", held.to_string()),
@@ -102,7 +102,7 @@ impl Registers {
             Operation::Write(_) => "WRITE",
             _ => "READ",
         };
-        Some(format!("{verb}({})", self.algorithm.word(word, held).0))
+        Some(format!("{verb}({})", self.algorithm.describe_word(word, held).0))
     }
 
     fn process_state(&self, at: usize) -> State {
@@ -132,8 +132,8 @@ impl Registers {
         let mut memory = Watched { step: Step::new(&mut self.words, &mut process.answers), last: None };
         process.ended = algorithm.run(&mut memory, at, count, proposal).ok();
         let Some((word, operation, answer)) = memory.last else { return Ok(()) };
-        let content = |held| algorithm.word(word, held).1;
-        let (name, held) = algorithm.word(word, answer);
+        let content = |held| algorithm.describe_word(word, held).1;
+        let (name, held) = algorithm.describe_word(word, answer);
         let text = match operation {
             Operation::CompareAndSwap { expected, new } if expected == answer => {
                 format!("CAS({name}: {held} → {}), which succeeds", content(new))
@@ -144,7 +144,7 @@ impl Registers {
             Operation::Write(new) => format!("WRITE({name}: {})", content(new)),
             _ => format!("READ({name}), which finds {held}"),
         };
-        log.operate(at, count, text);
+        log.record_memory_operation(at, count, text);
         match process.ended {
             Some(0) => log.note(Kind::Object, at, "gives up: a higher version came first"),
             Some(decided) => log.note(Kind::Decide, at, format!("decides {}", value(decided))),
@@ -185,7 +185,7 @@ impl Stage for Registers {
                     log.note(Kind::Act, at, "crashes");
                 }
             }
-            _ => return Err(action.unsupported()),
+            _ => return Err(action.unsupported_error()),
         }
         Ok(false)
     }
@@ -207,7 +207,7 @@ impl Stage for Registers {
     }
 
     fn states(&self) -> Vec<State> {
-        let words = self.words.iter().map(|(word, held)| self.algorithm.word(*word, *held));
+        let words = self.words.iter().map(|(word, held)| self.algorithm.describe_word(*word, *held));
         (0..self.processes.len())
             .map(|at| self.process_state(at))
             .chain([State { facts: words.collect(), ..State::default() }])

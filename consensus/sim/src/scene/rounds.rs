@@ -113,7 +113,7 @@ impl Rounds {
     fn possible_outcomes(&self) -> Vec<(Network, Vec<Sent>)> {
         let (Some(network), mut ways) = (&self.network, Vec::new()) else { return Vec::new() };
         Choices::every(10_000, |choices| {
-            let mut network = network.late_in(self.phase());
+            let mut network = network.with_late_message_in(self.phase());
             let sent = network.step(self.phase(), choices);
             if self.phase() != Phase::Status || network.leader() == Some(Name(self.leader)) {
                 ways.push((network, sent));
@@ -163,10 +163,10 @@ impl Rounds {
         let mut tickets = Vec::new();
         for Sent { from, to, message, is_late } in sent {
             tickets.push((log.send(from.0.into(), to.0.into(), text(&message)), is_late));
-            log.because(if usize::from(from.0) == LIAR { "" } else { explanation(&message) });
+            log.explain_last_event(if usize::from(from.0) == LIAR { "" } else { explanation(&message) });
         }
         for (ticket, is_late) in tickets {
-            log.mark(if is_late { Kind::Delay } else { Kind::Receive }, &ticket);
+            log.record_message_event(if is_late { Kind::Delay } else { Kind::Receive }, &ticket);
         }
         self.network = Some(network);
         self.round += 1;
@@ -176,7 +176,7 @@ impl Rounds {
                 && now.decided != before.decided
             {
                 log.note(Kind::Decide, at, format!("decides {value}"));
-                log.because("it has two notices for this value, so one is honest");
+                log.explain_last_event("it has two notices for this value, so one is honest");
             }
         }
         Ok(())
@@ -226,7 +226,7 @@ impl Stage for Rounds {
             Move::Lie { .. } => return Err(format!("write `lie {LIAR} B to 1`; only member {LIAR} lies")),
             Move::Delay(filter) => self.delay(filter)?,
             Move::Round => self.next_round(log)?,
-            _ => return Err(action.unsupported()),
+            _ => return Err(action.unsupported_error()),
         }
         Ok(false)
     }

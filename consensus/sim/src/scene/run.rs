@@ -64,7 +64,7 @@ fn update_state(event: &TraceEvent, states: &mut [State]) {
 fn log_event(event: &TraceEvent, member: usize, log: &mut Log) {
     let text = event.text.clone();
     match event.kind {
-        TraceKind::Message { to, .. } => log.pass(member, to.index, text),
+        TraceKind::Message { to, .. } => log.record_instant_delivery(member, to.index, text),
         TraceKind::Decision => log.note(Kind::Decide, member, text),
         TraceKind::Objection => log.note(Kind::Object, member, text),
         TraceKind::Finality | TraceKind::NewLeader => log.note(Kind::Know, member, text),

@@ -40,7 +40,7 @@ pub(super) fn lines(script: &str) -> Vec<Line> {
 
 impl Line {
     /// Returns the script line's arguments (all words after the command), in lower case.
-    pub(super) fn words(&self) -> Vec<&str> {
+    pub(super) fn arguments(&self) -> Vec<&str> {
         words(&self.lowered)
     }
 
@@ -57,7 +57,7 @@ impl Line {
 
 /// Splits words at the given keywords. Returns the words before the first keyword, and the words after each
 /// keyword.
-pub(super) fn parts<'a, const N: usize>(
+pub(super) fn split_at_keywords<'a, const N: usize>(
     words: &[&'a str],
     keywords: [&str; N],
 ) -> (Vec<&'a str>, [Option<Vec<&'a str>>; N]) {
@@ -85,7 +85,7 @@ pub(super) fn words(text: &str) -> Vec<&str> {
 }
 
 /// Parses one or more member numbers, or the word `all`.
-pub(super) fn members(words: &[&str], count: usize) -> Result<Vec<usize>, String> {
+pub(super) fn parse_members(words: &[&str], count: usize) -> Result<Vec<usize>, String> {
     if words == ["all"] {
         return Ok((0..count).collect());
     }
@@ -102,15 +102,15 @@ pub(super) fn members(words: &[&str], count: usize) -> Result<Vec<usize>, String
 }
 
 /// Parses exactly one member number.
-pub(super) fn member(words: &[&str], count: usize) -> Result<usize, String> {
-    match members(words, count)?[..] {
+pub(super) fn parse_member(words: &[&str], count: usize) -> Result<usize, String> {
+    match parse_members(words, count)?[..] {
         [one] => Ok(one),
         _ => Err("this step takes one member".to_owned()),
     }
 }
 
 /// Parses the single letter by which a script names a proposed value, and returns it in upper case.
-pub(super) fn letter(words: &[&str]) -> Result<u8, String> {
+pub(super) fn parse_letter(words: &[&str]) -> Result<u8, String> {
     match words.concat().as_bytes() {
         [letter] if letter.is_ascii_alphabetic() => Ok(letter.to_ascii_uppercase()),
         _ => Err("a payload's name is one letter, A to Z".to_owned()),

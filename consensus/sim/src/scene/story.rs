@@ -181,7 +181,7 @@ impl Log {
     }
 
     /// True if the log includes housekeeping messages such as heartbeats.
-    pub(super) fn is_all(&self) -> bool {
+    pub(super) fn includes_housekeeping(&self) -> bool {
         self.all
     }
 
@@ -195,7 +195,7 @@ impl Log {
     }
 
     /// Attaches an explanation to the last event, unless the same explanation was given before.
-    pub(super) fn because(&mut self, why: &'static str) {
+    pub(super) fn explain_last_event(&mut self, why: &'static str) {
         if let Some(last) = self.events.last_mut()
             && !why.is_empty()
             && self.reasons.insert(why)
@@ -212,33 +212,40 @@ impl Log {
     pub(super) fn send(&mut self, from: usize, to: usize, text: String) -> Ticket {
         self.messages += 1;
         let ticket = Ticket { number: self.messages, from, to, text };
-        self.mark(Kind::Send, &ticket);
+        self.record_message_event(Kind::Send, &ticket);
         ticket
     }
 
     /// Records that a message is sent, received, lost or delayed.
-    pub(super) fn mark(&mut self, kind: Kind, ticket: &Ticket) {
+    pub(super) fn record_message_event(&mut self, kind: Kind, ticket: &Ticket) {
         let Ticket { number, from, to, text } = ticket.clone();
         let (member, peer) = if kind == Kind::Receive { (to, from) } else { (from, to) };
         self.events.push(Event { kind, member, text, peer: Some(peer), message: Some(number), why: None });
     }
 
     /// Records a message that is sent and received in the same step.
-    pub(super) fn pass(&mut self, from: usize, to: usize, text: String) {
+    pub(super) fn record_instant_delivery(&mut self, from: usize, to: usize, text: String) {
         let ticket = self.send(from, to, text);
-        self.mark(Kind::Receive, &ticket);
+        self.record_message_event(Kind::Receive, &ticket);
     }
 
     /// Records that a normally hidden message, such as a heartbeat, has changed its receiver's state. The receipt
     /// becomes an event if it triggered the events from index `first` onwards, and the reader would otherwise see
     /// no cause for them. Any other receipt is listed in the step's background.
-    pub(super) fn reveal(&mut self, first: usize, from: usize, to: usize, text: String, why: &'static str) {
+    pub(super) fn record_housekeeping_receipt(
+        &mut self,
+        first: usize,
+        from: usize,
+        to: usize,
+        text: String,
+        why: &'static str,
+    ) {
         let (before, effects) = self.events.split_at(first);
         let has_cause = |event: &Event| event.member == to && matches!(event.kind, Kind::Act | Kind::Receive);
         if !effects.is_empty() && !before.iter().any(has_cause) {
             self.messages += 1;
-            self.mark(Kind::Receive, &Ticket { number: self.messages, from, to, text });
-            self.because(why);
+            self.record_message_event(Kind::Receive, &Ticket { number: self.messages, from, to, text });
+            self.explain_last_event(why);
             self.events[first..].rotate_right(1);
             return;
         }
@@ -251,7 +258,7 @@ impl Log {
 
     /// Records that a process performed a shared-memory operation. Diagrams show the memory as an extra
     /// participant, whose index is `memory`.
-    pub(super) fn operate(&mut self, member: usize, memory: usize, text: String) {
+    pub(super) fn record_memory_operation(&mut self, member: usize, memory: usize, text: String) {
         self.events.push(Event {
             kind: Kind::Operate,
             member,

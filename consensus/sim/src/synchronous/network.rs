@@ -57,7 +57,7 @@ impl Network {
     }
 
     /// Returns a copy of the network in which one message of `phase` may arrive too late.
-    pub(crate) fn late_in(&self, phase: Phase) -> Self {
+    pub(crate) fn with_late_message_in(&self, phase: Phase) -> Self {
         Self { late: Some(phase), ..self.clone() }
     }
 
@@ -92,7 +92,7 @@ impl Network {
         }
         for index in 0..self.honest.len() {
             if self.honest[index].decided().is_none() {
-                sent.extend(self.lies(Name(index as u8), round, choices));
+                sent.extend(self.byzantine_messages(Name(index as u8), round, choices));
             }
         }
         for Sent { to, message, .. } in sent.iter().filter(|sent| !sent.is_late) {
@@ -128,11 +128,11 @@ impl Network {
 
     /// Returns the Byzantine members' messages to one honest member. For each value, they send either every
     /// message that supports the value, or nothing.
-    fn lies(&self, to: Name, round: Round, choices: &mut Choices) -> Vec<Sent> {
+    fn byzantine_messages(&self, to: Name, round: Round, choices: &mut Choices) -> Vec<Sent> {
         let mut lies = Vec::new();
         for value in VALUES {
             let lie = |liar: &Key| {
-                let message = self.lie(liar, to, value, round)?;
+                let message = self.byzantine_message(liar, to, value, round)?;
                 Some(Sent { from: liar.name(), to, message, is_late: false })
             };
             let possible: Vec<Sent> = self.liars.iter().filter_map(lie).collect();
@@ -143,7 +143,7 @@ impl Network {
         lies
     }
 
-    fn lie(&self, liar: &Key, to: Name, value: Value, round: Round) -> Option<Message> {
+    fn byzantine_message(&self, liar: &Key, to: Name, value: Value, round: Round) -> Option<Message> {
         let vote = Vote { iteration: round.iteration, value };
         match round.phase {
             Phase::Input => Some(Message::Input(liar.sign(vote))),

@@ -93,7 +93,7 @@ fn search(late: Option<Phase>, iterations: usize, is_enough: usize) -> Found {
     found
 }
 
-fn is_safe_in_time(iterations: usize) {
+fn assert_safe_without_late_messages(iterations: usize) {
     let found = search(None, iterations, 1);
     println!("all messages in time: {} of 3 members in {iterations} iterations", found.size());
     assert!(found.broken.is_empty());
@@ -111,14 +111,14 @@ fn assert_late_message_breaks(late: Phase, rules: &[&str], is_enough: usize) {
 
 #[test]
 fn add_1_the_protocol_is_safe_with_timely_messages_and_one_late_input_breaks_validity() {
-    is_safe_in_time(1);
+    assert_safe_without_late_messages(1);
     assert_late_message_breaks(Phase::Input, &["validity"], 1);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn add_1_a_late_message_in_each_phase_breaks_only_the_expected_property() {
-    is_safe_in_time(3);
+    assert_safe_without_late_messages(3);
     assert_late_message_breaks(Phase::Input, &["validity"], 2);
     assert_late_message_breaks(Phase::Status, &[], 2);
     assert_late_message_breaks(Phase::Propose, &[], 2);

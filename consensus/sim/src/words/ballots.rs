@@ -6,8 +6,8 @@ use synod_consensus_core::{fast_paxos, paxos};
 use synod_types::Slot;
 
 use super::{
-    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, few, payload,
-    sync_status,
+    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, payload, sync_status,
+    truncated_list,
 };
 
 fn of_ballot(name: &'static str, ballot: Ballot) -> Words {
@@ -29,7 +29,7 @@ fn prepare(ballot: Ballot) -> Words {
 }
 
 fn promise(ballot: Ballot, accepted: impl Iterator<Item = String>) -> Words {
-    Words::new("PROMISE", format!("ballot {ballot}, accepted {}", few(accepted)))
+    Words::new("PROMISE", format!("ballot {ballot}, accepted {}", truncated_list(accepted)))
         .because("it has seen no higher ballot; from now on it refuses lower ones")
 }
 
@@ -39,14 +39,14 @@ fn refused(ballot: Ballot, promised: Ballot) -> Words {
 }
 
 fn chosen(slot: Slot, digest: Option<B256>, names: &mut Names) -> Words {
-    Words::new("CHOSEN", format!("slot {slot}, {}", names.payload(digest)))
+    Words::new("CHOSEN", format!("slot {slot}, {}", names.payload_name(digest)))
         .because("the receiver has missed this decision")
 }
 
 impl Spoken for paxos::Message {
     fn words(&self, names: &mut Names) -> Words {
         let mut voted = |name, vote: &paxos::messages::Vote| {
-            let payload = names.payload(vote.digest);
+            let payload = names.payload_name(vote.digest);
             Words::new(name, format!("ballot {}, slot {}, {payload}", vote.ballot, vote.slot))
         };
         match self {
@@ -56,7 +56,7 @@ impl Spoken for paxos::Message {
             Self::Promise(it) => promise(
                 it.ballot,
                 it.accepted.iter().map(|vote| {
-                    format!("{} for slot {} in {}", names.payload(vote.digest), vote.slot, vote.ballot)
+                    format!("{} for slot {} in {}", names.payload_name(vote.digest), vote.slot, vote.ballot)
                 }),
             ),
             Self::Refused { ballot, promised } => refused(*ballot, *promised),
@@ -89,7 +89,7 @@ impl Written for paxos::Record {
             Self::Promised(ballot) => fact("promised", format!("ballot {ballot}")),
             Self::Accepted(vote) => fact(
                 format!("slot {}", vote.slot),
-                format!("accepted {} in ballot {}", names.payload(vote.digest), vote.ballot),
+                format!("accepted {} in ballot {}", names.payload_name(vote.digest), vote.ballot),
             ),
             Self::Body { .. } | Self::Stable(_) => None,
         }
@@ -99,7 +99,10 @@ impl Written for paxos::Record {
 impl Spoken for fast_paxos::Message {
     fn words(&self, names: &mut Names) -> Words {
         let mut voted = |name, vote: &fast_paxos::messages::Vote| {
-            Words::new(name, format!("{}, slot {}, {}", vote.round, vote.slot, names.payload(vote.digest)))
+            Words::new(
+                name,
+                format!("{}, slot {}, {}", vote.round, vote.slot, names.payload_name(vote.digest)),
+            )
         };
         match self {
             Self::Probe { ballot } => probe(*ballot),
@@ -108,7 +111,7 @@ impl Spoken for fast_paxos::Message {
             Self::Promise(it) => promise(
                 it.ballot,
                 it.accepted.iter().map(|vote| {
-                    format!("{} for slot {} in {}", names.payload(vote.digest), vote.slot, vote.round)
+                    format!("{} for slot {} in {}", names.payload_name(vote.digest), vote.slot, vote.round)
                 }),
             ),
             Self::Refused { ballot, promised } => refused(*ballot, *promised),
@@ -117,7 +120,7 @@ impl Spoken for fast_paxos::Message {
                     .because("a majority reported no vote for these slots, so any value is safe")
             }
             Self::Propose { slot, body } => {
-                let payload = names.payload(body.as_ref().map(|body| body.digest()));
+                let payload = names.payload_name(body.as_ref().map(|body| body.digest()));
                 Words::new("PROPOSE", format!("slot {slot}, {payload}"))
                     .because("in a fast round every member may propose, for a slot that seems free")
             }
@@ -146,7 +149,7 @@ impl Written for fast_paxos::Record {
             Self::Promised(ballot) => fact("promised", format!("ballot {ballot}")),
             Self::Voted(vote) => fact(
                 format!("slot {}", vote.slot),
-                format!("voted for {} in {}", names.payload(vote.digest), vote.round),
+                format!("voted for {} in {}", names.payload_name(vote.digest), vote.round),
             ),
             Self::Body { .. } | Self::Stable(_) => None,
         }

@@ -144,19 +144,19 @@ pub struct Names {
 }
 
 impl Names {
-    pub(crate) fn call(&mut self, digest: B256, name: String) {
+    pub(crate) fn set_name(&mut self, digest: B256, name: String) {
         self.known.insert(digest, name);
     }
 
     /// Chooses the letter for a value that may appear later. If another value has that letter by then, the letter
     /// is doubled, so that two values never share a name.
-    pub(crate) fn prefer(&mut self, digest: B256, letter: char) {
+    pub(crate) fn set_preferred_letter(&mut self, digest: B256, letter: char) {
         self.preferred.insert(digest, letter);
     }
 
     /// Returns the short display name of the proposed value with this digest. A new value gets the next
     /// unused letter, and an empty proposal is named "no-op".
-    pub(crate) fn payload(&mut self, digest: impl Into<Option<B256>>) -> String {
+    pub(crate) fn payload_name(&mut self, digest: impl Into<Option<B256>>) -> String {
         let Some(digest) = digest.into() else { return "no-op".to_owned() };
         if let Some(name) = self.known.get(&digest) {
             return name.clone();
@@ -171,8 +171,8 @@ impl Names {
     }
 
     /// Returns the short display name, such as `A`, of the proposed value with these bytes.
-    pub(crate) fn body(&mut self, bytes: &alloy_primitives::Bytes) -> String {
-        self.payload(Payload::new(bytes.clone()).ok().map(|payload| payload.digest()))
+    pub(crate) fn body_name(&mut self, bytes: &alloy_primitives::Bytes) -> String {
+        self.payload_name(Payload::new(bytes.clone()).ok().map(|payload| payload.digest()))
     }
 
     /// Returns a block's short name, assigning a name from its height if the block is new.
@@ -215,7 +215,7 @@ pub(crate) fn list<T: fmt::Display>(items: impl IntoIterator<Item = T>) -> Strin
 }
 
 /// Joins items into an English list, truncating a long list so that it fits on one line.
-fn few(items: impl IntoIterator<Item = String>) -> String {
+fn truncated_list(items: impl IntoIterator<Item = String>) -> String {
     let mut items: Vec<String> = items.into_iter().collect();
     if items.len() > LISTED_ITEMS {
         let rest = items.split_off(LISTED_ITEMS - 1).len();
@@ -226,7 +226,7 @@ fn few(items: impl IntoIterator<Item = String>) -> String {
 
 fn signers(signatures: &Signatures) -> String {
     let (bits, _) = signatures.parts();
-    few((0..u64::BITS).filter(|member| bits >> member & 1 == 1).map(|member| member.to_string()))
+    truncated_list((0..u64::BITS).filter(|member| bits >> member & 1 == 1).map(|member| member.to_string()))
 }
 
 fn fact(subject: impl Into<String>, value: impl Into<String>) -> Option<Fact> {
@@ -234,11 +234,11 @@ fn fact(subject: impl Into<String>, value: impl Into<String>) -> Option<Fact> {
 }
 
 fn ask_payload(digest: B256, names: &mut Names) -> Words {
-    Words::new("ASK-PAYLOAD", names.payload(digest))
+    Words::new("ASK-PAYLOAD", names.payload_name(digest))
 }
 
 fn payload(body: &Payload, names: &mut Names) -> Words {
-    Words::new("PAYLOAD", names.payload(body.digest()))
+    Words::new("PAYLOAD", names.payload_name(body.digest()))
 }
 
 fn attestation(attestation: &Attestation) -> Words {
@@ -263,7 +263,7 @@ pub(crate) fn committee_event(event: &Event, names: &mut Names) -> String {
         Event::Certified(certificate) => {
             format!("knows that block {} is final", certificate.statement.height)
         }
-        Event::Abandoned { digest } => format!("puts {} back into its pool", names.payload(*digest)),
+        Event::Abandoned { digest } => format!("puts {} back into its pool", names.payload_name(*digest)),
         Event::LeaderChanged { view, leader } => format!("knows that {leader} leads round {view}"),
         Event::Pickup(_) => "changes how long it leaves other members' clients to them".to_owned(),
         Event::Urge { leader } => format!("urges {leader} to propose a transaction that waits"),

@@ -2,7 +2,7 @@
 
 use synod_consensus_core::pow::{Body, Event, Message, Record};
 
-use super::{Fact, Names, Spoken, Words, Written, fact, few};
+use super::{Fact, Names, Spoken, Words, Written, fact, truncated_list};
 
 fn block(body: &Body, names: &mut Names) -> String {
     format!("{} on {}", names.block_at(body.hash(), body.height()), names.block(body.header().parent()))
@@ -13,12 +13,13 @@ impl Spoken for Message {
         match self {
             Self::AskTip => Words::new("ASK-TIP", ""),
             Self::Tip { block_hash, height, .. } => Words::new("TIP", names.block_at(*block_hash, *height)),
-            Self::AskHeaders { locator } => {
-                Words::new("ASK-HEADERS", format!("has {}", few(locator.iter().map(|it| names.block(*it)))))
-                    .because("the receiver seems to have a branch that it does not know")
-            }
+            Self::AskHeaders { locator } => Words::new(
+                "ASK-HEADERS",
+                format!("has {}", truncated_list(locator.iter().map(|it| names.block(*it)))),
+            )
+            .because("the receiver seems to have a branch that it does not know"),
             Self::Headers { headers } => {
-                Words::new("HEADERS", few(headers.iter().map(|header| names.block(header.hash()))))
+                Words::new("HEADERS", truncated_list(headers.iter().map(|header| names.block(header.hash()))))
             }
             Self::AskBody { block_hash } => Words::new("ASK-BLOCK", names.block(*block_hash))
                 .because("the headers prove that this branch has more work than its own"),

@@ -5,19 +5,26 @@ use synod_consensus_core::views::messages::{Carried, Choice, Decision, NewView, 
 use synod_consensus_core::{bpcon, pbft};
 
 use super::{
-    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, few, payload, signers,
-    sync_status,
+    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, payload, signers,
+    sync_status, truncated_list,
 };
 
 fn choice(round: &str, choice: Choice, names: &mut Names) -> String {
-    format!("{round} {}, slot {}, {}", choice.view, choice.slot, names.payload(choice.digest))
+    format!("{round} {}, slot {}, {}", choice.view, choice.slot, names.payload_name(choice.digest))
 }
 
 fn describe_choices(choices: impl Iterator<Item = Choice>, names: &mut Names) -> String {
-    few(choices.map(|choice| format!("{} for slot {}", names.payload(choice.digest), choice.slot)))
+    truncated_list(
+        choices.map(|choice| format!("{} for slot {}", names.payload_name(choice.digest), choice.slot)),
+    )
 }
 
-fn change<C: Carried>(round: &str, verb: &str, change: &ViewChange<C>, names: &mut Names) -> String {
+fn describe_view_change<C: Carried>(
+    round: &str,
+    verb: &str,
+    change: &ViewChange<C>,
+    names: &mut Names,
+) -> String {
     format!("{round} {}, {verb} {}", change.view(), describe_choices(change.content.proven(), names))
 }
 
@@ -36,7 +43,7 @@ fn complaint(round: &str, view: View) -> Words {
 }
 
 fn voted(verb: &str, round: &str, choice: Choice, names: &mut Names) -> Option<Fact> {
-    let payload = names.payload(choice.digest);
+    let payload = names.payload_name(choice.digest);
     fact(format!("{verb} for slot {}", choice.slot), format!("{payload} in {round} {}", choice.view))
 }
 
@@ -49,8 +56,10 @@ impl Spoken for pbft::Message {
                 .because("it has accepted no other payload for this view and slot"),
             Self::Commit(vote) => Words::new("COMMIT", choice("view", vote.choice, names))
                 .because("a quorum stands for this payload: unless too many lie, no other can be prepared"),
-            Self::ViewChange(it) => Words::new("VIEW-CHANGE", change("view", "prepared", it, names))
-                .because("a quorum wants a new view; it votes in the old one no more"),
+            Self::ViewChange(it) => {
+                Words::new("VIEW-CHANGE", describe_view_change("view", "prepared", it, names))
+                    .because("a quorum wants a new view; it votes in the old one no more")
+            }
             Self::NewView(it) => Words::new("NEW-VIEW", describe_new_view("view", it, names))
                 .because("it has a quorum's VIEW-CHANGEs, and must propose again what they have prepared"),
             Self::Decided(it) => Words::new("DECIDED", decision("view", it, names))
@@ -94,7 +103,7 @@ impl Spoken for bpcon::Message {
                 .because("it has checked the proof, and promised no higher ballot"),
             Self::Committed(it) => Words::new("COMMITTED", decision("ballot", it, names))
                 .because("a quorum has accepted, and their signatures prove it"),
-            Self::Promise(it) => Words::new("PROMISE", change("ballot", "accepted", it, names))
+            Self::Promise(it) => Words::new("PROMISE", describe_view_change("ballot", "accepted", it, names))
                 .because("it gives up the old ballot, and votes in it no more"),
             Self::NewBallot(it) => Words::new("NEW-BALLOT", describe_new_view("ballot", it, names))
                 .because("it has a quorum's promises, and must propose again what they have accepted"),

@@ -5,12 +5,12 @@ use synod_consensus_core::zab::{Message, Record, ZabEpoch};
 use synod_types::Slot;
 
 use super::{
-    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, few, payload,
-    sync_status,
+    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, payload, sync_status,
+    truncated_list,
 };
 
 fn entry(entry: &Entry, names: &mut Names) -> String {
-    format!("{} as zxid {}", names.payload(entry.digest), entry.zxid)
+    format!("{} as zxid {}", names.payload_name(entry.digest), entry.zxid)
 }
 
 fn up_to(name: &'static str, epoch: ZabEpoch, through: Slot) -> Words {
@@ -41,7 +41,7 @@ impl Spoken for Message {
                     Basis::Trunc(point) => format!("TRUNC after zxid {}", point.zxid),
                     Basis::Snap { point, .. } => format!("SNAP up to zxid {}", point.zxid),
                 };
-                let added = few(entries.iter().map(|it| entry(it, names)));
+                let added = truncated_list(entries.iter().map(|it| entry(it, names)));
                 Words::new("NEWLEADER", format!("epoch {epoch}, {basis}, add {added}"))
                     .because("a majority has promised the epoch, and none of them has a better history")
             }

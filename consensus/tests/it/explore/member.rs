@@ -173,7 +173,7 @@ impl<P: Explored> Member<P> {
             sent: P::Sent::default(),
             record: Record::default(),
         };
-        member.begin(outbox);
+        member.announce_pending_transactions(outbox);
         member
     }
 
@@ -199,7 +199,7 @@ impl<P: Explored> Member<P> {
     }
 
     /// After every start, transactions wait in its pool.
-    fn begin(&mut self, outbox: &mut Outbox<P::Message>) {
+    fn announce_pending_transactions(&mut self, outbox: &mut Outbox<P::Message>) {
         let bytes = (0..self.fixed.slots).map(|number| self.fixed.payload(number).bytes().len() as u64).sum();
         self.perform_effects([Input::Demand { oldest_since: None, turn_since: None, bytes }].into(), outbox);
         self.check_promises_are_remembered();
@@ -270,7 +270,7 @@ impl<P: Explored> Member<P> {
         self.offered_before += self.fixed.slots;
         self.offered = self.offered_before;
         self.replica = self.recovered();
-        self.begin(outbox);
+        self.announce_pending_transactions(outbox);
     }
 
     fn recovered(&self) -> Replica<P> {

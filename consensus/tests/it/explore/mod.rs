@@ -88,7 +88,7 @@ where
     System<P>: Send + Sync,
 {
     let checker = System::<P>::new(bounds, None).checker().threads(1).spawn_bfs().join();
-    let (members, messages) = checker.model().parts();
+    let (members, messages) = checker.model().distinct_state_and_message_counts();
     println!(
         "{}: {bounds:?}: {} states, {} of them different, depth {}; {members} of single members, {messages} messages",
         P::NAME,

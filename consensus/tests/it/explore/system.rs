@@ -140,7 +140,7 @@ impl<P: Explored> System<P> {
     }
 
     /// The number of distinct states of single members, and of distinct messages on single links.
-    pub(crate) fn parts(&self) -> (usize, usize) {
+    pub(crate) fn distinct_state_and_message_counts(&self) -> (usize, usize) {
         let tables = self.tables();
         (tables.members.len(), tables.envelopes.len())
     }

@@ -68,8 +68,8 @@ impl<D: Disk> DamagedBlockLog<D> {
         for damage in log.damage() {
             let before = FrameNumber(damage.first.0 - 1);
             let behind = FrameNumber(damage.first.0 + damage.frames);
-            let after = records(&log, before)?.and_then(|tips| tips.last().map(|(_, tip)| *tip));
-            let next = records(&log, behind)?.and_then(|tips| tips.first().copied());
+            let after = read_frame_tips(&log, before)?.and_then(|tips| tips.last().map(|(_, tip)| *tip));
+            let next = read_frame_tips(&log, behind)?.and_then(|tips| tips.first().copied());
             lost.push(LostBlocks {
                 first: damage.first,
                 frames: damage.frames,
@@ -132,7 +132,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     /// Truncates the log like [`DamagedBlockLog::discard_from_damage`], but closes it instead of reopening
     /// it.
     pub fn cut_at_damage(self) -> Result<(), BlockLogError> {
-        Ok(self.log.cut()?)
+        Ok(self.log.truncate_at_damage()?)
     }
 
     pub(super) fn frames(&self) -> &DamagedLog<D> {
@@ -209,7 +209,7 @@ impl<D: Disk> DamagedBlockLog<D> {
 /// record.
 type Tips = Vec<(Option<BlockHash>, Tip)>;
 
-fn records<D: Disk>(log: &DamagedLog<D>, frame: FrameNumber) -> Result<Option<Tips>, BlockLogError> {
+fn read_frame_tips<D: Disk>(log: &DamagedLog<D>, frame: FrameNumber) -> Result<Option<Tips>, BlockLogError> {
     let Ok(payload) = log.read(frame) else { return Ok(None) };
     let records = Record::decode_all(&payload).ok_or(BlockLogError::Undecodable { frame })?;
     let parent = |record: &Record<'_>| match record {

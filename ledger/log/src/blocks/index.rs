@@ -53,12 +53,12 @@ impl BlockIndex {
     }
 
     /// Returns the number of indexed blocks, including those that a rewind removed from the chain.
-    pub(super) fn blocks(&self) -> usize {
+    pub(super) fn block_count(&self) -> usize {
         self.entries.len()
     }
 
     /// Returns the memory use of the index, in bytes.
-    pub(super) fn memory(&self) -> usize {
+    pub(super) fn memory_bytes(&self) -> usize {
         self.entries.capacity() * size_of::<Entry>()
             + (self.slots.capacity() + self.chain.capacity()) * size_of::<u32>()
     }
@@ -101,7 +101,7 @@ impl BlockIndex {
 
     /// Returns the log locations of the blocks that may have the hash `hash`. The index compares only 8-byte
     /// fingerprints, so the caller must check the full hash.
-    pub(super) fn with_hash(&self, hash: BlockHash) -> impl Iterator<Item = BlockPlace> + '_ {
+    pub(super) fn candidates_for_hash(&self, hash: BlockHash) -> impl Iterator<Item = BlockPlace> + '_ {
         let fingerprint = fingerprint(hash);
         let start = self.first_slot(fingerprint);
         (0..self.slots.len())
@@ -190,18 +190,21 @@ mod tests {
         (1..=1000).for_each(|number| index.append(hash(number), place(number)));
         index.rewind_to(905);
         (2000..2100).for_each(|number| index.append(hash(number), place(number)));
-        assert_eq!((index.first_height(), index.next_height(), index.blocks()), (5, 1005, 1100));
+        assert_eq!((index.first_height(), index.next_height(), index.block_count()), (5, 1005, 1100));
         assert_eq!(index.at_height(904), Some(place(900)));
         assert_eq!(index.at_height(905), Some(place(2000)));
         assert!(index.is_on_chain(904, hash(900)) && !index.is_on_chain(905, hash(901)));
         for number in (1..=1000).chain(2000..2100) {
-            assert_eq!(index.with_hash(hash(number)).collect::<Vec<_>>(), [place(number)]);
+            assert_eq!(index.candidates_for_hash(hash(number)).collect::<Vec<_>>(), [place(number)]);
         }
-        assert_eq!(index.with_hash(hash(1500)).count(), 0);
+        assert_eq!(index.candidates_for_hash(hash(1500)).count(), 0);
         index.trim_below(FrameNumber(800));
-        assert_eq!((index.first_height(), index.next_height(), index.blocks()), (804, 1005, 301));
+        assert_eq!((index.first_height(), index.next_height(), index.block_count()), (804, 1005, 301));
         assert_eq!((index.at_height(803), index.at_height(804)), (None, Some(place(800))));
-        assert_eq!(index.with_hash(hash(799)).count() + index.with_hash(hash(950)).count(), 1);
+        assert_eq!(
+            index.candidates_for_hash(hash(799)).count() + index.candidates_for_hash(hash(950)).count(),
+            1
+        );
     }
 
     #[test]
@@ -209,6 +212,10 @@ mod tests {
         let mut index = BlockIndex::default();
         (0..100_000).for_each(|number| index.append(hash(number), place(number)));
         let exact = index.entries.len() * 24 + index.slots.len() * 4 + index.chain.len() * 4;
-        assert!(exact <= 100_000 * 48 && index.memory() <= 100_000 * 72, "{exact} {}", index.memory());
+        assert!(
+            exact <= 100_000 * 48 && index.memory_bytes() <= 100_000 * 72,
+            "{exact} {}",
+            index.memory_bytes()
+        );
     }
 }

@@ -93,7 +93,7 @@ impl<D: Disk> BlockLog<D> {
         if is_missing(&disk, &options)? {
             return Ok(OpenedBlocks::Whole(Self::create(disk, options)?, Report::default()));
         }
-        Self::open_existing_and_show(disk, options, visit)
+        Self::open_existing_with_visitor(disk, options, visit)
     }
 
     /// Creates an empty block log.
@@ -111,10 +111,10 @@ impl<D: Disk> BlockLog<D> {
     /// Opens an existing block log. Fails with [`LogError::Missing`](super::LogError::Missing) if the
     /// directory contains no log.
     pub fn open_existing(disk: D, options: LogOptions) -> Result<OpenedBlocks<D>, BlockLogError> {
-        Self::open_existing_and_show(disk, options, &mut |_| {})
+        Self::open_existing_with_visitor(disk, options, &mut |_| {})
     }
 
-    fn open_existing_and_show(
+    fn open_existing_with_visitor(
         disk: D,
         options: LogOptions,
         visit: &mut dyn FnMut(&Record<'_>),
@@ -123,7 +123,7 @@ impl<D: Disk> BlockLog<D> {
         let mut refused = None;
         let opened = open_with(disk, options, &mut |frame, payload| {
             if refused.is_none() {
-                refused = view.replay_and_show(frame, payload, visit).err();
+                refused = view.replay_with_visitor(frame, payload, visit).err();
             }
         })?;
         match (opened, refused) {
@@ -150,19 +150,19 @@ impl<D: Disk> BlockLog<D> {
     /// Returns the range of readable heights, from the oldest unpruned block to the tip.
     pub fn heights(&self) -> std::ops::Range<Height> {
         let index = self.view.index();
-        let sealed = self.older().and_then(Older::first);
+        let sealed = self.sealed_chain().and_then(Older::first_summary);
         Height(sealed.map_or(u64::MAX, |first| first.low).min(index.first_height()))
             ..Height(index.next_height())
     }
 
     /// Returns the number of blocks that are indexed by hash, including those no longer on the chain.
     pub fn blocks(&self) -> usize {
-        self.view.index().blocks()
+        self.view.index().block_count()
     }
 
     /// Returns the memory use of the block index, in bytes.
     pub fn index_memory(&self) -> usize {
-        self.view.index().memory()
+        self.view.index().memory_bytes()
     }
 
     /// Stages a block for the next commit. The first block of an empty log may have any height.
@@ -245,7 +245,7 @@ impl<D: Disk> BlockLog<D> {
         if height >= self.heights().end {
             return Err(BlockLogError::AboveTip { height, tip: self.tip().map(|tip| tip.height) });
         }
-        let block = match (self.view.index().at_height(height.0), self.older()) {
+        let block = match (self.view.index().at_height(height.0), self.sealed_chain()) {
             (Some(place), _) => self.read(place)?,
             (None, Some(older)) if height >= self.heights().start => older.read(&older.row(height)?)?,
             (None, _) => return Err(BlockLogError::Trimmed { floor: self.heights().start }),
@@ -260,7 +260,7 @@ impl<D: Disk> BlockLog<D> {
             .older
             .iter()
             .flat_map(|older| older.rewound_locations(Some(hash)).map(|taken| older.read(taken)));
-        for block in self.view.index().with_hash(hash).map(|place| self.read(place)).chain(taken) {
+        for block in self.view.index().candidates_for_hash(hash).map(|place| self.read(place)).chain(taken) {
             let block = block?;
             if block.block.hash == hash {
                 return Ok(Some(block));
@@ -299,7 +299,8 @@ impl<D: Disk> BlockLog<D> {
 
     /// Returns whether this block is on the committed chain.
     pub fn is_on_chain(&self, block: Tip) -> bool {
-        self.view.is_on_chain(block) || self.older_for(block.height).is_some_and(|older| older.has(block))
+        self.view.is_on_chain(block)
+            || self.sealed_chain_for(block.height).is_some_and(|older| older.has(block))
     }
 
     /// Deletes the segments that contain no chain block at or above `height`, and returns the lowest
@@ -323,10 +324,11 @@ impl<D: Disk> BlockLog<D> {
         if tip.height.next() == Some(first) {
             return Ok(Some(tip));
         }
-        let parent = match self.older().and_then(Older::first).filter(|sealed| sealed.low == first.0) {
-            Some(sealed) => BlockHash(sealed.below),
-            None => self.block_at(first)?.parent,
-        };
+        let parent =
+            match self.sealed_chain().and_then(Older::first_summary).filter(|sealed| sealed.low == first.0) {
+                Some(sealed) => BlockHash(sealed.below),
+                None => self.block_at(first)?.parent,
+            };
         Ok(first.0.checked_sub(1).map(|below| Tip { height: Height(below), hash: parent }))
     }
 
@@ -336,7 +338,7 @@ impl<D: Disk> BlockLog<D> {
     /// # Errors
     /// Fails on a disk error.
     pub fn trim_to_base(&mut self) -> Result<(), BlockLogError> {
-        if let Some(frame) = self.view.restarted() {
+        if let Some(frame) = self.view.restart_frame() {
             let floor = self.frames.trim_below(frame)?;
             self.view.trim_below(floor);
         }
@@ -358,7 +360,7 @@ impl<D: Disk> BlockLog<D> {
             return Err(LogError::Uncommitted.into());
         }
         let is_sealed = match record {
-            Record::Rewound(to) if self.older_for(to.height).is_some() => {
+            Record::Rewound(to) if self.sealed_chain_for(to.height).is_some() => {
                 self.base()? == Some(*to) || (to.height >= self.heights().start && self.is_on_chain(*to))
             }
             _ => false,

@@ -34,7 +34,11 @@ pub fn open_sealed<D: Disk>(
     options: LogOptions,
     keeps_headers: bool,
 ) -> Result<Arc<SealedSegments<D>>, LogError> {
-    let tables = Tables { extra_bytes: 8 + HEADER_LENGTH, contents, outlive_segments: keeps_headers };
+    let tables = Tables {
+        extra_bytes: 8 + HEADER_LENGTH,
+        contents: summarise_frames,
+        outlive_segments: keeps_headers,
+    };
     SealedSegments::open(disk, options, tables).map(Arc::new)
 }
 
@@ -45,7 +49,7 @@ pub(super) fn head_of(bytes: &[u8]) -> Head {
     head
 }
 
-fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
+fn summarise_frames(frames: &[Frame<'_>]) -> Option<Contents> {
     let mut contents = Contents { low: u64::MAX, ..Contents::default() };
     for frame in frames {
         for (at, record) in Record::decode_all(frame.payload)? {
@@ -151,7 +155,7 @@ impl<D: Disk> Older<D> {
     }
 
     /// Returns the summary of the chain's oldest segment that has not been pruned.
-    pub(super) fn first(&self) -> Option<Summary> {
+    pub(super) fn first_summary(&self) -> Option<Summary> {
         let floor = self.sealed.floor().segment;
         self.sealed.summary(self.spans.get(self.spans.partition_point(|(_, segment)| *segment < floor))?.1)
     }
@@ -165,13 +169,13 @@ impl<D: Disk> Older<D> {
 
     /// Calls `each` for every block of the chain in `heights`, with the number of its log segment and its row
     /// in that segment's index table.
-    pub(super) fn rows(
+    pub(super) fn for_each_row(
         &self,
         mut heights: Range<u64>,
         each: &mut dyn FnMut(u32, Row),
     ) -> Result<(), BlockLogError> {
         while !heights.is_empty() {
-            let floor = Height(self.first().map_or(heights.end, |first| first.low));
+            let floor = Height(self.first_summary().map_or(heights.end, |first| first.low));
             let summary = self.summary_containing(heights.start).ok_or(BlockLogError::Trimmed { floor })?;
             let next = self.spans.get(self.spans.partition_point(|(low, _)| *low <= heights.start));
             let end = next.map_or(u64::MAX, |(low, _)| *low).min(summary.next).min(heights.end);
@@ -186,7 +190,9 @@ impl<D: Disk> Older<D> {
 
     pub(super) fn row(&self, height: Height) -> Result<(u32, Row), BlockLogError> {
         let mut found = None;
-        self.rows(height.0..height.0.saturating_add(1), &mut |segment, row| found = Some((segment, row)))?;
+        self.for_each_row(height.0..height.0.saturating_add(1), &mut |segment, row| {
+            found = Some((segment, row));
+        })?;
         found.ok_or(BlockLogError::Misplaced { height })
     }
 
@@ -203,10 +209,12 @@ impl<D: Disk> Older<D> {
     pub(super) fn record_rewound(&mut self, heights: Range<u64>) {
         let mut taken = std::mem::take(&mut self.taken);
         // A read error is harmless: the blocks are fetched from peers if they are needed again.
-        let _unread =
-            self.rows(heights.start..heights.end.min(heights.start + TAKEN as u64), &mut |segment, row| {
+        let _unread = self.for_each_row(
+            heights.start..heights.end.min(heights.start + TAKEN as u64),
+            &mut |segment, row| {
                 taken.push_back((segment, row));
-            });
+            },
+        );
         taken.drain(..taken.len().saturating_sub(TAKEN));
         self.taken = taken;
     }

@@ -11,7 +11,7 @@
 
 use synod_types::{B256, BlockHash, Height};
 
-use crate::layout::{array, number32};
+use crate::layout::{array, read_u32_be};
 
 const APPENDED: u8 = 1;
 const REWOUND: u8 = 2;
@@ -71,7 +71,7 @@ impl<'a> Record<'a> {
         match *kind {
             APPENDED => {
                 let parent = BlockHash(B256::new(array(rest.get(TIP_LENGTH..72)?)));
-                let length = number32(rest.get(72..76)?) as usize;
+                let length = read_u32_be(rest.get(72..76)?) as usize;
                 let block = rest.get(76..76usize.checked_add(length)?)?;
                 Some((Record::Appended { block: tip, parent, bytes: block }, 77 + length))
             }

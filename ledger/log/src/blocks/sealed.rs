@@ -27,7 +27,7 @@ pub(super) fn replay<D: Disk>(
 ) -> Result<(), BlockLogError> {
     let first = view.index().first_height();
     let mut lowest = u64::MAX;
-    view.replay_and_show(frame, payload, &mut |record| {
+    view.replay_with_visitor(frame, payload, &mut |record| {
         if let Record::Rewound(to) = record {
             lowest = lowest.min(to.height.0 + 1);
         }
@@ -93,7 +93,7 @@ impl<D: Disk> BlockLog<D> {
     /// Deletes the sealed segments that contain no chain block at or above `height`. The caller must have a
     /// durable snapshot at or above that height (GEN-13).
     pub fn remove_below(&mut self, height: Height) -> Result<(), BlockLogError> {
-        let Some(older) = self.older() else { return Ok(()) };
+        let Some(older) = self.sealed_chain() else { return Ok(()) };
         let floor =
             older.summary_containing(height.0.min(self.view.index().first_height().saturating_sub(1)));
         let (Some(floor), sealed) = (floor, Arc::clone(&older.sealed)) else { return Ok(()) };
@@ -103,7 +103,7 @@ impl<D: Disk> BlockLog<D> {
     /// Returns the encoded header of the chain's block at `height`. If the log retains headers, this also
     /// works for pruned blocks.
     pub fn head_at(&self, height: Height) -> Result<Head, BlockLogError> {
-        match self.older_for(height) {
+        match self.sealed_chain_for(height) {
             Some(older) => Ok(head_of(&older.row(height)?.1.extra[8..])),
             None => Ok(head_of(&self.block_at(height)?.bytes)),
         }
@@ -117,9 +117,9 @@ impl<D: Disk> BlockLog<D> {
     /// Calls `each` with the encoded header of every block of the chain, in order, starting at height `from`.
     pub fn heads_from(&self, from: Height, each: &mut dyn FnMut(&Head)) -> Result<(), BlockLogError> {
         let index = self.view.index();
-        let first = self.older().map_or(from.0, |_| index.first_height().max(from.0));
-        if let Some(older) = self.older() {
-            older.rows(from.0..first, &mut |_, row| each(&head_of(&row.extra[8..])))?;
+        let first = self.sealed_chain().map_or(from.0, |_| index.first_height().max(from.0));
+        if let Some(older) = self.sealed_chain() {
+            older.for_each_row(from.0..first, &mut |_, row| each(&head_of(&row.extra[8..])))?;
         }
         let mut frame = FrameNumber(0);
         let mut payload = Vec::new();
@@ -136,16 +136,16 @@ impl<D: Disk> BlockLog<D> {
     }
 
     /// Returns the part of the current chain that is stored in sealed segments, if any.
-    pub(super) fn older(&self) -> Option<&Older<D>> {
+    pub(super) fn sealed_chain(&self) -> Option<&Older<D>> {
         self.older
             .as_ref()
-            .filter(|older| older.tip.is_some() && self.view.restarted() < Some(older.boundary.frame))
+            .filter(|older| older.tip.is_some() && self.view.restart_frame() < Some(older.boundary.frame))
     }
 
     /// Returns the reader of the sealed log segments if the block at `height` is too old to be in the
     /// in-memory index. Otherwise returns `None`.
-    pub(super) fn older_for(&self, height: Height) -> Option<&Older<D>> {
-        let older = self.older()?;
+    pub(super) fn sealed_chain_for(&self, height: Height) -> Option<&Older<D>> {
+        let older = self.sealed_chain()?;
         if height.0 < self.view.index().first_height() { Some(older) } else { None }
     }
 }
@@ -176,7 +176,7 @@ impl<D: Disk> ReadOnlyBlocks<D> {
             }
         };
         let frames = ReadOnlyLog::open_from(disk, options, Some(older.boundary), &mut |frame, payload| {
-            if frame == next && view.replay_and_show(frame, payload, &mut note_rewind).is_ok() {
+            if frame == next && view.replay_with_visitor(frame, payload, &mut note_rewind).is_ok() {
                 next = next.next();
             }
         })?;
@@ -207,7 +207,7 @@ impl<D: Disk> ReadOnlyBlocks<D> {
     /// Returns the range of heights whose blocks are stored.
     pub fn heights(&self) -> std::ops::Range<Height> {
         let index = self.view.index();
-        let older = if self.view.restarted().is_none() { self.older.first() } else { None };
+        let older = if self.view.restart_frame().is_none() { self.older.first_summary() } else { None };
         Height(older.map_or(u64::MAX, |first| first.low).min(index.first_height()))
             ..Height(index.next_height())
     }

@@ -31,13 +31,13 @@ impl View {
         &self.index
     }
 
-    pub(super) fn restarted(&self) -> Option<FrameNumber> {
+    pub(super) fn restart_frame(&self) -> Option<FrameNumber> {
         self.restarted
     }
 
     /// Applies a frame's records to the view, and calls `visit` after each record is applied. Both startup and
     /// commit use this function, so they always produce the same state.
-    pub(super) fn replay_and_show(
+    pub(super) fn replay_with_visitor(
         &mut self,
         frame: FrameNumber,
         payload: &[u8],
@@ -140,7 +140,7 @@ impl Staged {
             }
         }
         let base = match (record, tip) {
-            (Record::Appended { block, parent, .. }, None) => below(*block, *parent),
+            (Record::Appended { block, parent, .. }, None) => parent_tip(*block, *parent),
             _ => self.base,
         };
         let before = self.payload.len();
@@ -151,11 +151,11 @@ impl Staged {
             return Err(LogError::TooLarge { length, limit }.into());
         }
         self.base = base;
-        self.note(view, record);
+        self.update_staged_chain(view, record);
         Ok(())
     }
 
-    fn note(&mut self, view: &View, record: &Record<'_>) {
+    fn update_staged_chain(&mut self, view: &View, record: &Record<'_>) {
         let start = *self.kept_below.get_or_insert(view.index().next_height());
         match record {
             Record::Appended { block, .. } => self.above.push(*block),
@@ -208,7 +208,7 @@ fn check_follows(tip: Option<Tip>, record: &Record<'_>) -> Result<(), BlockLogEr
     Ok(())
 }
 
-fn below(block: Tip, parent: BlockHash) -> Option<Tip> {
+fn parent_tip(block: Tip, parent: BlockHash) -> Option<Tip> {
     Some(Tip { height: Height(block.height.0.checked_sub(1)?), hash: parent })
 }
 

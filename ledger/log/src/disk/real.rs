@@ -44,7 +44,7 @@ impl RealDisk {
     }
 
     /// Fails with a permission error if the directory was opened read-only.
-    fn check_owned(&self, operation: Operation, name: &str) -> Result<(), DiskError> {
+    fn check_writable(&self, operation: Operation, name: &str) -> Result<(), DiskError> {
         if self.lock.is_some() {
             return Ok(());
         }
@@ -86,12 +86,12 @@ impl Disk for RealDisk {
     }
 
     fn create(&self, name: &str) -> Result<RealFile, DiskError> {
-        self.check_owned(Operation::Create, name)?;
+        self.check_writable(Operation::Create, name)?;
         self.file(Operation::Create, name, OpenOptions::new().read(true).write(true).create_new(true))
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.check_owned(Operation::Rename, from)?;
+        self.check_writable(Operation::Rename, from)?;
         check_name(from)?;
         check_name(to)?;
         fs::rename(self.path.join(from), self.path.join(to))
@@ -99,7 +99,7 @@ impl Disk for RealDisk {
     }
 
     fn remove(&self, name: &str) -> Result<(), DiskError> {
-        self.check_owned(Operation::Remove, name)?;
+        self.check_writable(Operation::Remove, name)?;
         check_name(name)?;
         fs::remove_file(self.path.join(name))
             .map_err(|error| DiskError::from_io(Operation::Remove, name, error))

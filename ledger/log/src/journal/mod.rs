@@ -144,7 +144,7 @@ impl<D: Disk> Journal<D> {
         })?;
         let (frames, report) = match opened {
             Opened::Whole(frames, report) => (frames, report),
-            Opened::Damaged(log) => return Err(first_damage(log.damage())),
+            Opened::Damaged(log) => return Err(first_damage_error(log.damage())),
         };
         let found = frames.durable().through();
         if let Some(had) = report.rolled_back_from {
@@ -414,7 +414,7 @@ impl Live {
     }
 }
 
-fn first_damage(damage: &[super::Damage]) -> JournalError {
+fn first_damage_error(damage: &[super::Damage]) -> JournalError {
     let (segment, offset, frame) =
         damage.first().map_or((0, 0, FrameNumber(0)), |first| (first.segment, first.offset, first.first));
     JournalError::Damaged { segment, offset, frame }

@@ -13,7 +13,7 @@
 use synod_types::{Epoch, Position, Slot};
 
 use super::RecordPlace;
-use crate::layout::{array, number32};
+use crate::layout::{array, read_u32_be};
 
 const GROUP: u8 = 1;
 const SNAPSHOT: u8 = 2;
@@ -60,8 +60,8 @@ impl Content {
         match *kind {
             GROUP => Some((Content::Group { number }, &rest[8..])),
             SNAPSHOT => {
-                let part = number32(rest.get(8..12)?);
-                let parts = number32(rest.get(12..16)?);
+                let part = read_u32_be(rest.get(8..12)?);
+                let parts = read_u32_be(rest.get(12..16)?);
                 (part < parts).then_some((Content::Snapshot { groups: number, part, parts }, &rest[16..]))
             }
             _ => None,
@@ -113,7 +113,7 @@ impl<'a> Operation<'a> {
             ERASE => return Some((Operation::EraseBelow(decode_position(rest)?), 17)),
             _ => return None,
         };
-        let length = number32(bytes.get(start..start + 4)?) as usize;
+        let length = read_u32_be(bytes.get(start..start + 4)?) as usize;
         let end = (start + 4).checked_add(length)?;
         Some((Operation::Put { place, bytes: bytes.get(start + 4..end)? }, end))
     }

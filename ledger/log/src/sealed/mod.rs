@@ -26,7 +26,7 @@ use crate::frames::read_frame;
 use crate::layout::{FRAME_HEADER, FRAMES_START, FrameHeader, SECTOR, frame_space};
 use crate::marker::Marker;
 use crate::open::rebuilt_marker;
-use crate::scan::read_whole;
+use crate::scan::read_segment_file;
 use crate::segment::{Listing, open_segment, segment_name};
 use crate::{FrameNumber, LogError, LogOptions};
 
@@ -161,7 +161,7 @@ impl<D: Disk> SealedSegments<D> {
         self.suspect.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    fn suspect(&self, segment: u32) {
+    fn mark_suspect(&self, segment: u32) {
         *self.suspect.lock().unwrap_or_else(PoisonError::into_inner) = Some(segment);
     }
 
@@ -235,7 +235,7 @@ impl<D: Disk> SealedSegments<D> {
         let name = table_name(summary.begin.segment);
         let length = ROW_BYTES + self.tables.extra_bytes;
         let damaged = || {
-            self.suspect(summary.begin.segment);
+            self.mark_suspect(summary.begin.segment);
             LogError::Unreadable { file: name.clone(), what: "a row is missing or wrong" }
         };
         let mut bytes = vec![0; rows.len() * length];
@@ -267,7 +267,7 @@ impl<D: Disk> SealedSegments<D> {
             }
             file => read_frame(&file?, frame, FrameLocation { segment, offset }),
         };
-        let payload = Arc::new(read.inspect_err(|_| self.suspect(segment))?);
+        let payload = Arc::new(read.inspect_err(|_| self.mark_suspect(segment))?);
         *last() = Some((frame, Arc::clone(&payload)));
         Ok(payload)
     }
@@ -293,7 +293,7 @@ impl<D: Disk> SealedSegments<D> {
     /// Reads a segment, verifies that its hash chain leads from `begin` to `end`, and returns its summary and
     /// encoded table.
     fn summarise(&self, begin: Boundary, end: Option<Boundary>) -> Result<(Summary, Vec<u8>), LogError> {
-        let bytes = read_whole(&self.disk, begin.segment)?.unwrap_or_default();
+        let bytes = read_segment_file(&self.disk, begin.segment)?.unwrap_or_default();
         let mut frames = Vec::new();
         let mut offset = FRAMES_START;
         let mut at = begin;

@@ -9,8 +9,8 @@ use crate::frames::fill_frame;
 use crate::layout::{
     FRAMES_START, FrameHeader, SEGMENT_HEADER, SEGMENT_HEADERS, SegmentHeader, segment_salt,
 };
-use crate::scan::read_whole;
-use crate::segment::{new_name, segment_name};
+use crate::scan::read_segment_file;
+use crate::segment::{segment_name, temporary_segment_name};
 use crate::{FrameNumber, LogError};
 
 impl<D: Disk> SealedSegments<D> {
@@ -29,7 +29,7 @@ impl<D: Disk> SealedSegments<D> {
     ) -> Result<bool, LogError> {
         let segment = summary.begin.segment;
         let mut at = summary.begin;
-        let old = read_whole(&self.disk, segment).ok().flatten().unwrap_or_default();
+        let old = read_segment_file(&self.disk, segment).ok().flatten().unwrap_or_default();
         let rows = self.rows(summary, 0..summary.rows)?;
         let header = SegmentHeader::new(
             self.options.kind,
@@ -57,7 +57,7 @@ impl<D: Disk> SealedSegments<D> {
             return Err(LogError::WrongRepair { why: "their hashes do not lead to the next segment" });
         }
         new.resize(summary.bytes as usize, 0);
-        self.write_file(&new_name(segment), &segment_name(segment), &new).map(|()| true)
+        self.write_file(&temporary_segment_name(segment), &segment_name(segment), &new).map(|()| true)
     }
 
     /// The former name of [`Self::repair`].

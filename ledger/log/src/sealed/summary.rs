@@ -10,7 +10,7 @@
 use synod_types::B256;
 
 use crate::FrameNumber;
-use crate::layout::{array, number32};
+use crate::layout::{array, read_u32_be};
 
 pub(super) const SUMMARY_BYTES: usize = 2 * 44 + 25 + 64 + 4;
 /// The encoded size of a table row in bytes, excluding its `extra` data.
@@ -103,15 +103,15 @@ impl Summary {
         let number = |at| u64::from_be_bytes(array(&bytes[at..]));
         let hash = |at| B256::new(array(&bytes[at..]));
         let boundary = |at| Boundary {
-            segment: number32(&bytes[at..]),
+            segment: read_u32_be(&bytes[at..]),
             frame: FrameNumber(number(at + 4)),
             previous: hash(at + 12),
         };
         Some(Self {
             begin: boundary(0),
             end: boundary(44),
-            bytes: number32(&bytes[88..]),
-            rows: number32(&bytes[92..]),
+            bytes: read_u32_be(&bytes[88..]),
+            rows: read_u32_be(&bytes[92..]),
             low: number(96),
             next: number(104),
             restarts: bytes[112] == 1,
@@ -139,8 +139,8 @@ impl Row {
         Some(Self {
             height: u64::from_be_bytes(array(place)),
             frame: FrameNumber(u64::from_be_bytes(array(&place[8..]))),
-            sector: number32(&place[16..]),
-            at: number32(&place[20..]),
+            sector: read_u32_be(&place[16..]),
+            at: read_u32_be(&place[20..]),
             extra: extra.to_vec(),
         })
     }

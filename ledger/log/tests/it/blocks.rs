@@ -84,14 +84,14 @@ impl Model {
     }
 }
 
-pub(crate) fn whole(opened: OpenedBlocks<SimDisk>) -> BlockLog<SimDisk> {
+pub(crate) fn expect_intact(opened: OpenedBlocks<SimDisk>) -> BlockLog<SimDisk> {
     match opened {
         OpenedBlocks::Whole(log, _) => log,
         OpenedBlocks::Damaged(log) => panic!("damaged: {:?}", log.lost()),
     }
 }
 
-fn damaged(opened: OpenedBlocks<SimDisk>) -> DamagedBlockLog<SimDisk> {
+fn expect_damaged(opened: OpenedBlocks<SimDisk>) -> DamagedBlockLog<SimDisk> {
     match opened {
         OpenedBlocks::Damaged(log) => log,
         OpenedBlocks::Whole(..) => panic!("taken for whole"),
@@ -99,7 +99,7 @@ fn damaged(opened: OpenedBlocks<SimDisk>) -> DamagedBlockLog<SimDisk> {
 }
 
 fn open(disk: &SimDisk) -> BlockLog<SimDisk> {
-    whole(BlockLog::open(disk.clone(), options(7)).unwrap())
+    expect_intact(BlockLog::open(disk.clone(), options(7)).unwrap())
 }
 
 /// A log of `blocks` single-block frames: block n has height n.
@@ -134,7 +134,7 @@ impl Workload for World {
 
     /// Opens the log after a crash: it shows the last commit, or the one that was under way, and nothing between.
     fn recover(&mut self) -> Result<BlockLog<SimDisk>, BlockLogError> {
-        let log = whole(BlockLog::open(self.disk.clone(), options(3))?);
+        let log = expect_intact(BlockLog::open(self.disk.clone(), options(3))?);
         let shown = |model: &Model| log.tip() == model.tip.map(|(height, number)| tip(height, number));
         match self.written.take() {
             Some(written) if shown(&written) => self.acknowledged = written,
@@ -288,7 +288,7 @@ fn records(first: u64, blocks: &[Vec<u8>]) -> Vec<[Record<'_>; 1]> {
 /// Damages a frame in the middle, asks "peers" for what the log says it lost, and repairs it.
 fn lose_and_repair(disk: &SimDisk, damage: impl Fn()) {
     damage();
-    let mut log = damaged(BlockLog::open(disk.clone(), options(7)).unwrap());
+    let mut log = expect_damaged(BlockLog::open(disk.clone(), options(7)).unwrap());
     for lost in log.lost().to_vec() {
         let heights = lost.heights().expect("single-block frames can be asked for");
         let right: Vec<Vec<u8>> = (heights.start.0..heights.end.0).map(block_bytes).collect();
@@ -303,7 +303,7 @@ fn lose_and_repair(disk: &SimDisk, damage: impl Fn()) {
         log.repair(lost.first, &honest).unwrap();
     }
     assert!(log.lost().is_empty());
-    let log = whole(log.reopen(options(7)).unwrap());
+    let log = expect_intact(log.reopen(options(7)).unwrap());
     assert_eq!(log.tip(), Some(tip(20, 20)));
 }
 
@@ -332,11 +332,11 @@ fn s_d5_discarding_unrepairable_damage_keeps_the_blocks_before_it() {
     let segments = segment_names(&disk);
     assert!(segments.len() > 2);
     assert!(disk.zero_sector(&segments[1], 8192));
-    let log = damaged(BlockLog::open(disk.clone(), options(7)).unwrap());
+    let log = expect_damaged(BlockLog::open(disk.clone(), options(7)).unwrap());
     let lost = log.lost()[0];
     let kept = lost.after.unwrap();
     assert_eq!(FrameNumber(kept.height.0 + 1), lost.first);
-    let log = whole(log.discard_from_damage(options(7)).unwrap());
+    let log = expect_intact(log.discard_from_damage(options(7)).unwrap());
     model.rewind(kept.height.0 as usize);
     model.all.retain(|number, _| *number <= kept.height.0);
     model.check(&log, 1);

@@ -81,7 +81,7 @@ fn recover(disk: &SimDisk, model: &mut Model, keeps: usize) -> Result<FrameLog<S
             assert!(model.acknowledged.is_empty(), "a log with acknowledged frames was taken for missing");
             create(disk.clone(), options, 0)?
         }
-        opened => whole(opened?).0,
+        opened => expect_intact(opened?).0,
     };
     model.check(&log);
     Ok(log)
@@ -334,7 +334,7 @@ fn gen_13_old_data_in_a_recycled_segment_is_not_reported_as_a_torn_tail() {
         log.trim_below(FrameNumber(9)).unwrap();
         fill_up_to(&mut log, last);
         drop(log);
-        let (log, report) = whole(open(disk, options(2)).unwrap());
+        let (log, report) = expect_intact(open(disk, options(2)).unwrap());
         assert!(report.torn.is_none() && report.mended.is_empty(), "{last}: {report:?}");
         (9..=last).for_each(|number| check_frame(log.read(FrameNumber(number)), number, &[3000; 20]));
     }
@@ -363,7 +363,7 @@ fn gen_13_a_trimmed_segment_is_recycled_and_its_old_frames_are_ignored() {
         log.append(&payload(14, 3000)).unwrap();
         drop(log);
         disk.power_cut(PowerCut::Tear, &mut Choices::new(seed));
-        let (mut log, report) = whole(open(disk.clone(), options(2)).unwrap());
+        let (mut log, report) = expect_intact(open(disk.clone(), options(2)).unwrap());
         let next = log.next_frame().0;
         assert!(next == 14 || (next == 15 && report.torn.is_none()), "{next} {report:?}");
         tails += u64::from(report.torn.is_some());
@@ -371,7 +371,7 @@ fn gen_13_a_trimmed_segment_is_recycled_and_its_old_frames_are_ignored() {
         check(&log, next - 1);
         fill_up_to(&mut log, 16);
         drop(log);
-        let (log, report) = whole(open(disk, options(3)).unwrap());
+        let (log, report) = expect_intact(open(disk, options(3)).unwrap());
         assert!(report.torn.is_none() && report.mended.is_empty());
         check(&log, 16);
     }
@@ -425,7 +425,8 @@ fn segments_may_grow_and_shrink_between_openings() {
     drop(filled(&disk, &[3000; 3]));
     let mut lengths = vec![3000; 3];
     for segment_bytes in [64 << 10, 32 << 10, SEGMENT, 128 << 10] {
-        let (mut log, _) = whole(open(disk.clone(), LogOptions { segment_bytes, ..options(3) }).unwrap());
+        let (mut log, _) =
+            expect_intact(open(disk.clone(), LogOptions { segment_bytes, ..options(3) }).unwrap());
         for step in 0..40 {
             let length = if step % 5 == 0 { log.largest_payload() } else { 3000 };
             log.append(&payload(lengths.len() as u64 + 1, length)).unwrap();

@@ -40,7 +40,7 @@ impl Model {
         self.records.retain(|(place, _)| !matches!(place, RecordPlace::At(at) if *at < position));
     }
 
-    fn is(&self, journal: &Journal<SimDisk>) -> bool {
+    fn matches_journal(&self, journal: &Journal<SimDisk>) -> bool {
         let records = journal.records().unwrap();
         let same = |(record, (place, bytes)): (&JournalRecord, &(RecordPlace, Vec<u8>))| {
             record.place == *place && record.bytes == *bytes
@@ -83,10 +83,13 @@ impl Workload for World {
         self.created = true;
         assert_eq!(journal.incarnation(), 4);
         match self.written.take() {
-            Some(written) if written.is(&journal) => self.acknowledged = written,
+            Some(written) if written.matches_journal(&journal) => self.acknowledged = written,
             _ => {}
         }
-        assert!(self.acknowledged.is(&journal), "what was acknowledged is missing or contradicted");
+        assert!(
+            self.acknowledged.matches_journal(&journal),
+            "what was acknowledged is missing or contradicted"
+        );
         Ok(journal)
     }
 
@@ -95,7 +98,7 @@ impl Workload for World {
         for _ in 0..steps {
             if choices.once_in(6) {
                 journal.compact()?;
-                assert!(self.acknowledged.is(&journal));
+                assert!(self.acknowledged.matches_journal(&journal));
                 assert_eq!(journal.dead_bytes(), 0);
             }
             let mut next = self.acknowledged.clone();
@@ -145,7 +148,7 @@ fn the_ack_before_sync_mutant_is_detected_in_the_journal() {
     assert!(died.is_err());
 }
 
-fn with_votes(disk: &SimDisk, votes: u64) {
+fn create_journal_with_votes(disk: &SimDisk, votes: u64) {
     let mut journal = Journal::create(disk.clone(), options(), 1).unwrap();
     for slot in 1..=votes {
         journal.put(position(0, slot), &payload(slot, 900)).unwrap();
@@ -161,7 +164,7 @@ fn open_error(disk: &SimDisk) -> JournalError {
 fn gen_3_a_missing_journal_is_an_error_instead_of_an_empty_journal() {
     let disk = SimDisk::new(0);
     assert!(matches!(open_error(&disk), JournalError::Log(LogError::Missing { .. })));
-    with_votes(&disk, 20);
+    create_journal_with_votes(&disk, 20);
     let image = disk.image();
     // Without its marker: nobody knows what was trimmed or lost, and it cannot be made anew over the votes.
     disk.remove("marker").unwrap();
@@ -185,7 +188,7 @@ fn gen_3_a_missing_journal_is_an_error_instead_of_an_empty_journal() {
 #[test]
 fn s_c5_a_journal_restored_from_a_backup_is_rejected() {
     let disk = SimDisk::new(0);
-    with_votes(&disk, 3);
+    create_journal_with_votes(&disk, 3);
     let backup = disk.image();
     drop(Journal::open(disk.clone(), options()).unwrap());
     let mut journal = Journal::open(disk.clone(), options()).unwrap().0;
@@ -204,7 +207,7 @@ fn s_c5_a_journal_restored_from_a_backup_is_rejected() {
 #[test]
 fn gen_3_a_damaged_vote_is_reported_with_its_segment_and_offset() {
     let disk = SimDisk::new(0);
-    with_votes(&disk, 5);
+    create_journal_with_votes(&disk, 5);
     disk.flip("0000000000.seg", 8192 + 512 + 200, 1);
     let refused = open_error(&disk);
     assert!(matches!(refused, JournalError::Damaged { segment: 0, offset: 8704, .. }), "{refused}");
@@ -236,7 +239,7 @@ fn a7_compaction_keeps_the_disk_within_the_live_records_and_two_segments() {
 fn gen_12_a_snapshot_of_many_frames_counts_only_when_it_is_whole() {
     let disk = SimDisk::new(0);
     let votes = || -> BTreeMap<u64, Vec<u8>> { (1..=30).map(|slot| (slot, payload(slot, 900))).collect() };
-    with_votes(&disk, 30);
+    create_journal_with_votes(&disk, 30);
     let image = disk.image();
     let mut died = 0;
     for crash in 0.. {
@@ -278,7 +281,7 @@ fn s_d4_a_full_disk_keeps_the_staged_group_for_later() {
 #[test]
 fn a_vote_journal_cannot_be_opened_as_a_block_log() {
     let disk = SimDisk::new(0);
-    with_votes(&disk, 1);
+    create_journal_with_votes(&disk, 1);
     let blocks = LogOptions { salt: Salt([1; 16]), ..support::options(1) };
     let refused = synod_log::open(disk, blocks);
     assert!(matches!(refused, Err(LogError::Kind { .. })));

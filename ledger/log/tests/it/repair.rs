@@ -16,7 +16,7 @@ use synod_log::blocks::{
 use synod_log::disk::{Choices, Faults, Folders as _, PowerCut, SimDisk};
 use synod_types::{B256, BlockHash, Bytes, Height};
 
-use crate::blocks::whole;
+use crate::blocks::expect_intact;
 use crate::support::*;
 
 /// All blocks that were ever written, by hash, and the chain at the end.
@@ -38,7 +38,7 @@ impl Story {
     /// its new blocks, and sometimes before them.
     fn write(disk: &SimDisk, choices: &mut Choices) -> Self {
         let mut story = Story::default();
-        let mut log = whole(BlockLog::open(disk.clone(), options(1)).unwrap());
+        let mut log = expect_intact(BlockLog::open(disk.clone(), options(1)).unwrap());
         for commit in 0..120 {
             let undone = if choices.below(6) == 0 { choices.below(3) as usize } else { 0 };
             if undone > 0 && story.chain.len() > undone {
@@ -122,12 +122,12 @@ fn s_d5_corrupted_blocks_are_restored_in_place_or_in_a_copy_of_the_log() {
         };
         let fetched = story.fetch(&log);
         if log.repair_in_place(&fetched).unwrap() {
-            story.check_everything(&whole(log.reopen(options(7)).unwrap()));
+            story.check_everything(&expect_intact(log.reopen(options(7)).unwrap()));
             in_place += 1;
         } else {
             let copy = SimDisk::new(0);
             log.copy_chain(copy.clone(), options(8), &fetched).unwrap();
-            let copy = whole(BlockLog::open(copy, options(9)).unwrap());
+            let copy = expect_intact(BlockLog::open(copy, options(9)).unwrap());
             story.check_chain(&copy);
             assert_eq!(copy.tip(), log.tip());
             copied += 1;
@@ -161,7 +161,7 @@ fn repair(disk: &SimDisk, story: &Story) -> Result<BlockLog<SimDisk>, BlockLogEr
     };
     let fetched = story.fetch(&log);
     assert!(log.repair_in_place(&fetched)?, "what was repaired once can be repaired again");
-    Ok(whole(log.reopen(options(8))?))
+    Ok(expect_intact(log.reopen(options(8))?))
 }
 
 #[test]
@@ -254,7 +254,7 @@ fn s_d5_a_replacement_interrupted_by_a_power_cut_leaves_one_intact_log() {
 }
 
 /// Checks every block of a log's chain, from its tip down to the first, against the one that was written.
-fn check_to_the_ground(log: &BlockLog<SimDisk>, story: &Story) {
+fn check_chain_down_to_first_block(log: &BlockLog<SimDisk>, story: &Story) {
     let mut at = log.tip();
     while let Some(tip) = at {
         let stored = log.block_at(tip.height).unwrap();
@@ -281,9 +281,9 @@ fn s_d5_a_log_truncated_before_its_damage_keeps_the_chain_up_to_that_point() {
         let OpenedBlocks::Damaged(log) = BlockLog::open(disk, options(7)).unwrap() else { continue };
         let copy = SimDisk::new(0);
         let end = log.copy_before_damage(copy.clone(), options(8)).unwrap();
-        let copied = whole(BlockLog::open(copy, options(9)).unwrap());
+        let copied = expect_intact(BlockLog::open(copy, options(9)).unwrap());
         assert_eq!((copied.tip(), end), (end, log.lost()[0].after));
-        check_to_the_ground(&copied, &story);
+        check_chain_down_to_first_block(&copied, &story);
         match end {
             Some(_) => cut += 1,
             None => emptied += 1,
@@ -330,7 +330,7 @@ fn s_d5_a_truncation_interrupted_by_a_power_cut_loses_no_intact_block() {
             home.power_cut(cut, &mut Choices::new(crash));
             let log = start_under_a_committee(&home).unwrap();
             assert_eq!(log.tip(), before, "{cut:?} after {crash} operations");
-            check_to_the_ground(&log, &story);
+            check_chain_down_to_first_block(&log, &story);
             assert!(!home.holds("blocks.copy").unwrap());
             let aside = replaced_log(&home, "blocks").unwrap().unwrap();
             match BlockLog::open(home.folder(&aside), options(7)).unwrap() {

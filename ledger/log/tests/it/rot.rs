@@ -111,7 +111,7 @@ fn repaired_only_by_the_right_payload(mut log: DamagedLog<SimDisk>) {
     assert!(matches!(log.repair(first, &[]), Err(LogError::WrongRepair { .. })));
     assert!(matches!(log.repair(FrameNumber(99), &[&right]), Err(LogError::WrongRepair { .. })));
     log.repair(first, &[&right]).unwrap();
-    let (log, report) = whole(log.reopen().unwrap());
+    let (log, report) = expect_intact(log.reopen().unwrap());
     assert_eq!((report.torn, check_frames(&log, &LENGTHS)), (None, LENGTHS.len() as u64));
 }
 
@@ -136,7 +136,7 @@ fn s_d5_damaged_frames_and_a_lost_segment_are_repaired_and_verified_by_the_hash_
     drop(filled(&disk, &lengths));
     disk.remove("0000000001.seg").unwrap();
     assert!(disk.zero_sector("0000000000.seg", 8192));
-    let mut log = damaged(open(disk.clone(), options(9)).unwrap());
+    let mut log = expect_damaged(open(disk.clone(), options(9)).unwrap());
     let damage = log.damage().to_vec();
     assert_eq!((damage.len(), damage[0].first, damage[0].frames), (2, FrameNumber(1), 1));
     assert!(damage[1].frames >= 2);
@@ -146,7 +146,7 @@ fn s_d5_damaged_frames_and_a_lost_segment_are_repaired_and_verified_by_the_hash_
         let slices: Vec<&[u8]> = payloads.iter().map(Vec::as_slice).collect();
         log.repair(run.first, &slices).unwrap();
     }
-    let (log, _) = whole(log.reopen().unwrap());
+    let (log, _) = expect_intact(log.reopen().unwrap());
     assert_eq!(check_frames(&log, &lengths), lengths.len() as u64);
 }
 

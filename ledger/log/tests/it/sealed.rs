@@ -11,7 +11,7 @@ use synod_types::{BlockHash, Height};
 
 use crate::support::{options, payload, seeds, segment_names};
 
-fn whole(opened: OpenedBlocks<SimDisk>) -> (BlockLog<SimDisk>, u64) {
+fn expect_intact(opened: OpenedBlocks<SimDisk>) -> (BlockLog<SimDisk>, u64) {
     match opened {
         OpenedBlocks::Whole(log, report) => (log, report.frames),
         OpenedBlocks::Damaged(log) => panic!("damaged: {:?}", log.lost()),
@@ -21,7 +21,7 @@ fn whole(opened: OpenedBlocks<SimDisk>) -> (BlockLog<SimDisk>, u64) {
 /// The log, and how many frames were read.
 fn open(disk: &SimDisk) -> (BlockLog<SimDisk>, u64) {
     let sealed = open_sealed(disk.clone(), options(2), true).unwrap();
-    whole(BlockLog::open_after(disk.clone(), options(2), sealed).unwrap())
+    expect_intact(BlockLog::open_after(disk.clone(), options(2), sealed).unwrap())
 }
 
 /// Appends some blocks in one frame, and seals what is due. `chain` begins with the block below the first.
@@ -79,7 +79,7 @@ fn random_appends_rewinds_pruning_and_writes_by_another_release_keep_the_chain_c
                 1 if log.sealed().is_some() => {
                     log.remove_below(Height(first + choices.below(end - first))).unwrap();
                 }
-                2 => log = whole(BlockLog::open(disk.clone(), options(3)).unwrap()).0,
+                2 => log = expect_intact(BlockLog::open(disk.clone(), options(3)).unwrap()).0,
                 3..6 => log = open(&disk).0,
                 _ => continue,
             }
@@ -136,7 +136,7 @@ fn a_summary_of_a_segment_that_was_written_again_is_not_used() {
     let OpenedBlocks::Damaged(damaged) = BlockLog::open(disk.clone(), options(3)).unwrap() else {
         panic!("it is damaged")
     };
-    let mut old = whole(damaged.discard_from_damage(options(3)).unwrap()).0;
+    let mut old = expect_intact(damaged.discard_from_damage(options(3)).unwrap()).0;
     let mut choices = Choices::new(2);
     chain.truncate(old.heights().end.0 as usize);
     (0..120).for_each(|_| grow(&mut old, &mut chain, &mut choices));
@@ -167,7 +167,7 @@ fn a_damaged_or_missing_segment_is_detected_and_repaired_only_with_its_own_block
         assert!(!repair_segment(&sealed, &summary, &mut |_, _| None).unwrap());
         assert!(repair_segment(&sealed, &summary, &mut |height, _| Some(at(height))).unwrap());
         check(&log, &chain);
-        check(&whole(BlockLog::open(disk, options(3)).unwrap()).0, &chain);
+        check(&expect_intact(BlockLog::open(disk, options(3)).unwrap()).0, &chain);
     }
 }
 

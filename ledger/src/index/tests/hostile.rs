@@ -19,8 +19,8 @@ fn sto_9_hostile_bytes_in_the_index_cause_no_panic() {
     alone(module_path!(), "sto_9_hostile_bytes_in_the_index_cause_no_panic", || {
         let block = Story::new(3, None).ledger.reader().state_at(Height(3)).unwrap();
         let mut batch = Batch::default();
-        batch.receipts(&block);
-        batch.state(&block);
+        batch.add_receipt_entries(&block);
+        batch.add_state_entries(&block);
         let samples = batch.sorted().map(|(key, value)| [&[key.len() as u8], key, value].concat()).collect();
         try_decoders(&[Decoder::bytes("entry", samples, read_entry)], inputs(6_000));
     });

@@ -10,7 +10,7 @@ use crate::compact::Input;
 use crate::state::item::{Item, Name, leaves_of};
 use crate::trie::forest::{Forest, root_of};
 use crate::trie::piece::{Piece, Prefix};
-use crate::trie::{Leaf, key_order};
+use crate::trie::{Leaf, trie_sort_key};
 
 /// The maximum number of entries in a leaf page (bucket) of the state tree; a larger page is split. Tests use
 /// a lower limit, so that even a small state produces a deep tree.
@@ -64,11 +64,13 @@ impl Bucket {
 
     /// Returns a copy of each leaf page with its sorted changes applied, or `None` if a new value cannot occur
     /// in a valid state. The pages are hashed together. The caller must split a result that is too large.
-    pub(super) fn changed_each(buckets: &[(Self, &[ItemChange])]) -> Option<Vec<Self>> {
+    pub(super) fn apply_changes_to_each(buckets: &[(Self, &[ItemChange])]) -> Option<Vec<Self>> {
         // Collect the old and then the new entries of each changed group.
         let mut items = Vec::with_capacity(buckets.len() * (GROUP_LEAVES + 1));
         for (bucket, changes) in buckets {
-            for (group, changes) in bucket.groups_with(changes).filter(|(_, changes)| !changes.is_empty()) {
+            for (group, changes) in
+                bucket.groups_with_changes(changes).filter(|(_, changes)| !changes.is_empty())
+            {
                 items.extend(group.items());
                 items.extend(changes.iter().filter_map(|(_, item)| item.clone()));
             }
@@ -78,7 +80,7 @@ impl Bucket {
         let mut entries = Vec::new();
         for (bucket, changes) in buckets {
             builder.begin_bucket(bucket.0.len() + 128);
-            for (group, changes) in bucket.groups_with(changes) {
+            for (group, changes) in bucket.groups_with_changes(changes) {
                 if changes.is_empty() {
                     builder.add_group(&group);
                     continue;
@@ -88,7 +90,7 @@ impl Bucket {
                 entries.retain(|(leaf, _)| changes.iter().all(|(key, _)| *key != leaf.key));
                 let new_count = changes.iter().filter(|(_, item)| item.is_some()).count();
                 entries.extend(hashed.by_ref().take(new_count));
-                entries.sort_unstable_by_key(|(leaf, _)| key_order(&leaf.key));
+                entries.sort_unstable_by_key(|(leaf, _)| trie_sort_key(&leaf.key));
                 builder.add_entries(group.prefix, &entries);
             }
         }
@@ -105,7 +107,7 @@ impl Bucket {
 }
 
 impl<B: AsRef<[u8]>> Bucket<B> {
-    pub(super) fn leaves(&self) -> usize {
+    pub(super) fn leaf_count(&self) -> usize {
         self.groups().map(|group| usize::from(group.leaves)).sum()
     }
 
@@ -116,7 +118,7 @@ impl<B: AsRef<[u8]>> Bucket<B> {
 
     /// Returns true if the bucket has entries, and need not be split.
     pub(super) fn has_valid_size(&self) -> bool {
-        (1..=BUCKET_LEAVES).contains(&self.leaves()) && self.encoded_bytes() <= BUCKET_BYTES
+        (1..=BUCKET_LEAVES).contains(&self.leaf_count()) && self.encoded_bytes() <= BUCKET_BYTES
     }
 
     pub(super) fn items(&self) -> impl Iterator<Item = Item> {
@@ -147,7 +149,13 @@ impl<B: AsRef<[u8]>> Bucket<B> {
 
     /// Reads the part of this leaf page under `prefix`, for loading into the in-memory state tree. The few
     /// entries stored together with `key` are appended to `items`, and the other groups to `hashes`.
-    pub(super) fn below(&self, prefix: Prefix, key: &B256, hashes: &mut Vec<Piece>, items: &mut Vec<Item>) {
+    pub(super) fn read_subtree(
+        &self,
+        prefix: Prefix,
+        key: &B256,
+        hashes: &mut Vec<Piece>,
+        items: &mut Vec<Item>,
+    ) {
         for group in self.groups() {
             let has_all = group.prefix.length <= prefix.length && group.prefix.covers(&prefix.bits);
             if has_all || group.prefix.covers(key) {
@@ -165,7 +173,7 @@ impl<B: AsRef<[u8]>> Bucket<B> {
     }
 
     /// Iterates over the groups, each with its part of the sorted `changes`.
-    fn groups_with<'a>(
+    fn groups_with_changes<'a>(
         &'a self,
         mut changes: &'a [ItemChange],
     ) -> impl Iterator<Item = (Group<'a>, &'a [ItemChange])> {
@@ -264,7 +272,7 @@ pub(super) fn decode(prefix: Prefix, bytes: &[u8]) -> Option<Vec<Entry>> {
 }
 
 /// Returns true if `entries` fit into one bucket. A single entry always fits.
-pub(super) fn fit_in_one(entries: &[Entry]) -> bool {
+pub(super) fn fit_in_one_bucket(entries: &[Entry]) -> bool {
     if entries.len() > BUCKET_LEAVES {
         return false;
     }

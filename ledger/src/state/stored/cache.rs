@@ -138,7 +138,7 @@ impl Cache {
                 self.chunks
                     .push(Chunk { bytes: Vec::with_capacity(size + OVERHANG_BYTES), pages: Vec::new() });
             } else {
-                self.compact(self.order[0]);
+                self.evict_from_chunk(self.order[0]);
                 self.order.rotate_left(1);
             }
         }
@@ -159,7 +159,7 @@ impl Cache {
     ///
     /// There are two exceptions. No page is evicted unless the cache is nearly full. Inner tree
     /// pages are not evicted while they occupy less than half of the cache.
-    fn compact(&mut self, chunk: u32) {
+    fn evict_from_chunk(&mut self, chunk: u32) {
         let keeps_branches = self.branch_bytes < self.allocated_bytes() / 2;
         let keeps_all = !self.is_nearly_full();
         let mut end = 0;

@@ -60,7 +60,7 @@ impl<'a> Edits<'a> {
             let changes_to_edit = if changes.len() <= BUCKET_LEAVES { changes } else { &[] };
             buckets.push((self.store.bucket(&link)?, changes_to_edit));
         }
-        let edited = Bucket::changed_each(&buckets).unwrap_or_default();
+        let edited = Bucket::apply_changes_to_each(&buckets).unwrap_or_default();
         let hashes = Bucket::hash_each(&edited);
         let mut results = edited.into_iter().zip(hashes);
         for (old, changes) in buckets {

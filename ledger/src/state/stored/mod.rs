@@ -42,8 +42,8 @@ use super::cache_shares::CacheShares;
 use super::item::{Item, Name, leaves_of};
 use crate::store::{Pages, StoreError, VALUE_LIMIT};
 use crate::trie::cold::{ColdPart, Gap};
-use crate::trie::key_order;
 use crate::trie::piece::{Piece, Prefix};
+use crate::trie::trie_sort_key;
 
 const FORMAT: u32 = 2;
 const MANIFEST_KEY: &[u8] = b"manifest";
@@ -145,10 +145,10 @@ impl Store {
                 check(page)
             }),
         };
-        page.ok_or_else(|| self.damaged())
+        page.ok_or_else(|| self.report_damaged_page())
     }
 
-    fn damaged(&self) -> StoreError {
+    fn report_damaged_page(&self) -> StoreError {
         self.pages.fail(StoreError::Damaged("a page of accounts is missing or wrong"))
     }
 }
@@ -229,12 +229,12 @@ impl Version {
         &self.manifest.commitment
     }
 
-    pub(crate) fn leaves(&self) -> u64 {
+    pub(crate) fn leaf_count(&self) -> u64 {
         self.manifest.leaves
     }
 
     /// Returns the total size of the checkpoint's pages and code, in bytes.
-    pub(crate) fn bytes(&self) -> u64 {
+    pub(crate) fn live_bytes(&self) -> u64 {
         self.manifest.bytes
     }
 
@@ -257,11 +257,11 @@ impl Version {
     }
 
     pub(crate) fn item(&self, name: &Name) -> Result<Option<Item>, StoreError> {
-        self.item_at(name, name.key())
+        self.item_with_tree_key(name, name.key())
     }
 
     /// Returns the entry `name`, whose tree key is `key`.
-    pub(crate) fn item_at(&self, name: &Name, key: B256) -> Result<Option<Item>, StoreError> {
+    pub(crate) fn item_with_tree_key(&self, name: &Name, key: B256) -> Result<Option<Item>, StoreError> {
         self.store
             .read_bucket(&self.store.bucket_of(self.manifest.top, key)?, |bucket| bucket.item(name, &key))
     }
@@ -326,7 +326,7 @@ impl Version {
             }
             link = child;
         }
-        self.store.read_bucket(&link, |bucket| bucket.below(gap.prefix, &gap.key, hashes, items))
+        self.store.read_bucket(&link, |bucket| bucket.read_subtree(gap.prefix, &gap.key, hashes, items))
     }
 }
 
@@ -338,7 +338,7 @@ impl ColdPart for Version {
         for gap in gaps {
             let first_hash = hashes.len();
             let first_item = items.len();
-            or_stop(self.read_gap(gap, &mut hashes, &mut items));
+            unwrap_or_unwind(self.read_gap(gap, &mut hashes, &mut items));
             ranges.push((first_hash..hashes.len(), first_item..items.len()));
         }
         // The entries of all gaps are hashed in one batch.
@@ -348,7 +348,8 @@ impl ColdPart for Version {
             pieces.clear();
             pieces.extend_from_slice(&hashes[hash_range]);
             for leaf in leaves[item_range].iter().filter(|leaf| gap.prefix.covers(&leaf.key)) {
-                let at = pieces.partition_point(|piece| key_order(piece.key()) < key_order(&leaf.key));
+                let at =
+                    pieces.partition_point(|piece| trie_sort_key(piece.key()) < trie_sort_key(&leaf.key));
                 pieces.insert(at, Piece::Leaf(*leaf));
             }
             each(*gap, &pieces);
@@ -357,18 +358,18 @@ impl ColdPart for Version {
 
     fn differs(&self) -> ! {
         let error = StoreError::Damaged("the accounts differ from the state tree");
-        stop(&self.store.pages.fail(error))
+        unwind_with_error(&self.store.pages.fail(error))
     }
 }
 
 /// Unwraps the result of a state read, and unwinds the thread if the read failed. Execution must not
 /// continue, because treating an unreadable account as empty would fork the chain. No panic message is
 /// printed, because the database's failure callback has already reported the error.
-pub(crate) fn or_stop<T>(read: Result<T, StoreError>) -> T {
-    read.unwrap_or_else(|error| stop(&error))
+pub(crate) fn unwrap_or_unwind<T>(read: Result<T, StoreError>) -> T {
+    read.unwrap_or_else(|error| unwind_with_error(&error))
 }
 
-fn stop(error: &StoreError) -> ! {
+fn unwind_with_error(error: &StoreError) -> ! {
     std::panic::resume_unwind(Box::new(error.to_string()))
 }
 

@@ -51,7 +51,7 @@ impl Default for Packs {
 impl Packs {
     /// Returns the total size, in bytes, to which the next garbage collection should shrink the stored state
     /// tree pages.
-    pub(super) fn cleaning_goal(&self, live_bytes: u64) -> u64 {
+    pub(super) fn gc_target_bytes(&self, live_bytes: u64) -> u64 {
         self.bytes.saturating_sub(CLEANING_FACTOR * self.replaced_bytes).max(SPACE_FACTOR * live_bytes)
     }
 }

@@ -20,7 +20,7 @@ use crate::disk::{Choices, SimDisk};
 use crate::execution::genesis_block;
 use crate::hostile::{Decoder, alone, inputs, try_decoders};
 use crate::index::home::Home;
-use crate::state::item::{Item, Name, sorted};
+use crate::state::item::{Item, Name, sort_by_tree_key};
 use crate::state::{Account, Record, RecordKey};
 use crate::store::memory::MemoryPages;
 use crate::store::{Pages, SledPages};
@@ -38,7 +38,7 @@ fn addresses() -> Vec<Address> {
 
 /// Applies the same values to the store and to a whole trie. Returns them as the trie's changes.
 fn publish(versions: &Versions, whole: &mut Trie, values: BTreeMap<Address, u64>) -> Vec<Change> {
-    let items = sorted(
+    let items = sort_by_tree_key(
         values
             .into_iter()
             .map(|(address, balance)| Item::account(address, &Account::funded(U256::from(balance)))),
@@ -89,7 +89,10 @@ fn a_partly_loaded_trie_has_the_roots_and_proofs_of_a_complete_one() {
                 cold.evict(0, round as usize % 4 * 2_000);
             }
             let key = Name::Account(pick()).key();
-            assert_eq!((cold.root(), cold.prove_through(&key, &*before)), (whole.root(), whole.prove(&key)));
+            assert_eq!(
+                (cold.root(), cold.prove_with_stored_nodes(&key, &*before)),
+                (whole.root(), whole.prove(&key))
+            );
             assert_eq!(listed(&before), kept, "a version stays while it is held");
         }
         let is_deep = |(link, _): &(Link, _)| link.prefix.length > 8;
@@ -116,7 +119,10 @@ fn sto_7_cleaning_bounds_the_packs_and_loses_nothing() {
                 0 => held.push((versions.newest().unwrap(), model.clone())),
                 1 => held.truncate(choices.below(2) as usize),
                 2 => (versions, held) = (open(), Vec::new()),
-                3 => versions.update().apply(&sorted([(Name::Account(addresses[0]), None)])).unwrap(),
+                3 => versions
+                    .begin_update()
+                    .apply(&sort_by_tree_key([(Name::Account(addresses[0]), None)]))
+                    .unwrap(),
                 // Whole branches are emptied, and filled again.
                 4 => {
                     publish(
@@ -303,7 +309,7 @@ fn buckets_of_large_entries_are_split_by_size_and_keep_every_entry() {
             Item::record(key, (!value.is_zero()).then_some(Record::Slot(value)))
         });
         // Publishing fails unless the stored tree has the root of `whole`.
-        publish_items(&versions, &mut whole, &sorted(slots));
+        publish_items(&versions, &mut whole, &sort_by_tree_key(slots));
         let newest = versions.newest().unwrap();
         assert_eq!(listed(&newest).len(), whole.len());
         let buckets = live_pages(&newest).into_iter().filter(|(link, _)| !link.is_branch);
@@ -319,7 +325,7 @@ fn publish_items(versions: &Versions, whole: &mut Trie, items: &[bucket::ItemCha
         .collect();
     whole.apply(&changes);
     let mut block = genesis_block(&genesis());
-    let mut update = versions.update();
+    let mut update = versions.begin_update();
     block.commitment.state_root = whole.root();
     block.header.commitment = block.commitment.digest();
     update.apply(items).unwrap();

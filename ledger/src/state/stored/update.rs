@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use synod_types::{B256, Commitment, Header, mutant};
 
 use super::branch::{self, LINK_BYTES, Link};
-use super::bucket::{Bucket, Entry, fit_in_one, halves, merged};
+use super::bucket::{Bucket, Entry, fit_in_one_bucket, halves, merged};
 use super::cache::Key;
 use super::edits::{Edit, Edits};
 use super::pack::{self, FIRST_PACK, PACK_BYTES, Packs};
@@ -19,8 +19,8 @@ const BATCH_BYTES: usize = if cfg!(test) { 2 * 1024 } else { 32 * 1024 };
 
 impl Versions {
     /// Starts a new checkpoint based on the newest checkpoint. Only one update may be in progress at a time.
-    pub(crate) fn update(&self) -> Update<'_> {
-        let mut update = self.begin_anew();
+    pub(crate) fn begin_update(&self) -> Update<'_> {
+        let mut update = self.begin_update_from_empty();
         if let Some(Version { manifest, .. }) = self.newest().as_deref() {
             update.top = manifest.top;
             update.leaves = manifest.leaves;
@@ -31,7 +31,7 @@ impl Versions {
 
     /// Starts a new checkpoint from an empty state. Garbage collection eventually deletes the previous
     /// checkpoint's pages.
-    pub(crate) fn begin_anew(&self) -> Update<'_> {
+    pub(crate) fn begin_update_from_empty(&self) -> Update<'_> {
         Update {
             versions: self,
             top: Link::default(),
@@ -74,7 +74,7 @@ impl Update<'_> {
     /// Applies state changes, which must be sorted by tree key, and performs any garbage collection that is
     /// due.
     pub(crate) fn apply(&mut self, changes: &[(B256, Option<Item>)]) -> Result<(), StoreError> {
-        self.versions.sweep()?;
+        self.versions.free_superseded_checkpoints()?;
         let first = self.packs.first;
         let mut cleaned = Vec::new();
         let mut top = Vec::new();
@@ -85,7 +85,7 @@ impl Update<'_> {
         // Sort the collected pages like the changes, so that one pass over the tree handles both.
         cleaned.sort_by_key(|page| page.prefix.bits);
         let mut edits = Edits::new(&self.versions.store, self.top, changes);
-        self.change(self.top, changes, &cleaned, &mut edits, &mut top)?;
+        self.apply_to_subtree(self.top, changes, &cleaned, &mut edits, &mut top)?;
         self.top = top[0];
         self.close_pack()?;
         self.write_batch()
@@ -125,18 +125,19 @@ impl Update<'_> {
             versions.pages().write(vec![(pack::key(before.manifest.top.pack), None)])?;
         }
         versions.install(manifest, self.replaced)?;
-        versions.sweep()?;
+        versions.free_superseded_checkpoints()?;
         versions.pages().flush()
     }
 
     /// Selects the oldest packs (stored groups of state tree pages) for garbage collection, and returns their
     /// contents. The new checkpoint no longer includes these packs, so the caller must copy their live pages.
     fn take_oldest_packs(&mut self) -> Result<Vec<Vec<u8>>, StoreError> {
-        let goal = self.packs.cleaning_goal(self.bytes);
+        let goal = self.packs.gc_target_bytes(self.bytes);
         let store = &self.versions.store;
         let mut oldest = Vec::new();
         while self.packs.bytes > goal {
-            let pack = store.pages.page(&pack::key(self.packs.first))?.ok_or_else(|| store.damaged())?;
+            let pack =
+                store.pages.page(&pack::key(self.packs.first))?.ok_or_else(|| store.report_damaged_page())?;
             let bytes = pack::pages(&pack).map(|(_, page)| page.len() as u64).sum();
             self.packs.bytes = self.packs.bytes.saturating_sub(bytes);
             self.packs.first += 1;
@@ -149,7 +150,7 @@ impl Update<'_> {
     /// Recursively applies `changes` to the subtree at `link`, and appends the links that replace `link` to
     /// `links`. `cleaned` lists the pages whose storage is being garbage-collected; those that the subtree
     /// still uses are rewritten to a new location.
-    fn change(
+    fn apply_to_subtree(
         &mut self,
         link: Link,
         mut changes: &[(B256, Option<Item>)],
@@ -165,10 +166,10 @@ impl Update<'_> {
         }
         if !link.is_branch {
             let Edit { old, new } = edits.next_bucket()?;
-            self.replace_bucket(&link, &old);
+            self.mark_bucket_obsolete(&link, &old);
             match new {
                 Some((new, hash)) => links.push(self.write_bucket(link.prefix, &new, hash)?),
-                None => self.place(link.prefix, &merged(old.entries(), changes), links)?,
+                None => self.write_entries(link.prefix, &merged(old.entries(), changes), links)?,
             }
             return Ok(());
         }
@@ -177,13 +178,13 @@ impl Update<'_> {
         for child in &children {
             let changes = take_while(&mut changes, |(key, _)| child.prefix.covers(key));
             let cleaned = take_while(&mut cleaned, |page| child.prefix.covers(&page.prefix.bits));
-            self.change(*child, changes, cleaned, edits, &mut below)?;
+            self.apply_to_subtree(*child, changes, cleaned, edits, &mut below)?;
         }
         if !must_move && below == children {
             links.push(link);
             return Ok(());
         }
-        self.replace(&link, children.len() * LINK_BYTES);
+        self.mark_page_obsolete(&link, children.len() * LINK_BYTES);
         links.push(self.write_branch(link.prefix, &below)?);
         Ok(())
     }
@@ -192,36 +193,41 @@ impl Update<'_> {
     /// is not decoded; its hash is verified when it is next read.
     fn move_bucket(&mut self, link: Link, cleaned: &[Cleaned<'_>]) -> Result<Link, StoreError> {
         let page = cleaned.iter().find(|page| page.pack == link.pack && page.prefix == link.prefix);
-        let page = page.ok_or_else(|| self.versions.store.damaged())?;
+        let page = page.ok_or_else(|| self.versions.store.report_damaged_page())?;
         self.append(link.prefix, &[page.bytes])?;
         self.versions.store.counters.buckets_written.fetch_add(1, Ordering::Relaxed);
         Ok(Link { pack: self.packs.next, ..link })
     }
 
     /// Records that the page at `link`, of size `bytes`, is obsolete in the new checkpoint.
-    fn replace(&mut self, link: &Link, bytes: usize) {
+    fn mark_page_obsolete(&mut self, link: &Link, bytes: usize) {
         self.bytes = self.bytes.saturating_sub(bytes as u64);
         self.packs.replaced_bytes += bytes as u64;
         self.replaced.push(link.into());
     }
 
-    fn replace_bucket(&mut self, link: &Link, old: &Bucket) {
-        self.replace(link, old.encoded_bytes());
-        self.leaves = self.leaves.saturating_sub(old.leaves() as u64);
+    fn mark_bucket_obsolete(&mut self, link: &Link, old: &Bucket) {
+        self.mark_page_obsolete(link, old.encoded_bytes());
+        self.leaves = self.leaves.saturating_sub(old.leaf_count() as u64);
     }
 
     /// Writes the entries under `prefix` as one leaf page, or splits them recursively if there are too many.
-    fn place(&mut self, prefix: Prefix, entries: &[Entry], links: &mut Vec<Link>) -> Result<(), StoreError> {
+    fn write_entries(
+        &mut self,
+        prefix: Prefix,
+        entries: &[Entry],
+        links: &mut Vec<Link>,
+    ) -> Result<(), StoreError> {
         match entries {
             [] => links.push(Link { prefix, ..Link::default() }),
-            _ if fit_in_one(entries) => {
+            _ if fit_in_one_bucket(entries) => {
                 let bucket = Bucket::of(prefix, entries);
                 links.push(self.write_bucket(prefix, &bucket, bucket.hash())?);
             }
             _ => {
                 let first = links.len();
                 for (half, entries) in halves(prefix, entries) {
-                    self.place(half, entries, links)?;
+                    self.write_entries(half, entries, links)?;
                 }
                 // Branch pages exist only at byte boundaries. Elsewhere, the new links become part of the
                 // enclosing branch.
@@ -236,7 +242,7 @@ impl Update<'_> {
 
     fn write_bucket(&mut self, prefix: Prefix, bucket: &Bucket, hash: B256) -> Result<Link, StoreError> {
         self.bytes += self.append(prefix, &bucket.encoded())?;
-        self.leaves += bucket.leaves() as u64;
+        self.leaves += bucket.leaf_count() as u64;
         self.versions.store.counters.buckets_written.fetch_add(1, Ordering::Relaxed);
         let link = Link { prefix, is_branch: false, pack: self.packs.next, hash };
         self.versions.store.cache().put(&link, &bucket.0);

@@ -79,7 +79,7 @@ impl Versions {
 
     /// Frees the database values and cached pages of superseded state checkpoints, once no reader uses those
     /// checkpoints.
-    pub(crate) fn sweep(&self) -> Result<(), StoreError> {
+    pub(crate) fn free_superseded_checkpoints(&self) -> Result<(), StoreError> {
         let mut older = self.older();
         while let Some(oldest) = older.versions.pop_front_if(|oldest| oldest.version.strong_count() == 0) {
             oldest.pages.into_iter().for_each(|key| self.store.cache().remove(key));

@@ -24,9 +24,9 @@ impl Oracle {
         let context = Context::mainnet().with_db(self.database()).with_cfg(cfg);
         let mut evm = context.with_block(self.environment(block)).build_mainnet();
         let ran = evm.transact(self.transaction(transaction)).expect("the naive checks passed");
-        self.take_over(&ran.state);
+        self.apply_evm_state(&ran.state);
         self.burnt += before - self.total();
-        done(ran.result)
+        expected_receipt(ran.result)
     }
 
     fn total(&self) -> u128 {
@@ -90,7 +90,7 @@ impl Oracle {
         }
     }
 
-    fn take_over(&mut self, state: &EvmState) {
+    fn apply_evm_state(&mut self, state: &EvmState) {
         for (address, account) in state.iter().filter(|(_, account)| account.is_touched()) {
             if account.is_selfdestructed() || account.info.is_empty() {
                 self.accounts.remove(address);
@@ -111,7 +111,7 @@ impl Oracle {
 }
 
 /// The expected receipt: at most 1,024 bytes of output, and none for a creation.
-fn done(result: ExecutionResult) -> Done {
+fn expected_receipt(result: ExecutionResult) -> Done {
     let gas = result.tx_gas_used();
     let cut = |output: &[u8]| output[..output.len().min(1_024)].to_vec();
     match result {

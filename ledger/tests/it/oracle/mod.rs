@@ -85,12 +85,12 @@ impl Oracle {
         if let Some((recipient, amount)) = born.and_then(|born| self.immature.remove(&born)) {
             self.accounts.entry(recipient).or_default().balance += amount;
         }
-        self.move_fee(block.time().0);
+        self.update_base_fee(block.time().0);
         let tips_to = block.commitment.fee_recipient;
         let mut done = Vec::new();
         for transaction in &block.transactions {
             let Transaction::Native(signed) = transaction else { return None };
-            done.push(self.charge(&signed.transaction, block)?);
+            done.push(self.execute_transaction(&signed.transaction, block)?);
         }
         let gas_used = done.iter().map(|receipt| receipt.gas).sum();
         self.period_gas += gas_used;
@@ -101,11 +101,11 @@ impl Oracle {
             self.issued += reward;
         }
         self.accounts.retain(|_, account| (account.nonce, account.balance, account.code.len()) != (0, 0, 0));
-        self.balance_the_books();
+        self.assert_supply_conserved();
         Some(Verdict { base_fee: self.base_fee, gas_used, state_root: self.root(), done })
     }
 
-    fn charge(&mut self, transaction: &NativeTransaction, block: &Block) -> Option<Done> {
+    fn execute_transaction(&mut self, transaction: &NativeTransaction, block: &Block) -> Option<Done> {
         let sender = address_of(&transaction.sender);
         let tips_to = block.commitment.fee_recipient;
         let Entry { nonce, balance, .. } = self.accounts.get(&sender).cloned().unwrap_or_default();
@@ -144,7 +144,7 @@ impl Oracle {
         Some(Done { succeeded: true, gas, output: Vec::new(), logs: Vec::new() })
     }
 
-    fn move_fee(&mut self, time: u64) {
+    fn update_base_fee(&mut self, time: u64) {
         let fees = &self.genesis.fees;
         let period = time.saturating_sub(self.genesis.time.0) / fees.period_ms;
         let target = u128::from(fees.target_gas_per_second) * u128::from(fees.period_ms) / 1000;
@@ -163,7 +163,7 @@ impl Oracle {
     }
 
     /// Conservation (A4), recounted in full.
-    fn balance_the_books(&self) {
+    fn assert_supply_conserved(&self) {
         let balances: u128 = self.accounts.values().map(|account| account.balance).sum();
         let immature: u128 = self.immature.values().map(|reward| reward.1).sum();
         assert_eq!(balances + immature + self.burnt, self.genesis.supply().to::<u128>() + self.issued);

@@ -34,16 +34,16 @@ pub(super) fn check(data: &[u8]) -> Result<(), Defect> {
         return Err(Defect::TooLong(data.len()));
     }
     let mut cursor = Cursor { data, position: 0 };
-    cursor.number()?; // epoch
-    cursor.text()?; // ordering
-    for _member in 0..cursor.number()? {
-        cursor.text()?; // name
-        cursor.words(2)?; // key
+    cursor.read_u64()?; // epoch
+    cursor.skip_string()?; // ordering
+    for _member in 0..cursor.read_u64()? {
+        cursor.skip_string()?; // name
+        cursor.skip_words(2)?; // key
         cursor.take(4)?; // incarnation
     }
-    for _approval in 0..cursor.number()? {
+    for _approval in 0..cursor.read_u64()? {
         cursor.take(1)?; // member
-        cursor.words(4)?; // signature
+        cursor.skip_words(4)?; // signature
     }
     match data.len() - cursor.position {
         0 => Ok(()),
@@ -66,13 +66,13 @@ impl Cursor<'_> {
         self.data.get(start..self.position).ok_or(Defect::EndsEarly)
     }
 
-    fn number(&mut self) -> Result<u64, Defect> {
+    fn read_u64(&mut self) -> Result<u64, Defect> {
         let bytes = self.take(8)?.try_into().expect("eight bytes were taken");
         Ok(u64::from_be_bytes(bytes))
     }
 
-    fn text(&mut self) -> Result<(), Defect> {
-        let length = self.number()?;
+    fn skip_string(&mut self) -> Result<(), Defect> {
+        let length = self.read_u64()?;
         std::str::from_utf8(self.take(length)?).map_err(|error| Defect::InvalidText {
             valid_bytes: error.valid_up_to(),
             invalid_bytes: error.error_len(),
@@ -82,7 +82,7 @@ impl Cursor<'_> {
 
     /// Skips `count` words of 16 bytes. Reading them all at once would report another defect for data that
     /// ends shortly before the limit.
-    fn words(&mut self, count: usize) -> Result<(), Defect> {
+    fn skip_words(&mut self, count: usize) -> Result<(), Defect> {
         for _ in 0..count {
             self.take(16)?;
         }

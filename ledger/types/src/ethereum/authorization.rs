@@ -7,7 +7,7 @@ use alloy_primitives::{Address, B256, U8, U64, U256, keccak256};
 use alloy_rlp::Encodable;
 use serde::{Deserialize, Serialize};
 
-use super::request::{append_list, number};
+use super::request::{append_list, strip_leading_zeros};
 use super::{EthereumKey, EthereumSignature};
 
 /// The prefix byte of the signed message in an EIP-7702 authorization.
@@ -57,14 +57,14 @@ impl Authorization {
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         let mut fields = self.encode_fields();
         self.y_parity.encode(&mut fields);
-        number(&self.r.to_be_bytes::<32>()).encode(&mut fields);
-        number(&self.s.to_be_bytes::<32>()).encode(&mut fields);
+        strip_leading_zeros(&self.r.to_be_bytes::<32>()).encode(&mut fields);
+        strip_leading_zeros(&self.s.to_be_bytes::<32>()).encode(&mut fields);
         append_list(&fields, out);
     }
 
     fn encode_fields(&self) -> Vec<u8> {
         let mut fields = Vec::with_capacity(132);
-        number(&self.chain_id.to_be_bytes::<32>()).encode(&mut fields);
+        strip_leading_zeros(&self.chain_id.to_be_bytes::<32>()).encode(&mut fields);
         self.address.as_slice().encode(&mut fields);
         self.nonce.encode(&mut fields);
         fields

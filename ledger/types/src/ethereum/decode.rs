@@ -25,9 +25,9 @@ pub(super) fn decode(raw: &Bytes) -> Result<(EthereumRequest, EthereumSignature)
     };
     let mut outer = Items { field: "the transaction", rest: list };
     let mut items = outer.list("the transaction")?;
-    outer.end()?;
+    outer.expect_end()?;
     let (request, signature) = fields(kind, &mut items, raw)?;
-    items.end()?;
+    items.expect_end()?;
     if request.encode_signed(&signature) != raw[..] && !mutant!("cry-4-leading-zeros") {
         return Err(malformed("the transaction", "is not in its canonical form"));
     }
@@ -103,7 +103,7 @@ fn access_list(items: &mut Items<'_>) -> Result<Vec<AccessListItem>, EthereumErr
             Address::try_from(address).map_err(|_| malformed("the access list", "has a wrong address"))?;
         let mut keys = item.list("the access list")?;
         let mut slots = Vec::new();
-        item.end()?;
+        item.expect_end()?;
         while !keys.rest.is_empty() {
             let slot = keys.string("the access list")?;
             slots.push(B256::try_from(slot).map_err(|_| malformed("the access list", "has a wrong slot"))?);
@@ -126,7 +126,7 @@ fn authorizations(items: &mut Items<'_>) -> Result<Vec<Authorization>, EthereumE
             r: U256::from_be_bytes::<32>(item.number("an authorization's r")?),
             s: U256::from_be_bytes::<32>(item.number("an authorization's s")?),
         });
-        item.end()?;
+        item.expect_end()?;
     }
     if list.is_empty() { Err(malformed("the authorization list", "is empty (EIP-7702)")) } else { Ok(list) }
 }
@@ -167,7 +167,7 @@ impl<'a> Items<'a> {
         Ok(number)
     }
 
-    fn end(&self) -> Result<(), EthereumError> {
+    fn expect_end(&self) -> Result<(), EthereumError> {
         if self.rest.is_empty() { Ok(()) } else { Err(malformed(self.field, "has too many fields")) }
     }
 }

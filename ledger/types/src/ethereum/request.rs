@@ -114,8 +114,8 @@ impl EthereumRequest {
             _ => u128::from(parity),
         };
         v.encode(&mut fields);
-        number(signature.r.as_slice()).encode(&mut fields);
-        number(signature.s.as_slice()).encode(&mut fields);
+        strip_leading_zeros(signature.r.as_slice()).encode(&mut fields);
+        strip_leading_zeros(signature.s.as_slice()).encode(&mut fields);
         self.envelope(&fields)
     }
 
@@ -133,7 +133,7 @@ impl EthereumRequest {
         self.max_fee.encode(&mut out);
         self.gas_limit.0.encode(&mut out);
         self.to.as_ref().map_or(&[][..], |to| to.as_slice()).encode(&mut out);
-        number(&self.value.to_be_bytes::<32>()).encode(&mut out);
+        strip_leading_zeros(&self.value.to_be_bytes::<32>()).encode(&mut out);
         self.data[..].encode(&mut out);
         if self.kind != EthereumKind::Legacy {
             self.encode_access_list(&mut out);
@@ -176,6 +176,6 @@ pub(super) fn append_list(payload: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Strips the leading zeros from a big-endian integer, as RLP requires.
-pub(super) fn number(bytes: &[u8]) -> &[u8] {
+pub(super) fn strip_leading_zeros(bytes: &[u8]) -> &[u8] {
     &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]
 }

@@ -28,7 +28,7 @@ pub struct Contract {
     /// The contract's runtime bytecode.
     pub code: Bytes,
     /// The contract's initial storage values, by slot.
-    #[serde(deserialize_with = "each_key_once")]
+    #[serde(deserialize_with = "deserialize_unique_keys")]
     pub storage: BTreeMap<B256, B256>,
 }
 
@@ -68,7 +68,7 @@ impl Contract {
 }
 
 /// Deserialises a map, and rejects duplicate keys. By default, serde would silently keep the last value.
-pub(crate) fn each_key_once<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+pub(crate) fn deserialize_unique_keys<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
 where
     D: Deserializer<'de>,
     K: Deserialize<'de> + Ord + fmt::Display,

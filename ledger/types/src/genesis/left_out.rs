@@ -37,10 +37,10 @@ impl Eq for LeftOut {}
 
 impl Genesis {
     /// Returns a copy of the genesis without `alloc` and `contracts`, but with the same hash.
-    /// [`Genesis::whole`] restores them through `reload`.
+    /// [`Genesis::with_initial_state`] restores them through `reload`.
     #[doc(hidden)]
     #[must_use]
-    pub fn lean(&self, reload: Reload) -> Self {
+    pub fn without_initial_state(&self, reload: Reload) -> Self {
         let left_out = Some(LeftOut { hash: self.hash(), supply: self.supply(), reload });
         let (alloc, contracts) = Default::default();
         let members = self.members.clone();
@@ -62,7 +62,7 @@ impl Genesis {
 
     /// Returns the complete genesis, reloading its balances and contracts if they were dropped from memory.
     #[doc(hidden)]
-    pub fn whole(&self) -> Box<dyn Deref<Target = Self> + '_> {
+    pub fn with_initial_state(&self) -> Box<dyn Deref<Target = Self> + '_> {
         match &self.left_out {
             Some(left_out) => Box::new((left_out.reload)()),
             None => Box::new(self),

@@ -33,11 +33,11 @@ pub fn compress_each(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
         if x86::compress(states, blocks) {
             continue;
         }
-        one_by_one(states, blocks);
+        compress_sequentially(states, blocks);
     }
 }
 
-fn one_by_one(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
+fn compress_sequentially(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
     for (state, block) in states.iter_mut().zip(blocks) {
         compress256(state, std::slice::from_ref(block));
     }
@@ -69,7 +69,7 @@ mod x86 {
                 // SAFETY: the CPU has both features.
                 unsafe { compress_pair_interleaved(states, blocks) };
             }
-            super::one_by_one(odd_state, odd_block);
+            super::compress_sequentially(odd_state, odd_block);
         }
         is_here
     }
@@ -121,7 +121,7 @@ mod x86 {
     pub(super) fn by_avx512(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
         #[target_feature(enable = "avx512f,avx512bw,avx512vl")]
         fn kernel(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
-            side_by_side(states, blocks);
+            compress_vectorised(states, blocks);
         }
         let is_here = is_x86_feature_detected!("avx512f")
             && is_x86_feature_detected!("avx512bw")
@@ -136,7 +136,7 @@ mod x86 {
     pub(super) fn by_avx2(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
         #[target_feature(enable = "avx2")]
         fn kernel(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
-            side_by_side(states, blocks);
+            compress_vectorised(states, blocks);
         }
         let is_here = is_x86_feature_detected!("avx2");
         if is_here {
@@ -150,7 +150,7 @@ mod x86 {
     /// word of all lanes, which lets the compiler vectorise the loops.
     #[inline(always)]
     #[allow(clippy::needless_range_loop)]
-    fn side_by_side(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
+    fn compress_vectorised(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
         let mut rows = [[0_u32; LANES]; 8];
         let mut schedule = [[0_u32; LANES]; 64];
         for (lane, (state, block)) in (0..LANES).zip(states.iter().zip(blocks)) {
@@ -207,7 +207,7 @@ mod tests {
             let states: Vec<[u32; 8]> = (0..count).map(|_| from_fn(|_| random.next_u32())).collect();
             let blocks: Vec<[u8; 64]> = (0..count).map(|_| from_fn(|_| random.next_u32() as u8)).collect();
             let mut expected = states.clone();
-            one_by_one(&mut expected, &blocks);
+            compress_sequentially(&mut expected, &blocks);
             for kernel in [x86::by_sha_ni, x86::by_avx512, x86::by_avx2] {
                 let mut after = states.clone();
                 let has_run = kernel(&mut after, &blocks);

@@ -58,7 +58,7 @@ pub(crate) fn sha512(parts: &[&[u8]]) -> [u8; 64] {
 /// similar length are hashed in parallel if the CPU supports it.
 pub fn sha256_each<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
     if lanes::are_faster() {
-        return side_by_side(items, write);
+        return hash_in_lanes(items, write);
     }
     let mut message = Vec::with_capacity(codec::USUAL_LENGTH);
     let digest = |item| {
@@ -69,7 +69,7 @@ pub fn sha256_each<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut
     items.into_iter().map(digest).collect()
 }
 
-fn side_by_side<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
+fn hash_in_lanes<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
     let items = items.into_iter();
     let mut message = Vec::with_capacity(codec::USUAL_LENGTH);
     let mut digests = Vec::with_capacity(items.size_hint().0);
@@ -140,12 +140,12 @@ pub fn sha256d(bytes: &[u8]) -> B256 {
 /// inner node therefore cannot pass as a leaf, and different lists cannot share a root (CVE-2012-2459;
 /// POW-6). An unpaired last node is promoted to the next level unchanged.
 pub fn list_root<T: AsRef<[u8]>>(items: impl IntoIterator<Item = T>) -> B256 {
-    root_above(leaves_of(items, |item, bytes| bytes.extend_from_slice(item.as_ref())))
+    root_from_leaf_hashes(leaves_of(items, |item, bytes| bytes.extend_from_slice(item.as_ref())))
 }
 
 /// Returns the [`list_root`] of the values' canonical encodings.
 pub fn encoded_root<T: Serialize>(values: &[T]) -> B256 {
-    root_above(leaves_of(values, |value, bytes| codec::encode_into(bytes, value)))
+    root_from_leaf_hashes(leaves_of(values, |value, bytes| codec::encode_into(bytes, value)))
 }
 
 /// Returns the Merkle leaf hash of each item, as encoded by `write`.
@@ -159,7 +159,7 @@ pub(crate) fn leaves_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T,
 pub(crate) const LEAF_TAG: &[u8] = b"synod/list/leaf/v1";
 
 /// Returns the Merkle root of a list, given its leaf hashes.
-pub(crate) fn root_above(mut level: Vec<B256>) -> B256 {
+pub(crate) fn root_from_leaf_hashes(mut level: Vec<B256>) -> B256 {
     let length = level.len() as u64;
     while level.len() > 1 {
         level = level_above(&level);
@@ -226,7 +226,7 @@ mod tests {
             let expected: Vec<_> =
                 messages.iter().map(|message| B256::new(Sha256::digest(message).into())).collect();
             assert_eq!(sha256_each(&messages, |message, bytes| bytes.extend_from_slice(message)), expected);
-            assert_eq!(side_by_side(&messages, |message, bytes| bytes.extend_from_slice(message)), expected);
+            assert_eq!(hash_in_lanes(&messages, |message, bytes| bytes.extend_from_slice(message)), expected);
             assert_eq!(messages.iter().map(|message| sha256(&[message])).collect::<Vec<_>>(), expected);
         }
     }

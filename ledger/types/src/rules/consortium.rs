@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::NodeId;
 use crate::committee::NAME_LIMIT;
-use crate::genesis::{GenesisError, each_key_once};
+use crate::genesis::{GenesisError, deserialize_unique_keys};
 
 /// The maximum number of nodes on the allowlist.
 pub const NODES_LIMIT: usize = 256;
@@ -31,10 +31,10 @@ pub struct Consortium {
     /// The accounts whose transactions may create contracts.
     pub deployers: Who,
     /// The initial node allowlist, by name.
-    #[serde(deserialize_with = "each_key_once")]
+    #[serde(deserialize_with = "deserialize_unique_keys")]
     pub nodes: BTreeMap<String, NodeId>,
     /// The initial account allowlist, with each account's role.
-    #[serde(deserialize_with = "each_key_once")]
+    #[serde(deserialize_with = "deserialize_unique_keys")]
     pub accounts: BTreeMap<Address, Role>,
 }
 

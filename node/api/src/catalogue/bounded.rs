@@ -87,11 +87,11 @@ impl BoundedAbi {
 /// Returns true if parsing `json` takes a bounded amount of memory.
 pub(super) fn is_small_enough_to_parse(json: &RawValue) -> bool {
     let text = json.get();
-    text.len() <= MAX_UNPARSED_BYTES || significant_bytes(text) <= MAX_UNPARSED_BYTES
+    text.len() <= MAX_UNPARSED_BYTES || minified_length(text) <= MAX_UNPARSED_BYTES
 }
 
 /// Returns the length of a JSON text without the white space between its values.
-fn significant_bytes(json: &str) -> usize {
+fn minified_length(json: &str) -> usize {
     let mut count = 0;
     let mut is_in_string = false;
     let mut is_escaped = false;

@@ -59,8 +59,8 @@ impl Catalogue {
         let interfaces = file.interfaces.map_or(Some(Vec::new()), |list| list.0);
         let interfaces = interfaces.ok_or(CatalogueError::TooLarge)?;
         Ok(Self {
-            contracts: contracts.iter().map(UnparsedEntry::contract).collect::<Result<_, _>>()?,
-            interfaces: interfaces.iter().map(UnparsedEntry::interface).collect::<Result<_, _>>()?,
+            contracts: contracts.iter().map(UnparsedEntry::parse_contract).collect::<Result<_, _>>()?,
+            interfaces: interfaces.iter().map(UnparsedEntry::parse_interface).collect::<Result<_, _>>()?,
             ..Self::default()
         })
     }
@@ -77,17 +77,17 @@ impl Catalogue {
 }
 
 impl UnparsedEntry<'_> {
-    fn contract(&self) -> serde_json::Result<CatalogueEntry> {
+    fn parse_contract(&self) -> serde_json::Result<CatalogueEntry> {
         let code = self.code.ok_or_else(|| self.error("it has no code"))?;
         if !is_small_enough_to_parse(code) {
             return Err(self.error("its code pattern is too large"));
         }
         let code = serde_json::from_str(code.get()).map_err(|error| self.error(error))?;
-        let NamedAbi { name, abi } = self.interface()?;
+        let NamedAbi { name, abi } = self.parse_interface()?;
         Ok(CatalogueEntry { name, code, abi })
     }
 
-    fn interface(&self) -> serde_json::Result<NamedAbi> {
+    fn parse_interface(&self) -> serde_json::Result<NamedAbi> {
         let abi = BoundedAbi::from_json(self.abi).map_err(|problem| self.error(problem))?;
         Ok(NamedAbi { name: self.name.clone(), abi })
     }

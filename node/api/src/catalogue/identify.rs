@@ -102,7 +102,7 @@ impl Catalogue {
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn identify<S: ContractState>(&self, address: Address, state: &S) -> Result<ContractView, S::Error> {
-        self.identify_via(address, &[], state)
+        self.identify_with_implementations(address, &[], state)
     }
 
     /// Looks up the code that a traced call ran. Unless the call's `implementations` are empty, they replace the
@@ -110,7 +110,7 @@ impl Catalogue {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn identify_via<S: ContractState>(
+    pub fn identify_with_implementations<S: ContractState>(
         &self,
         address: Address,
         implementations: &[Address],

@@ -100,7 +100,8 @@ fn only_a_real_delegatecall_instruction_marks_unknown_code_as_a_possible_proxy()
 #[test]
 fn a_trace_overrides_the_target_in_the_state() {
     let accounts = Accounts::with_front("5f355af4");
-    let view = catalogue_of(&[build("Shop", &[])]).identify_via(FRONT, &[SHOP], &accounts).unwrap();
+    let view =
+        catalogue_of(&[build("Shop", &[])]).identify_with_implementations(FRONT, &[SHOP], &accounts).unwrap();
     assert_eq!(view.describe().as_deref(), Some("proxy of Shop"));
 }
 

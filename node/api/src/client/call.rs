@@ -31,7 +31,7 @@ impl From<ErrorObject> for Refusal {
 }
 
 /// Encodes the request body of a JSON-RPC call.
-pub fn request(id: u64, method: &str, params: Value) -> Vec<u8> {
+pub fn encode_request(id: u64, method: &str, params: Value) -> Vec<u8> {
     json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params}).to_string().into_bytes()
 }
 
@@ -39,7 +39,7 @@ pub fn request(id: u64, method: &str, params: Value) -> Vec<u8> {
 ///
 /// # Errors
 /// Fails if the body is not a valid response of the expected type.
-pub fn answer<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<Result<T, Refusal>> {
+pub fn decode_response<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<Result<T, Refusal>> {
     match parse_envelope(body)? {
         Ok(result) => serde_json::from_value(result).map(Ok),
         Err(refusal) => Ok(Err(refusal)),
@@ -52,17 +52,18 @@ fn parse_envelope(body: &[u8]) -> serde_json::Result<Result<Value, Refusal>> {
 }
 
 /// Encodes a batch request that calls `method` once for each item of `params`.
-pub fn batch_request(method: &str, params: impl Iterator<Item = Value>) -> Vec<u8> {
-    let calls: Vec<Vec<u8>> = (0..).zip(params).map(|(id, params)| request(id, method, params)).collect();
+pub fn encode_batch_request(method: &str, params: impl Iterator<Item = Value>) -> Vec<u8> {
+    let calls: Vec<Vec<u8>> =
+        (0..).zip(params).map(|(id, params)| encode_request(id, method, params)).collect();
     [b"[", calls.join(&b',').as_slice(), b"]"].concat()
 }
 
-/// Decodes the responses to a [`batch_request`] with `calls` calls, or the error that rejected the whole
+/// Decodes the responses to a [`encode_batch_request`] with `calls` calls, or the error that rejected the whole
 /// batch.
 ///
 /// # Errors
 /// Fails unless the body has exactly one response for each call.
-pub fn batch_answer<T: DeserializeOwned>(
+pub fn decode_batch_response<T: DeserializeOwned>(
     body: &[u8],
     calls: usize,
 ) -> serde_json::Result<Result<Answers<T>, Refusal>> {

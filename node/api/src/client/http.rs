@@ -20,10 +20,10 @@ pub fn post(url: &Url, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Ve
     if let Err(broken) = socket.write(&[post_head(url, "1.0", body).as_bytes(), body]) {
         // A proxy may reject a request based on its headers, and close the connection while the body is being
         // written.
-        let answer = read_until(&mut socket, time_limit, is_whole).and_then(body_of);
+        let answer = read_until(&mut socket, time_limit, is_response_complete).and_then(body_of);
         return Err(answer.err().filter(|error| matches!(error, HttpError::TooLarge)).unwrap_or(broken));
     }
-    body_of(read_until(&mut socket, time_limit, is_whole)?)
+    body_of(read_until(&mut socket, time_limit, is_response_complete)?)
 }
 
 /// Sends a GET request, and returns the whole response, including the status line and the headers.
@@ -31,7 +31,7 @@ pub fn get(url: &Url, time_limit: RequestTimeout<'_>) -> Result<String, HttpErro
     let mut socket = Socket::connect(url, time_limit)?;
     let head = format!("GET {} HTTP/1.1\r\n{}Connection: close\r\n\r\n", url.path(), url.headers());
     socket.write(&[head.as_bytes()])?;
-    Ok(String::from_utf8_lossy(&read_until(&mut socket, time_limit, is_whole)?).into_owned())
+    Ok(String::from_utf8_lossy(&read_until(&mut socket, time_limit, is_response_complete)?).into_owned())
 }
 
 /// A persistent HTTP connection. After an error, the next request reconnects.
@@ -63,8 +63,8 @@ impl Connection {
             _ => Socket::connect(&self.url, time_limit)?,
         };
         socket.write(&[post_head(&self.url, "1.1", body).as_bytes(), body])?;
-        let answer = read_until(&mut socket, time_limit, is_whole_and_kept)?;
-        if !is_whole(&answer)? {
+        let answer = read_until(&mut socket, time_limit, has_reached_content_length)?;
+        if !is_response_complete(&answer)? {
             return Err(unexpected_eof_error());
         }
         self.open = Some((socket, Instant::now()));
@@ -105,17 +105,17 @@ fn read_until(
 /// Returns true if the body has reached its Content-Length. A body without that header ends when the
 /// connection closes.
 #[doc(hidden)]
-pub fn is_whole(answer: &[u8]) -> Result<bool, HttpError> {
+pub fn is_response_complete(answer: &[u8]) -> Result<bool, HttpError> {
     let Some(body) = body_start(answer) else { return Ok(false) };
-    Ok(promised_length(&answer[..body])?.is_some_and(|length| answer.len() - body >= length))
+    Ok(parse_content_length(&answer[..body])?.is_some_and(|length| answer.len() - body >= length))
 }
 
 /// Returns true if the response body has reached its Content-Length. Fails if that header is missing, because
 /// a persistent connection does not close to mark the end of the body.
 #[doc(hidden)]
-pub fn is_whole_and_kept(answer: &[u8]) -> Result<bool, HttpError> {
+pub fn has_reached_content_length(answer: &[u8]) -> Result<bool, HttpError> {
     let Some(body) = body_start(answer) else { return Ok(false) };
-    let length = promised_length(&answer[..body])?;
+    let length = parse_content_length(&answer[..body])?;
     Ok(answer.len() - body >= length.ok_or_else(|| HttpError::Answer("no Content-Length".to_owned()))?)
 }
 
@@ -123,7 +123,7 @@ fn body_start(answer: &[u8]) -> Option<usize> {
     answer.windows(4).position(|window| window == b"\r\n\r\n").map(|at| at + 4)
 }
 
-fn promised_length(head: &[u8]) -> Result<Option<usize>, HttpError> {
+fn parse_content_length(head: &[u8]) -> Result<Option<usize>, HttpError> {
     let head = String::from_utf8_lossy(head);
     for line in head.lines() {
         let Some((name, value)) = line.split_once(':') else { continue };
@@ -145,7 +145,7 @@ pub fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
     };
     let head = String::from_utf8_lossy(&answer[..start]).into_owned();
     let status = head.split_whitespace().nth(1).unwrap_or_default();
-    let length = promised_length(head.as_bytes())?.unwrap_or(answer.len() - start);
+    let length = parse_content_length(head.as_bytes())?.unwrap_or(answer.len() - start);
     if !head.starts_with("HTTP/1.") {
         return Err(HttpError::Answer("not HTTP".to_owned()));
     }
@@ -230,7 +230,7 @@ pub(super) mod tests {
         let url = Url::at(listener.local_addr().unwrap(), "/");
         let late = post(&url, b"{}", RequestTimeout::of(Duration::from_millis(200)));
         assert!(matches!(late, Err(HttpError::Timeout(_))), "{late:?}");
-        let left = post(&url, b"{}", RequestTimeout::of(MINUTE).unless(&AtomicBool::new(true)));
+        let left = post(&url, b"{}", RequestTimeout::of(MINUTE).with_cancel_flag(&AtomicBool::new(true)));
         assert!(matches!(left, Err(HttpError::Interrupted)), "{left:?}");
     }
 
@@ -247,7 +247,7 @@ pub(super) mod tests {
     #[test]
     fn a_keep_alive_response_without_content_length_is_rejected() {
         let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}";
-        assert!(matches!(is_whole_and_kept(chunked), Err(HttpError::Answer(_))));
+        assert!(matches!(has_reached_content_length(chunked), Err(HttpError::Answer(_))));
     }
 
     #[test]
@@ -266,6 +266,6 @@ pub(super) mod tests {
             assert!(matches!(body(of_a_stopped_node), Err(HttpError::Broken(_))));
         }
         let huge = "HTTP/1.0 200 OK\r\nContent-Length: 99999999999\r\n\r\n";
-        assert!(matches!(is_whole(huge.as_bytes()), Err(HttpError::Answer(_))));
+        assert!(matches!(is_response_complete(huge.as_bytes()), Err(HttpError::Answer(_))));
     }
 }

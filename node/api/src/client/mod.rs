@@ -2,8 +2,8 @@
 //!
 //! - [`Url`] is a node's address. It carries the caller's [`Credentials`], and the [`Roots`] for `https://`.
 //! - [`http`] sends a single request, or many over a [`Connection`]. [`WebSocket`] carries subscriptions.
-//! - [`request`] and [`answer`] encode and decode a JSON-RPC call; [`batch_request`] and [`batch_answer`] do
-//!   so for batches.
+//! - [`encode_request`] and [`decode_response`] handle a JSON-RPC call; [`encode_batch_request`] and
+//!   [`decode_batch_response`] do so for batches.
 //! - [`Pool`] keeps connections open between calls.
 //!
 //! Reads block only for short intervals, so that a deadline or Ctrl-C can end a long poll ([`RequestTimeout`]).
@@ -18,7 +18,7 @@ mod tls;
 mod url;
 mod websocket;
 
-pub use self::call::{Answers, answer, batch_answer, batch_request, request};
+pub use self::call::{Answers, decode_batch_response, decode_response, encode_batch_request, encode_request};
 pub use self::credentials::Credentials;
 pub use self::http::Connection;
 pub use self::pool::Pool;

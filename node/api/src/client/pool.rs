@@ -35,7 +35,7 @@ impl Pool {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::super::http::tests::closing_node;
-    use super::super::{answer, request};
+    use super::super::{decode_response, encode_request};
     use super::*;
 
     #[test]
@@ -44,8 +44,9 @@ mod tests {
         let pool = Pool::default();
         let time_limit = RequestTimeout::of(std::time::Duration::from_secs(60));
         for number in [1, 2] {
-            let body = pool.post(&url, &request(1, "count", serde_json::Value::Null), time_limit).unwrap();
-            assert_eq!(answer::<u32>(&body).unwrap().unwrap(), number);
+            let body =
+                pool.post(&url, &encode_request(1, "count", serde_json::Value::Null), time_limit).unwrap();
+            assert_eq!(decode_response::<u32>(&body).unwrap().unwrap(), number);
         }
         node.join().unwrap();
     }

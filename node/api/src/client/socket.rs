@@ -74,7 +74,7 @@ impl<'a> RequestTimeout<'a> {
 
     /// Adds a flag that cancels the request when set.
     #[must_use]
-    pub fn unless(self, interrupted: &'a AtomicBool) -> Self {
+    pub fn with_cancel_flag(self, interrupted: &'a AtomicBool) -> Self {
         Self { interrupted: Some(interrupted), ..self }
     }
 
@@ -83,7 +83,7 @@ impl<'a> RequestTimeout<'a> {
     ///
     /// The time for which this process is suspended, for example by Ctrl-Z, does not count. Otherwise the request
     /// would time out as soon as the process continues, even if the response has arrived.
-    fn wait_for<T>(self, mut step: impl FnMut() -> io::Result<T>) -> Result<T, HttpError> {
+    fn retry_until_deadline<T>(self, mut step: impl FnMut() -> io::Result<T>) -> Result<T, HttpError> {
         loop {
             if self.interrupted.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
                 return Err(HttpError::Interrupted);
@@ -127,7 +127,9 @@ impl Socket {
         let mut stream = connected.map_err(HttpError::Connect)?;
         let Some(mut session) = session else { return Ok(Self::Plain(stream)) };
         while session.is_handshaking() {
-            time_limit.wait_for(|| session.complete_io(&mut stream)).map_err(classify_handshake_error)?;
+            time_limit
+                .retry_until_deadline(|| session.complete_io(&mut stream))
+                .map_err(classify_handshake_error)?;
         }
         Ok(Self::Secure(Box::new(StreamOwned::new(session, stream))))
     }
@@ -146,13 +148,13 @@ impl Socket {
         bytes: &mut [u8],
         time_limit: RequestTimeout<'_>,
     ) -> Result<usize, HttpError> {
-        time_limit.wait_for(|| match self {
+        time_limit.retry_until_deadline(|| match self {
             Self::Plain(stream) => stream.read(bytes),
             Self::Secure(stream) => stream.read(bytes),
         })
     }
 
-    pub(super) fn fill(
+    pub(super) fn read_exact(
         &mut self,
         mut bytes: &mut [u8],
         time_limit: RequestTimeout<'_>,
@@ -204,9 +206,9 @@ mod tests {
     #[test]
     fn a_suspension_of_the_process_does_not_use_up_the_timeout_of_any_read() {
         let time_limit = RequestTimeout::of(SUSPENSION);
-        let first = time_limit.wait_for(read_after(SUSPENSION));
+        let first = time_limit.retry_until_deadline(read_after(SUSPENSION));
         assert!(first.is_ok(), "{first:?}");
-        let second = time_limit.wait_for(read_after(Duration::ZERO));
+        let second = time_limit.retry_until_deadline(read_after(Duration::ZERO));
         assert!(second.is_ok(), "{second:?}");
     }
 
@@ -215,7 +217,7 @@ mod tests {
         SUSPENDED.set(Duration::from_secs(3_600));
         let time_limit = RequestTimeout::of(SLICE / 2);
         std::thread::sleep(SLICE);
-        let result = time_limit.wait_for(read_after(Duration::ZERO));
+        let result = time_limit.retry_until_deadline(read_after(Duration::ZERO));
         assert!(matches!(result, Err(HttpError::Timeout(_))), "{result:?}");
     }
 }

@@ -122,22 +122,22 @@ impl Url {
     pub fn would_expose_credentials(&self) -> bool {
         let is_loopback = self.host().eq_ignore_ascii_case("localhost")
             || self.host().parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-        self.has_plain_credentials() && !is_loopback
+        self.has_credentials_without_tls() && !is_loopback
     }
 
-    fn has_plain_credentials(&self) -> bool {
+    fn has_credentials_without_tls(&self) -> bool {
         self.has_credentials() && !self.is_secure
     }
 
     /// Returns true if a TCP connection to the URL succeeds. Blocks for up to three seconds.
-    pub fn answers(&self) -> bool {
+    pub fn accepts_connections(&self) -> bool {
         self.connect(CONNECT_TIMEOUT).is_ok()
     }
 
     /// Returns true if both URLs lead to the same node. `localhost`, `127.0.0.1`, `::1` and `0.0.0.0` count
     /// as one host. Paths are compared only for `https://`: a node serves every path, but a proxy may route
     /// each path to a different node.
-    pub fn is_same_place(&self, other: &Self) -> bool {
+    pub fn is_same_node(&self, other: &Self) -> bool {
         let place = |url: &Self| {
             let host = url.host().to_ascii_lowercase();
             let is_here = matches!(host.as_str(), "localhost" | "127.0.0.1" | "::1" | "0.0.0.0");
@@ -180,7 +180,8 @@ impl Url {
     pub(super) fn connect(&self, timeout: Duration) -> std::io::Result<TcpStream> {
         let mut last = ErrorKind::NotFound.into();
         // Even `localhost` may resolve to another machine.
-        let is_safe = |address: &SocketAddr| address.ip().is_loopback() || !self.has_plain_credentials();
+        let is_safe =
+            |address: &SocketAddr| address.ip().is_loopback() || !self.has_credentials_without_tls();
         for address in self.authority.to_socket_addrs()?.filter(is_safe) {
             match TcpStream::connect_timeout(&address, timeout.min(CONNECT_TIMEOUT)) {
                 Ok(stream) => return Ok(stream),
@@ -277,7 +278,7 @@ mod tests {
     #[test]
     fn localhost_aliases_count_as_the_same_node_but_other_hosts_and_ports_do_not() {
         let same =
-            |left: &str, right: &str| Url::parse(left).unwrap().is_same_place(&Url::parse(right).unwrap());
+            |left: &str, right: &str| Url::parse(left).unwrap().is_same_node(&Url::parse(right).unwrap());
         assert!(same("8545", "http://localhost:8545") && same("[::1]:8545", "127.0.0.1:8545/rpc"));
         assert!(!same("8545", "8546") && !same("8545", "node.example:8545"));
         assert!(!same("127.0.0.2:8545", "127.0.0.3:8545") && !same("https://a/paris", "https://a/oslo"));

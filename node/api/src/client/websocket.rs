@@ -44,7 +44,7 @@ impl WebSocket {
         let mut answer = Vec::new();
         while !answer.ends_with(b"\r\n\r\n") && answer.len() < HEAD_LIMIT {
             let mut byte = [0];
-            socket.fill(&mut byte, time_limit)?;
+            socket.read_exact(&mut byte, time_limit)?;
             answer.push(byte[0]);
         }
         if answer.starts_with(b"HTTP/1.1 101") {
@@ -67,9 +67,9 @@ impl WebSocket {
     ///
     /// # Errors
     /// Fails with an [`HttpError`], after which the socket is unusable.
-    pub fn message(&mut self, time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
+    pub fn receive(&mut self, time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
         loop {
-            let (opcode, payload) = read_frame(&mut |bytes| self.0.fill(bytes, time_limit))?;
+            let (opcode, payload) = read_frame(&mut |bytes| self.0.read_exact(bytes, time_limit))?;
             match opcode {
                 TEXT => return Ok(payload),
                 PING => self.send_frame(PONG, &payload)?,

@@ -8,7 +8,7 @@ use crate::codes;
 use crate::types::{CommitteeView, Concern, ErrorCode, Refusal};
 
 /// Returns the error for a request that needs the responses of a quorum, if a follower has `reached` fewer members.
-pub fn follower_refusal(reached: usize, members: usize, quorum: usize) -> Option<Refusal> {
+pub fn unreachable_quorum_error(reached: usize, members: usize, quorum: usize) -> Option<Refusal> {
     (reached < quorum).then(|| {
         let message = format!(
             "this node is a follower that reaches {reached} of {members} members, but the request needs {quorum}: \
@@ -19,7 +19,7 @@ pub fn follower_refusal(reached: usize, members: usize, quorum: usize) -> Option
 }
 
 /// Returns the health warning for a follower whose peers are all disconnected or stalled.
-pub fn of_cut_off_follower() -> Concern {
+pub fn isolated_follower_warning() -> Concern {
     let sentence = "this node cannot see the members, because its peers are disconnected or stalled: no payment \
                     becomes final through it";
     let hint =
@@ -28,7 +28,7 @@ pub fn of_cut_off_follower() -> Concern {
 }
 
 /// Returns a health warning if this node is a follower that is connected to no working member.
-pub(super) fn of_unseen_members(view: &CommitteeView) -> Option<Concern> {
+pub(super) fn diagnose_no_reachable_member(view: &CommitteeView) -> Option<Concern> {
     if is_member(view) || view.members.iter().any(|member| member.connected) {
         return None;
     }

@@ -6,9 +6,9 @@
 
 use std::path::Path;
 
-use super::{SET_CLOCK, no_block_until};
+use super::{SET_CLOCK, describe_mining_delay};
 use crate::codes;
-use crate::shell::shell_word;
+use crate::shell::shell_quote;
 use crate::types::Concern;
 
 /// The command that the hint offers. A status must not reveal paths, so it has a placeholder.
@@ -29,9 +29,9 @@ pub enum PeersOnClock {
 
 /// Returns a warning if a node cannot mine before the Unix time `due`, because of the timestamps of its blocks.
 /// `now` is the node's clock.
-pub fn of_future_blocks(now: u64, due: u64, peers: PeersOnClock) -> Option<Concern> {
+pub fn diagnose_future_blocks(now: u64, due: u64, peers: PeersOnClock) -> Option<Concern> {
     let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
-    let consequence = no_block_until(due, wait);
+    let consequence = describe_mining_delay(due, wait);
     let way_out = format!(
         "stop the node, run `{SET_ASIDE}`, and start the node again. The transactions of those blocks are kept, and \
          their rewards are lost"
@@ -71,7 +71,7 @@ pub fn of_future_blocks(now: u64, due: u64, peers: PeersOnClock) -> Option<Conce
 /// Puts the node's data directory into a hint, so that its command can be pasted.
 pub fn with_data_directory(hint: &str, folder: &Path) -> String {
     let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
-    hint.replace(SET_ASIDE, &SET_ASIDE.replace("DIRECTORY", &shell_word(folder.display().to_string())))
+    hint.replace(SET_ASIDE, &SET_ASIDE.replace("DIRECTORY", &shell_quote(folder.display().to_string())))
 }
 
 #[cfg(test)]
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     fn hint(peers: PeersOnClock) -> String {
-        of_future_blocks(1_000, 87_400, peers).expect("the blocks are a day ahead").hint
+        diagnose_future_blocks(1_000, 87_400, peers).expect("the blocks are a day ahead").hint
     }
 
     #[test]

@@ -32,7 +32,7 @@ pub fn of_hash_split(name: &str, facts: &BTreeMap<String, String>, view: &Commit
 }
 
 /// Returns the concern about two nodes whose tips differ at one height, and are both uncertified.
-pub(super) fn of_uncertified_tips(one: &StatusView, other: &StatusView) -> Concern {
+pub(super) fn uncertified_tips_warning(one: &StatusView, other: &StatusView) -> Concern {
     let sentence = format!(
         "{} and {} have different blocks at height {}, and neither block is final",
         one.name, other.name, one.head.height

@@ -11,7 +11,7 @@ const CONSEQUENCE: &str = "a leader with a wrong clock gives its blocks wrong ti
 
 /// Returns a warning about this node's clock if most known clocks differ from it in the same direction. Otherwise
 /// returns a warning for each member whose clock differs from this node's.
-pub(super) fn of_member_clocks(view: &CommitteeView) -> Vec<Concern> {
+pub(super) fn diagnose_member_clocks(view: &CommitteeView) -> Vec<Concern> {
     let mut offsets: Vec<i64> = view.members.iter().filter_map(|member| member.clock_ahead_seconds).collect();
     // This node's own clock counts too.
     offsets.push(0);

@@ -15,27 +15,27 @@ mod tracker;
 
 use std::collections::BTreeMap;
 
-use self::follower::of_unseen_members;
+use self::follower::diagnose_no_reachable_member;
 #[doc(hidden)]
-pub use self::follower::{follower_refusal, of_cut_off_follower};
+pub use self::follower::{isolated_follower_warning, unreachable_quorum_error};
 #[doc(hidden)]
-pub use self::future_blocks::{PeersOnClock, of_future_blocks, with_data_directory};
+pub use self::future_blocks::{PeersOnClock, diagnose_future_blocks, with_data_directory};
 pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
-use self::member_clocks::of_member_clocks;
+use self::member_clocks::diagnose_member_clocks;
 #[allow(deprecated)]
 pub use self::mining::of_low_work;
 #[doc(hidden)]
-pub use self::mining::of_starved_miner;
+pub use self::mining::starved_miner_warning;
 pub use self::mining::{
-    CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_lasting_low_work,
+    CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, lasting_low_work_warning, of_branch,
     of_peer_clocks,
 };
 pub use self::network::{Answer, Witness, not_listed, of_fork, of_network, of_wall_clock};
 #[doc(hidden)]
 pub use self::tracker::{WarningChange, WarningTracker, terminal_warnings};
 use crate::codes;
-use crate::shell::shell_word;
+use crate::shell::shell_quote;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 
 /// How long an executable transaction may stay pending before the delay is reported.
@@ -72,14 +72,14 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
         let missing = members.diagnose_missing_members(halt.is_some());
         concerns.extend(halt);
         concerns.extend(missing);
-        concerns.extend(of_unseen_members(facts.view));
+        concerns.extend(diagnose_no_reachable_member(facts.view));
     }
     concerns.extend(members.diagnose_lagging_members());
     // If no quorum can ever form again, no member can rejoin.
     if stops.as_ref().is_none_or(|stop| stop.code != codes::QUORUM_LOST) {
         concerns.extend(members.diagnose_non_voting_members());
     }
-    concerns.extend(of_member_clocks(facts.view));
+    concerns.extend(diagnose_member_clocks(facts.view));
     stops.into_iter().chain(concerns).collect()
 }
 
@@ -151,7 +151,7 @@ pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern
 pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
     let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
     let sentence =
-        format!("the chain's time is ahead of this node's clock, so {}", no_block_until(due, wait));
+        format!("the chain's time is ahead of this node's clock, so {}", describe_mining_delay(due, wait));
     let hint = if testnet {
         format!("move the test network's time there: `synod testnet time +{}m`", wait.div_ceil(60))
     } else {
@@ -161,7 +161,7 @@ pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
 }
 
 /// Says that mining resumes at the Unix time `due`, in `wait_seconds`.
-fn no_block_until(due: u64, wait_seconds: u64) -> String {
+fn describe_mining_delay(due: u64, wait_seconds: u64) -> String {
     let hour = due / 3_600 % 24;
     let minute = due / 60 % 60;
     let second = due % 60;
@@ -202,7 +202,7 @@ const FREE_SPACE: &str = "free some space (or inodes: `df -i`), and the node con
 
 /// Returns the health warning for the node `name`, whose `thread` has made no progress for `seconds`.
 /// `is_on_disk` is true if the thread is known to wait for the disk.
-pub fn of_stall(name: &str, thread: &str, is_on_disk: bool, seconds: u64) -> Concern {
+pub fn stalled_thread_warning(name: &str, thread: &str, is_on_disk: bool, seconds: u64) -> Concern {
     let lasted = duration(seconds);
     let sentence = if is_on_disk {
         format!("the disk of {name} does not respond: the thread `{thread}` has waited {lasted} for it")
@@ -259,7 +259,7 @@ impl<'a> Members<'a> {
         let (mut voting, mut silent): (Vec<_>, Vec<_>) = others.into_iter().partition(is_heard);
         if !is_member(view) {
             // A follower can reach both sides of a partition in which neither side has a quorum.
-            let group = largest_group(&voting);
+            let group = best_connected_group(&voting);
             if group.len() < view.quorum as usize {
                 silent.extend(voting.extract_if(.., |member| !group.contains(&member.index)));
             }
@@ -432,7 +432,7 @@ impl<'a> Members<'a> {
 
 /// Returns a health warning whose hint explains how the member can vote again.
 fn concern_with_remedy(code: &str, sentence: String, member: &MemberView) -> Concern {
-    let name = shell_word(&member.name);
+    let name = shell_quote(&member.name);
     let remedy = member.no_vote.unwrap_or(NoVote::Unknown).remedy();
     let hint = match remedy {
         Remedy::Rejoin => {
@@ -466,7 +466,7 @@ fn is_reported_connected(view: &CommitteeView, index: u8) -> bool {
 
 /// Returns the indexes of the best-connected of these members, and of those among them that it reaches. A member that
 /// has not reported its connections is assumed to reach all.
-fn largest_group(members: &[&MemberView]) -> Vec<u8> {
+fn best_connected_group(members: &[&MemberView]) -> Vec<u8> {
     let group_of = |hub: &&MemberView| -> Vec<u8> {
         let reaches = |index: &u8| {
             *index == hub.index || hub.connected_to.as_ref().is_none_or(|links| links.contains(index))

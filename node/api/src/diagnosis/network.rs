@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_types::genesis::Ordering;
 
-use super::hash_split::{HASH_SPLIT, of_uncertified_tips};
+use super::hash_split::{HASH_SPLIT, uncertified_tips_warning};
 use super::{SET_CLOCK, duration, join_names};
 use crate::codes;
-use crate::shell::shell_word;
+use crate::shell::shell_quote;
 use crate::types::{Concern, LinkView, StatusView};
 
 /// The smallest difference between two clocks that is reported.
@@ -123,7 +123,7 @@ fn diagnose_fork(answers: &[&StatusView]) -> Option<Concern> {
         return Some(of_fork(node.head.height.0, &sides));
     }
     let reported = nodes().flat_map(|node| &node.concerns).find(|concern| concern.code == HASH_SPLIT);
-    reported.cloned().or_else(|| differing.first().map(|(node, other)| of_uncertified_tips(node, other)))
+    reported.cloned().or_else(|| differing.first().map(|(node, other)| uncertified_tips_warning(node, other)))
 }
 
 fn has_committee(status: &StatusView) -> bool {
@@ -231,7 +231,7 @@ fn diagnose_down_nodes(names: &[&str]) -> Option<Concern> {
         [one] => (
             "is",
             "its address",
-            format!("start it again (`synod testnet start {}` on a local network)", shell_word(one)),
+            format!("start it again (`synod testnet start {}` on a local network)", shell_quote(one)),
         ),
         _ => {
             ("are", "their addresses", "start them again (`synod testnet up` on a local network)".to_owned())

@@ -296,7 +296,7 @@ fn a_wrong_clock_is_blamed_on_this_node_only_by_a_majority() {
         for (member, seconds) in view.members[1..].iter_mut().zip(offsets) {
             member.clock_ahead_seconds = Some(*seconds);
         }
-        let found = of_member_clocks(&view);
+        let found = diagnose_member_clocks(&view);
         assert_eq!(found.len(), expected.len(), "{offsets:?}: {found:?}");
         for (concern, start) in found.iter().zip(expected) {
             assert!(concern.sentence.starts_with(start) && !concern.stops, "{concern:?}");

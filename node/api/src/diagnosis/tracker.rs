@@ -129,7 +129,7 @@ impl WarningTracker {
             if tracked.report.is_none() {
                 return false;
             }
-            if !can_rule_out(status, code) {
+            if !absence_proves_recovery(status, code) {
                 tracked.last_seen = now;
                 return true;
             }
@@ -145,7 +145,7 @@ impl WarningTracker {
 }
 
 /// Returns true if the absence of the warning `code` from this status shows that its cause is gone.
-fn can_rule_out(status: &StatusView, code: &str) -> bool {
+fn absence_proves_recovery(status: &StatusView, code: &str) -> bool {
     if !status.serves_chain() {
         return false;
     }

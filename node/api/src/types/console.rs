@@ -50,7 +50,7 @@ enum LoggedValue {
 }
 
 /// Returns the message of a call to [`CONSOLE_ADDRESS`], or `None` if `input` is not a valid call of `log`.
-pub(super) fn message(input: &[u8]) -> Option<String> {
+pub(super) fn decode_log_message(input: &[u8]) -> Option<String> {
     let (selector, data) = input.split_first_chunk::<4>()?;
     let types = OVERLOADS.get(selector)?.split_terminator(',');
     let values: Option<Vec<_>> =
@@ -171,25 +171,25 @@ mod tests {
         ] {
             for types in ["string,uint256", "string,uint"] {
                 let input = call(types, &[64, 1500, template.len()].map(U256::from), template);
-                assert_eq!(message(&input).unwrap(), expected);
+                assert_eq!(decode_log_message(&input).unwrap(), expected);
             }
         }
     }
 
     #[test]
     fn each_type_has_its_usual_notation() {
-        assert_eq!(message(&call("", &[], "")).unwrap(), "");
-        assert_eq!(message(&call("int256", &[U256::MAX], "")).unwrap(), "-1");
-        assert_eq!(message(&call("bytes2", &[U256::MAX], "")).unwrap(), "0xffff");
-        assert_eq!(message(&call("bytes", &[32, 2].map(U256::from), "ab")).unwrap(), "0x6162");
+        assert_eq!(decode_log_message(&call("", &[], "")).unwrap(), "");
+        assert_eq!(decode_log_message(&call("int256", &[U256::MAX], "")).unwrap(), "-1");
+        assert_eq!(decode_log_message(&call("bytes2", &[U256::MAX], "")).unwrap(), "0xffff");
+        assert_eq!(decode_log_message(&call("bytes", &[32, 2].map(U256::from), "ab")).unwrap(), "0x6162");
         let input = call("bool,bool,uint256,address", &[1, 0, 7, 0].map(U256::from), "");
-        assert_eq!(message(&input).unwrap(), format!("true false 7 {}", Address::ZERO));
+        assert_eq!(decode_log_message(&input).unwrap(), format!("true false 7 {}", Address::ZERO));
     }
 
     #[test]
     fn offsets_and_lengths_beyond_the_data_are_rejected() {
         for words in [[u64::MAX, 0], [32, u64::MAX], [32, 3]] {
-            assert_eq!(message(&call("string", &words.map(U256::from), "ab")), None);
+            assert_eq!(decode_log_message(&call("string", &words.map(U256::from), "ab")), None);
         }
     }
 }

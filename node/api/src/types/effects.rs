@@ -71,7 +71,7 @@ pub struct ConsoleOutput {
 impl ConsoleMessage {
     /// Decodes the input of a call to [`CONSOLE_ADDRESS`]. Returns `None` if it is not a valid call of `log`.
     pub fn decode(call: usize, input: &[u8], undone: bool) -> Option<Self> {
-        Some(Self { call, message: console::message(input)?, undone, verified: false })
+        Some(Self { call, message: console::decode_log_message(input)?, undone, verified: false })
     }
 }
 
@@ -109,7 +109,7 @@ impl TraceView {
             let targets = call.delegate.into_iter().chain(std::mem::take(&mut forwarded_to[index]));
             call.implementations = targets.take(MAX_IMPLEMENTATIONS).collect();
             if let Some(parent) = call.parent.map(|parent| parent as usize)
-                && earlier.get(parent).is_some_and(|caller| caller.forwards_with(call))
+                && earlier.get(parent).is_some_and(|caller| caller.is_forwarded_to(call))
             {
                 forwarded_to[parent] = [&[call.code_address], &call.implementations[..]].concat();
             }
@@ -125,7 +125,7 @@ impl TracedCall {
 
     /// Returns true if `subcall` runs other code on this call's input, and supplies its result. Some clones append
     /// constant arguments.
-    fn forwards_with(&self, subcall: &Self) -> bool {
+    fn is_forwarded_to(&self, subcall: &Self) -> bool {
         let has_selector = self.input.len() >= 4;
         let has_same_input =
             subcall.input == self.input || has_selector && subcall.input.starts_with(&self.input);

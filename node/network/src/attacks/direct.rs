@@ -13,8 +13,8 @@ async fn send_instead_of_hello(victim: &Victim, bytes: &[u8]) {
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let mut stream = attacker.direct().await;
     // The victim may close the connection before all of it is written.
-    let _ = attacker.during(frame::write(&mut stream, bytes, DEADLINE)).await;
-    attacker.is_dropped().await;
+    let _ = attacker.drive_swarm_during(frame::write(&mut stream, bytes, DEADLINE)).await;
+    attacker.wait_until_dropped().await;
 }
 
 #[tokio::test]
@@ -25,9 +25,9 @@ async fn gen_6_a_peer_of_another_genesis_is_dropped_at_its_hello() {
     hello.genesis.0[31] ^= 1;
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let mut stream = attacker.direct().await;
-    let error = attacker.during(hello.exchange(&mut stream, DEADLINE)).await.unwrap_err();
+    let error = attacker.drive_swarm_during(hello.exchange(&mut stream, DEADLINE)).await.unwrap_err();
     assert!(matches!(error, frame::HelloError::Genesis { theirs: GENESIS, .. }), "{error}");
-    attacker.is_dropped().await;
+    attacker.wait_until_dropped().await;
     victim.assert_serves_honest_peer().await;
     assert_eq!(victim.metric_value("refused_total{reason=\"hello\"}"), 1);
 }
@@ -50,7 +50,7 @@ async fn r14_a_peer_that_sends_no_hello_is_dropped_after_a_timeout() {
     let mut victim = Victim::with_short_clocks().await;
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let _silent = attacker.direct().await;
-    attacker.is_dropped().await;
+    attacker.wait_until_dropped().await;
     victim.assert_serves_honest_peer().await;
 }
 
@@ -60,13 +60,13 @@ async fn s_n4_an_oversized_frame_drops_the_peer_and_keeps_it_out_for_a_while() {
     let mut victim = Victim::new().await;
     let (mut attacker, mut stream) = Attacker::joined(&mut victim, OTHER).await;
     let length = u32::try_from(MESSAGE_LIMIT + 1).unwrap().to_be_bytes();
-    let _ = attacker.during(frame::write(&mut stream, &length, DEADLINE)).await;
-    attacker.is_dropped().await;
+    let _ = attacker.drive_swarm_during(frame::write(&mut stream, &length, DEADLINE)).await;
+    attacker.wait_until_dropped().await;
     while !matches!(victim.event().await, NetworkEvent::Disconnected { .. }) {}
     assert_eq!(victim.metric_value("refused_total{reason=\"frame\"}"), 1);
     assert!(!attacker.try_reconnect(victim.address()).await, "the ban holds");
     victim.assert_serves_honest_peer().await;
-    grew_at_most(before, 64 * MIB);
+    assert_memory_growth_at_most(before, 64 * MIB);
 }
 
 #[tokio::test]
@@ -74,13 +74,13 @@ async fn a_second_direct_stream_is_reset_and_the_first_lives_on() {
     let mut victim = Victim::new().await;
     let (mut attacker, mut stream) = Attacker::joined(&mut victim, &wire_name(&GENESIS, "vote")).await;
     let mut second = attacker.open().await.unwrap();
-    let exchanged = attacker.during(Hello::ours(GENESIS).exchange(&mut second, DEADLINE)).await;
+    let exchanged = attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut second, DEADLINE)).await;
     assert!(matches!(exchanged, Err(frame::HelloError::Missing(_))), "{exchanged:?}");
     let mut message = Vec::new();
     frame::append(&mut message, b"still here");
-    attacker.during(frame::write(&mut stream, &message, DEADLINE)).await.unwrap();
+    attacker.drive_swarm_during(frame::write(&mut stream, &message, DEADLINE)).await.unwrap();
     loop {
-        if let NetworkEvent::Message { data, .. } = attacker.during(victim.event()).await {
+        if let NetworkEvent::Message { data, .. } = attacker.drive_swarm_during(victim.event()).await {
             break assert_eq!(&data[..], b"still here");
         }
     }
@@ -104,7 +104,7 @@ async fn p2p_8_backpressure_blocks_a_flooding_sender_while_the_node_does_not_rea
         frame::append(&mut framed, &body);
         let time_limit =
             if written as usize * FRAME >= waiting { Duration::from_millis(500) } else { DEADLINE };
-        if attacker.during(frame::write(&mut stream, &framed, time_limit)).await.is_err() {
+        if attacker.drive_swarm_during(frame::write(&mut stream, &framed, time_limit)).await.is_err() {
             break;
         }
         written += 1;
@@ -112,10 +112,10 @@ async fn p2p_8_backpressure_blocks_a_flooding_sender_while_the_node_does_not_rea
     }
     assert!(written as usize * FRAME >= waiting, "the budget of {waiting} bytes was there to be used");
     println!("{} MiB were taken before the sender had to stop", written as usize * FRAME / MIB);
-    grew_at_most(before, 192 * MIB);
+    assert_memory_growth_at_most(before, 192 * MIB);
     for number in 0..(waiting / FRAME) as u32 {
         loop {
-            if let NetworkEvent::Message { data, .. } = attacker.during(victim.event()).await {
+            if let NetworkEvent::Message { data, .. } = attacker.drive_swarm_during(victim.event()).await {
                 break assert_eq!(data[..4], number.to_be_bytes());
             }
         }
@@ -132,14 +132,16 @@ async fn s_n4_hostile_bytes_after_a_good_hello_do_no_harm() {
     for _ in 0..40 {
         let (mut attacker, mut stream) = Attacker::joined(&mut victim, OTHER).await;
         let bytes = rng.bytes(300);
-        let _ = attacker.during(frame::write(&mut stream, &bytes, DEADLINE)).await;
-        let _ = attacker.during(stream.close()).await;
+        let _ = attacker.drive_swarm_during(frame::write(&mut stream, &bytes, DEADLINE)).await;
+        let _ = attacker.drive_swarm_during(stream.close()).await;
         attacker
-            .during(async { while !matches!(victim.event().await, NetworkEvent::Disconnected { .. }) {} })
+            .drive_swarm_during(async {
+                while !matches!(victim.event().await, NetworkEvent::Disconnected { .. }) {}
+            })
             .await;
     }
     victim.assert_serves_honest_peer().await;
-    grew_at_most(before, 64 * MIB);
+    assert_memory_growth_at_most(before, 64 * MIB);
 }
 
 #[test]

@@ -178,7 +178,7 @@ impl Flooder {
     async fn connect_with_hello(&mut self, second: &str) -> Option<(Attacker, Stream)> {
         let mut attacker = Attacker::try_connect(self.random_victim_address(), second).await?;
         let mut stream = attacker.direct_or_end().await?;
-        attacker.during(Hello::ours(GENESIS).exchange(&mut stream, STEP)).await.ok()?;
+        attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut stream, STEP)).await.ok()?;
         Some((attacker, stream))
     }
 
@@ -265,7 +265,7 @@ impl Flooder {
             self.tally.count(Front::Requests, 1);
             if self.mutator.below(2) == 0 {
                 let answer = frame::read_length(&mut stream, MIB, Duration::from_millis(200));
-                let _ = attacker.during(answer).await;
+                let _ = attacker.drive_swarm_during(answer).await;
             }
         }
     }
@@ -315,7 +315,7 @@ impl Flooder {
 /// Writes and flushes. Returns whether the victim accepted the bytes.
 async fn try_write(attacker: &mut Attacker, stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> bool {
     let work = async { stream.write_all(bytes).await.is_ok() && stream.flush().await.is_ok() };
-    timeout(STEP, attacker.during(work)).await.unwrap_or(false)
+    timeout(STEP, attacker.drive_swarm_during(work)).await.unwrap_or(false)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -352,7 +352,7 @@ async fn a7_and_p2p_7_floods_of_messages_frames_and_streams_use_bounded_memory()
     let mut victim = VictimProcess::start().await;
     let to = victim.addresses[0].clone();
     let rounds = inputs(2_000).min(200_000);
-    ever_new_messages(to.clone(), rounds).await;
+    publish_distinct_messages(to.clone(), rounds).await;
     victim.assert_serves_honest_peer().await;
     long_messages_on_other_topics(to.clone()).await;
     victim.assert_serves_honest_peer().await;
@@ -378,13 +378,13 @@ async fn raw_gossip(to: &PeerAddress) -> (Attacker, Stream, Stream) {
 async fn try_raw_gossip(to: PeerAddress) -> Option<(Attacker, Stream, Stream)> {
     let mut attacker = Attacker::try_connect(to, MESHSUB).await?;
     let mut direct = attacker.direct_or_end().await?;
-    attacker.during(Hello::ours(GENESIS).exchange(&mut direct, STEP)).await.ok()?;
+    attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut direct, STEP)).await.ok()?;
     let gossip = attacker.open().await?;
     Some((attacker, direct, gossip))
 }
 
 /// Small messages on one of our topics, each different.
-async fn ever_new_messages(to: PeerAddress, count: u64) {
+async fn publish_distinct_messages(to: PeerAddress, count: u64) {
     let mut sent = 0;
     let name = topic(Topic::Blocks);
     while sent < count {
@@ -428,7 +428,7 @@ async fn stalled_frames(to: PeerAddress) -> Vec<(Attacker, Stream)> {
     for _ in 0..8 {
         let Some(mut attacker) = Attacker::try_connect(to.clone(), "/nothing/1").await else { continue };
         let Some(mut stream) = attacker.direct_or_end().await else { continue };
-        if attacker.during(Hello::ours(GENESIS).exchange(&mut stream, STEP)).await.is_ok() {
+        if attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut stream, STEP)).await.is_ok() {
             try_write(&mut attacker, &mut stream, &(MESSAGE_LIMIT as u32).to_be_bytes()).await;
             held.push((attacker, stream));
         }

@@ -82,7 +82,7 @@ impl RawGossiper {
         buffer.extend_from_slice(content);
         let stream = &mut self.gossip;
         let work = async { stream.write_all(&buffer).await.is_ok() && stream.flush().await.is_ok() };
-        self.attacker.during(work).await
+        self.attacker.drive_swarm_during(work).await
     }
 }
 
@@ -101,7 +101,7 @@ async fn p2p_1_prune_with_an_endless_backoff_does_not_crash() {
         }
     }
     let RawGossiper { mut attacker, .. } = raw;
-    attacker.during(victim.assert_serves_honest_peer()).await;
+    attacker.drive_swarm_during(victim.assert_serves_honest_peer()).await;
 }
 
 #[tokio::test]
@@ -119,8 +119,8 @@ async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
         }
     }
     let RawGossiper { mut attacker, .. } = raw;
-    attacker.during(victim.assert_serves_honest_peer()).await;
-    grew_at_most(before, 64 * MIB);
+    attacker.drive_swarm_during(victim.assert_serves_honest_peer()).await;
+    assert_memory_growth_at_most(before, 64 * MIB);
 }
 
 #[tokio::test]
@@ -131,8 +131,8 @@ async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
     let grafts: Vec<u8> = (0..100_000).flat_map(|number| graft(&format!("/topic/{number}"))).collect();
     raw.rpc(&grafts).await;
     let RawGossiper { mut attacker, .. } = raw;
-    attacker.during(victim.assert_serves_honest_peer()).await;
-    grew_at_most(before, 64 * MIB);
+    attacker.drive_swarm_during(victim.assert_serves_honest_peer()).await;
+    assert_memory_growth_at_most(before, 64 * MIB);
 }
 
 #[tokio::test]
@@ -151,8 +151,8 @@ async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
         }
     }
     let RawGossiper { mut attacker, .. } = raw;
-    attacker.during(victim.assert_serves_honest_peer()).await;
-    grew_at_most(before, 64 * MIB);
+    attacker.drive_swarm_during(victim.assert_serves_honest_peer()).await;
+    assert_memory_growth_at_most(before, 64 * MIB);
 }
 
 #[tokio::test]
@@ -169,8 +169,8 @@ async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
         }
     }
     let RawGossiper { mut attacker, .. } = raw;
-    attacker.during(victim.assert_serves_honest_peer()).await;
-    grew_at_most(before, 64 * MIB);
+    attacker.drive_swarm_during(victim.assert_serves_honest_peer()).await;
+    assert_memory_growth_at_most(before, 64 * MIB);
 }
 
 #[tokio::test]
@@ -182,7 +182,7 @@ async fn p2p_2_gossip_continues_after_the_largest_advertisement_of_release_0_6_0
     for frame in [ihave(&transactions, &ids), iwant(&ids), publish(&transactions, b"later")] {
         assert!(raw.rpc(&frame).await);
     }
-    match raw.attacker.during(victim.event()).await {
+    match raw.attacker.drive_swarm_during(victim.event()).await {
         NetworkEvent::Gossip { data, .. } => assert_eq!(&data[..], b"later"),
         other => panic!("{other:?}"),
     }
@@ -193,7 +193,7 @@ async fn p2p_13_a_connection_whose_gossip_stream_has_failed_is_closed_without_a_
     let mut victim = Victim::new().await;
     let mut raw = RawGossiper::joined(&mut victim).await;
     raw.rpc(&ihave(&topic(Topic::Transactions), &vec![[7; 32]; 6_000])).await;
-    raw.attacker.is_dropped().await;
+    raw.attacker.wait_until_dropped().await;
     assert_eq!(victim.metric_value("dropped_total{class=\"gossip\",reason=\"stream_failed\"}"), 1);
     assert!(raw.attacker.try_reconnect(victim.address()).await);
     victim.assert_serves_honest_peer().await;
@@ -208,7 +208,9 @@ async fn p2p_2_and_3_a_peer_that_gossips_invalid_messages_is_disconnected() {
     for number in 0..3_u8 {
         assert!(raw.rpc(&publish(&topic(Topic::Blocks), &[number; 100])).await);
         let id: GossipId = loop {
-            if let NetworkEvent::Gossip { id, from, .. } = raw.attacker.during(victim.event()).await {
+            if let NetworkEvent::Gossip { id, from, .. } =
+                raw.attacker.drive_swarm_during(victim.event()).await
+            {
                 assert_eq!(from, culprit);
                 break id;
             }
@@ -219,7 +221,7 @@ async fn p2p_2_and_3_a_peer_that_gossips_invalid_messages_is_disconnected() {
     for id in ids {
         victim.network.report(id, Verdict::Reject);
     }
-    raw.attacker.is_dropped().await;
+    raw.attacker.wait_until_dropped().await;
     assert_eq!(victim.metric_value("refused_total{reason=\"score\"}"), 1);
     assert_eq!(victim.metric_value("gossip_verdicts_total{topic=\"gossip_blocks\",verdict=\"reject\"}"), 3);
     victim.assert_serves_honest_peer().await;
@@ -235,7 +237,7 @@ async fn p2p_2_a_message_beyond_its_topics_cap_never_reaches_the_node() {
     assert!(raw.rpc(&publish("/synod/other/block/1", &[2; 100])).await);
     assert!(raw.rpc(&publish(&blocks, &[3; 100])).await);
     loop {
-        if let NetworkEvent::Gossip { data, .. } = raw.attacker.during(victim.event()).await {
+        if let NetworkEvent::Gossip { data, .. } = raw.attacker.drive_swarm_during(victim.event()).await {
             // The two earlier messages would have arrived first.
             break assert_eq!(&data[..], [3; 100]);
         }
@@ -264,6 +266,6 @@ async fn s_n4_hostile_bytes_as_gossip_do_no_harm() {
         }
     }
     let RawGossiper { mut attacker, .. } = raw;
-    attacker.during(victim.assert_serves_honest_peer()).await;
-    grew_at_most(before, 64 * MIB);
+    attacker.drive_swarm_during(victim.assert_serves_honest_peer()).await;
+    assert_memory_growth_at_most(before, 64 * MIB);
 }

@@ -98,7 +98,7 @@ async fn p2p_1_a_yamux_syn_with_more_data_than_the_window_is_refused() {
         instead_of_yamux(victim.address(), [header(0, SYN, 1, length), body].concat(), false).await;
     }
     victim.assert_serves_honest_peer().await;
-    grew_at_most(before, 64 * MIB);
+    assert_memory_growth_at_most(before, 64 * MIB);
 }
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn s_n4_hostile_bytes_at_every_layer_do_no_harm() {
         instead_of_yamux(victim.address(), rng.bytes(200), true).await;
     }
     victim.assert_serves_honest_peer().await;
-    grew_at_most(before, 64 * MIB);
+    assert_memory_growth_at_most(before, 64 * MIB);
 }
 
 /// Half-open handshakes fill the places for handshakes. They time out, and the node works as before.
@@ -154,7 +154,7 @@ async fn p2p_6_full_inbound_slots_reject_untrusted_peers_but_admit_reserved_ones
     let _first = Attacker::connect(to.clone(), "/nothing/1").await;
     for _ in 0..5 {
         if let Some(mut refused) = Attacker::try_connect(to.clone(), "/nothing/1").await {
-            refused.is_dropped().await;
+            refused.wait_until_dropped().await;
         }
     }
     let (member, _member_events) = start_for_test(configuration(3, vec![to]), &mut Registry::default()).await;

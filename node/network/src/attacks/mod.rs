@@ -235,11 +235,11 @@ impl Attacker {
             self.connection,
             Opening { subject: Subject::Sync, waiter },
         );
-        if self.dropped { None } else { self.during(opened).await.ok().flatten() }
+        if self.dropped { None } else { self.drive_swarm_during(opened).await.ok().flatten() }
     }
 
     /// Drives the swarm while `work` runs.
-    async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
+    async fn drive_swarm_during<T>(&mut self, work: impl Future<Output = T>) -> T {
         let work = timeout(DEADLINE, work);
         tokio::pin!(work);
         loop {
@@ -251,7 +251,7 @@ impl Attacker {
     }
 
     /// Waits until the victim has closed the connection.
-    async fn is_dropped(&mut self) {
+    async fn wait_until_dropped(&mut self) {
         while !self.dropped {
             self.handle_next_event().await;
         }
@@ -261,10 +261,10 @@ impl Attacker {
     async fn joined(victim: &mut Victim, second: &str) -> (Self, Stream) {
         let mut attacker = Self::connect(victim.address(), second).await;
         let mut stream = attacker.direct().await;
-        attacker.during(Hello::ours(GENESIS).exchange(&mut stream, DEADLINE)).await.unwrap();
+        attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut stream, DEADLINE)).await.unwrap();
         let name = PeerName::of(attacker.swarm.local_peer_id());
         let let_in = connected(&mut victim.events);
-        assert_eq!(Some(attacker.during(let_in).await), name);
+        assert_eq!(Some(attacker.drive_swarm_during(let_in).await), name);
         (attacker, stream)
     }
 
@@ -292,7 +292,7 @@ fn measure_in_own_process() -> Option<Memory> {
 }
 
 /// Checks that an attack left no more than `limit` bytes behind.
-fn grew_at_most(before: Memory, limit: usize) {
+fn assert_memory_growth_at_most(before: Memory, limit: usize) {
     let grown = before.grown();
     assert!(grown <= limit as u64, "memory grew by {grown} bytes, at most {limit} are allowed");
 }

@@ -19,7 +19,7 @@ async fn ask(attacker: &mut Attacker, query: &[u8]) -> Option<u8> {
         let length = frame::read_length(&mut stream, MIB, DEADLINE).await.ok()?;
         frame::read_body(&mut stream, length, DEADLINE).await.ok()?.first().copied()
     };
-    attacker.during(work).await
+    attacker.drive_swarm_during(work).await
 }
 
 #[tokio::test]
@@ -61,7 +61,7 @@ async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
     assert_eq!(count.try_recv().unwrap(), served);
     // The burst, and what grew back during the test.
     assert!((20..=21 + begun.elapsed().as_secs() as usize).contains(&served), "{served} were served");
-    grew_at_most(before, 64 * MIB);
+    assert_memory_growth_at_most(before, 64 * MIB);
     Victim { network, events, registry, friend, friend_events, rounds }.assert_serves_honest_peer().await;
 }
 
@@ -71,7 +71,7 @@ async fn p2p_5_an_oversized_request_is_not_read() {
     let (mut attacker, _direct) = Attacker::joined(&mut victim, &sync_name()).await;
     assert_eq!(ask(&mut attacker, &vec![0; REQUEST_LIMIT + 1]).await, None);
     assert_eq!(ask(&mut attacker, &vec![0; REQUEST_LIMIT + 1]).await, None);
-    attacker.is_dropped().await;
+    attacker.wait_until_dropped().await;
     victim.assert_serves_honest_peer().await;
 }
 

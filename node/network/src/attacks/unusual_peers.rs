@@ -45,7 +45,7 @@ async fn a_request_that_an_older_peer_lacks_fails_as_unsupported_and_keeps_the_c
     let name = PeerName::of(old.swarm.local_peer_id()).unwrap();
     for subject in [Subject::Pool, Subject::Members, Subject::Readiness, Subject::Probe] {
         let asked = victim.network.request_about(name, subject, Bytes::from_static(b"?"));
-        assert_eq!(old.during(asked).await, Err(RequestError::Unsupported));
+        assert_eq!(old.drive_swarm_during(asked).await, Err(RequestError::Unsupported));
     }
     assert!(victim.network.is_connected(name) && !old.dropped);
     victim.assert_serves_honest_peer().await;

@@ -38,7 +38,7 @@ impl VictimProcess {
         connected(&mut friend_events).await;
         let mut victim = Self { process, addresses, friend, friend_events, rounds: 0 };
         victim.assert_serves_honest_peer().await;
-        victim.process.order("measure");
+        victim.process.send_command("measure");
         victim
     }
 
@@ -60,7 +60,7 @@ impl VictimProcess {
     /// Serves the honest peer once more, then lets the victim check its own memory.
     pub(super) async fn end(mut self, what: &str) {
         self.assert_serves_honest_peer().await;
-        self.process.end(&format!("end {what}"));
+        self.process.finish_with_command(&format!("end {what}"));
     }
 }
 
@@ -133,7 +133,7 @@ fn runs_the_victim_node_for_the_flood_tests() {
         let config = NetworkConfig { listen, ..with_short_clocks(1, Vec::new()) };
         let (network, mut events) = start_for_test(config, &mut Registry::default()).await;
         let addresses: Vec<String> = network.addresses().iter().map(ToString::to_string).collect();
-        victim_process::announce(&addresses.join(" "));
+        victim_process::announce_address(&addresses.join(" "));
         let (orders, mut ordered) = mpsc::channel(4);
         std::thread::spawn(move || {
             for line in std::io::stdin().lines() {

@@ -182,7 +182,7 @@ impl AddressBook {
 
     /// Adds the addresses to which a stored host name has resolved.
     pub(super) fn add_resolved(&mut self, resolved: &Resolved, now: Duration, is_online: bool) {
-        let Some(origin) = self.host_names.resolved(resolved, now, is_online) else { return };
+        let Some(origin) = self.host_names.record_lookup_result(resolved, now, is_online) else { return };
         for &socket in &resolved.sockets {
             self.add_from(Address { name: resolved.peer, socket }, origin);
         }
@@ -192,7 +192,13 @@ impl AddressBook {
     ///
     /// The new address is filed under `source`, the source of `dialled`. If it were its own source, one
     /// informant could escape its quota by advertising addresses with wrong keys.
-    pub(super) fn add_other_peer(&mut self, dialled: Address, found: PeerName, source: Group, now: Duration) {
+    pub(super) fn add_unexpected_peer(
+        &mut self,
+        dialled: Address,
+        found: PeerName,
+        source: Group,
+        now: Duration,
+    ) {
         let address = Address { name: found, ..dialled };
         if let Some(bucket) = self.buckets.get_mut(&source) {
             if bucket.iter().any(|entry| entry.address == address) {
@@ -231,7 +237,7 @@ impl AddressBook {
     }
 
     /// Returns a function that gives each value a pseudo-random sort key. Every call yields a new order.
-    pub(super) fn shuffle<T: Hash>(&mut self) -> impl Fn(&T) -> u64 + use<T> {
+    pub(super) fn random_sort_key_fn<T: Hash>(&mut self) -> impl Fn(&T) -> u64 + use<T> {
         self.seed = self.seed.wrapping_add(1);
         let seed = self.seed;
         move |value| {
@@ -274,7 +280,7 @@ impl AddressBook {
     /// Removes a random bucket of addresses from the address book. Prefers a bucket that holds neither a
     /// reachable address nor an anchor (a peer to dial first after a restart).
     fn evict_bucket(&mut self) {
-        let rank = self.shuffle::<Group>();
+        let rank = self.random_sort_key_fn::<Group>();
         let value = |entry: &Entry| (self.anchors.contains(&entry.address), entry.state);
         let worst =
             self.buckets.iter().min_by_key(|(source, bucket)| (bucket.iter().map(value).max(), rank(source)));
@@ -322,7 +328,7 @@ impl AddressBook {
     }
 
     /// Stops advertising a peer that rejects peer exchange, and doubles the back-off for dialling it.
-    pub(super) fn withdraw(&mut self, name: PeerName, now: Duration) {
+    pub(super) fn stop_advertising_and_back_off(&mut self, name: PeerName, now: Duration) {
         for entry in self.buckets.values_mut().flatten().filter(|entry| entry.address.name == name) {
             entry.state = State::Unverified;
             entry.refusal_backoff = (2 * entry.refusal_backoff).clamp(BACKOFF, LONGEST_REFUSAL_BACKOFF);
@@ -352,7 +358,7 @@ impl AddressBook {
     pub(super) fn sample(&mut self, scope: Scope, is_wanted: impl Fn(&PeerName) -> bool) -> Vec<Address> {
         let mut all: Vec<_> = self.verified().into_iter().collect();
         all.retain(|address| scope.may_share(address.socket) && is_wanted(&address.name));
-        all.sort_by_cached_key(self.shuffle());
+        all.sort_by_cached_key(self.random_sort_key_fn());
         all.truncate(BUCKET);
         all
     }

@@ -102,7 +102,12 @@ impl HostNames {
 
     /// Records the result of a lookup, and returns the name's origin. Removes the name instead if its peer has
     /// been missing for [`EXPIRY`] while this node was online.
-    pub(super) fn resolved(&mut self, result: &Resolved, now: Duration, is_online: bool) -> Option<Origin> {
+    pub(super) fn record_lookup_result(
+        &mut self,
+        result: &Resolved,
+        now: Duration,
+        is_online: bool,
+    ) -> Option<Origin> {
         let index = self.0.iter().position(|known| known.is(result.peer, &result.endpoint))?;
         let known = &mut self.0[index];
         known.missing_since = if is_online { known.missing_since.or(Some(now)) } else { None };

@@ -101,7 +101,7 @@ impl Network {
             tokio::select! {
                 _ = ticks.tick() => discovery.tick(),
                 Some(query) = queries.recv() => discovery.answer(query),
-                Ok(other) = other_peers.recv() => discovery.note_other_peer(other),
+                Ok(other) = other_peers.recv() => discovery.record_unexpected_peer(other),
                 Some(done) = discovery.jobs.join_next() => if let Ok(event) = done {
                     discovery.handle(event);
                 },
@@ -145,7 +145,7 @@ impl Discovery {
             self.network.0.reachable_peers.send_replace(None);
             self.jobs = JoinSet::new();
             self.dials.clear();
-            self.selector.suspend();
+            self.selector.clear_connections_and_requests();
             return;
         }
         let reachable: BTreeSet<_> =
@@ -155,7 +155,7 @@ impl Discovery {
         self.handle(Event::Tick { connections, reserved: self.network.0.links.trusted() });
     }
 
-    fn note_other_peer(&mut self, OtherPeer { expected, socket, found }: OtherPeer) {
+    fn record_unexpected_peer(&mut self, OtherPeer { expected, socket, found }: OtherPeer) {
         if self.is_on() {
             self.handle(Event::OtherPeer { dialled: Address { name: expected, socket }, found });
         }
@@ -198,8 +198,9 @@ impl Discovery {
                 let lookup = self.lookup.clone();
                 let time_limit = self.network.0.time_limit;
                 self.jobs.spawn(async move {
-                    let sockets =
-                        lookup.sockets(slice::from_ref(&endpoint), Source::Peer(scope), time_limit).await;
+                    let sockets = lookup
+                        .resolve_dialable(slice::from_ref(&endpoint), Source::Peer(scope), time_limit)
+                        .await;
                     Event::Resolved(Resolved { peer: name, endpoint, sockets })
                 });
             }
@@ -229,7 +230,7 @@ impl Discovery {
         // Sampling reads the whole book, so charge the peer as much as for the largest response.
         self.network.charge_answer(peer.name, crate::RESPONSE_LIMIT);
         let scope = connection_of(&peer).address.scope();
-        let own = own_addresses(&self.advertised(scope), self.network.listening(), scope);
+        let own = own_addresses(&self.extra_advertised_endpoints(scope), self.network.listening(), scope);
         query.reply.send(codec::encode(&Answer { own, others: self.selector.addresses_for(scope) }).into());
     }
 
@@ -239,7 +240,7 @@ impl Discovery {
     /// The public address that the router forwards comes first, followed by those in `p2p.announce`. If that
     /// setting is empty, one public address of each IP family is used instead, so that a peer connected over
     /// IPv4 also learns the IPv6 address.
-    fn advertised(&self, scope: Scope) -> Vec<Endpoint> {
+    fn extra_advertised_endpoints(&self, scope: Scope) -> Vec<Endpoint> {
         let mapped = *self.network.0.mapped_address.borrow();
         let mut addresses: Vec<_> = mapped.map(Endpoint::from).into_iter().collect();
         addresses.extend(self.announced.iter().cloned());
@@ -301,9 +302,16 @@ async fn probe(network: &Network, address: Address) -> bool {
 
 async fn request_addresses(network: &Network, peer: Address) -> Result<Addresses, RequestError> {
     let time_limit = network.0.time_limit;
-    let answer =
-        timeout(time_limit, network.ask(peer.name, Subject::Peers, Default::default(), Default::default()))
-            .await;
+    let answer = timeout(
+        time_limit,
+        network.request_with_caller_timeout(
+            peer.name,
+            Subject::Peers,
+            Default::default(),
+            Default::default(),
+        ),
+    )
+    .await;
     let answer = codec::decode::<Answer, ANSWER_LIMIT>(&answer.unwrap_or(Err(RequestError::TimedOut))?.data);
     let Answer { own, mut others } = answer.map_err(|error| RequestError::Broken(error.to_string()))?;
     others.truncate(BUCKET);
@@ -320,7 +328,7 @@ async fn resolve(own: &[String], from: SocketAddr, lookup: &Lookup, time_limit: 
     let source = Source::Peer(Scope::of_peer(from.ip()));
     let mut addresses = Addresses { own: Vec::new(), host_names: Vec::new(), others: Vec::new() };
     for endpoint in own.iter().take(OWN_ADDRESSES).filter_map(|text| text.parse().ok()).map(complete) {
-        let mut sockets = lookup.sockets(slice::from_ref(&endpoint), source, time_limit).await;
+        let mut sockets = lookup.resolve_dialable(slice::from_ref(&endpoint), source, time_limit).await;
         sockets.truncate(OWN_ADDRESSES);
         addresses.own.extend(&sockets);
         if endpoint.host_name().is_some() {

@@ -62,7 +62,7 @@ fn fill(selector: &mut Selector, outbound: &mut Vec<Address>, start: Duration) {
 
 /// Simulates an eclipse attack, and returns the largest number of the node's outbound connections that lead
 /// to the attacker. The attacker's connections stay open, while honest connections keep closing.
-fn most_captured(book: &AddressBook) -> usize {
+fn max_attacker_connections(book: &AddressBook) -> usize {
     let is_honest = |address: &mut Address| address.socket < peer(HOSTILE, 0).socket;
     let run = |seed: u64| {
         let mut selector = selector(book.clone());
@@ -88,7 +88,7 @@ fn p2p_11_a_source_of_100_000_addresses_gets_a_quarter_of_the_slots() {
         book.add(peer(HOSTILE + number % 16_000, number), peer(HOSTILE, number));
     }
     assert_eq!(book.len(), honest_book().len() + BUCKET);
-    assert_eq!(most_captured(&book), OUTBOUND / 4);
+    assert_eq!(max_attacker_connections(&book), OUTBOUND / 4);
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn p2p_11_an_address_group_gets_one_slot_however_many_peers_advertise_it() {
     for number in 0..1_000 {
         book.add(peer(HOSTILE, number), peer(4 + number % 4, 0));
     }
-    assert_eq!(most_captured(&book), 1);
+    assert_eq!(max_attacker_connections(&book), 1);
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn p2p_11_a_source_gains_no_slots_by_advertising_wrong_keys() {
         }
     }
     assert_eq!(selector.book.len(), honest_book().len() + 2 * 16);
-    assert_eq!(most_captured(&selector.book), OUTBOUND / 4);
+    assert_eq!(max_attacker_connections(&selector.book), OUTBOUND / 4);
 }
 
 #[test]

@@ -194,7 +194,7 @@ impl Selector {
                 self.update_connections(&connections, now);
                 self.request_addresses(now, &mut actions);
                 self.resolve_host_names(now, &mut actions);
-                let quotas = self.classify_slots();
+                let quotas = self.apply_ip_range_quotas();
                 self.update_anchors();
                 self.dial(quotas, now, &mut actions);
                 self.evict_surplus(now, &mut actions);
@@ -205,7 +205,7 @@ impl Selector {
             }
             Event::Rejected(name) => {
                 self.schedule_request(name, now);
-                self.book.withdraw(name, now);
+                self.book.stop_advertising_and_back_off(name, now);
                 self.book.host_names.retain_announced(name, |_| false);
                 let evicted = self.slots.extract_if(.., |slot| slot.address.name == name);
                 actions.extend(evicted.map(|slot| Action::Evict(slot.address)));
@@ -224,7 +224,7 @@ impl Selector {
                     self.record_failure(address, now);
                 }
             }
-            Event::OtherPeer { dialled, found } => self.learn_other_peer(dialled, found, now),
+            Event::OtherPeer { dialled, found } => self.learn_unexpected_peer(dialled, found, now),
             Event::Resolved(resolved) => {
                 self.lookups_in_flight = self.lookups_in_flight.saturating_sub(1);
                 let is_online = self.is_online_in(resolved.endpoint.scope().unwrap_or(Scope::Public));
@@ -241,7 +241,7 @@ impl Selector {
     }
 
     /// Forgets all connections and requests after the caller has closed them. The address book is kept.
-    pub(super) fn suspend(&mut self) {
+    pub(super) fn clear_connections_and_requests(&mut self) {
         self.peers.clear();
         self.dials.clear();
         self.slots.clear();
@@ -337,7 +337,7 @@ impl Selector {
         }
     }
 
-    fn learn_other_peer(&mut self, dialled: Address, found: PeerName, now: Duration) {
+    fn learn_unexpected_peer(&mut self, dialled: Address, found: PeerName, now: Duration) {
         if found == self.local || is_mutant("peers-ignore-other-peer") {
             return;
         }
@@ -346,7 +346,7 @@ impl Selector {
             None if self.configured.contains_key(&dialled.name) => dialled.group(),
             None => return,
         };
-        self.book.add_other_peer(dialled, found, source, now);
+        self.book.add_unexpected_peer(dialled, found, source, now);
     }
 
     fn record_failure(&mut self, address: Address, now: Duration) {
@@ -378,7 +378,7 @@ impl Selector {
     /// Checks the outbound connections, oldest first, against the quotas per IP range. A connection that
     /// exceeds a quota is marked as provisional, so it is closed first. Returns the quota usage of the other
     /// connections.
-    fn classify_slots(&mut self) -> Quotas {
+    fn apply_ip_range_quotas(&mut self) -> Quotas {
         let mut quotas = Quotas::default();
         quotas.groups.extend(self.reserved_outbound().map(|address| address.group()));
         for slot in &mut self.slots {
@@ -423,7 +423,7 @@ impl Selector {
         let mut candidates: Vec<_> =
             self.book.candidates(now).filter(|candidate| self.may_dial(candidate.address, now)).collect();
         if free == 0 && !candidates.is_empty() {
-            self.keep_worth_visiting(&mut candidates, &quotas, now);
+            self.retain_extra_dial_candidates(&mut candidates, &quotas, now);
         }
         for _ in 0..free.max(1).min(MAX_DIALS - self.dials.len()) {
             let Some(Candidate { address, source, .. }) = self.best_of(&candidates, &quotas) else { return };
@@ -457,7 +457,12 @@ impl Selector {
     /// Filters the dial candidates of a node that already has enough outbound peers. A candidate is kept if
     /// it may be in another network partition, or if it could replace a connection that exceeds the quotas
     /// per IP range.
-    fn keep_worth_visiting(&mut self, candidates: &mut Vec<Candidate>, quotas: &Quotas, now: Duration) {
+    fn retain_extra_dial_candidates(
+        &mut self,
+        candidates: &mut Vec<Candidate>,
+        quotas: &Quotas,
+        now: Duration,
+    ) {
         if is_mutant("peers-no-visits") {
             return candidates.clear();
         }
@@ -480,8 +485,8 @@ impl Selector {
     /// To break a tie, one of the IP ranges that advertised the addresses is chosen at random, and its
     /// longest-waiting address wins.
     fn best_of(&mut self, candidates: &[Candidate], quotas: &Quotas) -> Option<Candidate> {
-        let source_rank = self.book.shuffle::<Group>();
-        let address_rank = self.book.shuffle::<Address>();
+        let source_rank = self.book.random_sort_key_fn::<Group>();
+        let address_rank = self.book.random_sort_key_fn::<Address>();
         // Every fourth tick has no preference, so that a stream of new, dead addresses cannot starve the others.
         let has_preference = !self.ticks.is_multiple_of(4);
         let is_regular = |candidate: &Candidate| quotas.allow(candidate.address, candidate.source);

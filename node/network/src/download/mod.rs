@@ -155,7 +155,12 @@ impl Observer for Requests {
 async fn take_sample(network: &Network, peer: PeerName, bytes: usize) -> Sample {
     let progress = Arc::<Progress>::default();
     let query = sample::request(bytes).into();
-    match timeout(SAMPLE_TIME, network.ask(peer, Subject::Probe, query, Arc::clone(&progress))).await {
+    match timeout(
+        SAMPLE_TIME,
+        network.request_with_caller_timeout(peer, Subject::Probe, query, Arc::clone(&progress)),
+    )
+    .await
+    {
         Ok(Ok(padding)) if !padding.data.is_empty() => Sample::InTime,
         // A peer that this node may only sync from cannot be probed either.
         Ok(Ok(_) | Err(RequestError::Unsupported | RequestError::NotConnected)) => Sample::Unsupported,

@@ -145,7 +145,7 @@ impl Race {
         if self.challenger.is_some() {
             return self.decide_race(now, speeds);
         }
-        self.challenge(now, network, speeds)
+        self.challenge_leader_if_due(now, network, speeds)
     }
 
     /// Handles the result of a sample.
@@ -163,7 +163,7 @@ impl Race {
                 speeds.record_loss(peer, received as f64 / SAMPLE_TIME.as_secs_f64(), leader_rate, now);
                 // On a shared link, the rest of the sample is still on its way.
                 let wasted = if received == 0 { 0 } else { sample_size(leader_rate) };
-                self.next_challenge = now + link_time(wasted, leader_rate).mul_f64(PAUSE_PER_SAMPLE);
+                self.next_challenge = now + max_transfer_time(wasted, leader_rate).mul_f64(PAUSE_PER_SAMPLE);
                 self.waiting.remove(index);
                 self.waiting.push_back(peer);
                 None
@@ -198,25 +198,30 @@ impl Race {
         }
     }
 
-    fn challenge(&mut self, now: Instant, network: &impl Observer, speeds: &Speeds) -> Option<Action> {
+    fn challenge_leader_if_due(
+        &mut self,
+        now: Instant,
+        network: &impl Observer,
+        speeds: &Speeds,
+    ) -> Option<Action> {
         let leader = self.leader.as_mut()?;
         if now < self.next_challenge || self.sampled_against.is_some() {
             return None;
         }
         // The time in which the request was still on its way says nothing about the leader's speed.
-        let upload_time = UPLOAD_MARGIN * link_time(leader.transferred.request_length, SLOW_LINK);
+        let upload_time = UPLOAD_MARGIN * max_transfer_time(leader.transferred.request_length, SLOW_LINK);
         let measured_since = leader.response_begun.unwrap_or(leader.begun + upload_time);
         if now < measured_since + HEAD_START {
             return None;
         }
         let rate = leader.rate_since(measured_since);
-        if leader.is_trusted(now) && leader.seconds_left(rate) <= ALMOST_DONE.as_secs_f64() {
+        if leader.is_within_estimate(now) && leader.seconds_left(rate) <= ALMOST_DONE.as_secs_f64() {
             leader.rely_on_estimate(rate, now);
             return None;
         }
         // The loser of an earlier race may still be sending, which makes a new leader look slow for a while.
         let has_collapsed = |race_rate: f64| rate <= race_rate / 3.0 && now >= leader.begun + WINDOW;
-        if speeds.pause(now).is_some_and(|race_rate| !has_collapsed(race_rate)) {
+        if speeds.race_rate_if_paused(now).is_some_and(|race_rate| !has_collapsed(race_rate)) {
             return None;
         }
         let may_challenge =
@@ -245,7 +250,7 @@ impl Race {
         if now < begun + if are_both_measured { RACE_TIME } else { LONGEST_RACE } {
             return None;
         }
-        let has_challenger_won = if leader.is_trusted(now) {
+        let has_challenger_won = if leader.is_within_estimate(now) {
             challenger.seconds_left(challenger_rate) < leader.seconds_left(leader_rate)
         } else {
             challenger_rate > leader_rate
@@ -296,7 +301,7 @@ impl Runner {
     }
 
     /// Returns false once the request has clearly outlasted the time left on which a decision has relied.
-    fn is_trusted(&self, now: Instant) -> bool {
+    fn is_within_estimate(&self, now: Instant) -> bool {
         self.estimate.is_none_or(|(time, seconds)| (now - time).as_secs_f64() <= seconds * ESTIMATE_MARGIN)
     }
 
@@ -321,7 +326,8 @@ fn record_race(winner: &Runner, loser: &Runner, now: Instant, speeds: &mut Speed
     speeds.record_loss(loser.peer, loser_rate, winner_rate, now);
     let total_rate = winner_rate + loser_rate;
     if loser_rate >= ALMOST_SILENT && total_rate >= SLOW_LINK / 2.0 {
-        speeds.pause_until(now + link_time(IN_FLIGHT, total_rate).mul_f64(PAUSE_PER_RACE), total_rate);
+        speeds
+            .pause_until(now + max_transfer_time(IN_FLIGHT, total_rate).mul_f64(PAUSE_PER_RACE), total_rate);
     }
 }
 
@@ -330,6 +336,6 @@ fn sample_size(leader_rate: f64) -> usize {
 }
 
 /// Returns the longest time that `bytes` take on a supported link that has carried `observed_rate`.
-fn link_time(bytes: usize, observed_rate: f64) -> Duration {
+fn max_transfer_time(bytes: usize, observed_rate: f64) -> Duration {
     Duration::from_secs_f64(bytes as f64 / observed_rate.max(SLOW_LINK))
 }

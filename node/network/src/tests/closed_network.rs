@@ -30,7 +30,7 @@ async fn node(seed: u8, epoch: u64, list: Option<Allowlist>, dials: &[&Node]) ->
 
 impl Node {
     /// A refusal is no event, because the peer never was connected.
-    async fn refused(&self) {
+    async fn wait_until_refused(&self) {
         let is_refused = || self.network.links().iter().any(|link| link.health.has_refused);
         until("a refusal", is_refused).await;
         assert!(self.network.peers().is_empty());
@@ -47,7 +47,7 @@ async fn members_and_listed_nodes_get_in_and_a_denied_node_is_dropped() {
     let policy = AdmissionPolicy { pass, ..AdmissionPolicy::default() };
     let stranger =
         launch(NetworkConfig { door: policy, ..configuration(4, member.network.addresses()) }).await;
-    stranger.refused().await;
+    stranger.wait_until_refused().await;
     member.connected_to(2).await;
     for hearer in [&mut other, &mut listed] {
         hearer.connected_to(1).await;
@@ -59,7 +59,7 @@ async fn members_and_listed_nodes_get_in_and_a_denied_node_is_dropped() {
 
     member.network.admit(Epoch(1), allowlist(&[1, 2], &[]));
     member.disconnected(name(3)).await;
-    listed.refused().await;
+    listed.wait_until_refused().await;
     assert!(member.network.is_connected(name(2)));
     member.network.admit(Epoch(2), None);
     listed.connected_to(1).await;

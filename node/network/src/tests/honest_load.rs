@@ -122,7 +122,7 @@ async fn a_timed_query_does_not_wait_behind_a_shared_one() {
     let shared = client.start_query(&server, b"height");
     let (_, open) = server.request().await;
     let timed =
-        client.network.timed_query(server.network.name(), Subject::Sync, Bytes::from_static(b"height"));
+        client.network.query_unshared(server.network.name(), Subject::Sync, Bytes::from_static(b"height"));
     let serving = async { server.request().await.1.send(Bytes::from_static(b"second")) };
     assert_eq!(tokio::join!(timed, serving).0.unwrap(), Bytes::from_static(b"second"));
     open.send(Bytes::from_static(b"first"));

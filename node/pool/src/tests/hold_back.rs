@@ -19,7 +19,7 @@ struct Leader {
 
 impl Leader {
     fn new() -> Self {
-        Self { pool: pool(PoolLimits::default()), offers: Offers::default(), accounts: Accounts::rich() }
+        Self { pool: pool(PoolLimits::default()), offers: Offers::default(), accounts: Accounts::funded() }
     }
 
     fn submit(&mut self, terms: Terms) -> VerifiedTransaction {

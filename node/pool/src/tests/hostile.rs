@@ -10,7 +10,7 @@ use crate::fixture::{Accounts, CHAIN, GENESIS, NOW, Terms, pool, signed, signed_
 use crate::journal::PoolLog;
 use crate::{AccountState, AccountView, Origin, PoolLimits};
 
-fn inputs() -> u64 {
+fn input_count() -> u64 {
     hostile_inputs(2_000)
 }
 
@@ -39,7 +39,7 @@ fn mutated(sample: &[u8], random: &mut ChaCha20Rng) -> Vec<u8> {
 fn cry_4_hostile_bytes_never_become_a_verified_transaction() {
     let mut random = ChaCha20Rng::seed_from_u64(1);
     let sample = signed(&Terms::default()).to_bytes();
-    for _ in 0..inputs() {
+    for _ in 0..input_count() {
         let bytes = mutated(&sample, &mut random);
         let verdict = Transaction::from_bytes(&bytes).and_then(|transaction| transaction.verify(&CHAIN));
         assert!(verdict.is_err() || bytes == sample);
@@ -56,7 +56,7 @@ fn sto_9_a_hostile_journal_is_read_without_harm() {
     }
     let sample = std::fs::read(&path).unwrap();
     let mut random = ChaCha20Rng::seed_from_u64(2);
-    for _ in 0..inputs() / 4 {
+    for _ in 0..input_count() / 4 {
         std::fs::write(&path, mutated(&sample, &mut random)).unwrap();
         if let Ok((_, recovered)) = PoolLog::open(&path, GENESIS, false) {
             assert!(recovered.transactions.len() <= 3);
@@ -69,9 +69,9 @@ fn sto_9_a_hostile_journal_is_read_without_harm() {
 fn s_b14_hostile_signers_cannot_break_the_bounds() {
     let limits = PoolLimits { bytes: 20_000, ..PoolLimits::default() };
     let mut pool = pool(limits);
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     let mut random = ChaCha20Rng::seed_from_u64(3);
-    for _ in 0..inputs() {
+    for _ in 0..input_count() {
         let extreme = [0, 1, 10, 100, u128::from(u64::MAX), u128::MAX];
         let max_fee = extreme[random.next_u32() as usize % extreme.len()];
         let terms = Terms {

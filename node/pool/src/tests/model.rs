@@ -126,7 +126,7 @@ impl Model {
             self.held.retain(|held| held.transaction.id() != victim);
             evicted.push(victim);
         }
-        self.repair_queue();
+        self.update_sender_order();
         Outcome::Added { replaced, evicted }
     }
 
@@ -143,7 +143,7 @@ impl Model {
         tails.min_by_key(rank).unwrap().transaction.id()
     }
 
-    pub(super) fn repair_queue(&mut self) {
+    pub(super) fn update_sender_order(&mut self) {
         let waiting: Vec<Address> = self.held.iter().map(|held| held.transaction.sender()).collect();
         self.line.retain(|sender| waiting.contains(sender));
         for sender in waiting {
@@ -168,7 +168,7 @@ impl Model {
             let alive = body.valid_until.is_none_or(|until| until.0 > tip.height.0);
             alive && body.nonce >= next && body.nonce < next + window
         });
-        self.repair_queue();
+        self.update_sender_order();
         for (sender, _) in included {
             if let Some(at) = self.line.iter().position(|queued| queued == sender) {
                 let sender = self.line.remove(at);
@@ -185,8 +185,8 @@ impl Model {
 
     /// One transaction from each sender in turn, until no sender adds one.
     pub(super) fn select(&self, count: usize, gas: u64, base_fee: u128) -> Vec<TransactionId> {
-        let by_age = self.by_age(count, gas, base_fee);
-        let everything = self.by_age(usize::MAX, u64::MAX, base_fee);
+        let by_age = self.select_round_robin(count, gas, base_fee);
+        let everything = self.select_round_robin(usize::MAX, u64::MAX, base_fee);
         if self.tip.height.0.is_multiple_of(2) || by_age == everything {
             return by_age;
         }
@@ -216,7 +216,7 @@ impl Model {
         chosen
     }
 
-    fn by_age(&self, count: usize, gas: u64, base_fee: u128) -> Vec<TransactionId> {
+    fn select_round_robin(&self, count: usize, gas: u64, base_fee: u128) -> Vec<TransactionId> {
         let mut chosen = Vec::new();
         let mut gas = gas;
         let mut out: Vec<Address> = Vec::new();

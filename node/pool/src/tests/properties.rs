@@ -111,7 +111,7 @@ impl Pair {
                 }
                 let id = *index.get(&ids);
                 self.model.held.retain(|held| held.transaction.id() != id);
-                self.model.repair_queue();
+                self.model.update_sender_order();
                 assert_eq!(self.pool.remove(id).map(|removed| removed.id()), Some(id));
             }
             Act::Reset { moves, height, included, reverted, whole } => {
@@ -136,7 +136,7 @@ impl Pair {
         }
         let height = self.model.tip.height.0.saturating_add_signed(i64::from(height));
         self.model.tip = Tip { height: Height(height), base_fee: 15 };
-        let included = self.included(included);
+        let included = self.pick_included(included);
         let reverted: Vec<VerifiedTransaction> = reverted.iter().map(verified).collect();
         let view = self.model.accounts.clone();
         let changed = if whole { Changed::Unknown } else { Changed::Accounts(&changed) };
@@ -158,7 +158,7 @@ impl Pair {
     }
 
     /// Some of the held transactions whose nonce is now used, as if the new blocks contained them.
-    fn included(&self, choice: u64) -> Vec<(Address, TransactionId)> {
+    fn pick_included(&self, choice: u64) -> Vec<(Address, TransactionId)> {
         let used = self.model.held.iter().filter(|held| {
             let next = self.model.accounts.account(&held.transaction.sender()).nonce;
             held.transaction.body().nonce < next
@@ -212,12 +212,12 @@ impl Pair {
 }
 
 /// The number of histories: `SYNOD_POOL_CASES`, 96 by default.
-fn cases() -> u32 {
+fn case_count() -> u32 {
     std::env::var("SYNOD_POOL_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(96)
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: cases(), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: case_count(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn pow_10_the_pool_agrees_with_the_naive_model(

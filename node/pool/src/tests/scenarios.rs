@@ -43,7 +43,7 @@ fn apply_block(pool: &mut Pool, accounts: &Accounts, included: &[VerifiedTransac
 #[test]
 fn senders_are_served_round_robin_and_fees_buy_no_turn() {
     let mut pool = pool(PoolLimits::default());
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     for nonce in 0..10 {
         insert_new(&mut pool, &accounts, Terms { sender: 1, nonce, max_fee: 1_000_000, ..Terms::default() });
     }
@@ -60,7 +60,7 @@ fn senders_are_served_round_robin_and_fees_buy_no_turn() {
 #[test]
 fn an_account_that_delegates_has_one_transaction_in_a_block() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let waiting =
         [0, 1, 2].map(|nonce| insert_new(&mut pool, &accounts, Terms { nonce, ..Terms::default() }));
     assert_eq!(ids(&pool.select(ROOM, 50)), waiting);
@@ -79,7 +79,7 @@ fn an_account_that_delegates_has_one_transaction_in_a_block() {
 #[test]
 fn a_transaction_whose_nonce_an_authorization_used_is_dropped_without_a_recorded_replacement() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let first = verified(&Terms::default());
     let second = insert_new(&mut pool, &accounts, Terms { nonce: 1, ..Terms::default() });
     accounts.set(1, 2, u128::MAX);
@@ -94,7 +94,7 @@ fn the_floor_for_data_and_the_cap_on_gas_are_checked_on_arrival() {
     let mut pool =
         Pool::new(PoolLimits::default(), ChainRules { forks, transaction_gas: Some(cap), ..rules() }, TIP);
     let mut offer = |nonce, gas| {
-        insert(&mut pool, &Accounts::rich(), Terms { nonce, gas, data: 100, ..Terms::default() })
+        insert(&mut pool, &Accounts::funded(), Terms { nonce, gas, data: 100, ..Terms::default() })
     };
     assert_eq!(offer(0, 21_999), Err(Rejection::GasTooLow { limit: Gas(21_999), needed: Gas(22_000) }));
     assert_eq!(offer(0, cap.0 + 1), Err(Rejection::GasAboveCap { limit: Gas(cap.0 + 1), cap }));
@@ -106,7 +106,7 @@ fn the_floor_for_data_and_the_cap_on_gas_are_checked_on_arrival() {
 #[test]
 fn a_served_sender_goes_to_the_end_of_the_queue() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     for sender in 0..20 {
         for nonce in 0..if sender < 5 { 20 } else { 1 } {
             insert_new(&mut pool, &accounts, Terms { sender, nonce, ..Terms::default() });
@@ -133,7 +133,7 @@ fn a_served_sender_goes_to_the_end_of_the_queue() {
 #[test]
 fn a_large_transaction_gets_its_turn() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     for nonce in 0..30 {
         for sender in 1..4 {
             insert_new(&mut pool, &accounts, Terms { sender, nonce, ..Terms::default() });
@@ -157,7 +157,7 @@ fn a_large_transaction_gets_its_turn() {
 #[test]
 fn cry_3_a_replacement_pays_ten_percent_more_fee_and_tip() {
     let mut pool = pool(PoolLimits::default());
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     let with = |max_fee, max_tip| Terms { max_fee, max_tip, ..Terms::default() };
     let first = insert_new(&mut pool, &accounts, with(101, 10));
     for (fee, tip) in [(101, 10), (111, 11), (112, 10), (1_000, 10), (111, 100), (90, 9)] {
@@ -175,7 +175,7 @@ fn cry_3_a_replacement_pays_ten_percent_more_fee_and_tip() {
 #[test]
 fn replacing_a_transaction_with_a_zero_tip_requires_a_nonzero_tip() {
     let mut pool = pool(PoolLimits::default());
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     insert_new(&mut pool, &accounts, Terms { max_fee: 100, max_tip: 0, ..Terms::default() });
     assert!(insert(&mut pool, &accounts, Terms { max_fee: 110, max_tip: 0, ..Terms::default() }).is_err());
     insert_new(&mut pool, &accounts, Terms { max_fee: 110, max_tip: 1, ..Terms::default() });
@@ -184,7 +184,7 @@ fn replacing_a_transaction_with_a_zero_tip_requires_a_nonzero_tip() {
 #[test]
 fn rpc_4_submitting_again_changes_nothing_but_may_make_it_local() {
     let mut pool = pool(PoolLimits::default());
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     let transaction = verified(&Terms::default());
     pool.insert(transaction.clone(), Origin::Network, NOW, &accounts).unwrap();
     for (origin, newly_local) in [(Origin::Network, false), (Origin::Local, true), (Origin::Local, false)] {
@@ -198,7 +198,7 @@ fn rpc_4_submitting_again_changes_nothing_but_may_make_it_local() {
 #[test]
 fn cry_5_only_the_next_1024_nonces_of_an_account_are_accepted() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     accounts.set(1, 7, u128::MAX);
     let at = |nonce| Terms { nonce, ..Terms::default() };
     insert_new(&mut pool, &accounts, at(1_030));
@@ -212,7 +212,7 @@ fn cry_5_only_the_next_1024_nonces_of_an_account_are_accepted() {
 #[test]
 fn a_transaction_that_fits_no_block_is_refused_at_once() {
     let mut pool = pool(PoolLimits::default());
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     let mut refused = |terms| insert(&mut pool, &accounts, terms).unwrap_err();
     let low = Terms { max_fee: FLOOR - 1, max_tip: 0, ..Terms::default() };
     assert!(matches!(refused(low), Rejection::FeeTooLow { .. }));
@@ -245,7 +245,7 @@ fn a_full_pool_evicts_the_cheapest_tail_and_refuses_what_is_cheaper_still() {
     let size = verified(&Terms::default()).transaction().to_bytes().len();
     let limits = PoolLimits { bytes: 4 * size, ..PoolLimits::default() };
     let mut pool = pool(limits);
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     let of = |sender, nonce, max_fee| Terms { sender, nonce, max_fee, ..Terms::default() };
     // Sender 1's first transaction pays least of all, but one that pays more depends on it.
     insert_new(&mut pool, &accounts, of(1, 0, 20));
@@ -266,7 +266,7 @@ fn a_pool_that_fills_for_the_second_time_evicts_what_stayed_from_the_first() {
     let size = verified(&Terms::default()).transaction().to_bytes().len();
     let limits = PoolLimits { bytes: 8 * size, ..PoolLimits::default() };
     let mut pool = pool(limits);
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let of = |sender, nonce, max_fee| Terms { sender, nonce, max_fee, ..Terms::default() };
     let cheap = insert_new(&mut pool, &accounts, of(0, 0, 60));
     let crowd = |nonce| (1..8).map(move |sender| of(sender, nonce, 200));
@@ -292,7 +292,7 @@ fn non_executable_transactions_are_evicted_first_whatever_their_fee() {
     let size = verified(&Terms::default()).transaction().to_bytes().len();
     let limits = PoolLimits { bytes: 3 * size, ..PoolLimits::default() };
     let mut pool = pool(limits);
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     let gapped = insert_new(&mut pool, &accounts, Terms { nonce: 5, max_fee: 1 << 60, ..Terms::default() });
     insert_new(&mut pool, &accounts, Terms { sender: 2, ..Terms::default() });
     insert_new(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
@@ -305,7 +305,7 @@ fn non_executable_transactions_are_evicted_first_whatever_their_fee() {
 #[test]
 fn each_pending_transaction_reports_why_it_is_not_yet_included() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let turn = insert_new(&mut pool, &accounts, Terms::default());
     let cheap = insert_new(&mut pool, &accounts, Terms { nonce: 1, max_fee: 49, ..Terms::default() });
     let behind = insert_new(&mut pool, &accounts, Terms { nonce: 2, ..Terms::default() });
@@ -329,7 +329,7 @@ fn each_pending_transaction_reports_why_it_is_not_yet_included() {
 #[test]
 fn waiting_time_counts_from_arrival_or_from_when_the_base_fee_became_affordable() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let later = |seconds: u64| UnixMillis(NOW.0 + 1_000 * seconds);
     let came = |pool: &mut Pool, sender, max_fee, at| {
         let one = verified(&Terms { sender, max_fee, ..Terms::default() });
@@ -369,7 +369,7 @@ fn waiting_time_counts_from_arrival_or_from_when_the_base_fee_became_affordable(
 #[test]
 fn pow_9_a_reorg_returns_transactions_in_nonce_order_and_drops_what_conflicts() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let chain: Vec<_> = (0..5).map(|nonce| verified(&Terms { nonce, ..Terms::default() })).collect();
     let waiting = verified(&Terms { nonce: 5, ..Terms::default() });
     accounts.set(1, 5, u128::MAX);
@@ -400,7 +400,7 @@ fn pow_9_a_reorg_returns_transactions_in_nonce_order_and_drops_what_conflicts() 
 #[test]
 fn pow_9_a_transaction_funded_by_a_reverted_payment_is_reinserted_and_waits_for_the_funds() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let payment = verified(&Terms { sender: 2, to: 1, value: 1 << 40, ..Terms::default() });
     let spending = verified(&Terms { sender: 1, to: 3, ..Terms::default() });
     accounts.set(1, 0, 0);
@@ -425,7 +425,7 @@ fn pow_9_a_transaction_funded_by_a_reverted_payment_is_reinserted_and_waits_for_
 #[test]
 fn pow_10_transactions_leave_when_their_last_height_has_passed() {
     let mut pool = pool(PoolLimits::default());
-    let accounts = Accounts::rich();
+    let accounts = Accounts::funded();
     let until = |sender, height| Terms { sender, valid_until: Some(height), ..Terms::default() };
     let eleven = insert_new(&mut pool, &accounts, until(1, 11));
     let twelve = insert_new(&mut pool, &accounts, until(2, 12));
@@ -451,7 +451,7 @@ fn pow_10_transactions_leave_when_their_last_height_has_passed() {
 fn local_submissions_come_back_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pool.log");
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let (mut log, _) = PoolLog::open(&path, GENESIS, true).unwrap();
     let mut before = pool(PoolLimits::default());
     for nonce in 0..4 {
@@ -477,7 +477,7 @@ fn local_submissions_come_back_after_a_restart() {
 #[test]
 fn cry_3_the_replacement_of_a_transaction_is_recorded_whether_pending_or_included() {
     let mut pool = pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let payments: Vec<_> = (0..3).map(|nonce| verified(&Terms { nonce, ..Terms::default() })).collect();
     for payment in &payments {
         pool.insert(payment.clone(), Origin::Network, NOW, &accounts).unwrap();

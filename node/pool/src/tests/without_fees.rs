@@ -56,7 +56,7 @@ fn replacements_at_price_0_are_limited_in_rate_and_never_undone() {
 #[test]
 fn a_leader_takes_an_urged_transaction_that_it_has_seen_replaced() {
     let mut pool = free_pool(PoolLimits::default());
-    let mut accounts = Accounts::rich();
+    let mut accounts = Accounts::funded();
     let original = verified(&zero_fee_terms());
     let dear = verified(&Terms { value: 9, ..zero_fee_terms() });
     for transaction in [&original, &dear] {

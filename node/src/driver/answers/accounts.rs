@@ -28,7 +28,7 @@ impl NodeBackend {
         let view = self.chain.reader().view_at(block.0).map_err(refusals::no_state)?;
         // States are read by height, so a reverted block would otherwise be reported with the balance of
         // another branch.
-        if !self.chain.is_best(block.0, block.1) {
+        if !self.chain.is_on_best_chain(block.0, block.1) {
             return Err(refusals::not_on_best_chain(block.1));
         }
         let account = view.account(&address);

@@ -5,7 +5,7 @@ use synod_types::Height;
 use super::backend::NodeBackend;
 use super::refusals;
 use crate::driver::views;
-use crate::rpc::changes::chain_changed;
+use crate::rpc::changes::chain_changed_error;
 use crate::rpc::types::{ActiveBlocks, Refusal};
 
 /// A page ends once its blocks hold this many transactions, because each block is read whole.
@@ -30,14 +30,15 @@ impl NodeBackend {
             && blocks.len() < count as usize
             && transactions < PAGE_TRANSACTIONS
         {
-            let block = reader.block_at(height).map_err(refusals::internal)?.ok_or_else(chain_changed)?;
+            let block =
+                reader.block_at(height).map_err(refusals::internal)?.ok_or_else(chain_changed_error)?;
             transactions += block.transactions.len();
             blocks.push(views::summary(&block));
             next = last_below(height)?;
         }
         // Blocks are read by height, so a reorganisation could have mixed two branches.
-        if !self.chain.is_best(head.height(), head.hash) {
-            return Err(chain_changed());
+        if !self.chain.is_on_best_chain(head.height(), head.hash) {
+            return Err(chain_changed_error());
         }
         Ok(ActiveBlocks {
             next_below: next.and(blocks.last()).map(|block| block.height),

@@ -35,7 +35,7 @@ use crate::driver::stall::StallDetector;
 use crate::network::Network;
 use crate::port_mapping::NatStatus;
 use crate::rpc::backend::{
-    Backend, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial, lowest_above,
+    Backend, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial, lowest_stored_height,
 };
 use crate::rpc::types::{
     AccountView, ActiveBlocks, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView,
@@ -102,7 +102,8 @@ impl Backend for NodeBackend {
     }
 
     fn genesis(&self) -> serde_json::Value {
-        serde_json::to_value(&**self.chain.reader().genesis().whole()).expect("a genesis serializes")
+        serde_json::to_value(&**self.chain.reader().genesis().with_initial_state())
+            .expect("a genesis serializes")
     }
 
     fn genesis_bytes(&self) -> u64 {
@@ -138,11 +139,11 @@ impl Backend for NodeBackend {
     }
 
     fn heights(&self) -> (Height, Height) {
-        (lowest_above(self.chain.base()), self.chain.reader().head().height())
+        (lowest_stored_height(self.chain.history_base()), self.chain.reader().head().height())
     }
 
     fn lags_behind(&self) -> Option<Height> {
-        self.height_ahead()
+        self.network_height_if_behind()
     }
 
     fn chain(&self) -> transaction::Chain {
@@ -300,15 +301,15 @@ impl Backend for NodeBackend {
     }
 
     fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
-        self.account_after_next(address, slot)
+        self.account_after_pending_block(address, slot)
     }
 
     fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal> {
-        Ok(self.plain_nonce(address))
+        Ok(self.pending_nonce_without_execution(address))
     }
 
     fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
-        self.run_plan(plan, at)
+        self.simulate_plan(plan, at)
     }
 
     fn watch_block<T: Tracer>(
@@ -321,11 +322,11 @@ impl Backend for NodeBackend {
     }
 
     fn call(&self, trial: &Trial) -> Result<CallView, Refusal> {
-        self.try_call(trial)
+        self.simulate_call(trial)
     }
 
     fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
-        self.try_estimate(trial)
+        self.estimate_call_gas(trial)
     }
 
     fn watch<T: Tracer>(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal> {

@@ -6,7 +6,7 @@ use synod_types::{Block, BlockHash, Height, Receipt};
 
 use super::backend::NodeBackend;
 use super::refusals;
-use crate::rpc::backend::lowest_above;
+use crate::rpc::backend::lowest_stored_height;
 use crate::rpc::types::{BlockReference, BlockView, Refusal};
 
 impl NodeBackend {
@@ -14,7 +14,7 @@ impl NodeBackend {
     pub(super) fn block_view(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
         let (height, hash) = self.resolve_block(reference)?;
         let block = self.block_of(height, hash)?;
-        let is_best = self.chain.is_best(height, hash);
+        let is_best = self.chain.is_on_best_chain(height, hash);
         let tip = self.chain.reader().head().height();
         let depth = if is_best { tip.0.saturating_sub(height.0) + 1 } else { 0 };
         let settled = is_best && height <= self.chain.settled_height();
@@ -30,7 +30,11 @@ impl NodeBackend {
         let hash = block.hash();
         let receipts = self.receipts(height)?.unwrap_or_default();
         // Checked after the read: the receipts belong to this block only if it is still on the best chain.
-        if self.chain.is_best(height, hash) { Ok(receipts) } else { Err(refusals::not_on_best_chain(hash)) }
+        if self.chain.is_on_best_chain(height, hash) {
+            Ok(receipts)
+        } else {
+            Err(refusals::not_on_best_chain(hash))
+        }
     }
 
     /// Returns up to `count` encoded headers of the best chain, beginning at `from`.
@@ -71,7 +75,7 @@ impl NodeBackend {
                 return Err(damage.map_or_else(|| self.missing_block_error(&reference), refusals::internal));
             }
         };
-        let is_kept = || height == Height(0) || height >= self.chain.base();
+        let is_kept = || height == Height(0) || height >= self.chain.history_base();
         let header = self.chain.reader().header_at(height).map_err(refusals::internal)?;
         match header {
             Some(header) if is_kept() => Ok((height, header.hash())),
@@ -81,7 +85,7 @@ impl NodeBackend {
 
     /// Returns the height of the oldest stored block, or `None` if this node has the whole chain (GEN-13).
     pub(super) fn oldest_kept_height(&self) -> Option<Height> {
-        Some(lowest_above(self.chain.base())).filter(|lowest| *lowest > Height(0))
+        Some(lowest_stored_height(self.chain.history_base())).filter(|lowest| *lowest > Height(0))
     }
 
     /// Returns the RPC error for a block that is pruned or unknown.

@@ -30,7 +30,7 @@ impl NodeBackend {
     pub(super) fn failure_reason(&self, ran: &Execution, what: impl FnOnce() -> Traced) -> Option<String> {
         if ran.status == Status::Halt(Halt::CodeTooLong)
             && let traced = what()
-            && let Some(limit) = self.code_limit_bytes(&traced)
+            && let Some(limit) = self.code_size_limit_for(&traced)
             && let Ok((again, CodeSizeTracer(size))) = self.run_traced(&traced, CodeSizeTracer(0))
             && again.status == ran.status
         {
@@ -42,7 +42,7 @@ impl NodeBackend {
     }
 
     /// Returns the code size limit that applied to a transaction or call. The committee may have raised it since.
-    fn code_limit_bytes(&self, traced: &Traced) -> Option<u32> {
+    fn code_size_limit_for(&self, traced: &Traced) -> Option<u32> {
         let reader = self.chain.reader();
         let state_height = match traced {
             Traced::Transaction(id) => Height(reader.transaction(id).ok()??.height.0.checked_sub(1)?),

@@ -30,8 +30,8 @@ const LOGS: u32 = 1_000;
 
 impl NodeBackend {
     /// Simulates a call without changing the state, and returns its result.
-    pub(super) fn try_call(&self, trial: &Trial) -> Result<CallView, Refusal> {
-        let (tried, console) = self.run(trial, ConsoleTracer::default())?;
+    pub(super) fn simulate_call(&self, trial: &Trial) -> Result<CallView, Refusal> {
+        let (tried, console) = self.simulate_with_tracer(trial, ConsoleTracer::default())?;
         let execution = tried.answer;
         Ok(CallView {
             succeeded: execution.status == Status::Success,
@@ -50,7 +50,11 @@ impl NodeBackend {
     /// Simulates a call under a tracer, either at a given block or as part of the next block. A call at the
     /// latest block uses the current time as its timestamp, because the latest block of an idle chain may be
     /// old.
-    pub(super) fn run<T: Tracer>(&self, trial: &Trial, tracer: T) -> Result<(At<Execution>, T), Refusal> {
+    pub(super) fn simulate_with_tracer<T: Tracer>(
+        &self,
+        trial: &Trial,
+        tracer: T,
+    ) -> Result<(At<Execution>, T), Refusal> {
         let reader = self.chain.reader();
         let transaction = self.to_vm_transaction(trial);
         let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
@@ -59,7 +63,7 @@ impl NodeBackend {
                 let (height, hash) = self.resolve_block(at)?;
                 let ran =
                     self.run_within_rpc_limits(|bounds| reader.call_traced(height, query, tracer, bounds))?;
-                check_block(&ran.0, hash)?;
+                ensure_ran_at_block(&ran.0, hash)?;
                 Ok(ran)
             }
             _ => {
@@ -70,7 +74,7 @@ impl NodeBackend {
     }
 
     /// Estimates the gas that a call needs.
-    pub(super) fn try_estimate(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
+    pub(super) fn estimate_call_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
         let reader = self.chain.reader();
         let transaction = self.to_vm_transaction(trial);
         let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
@@ -78,7 +82,7 @@ impl NodeBackend {
             Some(at) if at != BlockReference::Latest => {
                 let (height, hash) = self.resolve_block(at)?;
                 let tried = self.run_within_rpc_limits(|bounds| reader.estimate(height, query, bounds))?;
-                check_block(&tried, hash)?;
+                ensure_ran_at_block(&tried, hash)?;
                 tried
             }
             _ => {
@@ -95,7 +99,7 @@ impl NodeBackend {
         let mut console = ConsoleOutput::default();
         if failed.is_some()
             && trial.explains_failed_estimate
-            && let Ok((_, tracer)) = self.run(trial, ConsoleTracer::default())
+            && let Ok((_, tracer)) = self.simulate_with_tracer(trial, ConsoleTracer::default())
         {
             console = tracer.output;
         }
@@ -112,7 +116,7 @@ impl NodeBackend {
     }
 
     /// Simulates the blocks in `plan` on top of block `at`, or on top of the pending block if `at` is `None`.
-    pub(super) fn run_plan(
+    pub(super) fn simulate_plan(
         &self,
         plan: &Plan,
         at: Option<BlockReference>,
@@ -134,13 +138,13 @@ impl NodeBackend {
                 reader.simulate(&Base { host, block, hash: hash.0, now_seconds }, plan, bounds)
             })
         })?;
-        check_block(&ran, hash)?;
+        ensure_ran_at_block(&ran, hash)?;
         ran.answer.map_err(simulation_error)
     }
 
     /// Converts a simulated call into a VM transaction, choosing a gas limit if none was given.
     fn to_vm_transaction(&self, trial: &Trial) -> Transaction {
-        trial.for_machine(trial.call.gas_limit.unwrap_or_else(|| self.affordable_gas(trial)))
+        trial.to_vm_transaction(trial.call.gas_limit.unwrap_or_else(|| self.affordable_gas(trial)))
     }
 
     /// Returns the default gas limit of a simulated call: the block gas limit, capped at what the sender can
@@ -148,7 +152,7 @@ impl NodeBackend {
     /// error reports insufficient funds.
     fn affordable_gas(&self, trial: &Trial) -> u64 {
         let call = &trial.call;
-        let most = self.block_gas();
+        let most = self.simulation_gas_limit();
         if call.max_fee == 0 {
             return most;
         }
@@ -163,7 +167,7 @@ impl NodeBackend {
         let is_paid_first =
             trial.at.is_none() && trial.is_behind_others && !self.intake.pool.lock().incoming(from).is_zero();
         let after_next = (is_paid_first && other.is_none())
-            .then(|| self.account_after_next(from, B256::ZERO).ok())
+            .then(|| self.account_after_pending_block(from, B256::ZERO).ok())
             .flatten();
         let balance = after_next.map_or(balance.saturating_sub(waiting), |account| account.balance);
         let left = balance.saturating_sub(call.value);
@@ -173,7 +177,7 @@ impl NodeBackend {
 
     /// Returns the gas limit for one simulated call (RPC-3). It equals the block gas limit, so that any
     /// transaction that fits into a block can be simulated.
-    fn block_gas(&self) -> u64 {
+    fn simulation_gas_limit(&self) -> u64 {
         self.intake.pool.rules().limits.block_gas.0
     }
 
@@ -182,7 +186,7 @@ impl NodeBackend {
         &self,
         ask: impl FnOnce(&Bounds<'_>) -> Result<T, CallError>,
     ) -> Result<T, Refusal> {
-        run_with_limits(self.block_gas(), TIME, ask)
+        run_with_limits(self.simulation_gas_limit(), TIME, ask)
     }
 
     /// Returns one page of the logs that match a request.
@@ -209,7 +213,7 @@ impl NodeBackend {
 
     /// Returns the block's logs that match a subscriber's filter, and whether the list was truncated. Returns
     /// `None` if no log matches.
-    pub(super) fn logs_of(
+    pub(super) fn matching_logs(
         &self,
         block: &Block,
         joins: bool,
@@ -228,7 +232,7 @@ impl NodeBackend {
         let kept = self.chain.reader().recent_block(&hash).filter(|kept| kept.has_receipts());
         let receipts = match &kept {
             Some(kept) => Cow::Borrowed(&kept.receipts[..]),
-            None => Cow::Owned(self.receipts_of_joined(block)?),
+            None => Cow::Owned(self.receipts_of_new_block(block)?),
         };
         let mut items = Vec::new();
         let mut bytes = 0;
@@ -287,7 +291,7 @@ fn run_with_limits<T>(
 
 /// Fails if the simulation did not run at block `wanted`, because a reorganisation removed that block during
 /// the request.
-fn check_block<T>(tried: &At<T>, wanted: BlockHash) -> Result<(), Refusal> {
+fn ensure_ran_at_block<T>(tried: &At<T>, wanted: BlockHash) -> Result<(), Refusal> {
     if tried.block_hash == wanted { Ok(()) } else { Err(refusals::not_on_best_chain(wanted)) }
 }
 
@@ -386,7 +390,7 @@ fn rejection_code_and_hint(refused: &Refused) -> (ErrorCode, &'static str) {
     }
 }
 
-pub(super) fn count(number: usize) -> u32 {
+pub(super) fn saturating_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 

@@ -37,12 +37,15 @@ impl NodeBackend {
                 continue;
             }
             let block = self.read_block(step.block)?;
-            let receipts =
-                if step.joins && query.transactions { Some(self.receipts_of_joined(&block)?) } else { None };
+            let receipts = if step.joins && query.transactions {
+                Some(self.receipts_of_new_block(&block)?)
+            } else {
+                None
+            };
             let transactions = query.transactions.then(|| {
                 views::outcomes(&block, self.genesis_hash(), receipts.as_deref().unwrap_or_default())
             });
-            let logs = query.logs.as_ref().map(|filter| self.logs_of(&block, step.joins, filter));
+            let logs = query.logs.as_ref().map(|filter| self.matching_logs(&block, step.joins, filter));
             let (logs, truncated) =
                 logs.transpose()?.flatten().map_or((None, false), |(logs, more)| (Some(logs), more));
             let cursor = step.cursor;
@@ -76,7 +79,7 @@ impl NodeBackend {
                 cursor: step.cursor,
                 block: views::summary(&block),
                 transactions: None,
-                logs: self.logs_of(&block, false, &filter)?.map(|(logs, _)| logs),
+                logs: self.matching_logs(&block, false, &filter)?.map(|(logs, _)| logs),
                 truncated: false,
             });
         }
@@ -85,9 +88,9 @@ impl NodeBackend {
 
     /// Returns the receipts of a block that a subscriber is about to see. Fails with `busy` if the block has just
     /// left the chain, so that the subscription computes its path again.
-    pub(super) fn receipts_of_joined(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
+    pub(super) fn receipts_of_new_block(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
         self.receipts_on_best_chain(block).map_err(|refusal| match refusal.code {
-            ErrorCode::NotFound => changes::chain_changed(),
+            ErrorCode::NotFound => changes::chain_changed_error(),
             _ => refusal,
         })
     }

@@ -46,7 +46,7 @@ impl Collector for HealthFigures {
         let view = rpc_backend.view(&node.peers, &node.chain.reader().head());
         let voters =
             if node.is_cut_off_follower(&view) { Some(Vec::new()) } else { diagnosis::voters(&view) };
-        members(encoder, &view, voters)?;
+        encode_member_metrics(encoder, &view, voters)?;
         if let Some(findings) = rpc_backend.evidence_count.latest() {
             gauge(
                 encoder,
@@ -58,14 +58,14 @@ impl Collector for HealthFigures {
         let name = "synod_leader_changes";
         let help = "Leader changes, by the old leader's state as this node saw it";
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
-        for (reason, count) in node.chain.recent.changes() {
+        for (reason, count) in node.chain.recent.leader_change_counts() {
             ConstCounter::new(count).encode(family.encode_family(&[("reason", reason)])?)?;
         }
         Ok(())
     }
 }
 
-fn members(
+fn encode_member_metrics(
     encoder: &mut DescriptorEncoder<'_>,
     view: &CommitteeView,
     voters: Option<Vec<u8>>,

@@ -47,7 +47,7 @@ impl<B: Backend> Collector for NodeFigures<B> {
         )?;
         let mining = status.mining.as_ref();
         gauge("synod_mining_hash_rate", "Hashes per second", mining.map_or(0, |mining| mining.hash_rate))?;
-        ordering_facts(&mut encoder, &status.facts)?;
+        encode_consensus_metrics(&mut encoder, &status.facts)?;
         let name = "synod_mining_thread_hash_rate";
         let help = "Hashes per second of each mining thread";
         let rates = mining.map_or(&[][..], |mining| &mining.hash_rates).iter().enumerate();
@@ -72,7 +72,7 @@ impl<B: Backend> Collector for NodeFigures<B> {
 /// Exports the consensus protocol's numeric status values, such as its view or epoch, as Prometheus metrics.
 /// Booleans become 0 or 1. Text values are omitted, because each distinct value would create a new time
 /// series. Only the name of the protocol's current phase is exported as text, since there are few phases.
-fn ordering_facts(
+fn encode_consensus_metrics(
     encoder: &mut DescriptorEncoder<'_>,
     facts: &BTreeMap<String, String>,
 ) -> Result<(), fmt::Error> {
@@ -140,7 +140,7 @@ mod tests {
 
     impl Collector for Facts {
         fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-            ordering_facts(&mut encoder, &self.0)
+            encode_consensus_metrics(&mut encoder, &self.0)
         }
     }
 

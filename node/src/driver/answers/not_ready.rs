@@ -100,17 +100,17 @@ impl RepairBackend {
         self
     }
 
-    fn connected(&self) -> Vec<PeerView> {
+    fn connected_peers(&self) -> Vec<PeerView> {
         self.network.as_ref().map(|network| PeerTable::default().views(network, |_| None)).unwrap_or_default()
     }
 
-    fn refusal(&self) -> Refusal {
+    fn not_ready_error(&self) -> Refusal {
         Refusal::new(ErrorCode::NotReady, format!("the node is not ready: {}", *self.reason.borrow()))
             .hint("use another node, or wait: `synod doctor` shows this node's progress")
     }
 
     fn not_ready<T>(&self) -> Result<T, Refusal> {
-        Err(self.refusal())
+        Err(self.not_ready_error())
     }
 }
 
@@ -142,7 +142,7 @@ impl Backend for RepairBackend {
             settled_reversals: 0,
             base_fee: u128::from(self.genesis.fees.base_fee_floor),
             work: U256::ZERO,
-            peers: u32::try_from(self.connected().len()).unwrap_or(u32::MAX),
+            peers: u32::try_from(self.connected_peers().len()).unwrap_or(u32::MAX),
             configured_peers: u32::try_from(self.configured_peers).unwrap_or(u32::MAX),
             isolated: false,
             reorganisations: Vec::new(),
@@ -169,7 +169,7 @@ impl Backend for RepairBackend {
     }
 
     fn genesis(&self) -> serde_json::Value {
-        serde_json::to_value(&**self.genesis.whole()).expect("a genesis serializes")
+        serde_json::to_value(&**self.genesis.with_initial_state()).expect("a genesis serializes")
     }
 
     fn fees(&self) -> FeesView {
@@ -186,7 +186,7 @@ impl Backend for RepairBackend {
     }
 
     fn peers(&self) -> Vec<PeerView> {
-        self.connected()
+        self.connected_peers()
     }
 
     fn tips(&self) -> watch::Receiver<Tips> {

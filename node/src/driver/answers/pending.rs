@@ -53,7 +53,11 @@ impl NodeBackend {
     }
 
     /// Returns an account and one of its storage slots in the state after the pending block.
-    pub(super) fn account_after_next(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
+    pub(super) fn account_after_pending_block(
+        &self,
+        address: Address,
+        slot: B256,
+    ) -> Result<PendingAccount, Refusal> {
         let waiting = nonces_of(&self.intake.pool.lock(), address);
         let next = self.pending_block_context();
         let look = |host: &dyn Host, _: &_| {
@@ -70,7 +74,7 @@ impl NodeBackend {
 
     /// Returns an account's pending nonce without executing anything. Returns `None` if the account's code or
     /// other pending transactions might also change the nonce.
-    pub(super) fn plain_nonce(&self, address: Address) -> Option<u64> {
+    pub(super) fn pending_nonce_without_execution(&self, address: Address) -> Option<u64> {
         let pool = self.intake.pool.lock();
         let waiting = (!pool.sets_other_nonces()).then(|| nonces_of(&pool, address))?;
         drop(pool);

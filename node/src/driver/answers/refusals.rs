@@ -53,7 +53,7 @@ pub(super) fn no_state(error: NoState) -> Refusal {
 }
 
 /// Returns the RPC error for a rejected transaction submission.
-pub(super) fn submission(refused: &SubmitError) -> Refusal {
+pub(super) fn submission_error(refused: &SubmitError) -> Refusal {
     match refused {
         SubmitError::Invalid(error) => error.into(),
         SubmitError::Pool { rejection, .. } => (&**rejection).into(),

@@ -66,12 +66,13 @@ impl NodeBackend {
         let isolated = isolation.is_some();
         concerns.extend(isolation);
         self.add_mining_concerns(&facts, &mut concerns);
-        concerns.extend(self.own_concerns());
+        concerns.extend(self.machine_concerns());
         let stops = concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone());
         let mut reason = syncing.as_ref().map(|sync| self.sync_reason(sync)).or(stops);
         // A stall comes first, because everything that the stalled thread has published is out of date.
         if let Some(Stall { thread, is_on_disk, lasted }) = self.stalls.current() {
-            let stall = diagnosis::of_stall(&self.config.name, &thread, is_on_disk, lasted.as_secs());
+            let stall =
+                diagnosis::stalled_thread_warning(&self.config.name, &thread, is_on_disk, lasted.as_secs());
             reason = Some(stall.sentence.clone());
             concerns.insert(0, stall);
         }
@@ -91,7 +92,7 @@ impl NodeBackend {
             safe_height: self.chain.safe_height(),
             settled_height: self.chain.settled_height(),
             settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::settled_reversals),
-            base_height: self.chain.base(),
+            base_height: self.chain.history_base(),
             state_height: Some(self.chain.state_base()),
             snapshot_height: self.rpc_backend.committee().and_then(CommitteeBackend::snapshot_height),
             base_fee: head.commitment.base_fee,
@@ -202,7 +203,7 @@ impl NodeBackend {
             concerns.retain(|concern| {
                 ![codes::MEMBERS_UNSEEN, codes::UNDECIDED].contains(&concern.code.as_str())
             });
-            concerns.insert(0, diagnosis::of_cut_off_follower());
+            concerns.insert(0, diagnosis::isolated_follower_warning());
         }
         concerns.extend(diagnosis::of_view(&self.config.name, facts));
         concerns
@@ -229,12 +230,12 @@ impl NodeBackend {
             }
             concerns.push(branch);
         }
-        concerns.extend(self.chain.low_work_seconds().map(diagnosis::of_lasting_low_work));
+        concerns.extend(self.chain.low_work_seconds().map(diagnosis::lasting_low_work_warning));
         concerns.extend(mining.starvation_warning());
     }
 
     /// Returns warnings about this node's own machine, such as low disk space or failing background jobs.
-    fn own_concerns(&self) -> Vec<Concern> {
+    fn machine_concerns(&self) -> Vec<Concern> {
         let name = &self.config.name;
         let disk = self.free_bytes.latest().and_then(|free| diagnosis::of_disk(name, free));
         let disorder =
@@ -247,7 +248,7 @@ impl NodeBackend {
     }
 
     /// Returns the network's chain height if this node lags behind it, for `eth_syncing`.
-    pub(super) fn height_ahead(&self) -> Option<Height> {
+    pub(super) fn network_height_if_behind(&self) -> Option<Height> {
         let head = self.chain.reader().head();
         if self.rpc_backend.committee().is_some() {
             return self.sync_progress(head.height()).map(|sync| sync.target_height);

@@ -6,7 +6,7 @@ use synod_vm::tracer::{CallKind, CallRecord, CallTracer, Tracer};
 use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
-use super::contracts::{count, log_view, revert_or_halt_reason};
+use super::contracts::{log_view, revert_or_halt_reason, saturating_u32};
 use crate::rpc::catalogue::precompile_at;
 use crate::rpc::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
 use crate::rpc::{Traced, Trial};
@@ -32,7 +32,7 @@ impl NodeBackend {
             gas_used: *gas_used,
             gas_refunded: *gas_refunded,
             calls: traced_calls(watched.tracer.records()),
-            omitted: count(watched.tracer.omitted()),
+            omitted: saturating_u32(watched.tracer.omitted()),
             cause: None,
             lacks_data: watched.tracer.lacks_data(),
             effects: TraceEffects::default(),
@@ -43,7 +43,7 @@ impl NodeBackend {
         }
         trace.derive_effects();
         if let Some(index) = trace.find_cause() {
-            trace.cause = Some(count(index));
+            trace.cause = Some(saturating_u32(index));
             // A proxy passes an inner halt on as a revert without data.
             if trace.reason.is_none() && watched.execution.output.is_empty() {
                 trace.reason = trace.calls[index].halt_reason().map(str::to_owned);
@@ -60,9 +60,9 @@ impl NodeBackend {
             return self.failure_reason(execution, || Traced::Trial(trial.clone().into()));
         }
         let tracer = CallTracer::new(TRACE_CALLS, TRACE_BYTES).without_logs();
-        let (_, tracer) = self.run(trial, tracer).ok()?;
+        let (_, tracer) = self.simulate_with_tracer(trial, tracer).ok()?;
         let calls = traced_calls(tracer.records());
-        let cause = TracedCall::find_cause(&calls, count(tracer.omitted()))?;
+        let cause = TracedCall::find_cause(&calls, saturating_u32(tracer.omitted()))?;
         calls[cause].halt_reason().map(str::to_owned)
     }
 
@@ -73,7 +73,9 @@ impl NodeBackend {
                 let watched = self.replay_with_tracer(*id, tracer)?;
                 Ok((watched.execution, watched.tracer))
             }
-            Traced::Trial(trial) => self.run(trial, tracer).map(|(tried, tracer)| (tried.answer, tracer)),
+            Traced::Trial(trial) => {
+                self.simulate_with_tracer(trial, tracer).map(|(tried, tracer)| (tried.answer, tracer))
+            }
         }
     }
 
@@ -121,8 +123,8 @@ fn has_withheld_gas(caller: &CallRecord, inner: &CallRecord) -> bool {
 fn traced_call(call: &CallRecord) -> TracedCall {
     let status = call.status.unwrap_or(Status::Success);
     TracedCall {
-        parent: call.parent.map(count),
-        depth: count(call.depth),
+        parent: call.parent.map(saturating_u32),
+        depth: saturating_u32(call.depth),
         kind: call_kind_name(call.kind).to_owned(),
         caller: call.caller,
         address: call.address,
@@ -135,7 +137,7 @@ fn traced_call(call: &CallRecord) -> TracedCall {
         succeeded: status == Status::Success,
         reason: revert_or_halt_reason(status, &call.output),
         logs: call.logs.iter().map(log_view).collect(),
-        log_positions: call.log_order.iter().map(|order| count(order.calls_before)).collect(),
+        log_positions: call.log_order.iter().map(|order| saturating_u32(order.calls_before)).collect(),
         self_destructed_to: call.self_destruct.map(|(beneficiary, _)| beneficiary),
         self_destructed_value: call.self_destruct.map(|(_, balance)| balance),
         undone: false,

@@ -29,7 +29,7 @@ impl NodeBackend {
         {
             return Ok(included);
         }
-        let submitted = submitted.map_err(|refused| refusals::submission(&refused))?;
+        let submitted = submitted.map_err(|refused| refusals::submission_error(&refused))?;
         Ok(SubmitView {
             id: submitted.id,
             outcome: SubmitOutcome::Pending,

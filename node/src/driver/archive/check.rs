@@ -7,7 +7,7 @@ use synod_ledger::log::blocks::Tip;
 use synod_types::{B256, Genesis, Height};
 
 use super::verifier::ChainVerifier;
-use super::{Reached, refused};
+use super::{Reached, rejected_block_error};
 use crate::driver::storage::archive_file::{ArchiveEntry, ArchiveError, ArchiveReader};
 
 /// The result of checking an archive.
@@ -73,7 +73,7 @@ impl VerifiedExtent {
                 (block.height(), ChainVerifier::starting_at_parent_of(block, genesis, None)?)
             }
             Some(ArchiveEntry::Certificate(certificate)) => {
-                return Err(refused(certificate.statement.height, "is missing"));
+                return Err(rejected_block_error(certificate.statement.height, "is missing"));
             }
             None => return Ok(Self { is_cut: archive.is_cut, ..end }),
         };

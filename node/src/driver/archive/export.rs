@@ -20,14 +20,14 @@ use synod_types::{Block, Genesis, Height};
 
 use super::check::VerifiedExtent;
 use super::verifier::ChainVerifier;
-use super::{Reached, node_error, refused};
+use super::{Reached, node_error, rejected_block_error};
 use crate::driver::committee::proofs::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::proofs::sealed_certificates::all_in;
 use crate::driver::inspect::logs::{
     has_lost_blocks, known_height, read_blocks, read_certificates, read_headers,
 };
 use crate::driver::storage::archive_file::{
-    ArchiveError, ArchiveReader, BLOCK, CERTIFICATE, beginning, entry, failed,
+    ArchiveError, ArchiveReader, BLOCK, CERTIFICATE, encode_entry, encode_header, failed,
 };
 use crate::driver::storage::watched::WatchedFiles;
 use crate::home::{is_locked, read_genesis};
@@ -245,9 +245,9 @@ impl ExportSource {
         let stored = self
             .blocks
             .block_at(height)
-            .map_err(|error| refused(height, format!("cannot be read: {error}")))?;
+            .map_err(|error| rejected_block_error(height, format!("cannot be read: {error}")))?;
         Block::from_bytes(&stored.bytes)
-            .map_err(|error| refused(height, format!("cannot be decoded: {error}")))
+            .map_err(|error| rejected_block_error(height, format!("cannot be decoded: {error}")))
     }
 
     fn verifier(&self, from: Height, genesis: &Genesis) -> Result<ChainVerifier, ArchiveError> {
@@ -262,7 +262,7 @@ impl ExportSource {
         if verifier.knows_rules() {
             Ok(verifier)
         } else {
-            Err(refused(from, "belongs to a committee whose record is lost"))
+            Err(rejected_block_error(from, "belongs to a committee whose record is lost"))
         }
     }
 
@@ -319,7 +319,7 @@ impl ArchiveWriter {
         file.set_len(offset)?;
         file.seek(SeekFrom::Start(offset))?;
         if offset == 0 {
-            file.write_all(&beginning(genesis.hash()))?;
+            file.write_all(&encode_header(genesis.hash()))?;
         }
         let written = file.stream_position()?;
         Ok(Self {
@@ -332,7 +332,7 @@ impl ArchiveWriter {
     }
 
     fn write(&mut self, kind: u8, bytes: &[u8]) -> Result<(), ArchiveError> {
-        let entry = entry(kind, bytes);
+        let entry = encode_entry(kind, bytes);
         self.written += entry.len() as u64;
         self.file.write_all(&entry).map_err(failed(&self.path))
     }

@@ -19,9 +19,9 @@ use synod_ledger::{AlreadyVerified, AppendError, Floor, Ledger, Reader};
 use synod_types::{B256, Block, Genesis, Height, Transaction};
 
 use super::verifier::ChainVerifier;
-use super::{Reached, node_error, refused};
+use super::{Reached, node_error, rejected_block_error};
 use crate::config::Config;
-use crate::driver::check_ahead::check_ahead;
+use crate::driver::check_ahead::execute_while_verifying;
 use crate::driver::committee::proofs::certificates::{CertificateStore, GROUP, open_certificates};
 use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
 use crate::driver::error::{NodeError, panic_message};
@@ -91,13 +91,13 @@ pub fn import_chain(
         }),
     };
     let is_disk_full =
-        matches!(&error, ArchiveError::Node(error) if error.is_of_a_disk()) && space::is_full(folder);
-    remove_copies(folder);
+        matches!(&error, ArchiveError::Node(error) if error.may_be_disk_full()) && space::is_full(folder);
+    remove_temporary_ledger(folder);
     Err(if is_disk_full { ArchiveError::DiskFull(folder.to_owned()) } else { error })
 }
 
 /// Removes the temporary log and index of a failed import. If that fails too, the node's next start removes them.
-fn remove_copies(folder: &Path) {
+fn remove_temporary_ledger(folder: &Path) {
     let folders = RealFolders(folder.to_owned());
     let _ = finish_replacement(&folders, BLOCKS);
     let _ = folders.remove_folder(INDEX_COPY);
@@ -154,7 +154,9 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     target.import_blocks(&archives, proven, reached)?;
     for height in (proven.0 + 1..=tip.0).map(Height) {
         target.append(
-            &own.block_at(height).map_err(node_error)?.ok_or_else(|| refused(height, "is missing here"))?,
+            &own.block_at(height)
+                .map_err(node_error)?
+                .ok_or_else(|| rejected_block_error(height, "is missing here"))?,
             &(),
         )?;
         reached("copying the node's own blocks", height, tip);
@@ -277,7 +279,7 @@ impl Archives {
                     .map_err(node_error)?
                     .is_some_and(|header| header != block.header)
                 {
-                    return Err(refused(
+                    return Err(rejected_block_error(
                         height,
                         "differs from this node's: the archive belongs to another branch",
                     ));
@@ -353,7 +355,7 @@ impl ImportTarget {
                 }
                 Ok::<_, ArchiveError>(())
             };
-            check_ahead(
+            execute_while_verifying(
                 ahead.iter().map(|(block, _)| block),
                 |batch| verifier.verify(batch),
                 &prefetcher,
@@ -394,7 +396,7 @@ impl ImportTarget {
         match self.ledger.append(block, checked) {
             Ok(_) => Ok(()),
             Err(AppendError::Refused(reason)) => {
-                Err(refused(block.height(), format!("is invalid: {reason}")))
+                Err(rejected_block_error(block.height(), format!("is invalid: {reason}")))
             }
             Err(AppendError::History(error)) => Err(node_error(error)),
         }

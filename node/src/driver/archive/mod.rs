@@ -22,7 +22,7 @@ use super::storage::archive_file::ArchiveError;
 /// A progress callback, which receives the name of the phase, the current height and the target height.
 pub type Reached<'a> = &'a dyn Fn(&str, Height, Height);
 
-fn refused(height: Height, problem: impl std::fmt::Display) -> ArchiveError {
+fn rejected_block_error(height: Height, problem: impl std::fmt::Display) -> ArchiveError {
     ArchiveError::Refused { height, problem: problem.to_string() }
 }
 

@@ -12,7 +12,7 @@ use synod_ledger::{BlockHistory, Reader};
 use synod_types::{B256, Block, Genesis, Height};
 
 use super::mining_rules::MinedChain;
-use super::{node_error, refused};
+use super::{node_error, rejected_block_error};
 use crate::driver::clock::Clock;
 use crate::driver::committee::proofs::epoch_ends::next_record;
 use crate::driver::committee::seat::imported::LatestSignatures;
@@ -133,17 +133,17 @@ impl ChainVerifier {
         // A certificate covers earlier blocks only through their hashes. Without this link, an archive could
         // insert forged blocks below a real certificate.
         if block.header.parent != self.tip.hash || self.tip.height.next() != Some(height) {
-            return Err(refused(
+            return Err(rejected_block_error(
                 height,
                 "does not follow the previous block: the archive belongs to another branch",
             ));
         }
-        block.check_body().map_err(|error| refused(height, format!("was changed: {error}")))?;
+        block.check_body().map_err(|error| rejected_block_error(height, format!("was changed: {error}")))?;
         match &mut self.method {
             // Only this block's own certificate hands over to the next committee. Without it, the replaced
             // members could certify the later blocks.
             ProofMethod::Certificates(_, Some(end)) => {
-                return Err(refused(end.height(), "ends an epoch, but has no certificate"));
+                return Err(rejected_block_error(end.height(), "ends an epoch, but has no certificate"));
             }
             ProofMethod::Certificates(_, end) => {
                 *end = (block.commitment.next_committee != B256::ZERO).then(|| Box::new(block.clone()));
@@ -151,16 +151,20 @@ impl ChainVerifier {
             ProofMethod::Work(None) => {
                 if !Target::from_compact(block.header.bits).is_ok_and(|target| target.is_met_by(block.hash()))
                 {
-                    return Err(refused(height, "lacks its proof of work"));
+                    return Err(rejected_block_error(height, "lacks its proof of work"));
                 }
                 self.proven = height;
             }
             ProofMethod::Work(Some(chain)) => {
                 let header = &block.header;
-                let broken = |error| refused(height, format!("breaks the rules of mining: {error}"));
+                let broken =
+                    |error| rejected_block_error(height, format!("breaks the rules of mining: {error}"));
                 chain.check(header, self.tip.height.0).map_err(broken)?;
                 if is_too_early(header.time, Clock::start().wall().seconds(), chain.future_limit_seconds()) {
-                    return Err(refused(height, "is from the future: check this machine's clock"));
+                    return Err(rejected_block_error(
+                        height,
+                        "is from the future: check this machine's clock",
+                    ));
                 }
                 chain.push(header.time);
                 self.proven = height;
@@ -224,5 +228,5 @@ impl ChainVerifier {
 }
 
 fn wrong_certificate(height: Height, problem: &dyn Display) -> ArchiveError {
-    refused(height, format!("has a wrong certificate: {problem}"))
+    rejected_block_error(height, format!("has a wrong certificate: {problem}"))
 }

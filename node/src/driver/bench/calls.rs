@@ -161,7 +161,7 @@ impl ClientRequests {
     }
 
     /// Records that the payload with this digest was decided at `height`.
-    pub(super) fn decided(&self, digest: B256, height: Height) {
+    pub(super) fn note_decided(&self, digest: B256, height: Height) {
         let mut state = self.state();
         if state.refused_since.take().is_some() {
             self.report(&state);
@@ -181,7 +181,7 @@ impl ClientRequests {
 
     /// Marks the consensus log as final up to `height`, and responds to the clients whose requests are in
     /// that part of the log.
-    pub(super) fn settled(&self, height: Height) {
+    pub(super) fn finalise_up_to(&self, height: Height) {
         let mut state = self.state();
         state.settled = state.settled.max(height);
         let later = state.appended.split_off(&Height(height.0 + 1));
@@ -191,7 +191,7 @@ impl ClientRequests {
     }
 
     /// Drops a proposed payload that will not be decided. Its clients are told to retry.
-    pub(super) fn abandoned(&self, digest: B256) {
+    pub(super) fn abandon_payload(&self, digest: B256) {
         self.state().offered.remove(&digest);
     }
 

@@ -125,7 +125,7 @@ impl Appender {
                 let first = select! {
                     recv(tasks) -> task => task.ok(),
                     recv(stop.signal()) -> _ => None,
-                    default(self.time_limit()) => {
+                    default(self.time_until_sync()) => {
                         if let Err(error) = self.commit() {
                             return stop.fail(error.to_string());
                         }
@@ -135,7 +135,7 @@ impl Appender {
                 let is_last = first.is_none();
                 let group = first.into_iter().chain(tasks.try_iter());
                 let done = group.into_iter().try_for_each(|task| self.carry_out(task));
-                let done = done.and_then(|()| if is_last { self.commit() } else { self.end_group() });
+                let done = done.and_then(|()| if is_last { self.commit() } else { self.sync_if_due() });
                 if let Err(error) = done {
                     return stop.fail(error.to_string());
                 }
@@ -149,7 +149,7 @@ impl Appender {
     fn carry_out(&mut self, task: LogTask) -> Result<(), LogError> {
         match task {
             LogTask::Append { position, body, digest } => {
-                self.calls.decided(digest, Height(position.slot.0));
+                self.calls.note_decided(digest, Height(position.slot.0));
                 let place = [position.epoch.0.to_be_bytes(), position.slot.0.to_be_bytes()].concat();
                 self.head = sha256(&[TAG, self.head.as_slice(), &place, digest.as_slice()]);
                 // A payload is far shorter than 4 GiB.
@@ -195,12 +195,12 @@ impl Appender {
     /// clients must wait for a finality certificate.
     fn respond_before_sync(&self) {
         if let (FaultModel::Crash, Some((last, _))) = (self.model, self.written.last()) {
-            self.calls.settled(Height(last.slot.0));
+            self.calls.finalise_up_to(Height(last.slot.0));
         }
     }
 
     /// Finishes a batch of tasks by syncing the log, unless the sync may still be delayed.
-    fn end_group(&mut self) -> Result<(), LogError> {
+    fn sync_if_due(&mut self) -> Result<(), LogError> {
         if self.delays_syncs {
             self.respond_before_sync();
             let is_late = self.since.elapsed() >= MAX_SYNC_DELAY;
@@ -212,7 +212,7 @@ impl Appender {
     }
 
     /// Returns how long the thread may wait for another task before it must sync the log.
-    fn time_limit(&self) -> Duration {
+    fn time_until_sync(&self) -> Duration {
         if self.written.is_empty() { LONG } else { MAX_SYNC_DELAY.saturating_sub(self.since.elapsed()) }
     }
 
@@ -341,7 +341,7 @@ mod tests {
         let mut member = Member::of(FaultModel::Crash);
         let clients: Vec<_> = (0..3).map(|_| member.append(LONG_PAYLOAD)).collect();
         assert_eq!(member.executed(), [1, 2, 3], "the third filled the frame");
-        member.appender.end_group().unwrap();
+        member.appender.sync_if_due().unwrap();
         for (mut client, height) in clients.into_iter().zip(1..) {
             assert_eq!(client.try_recv(), Ok(Height(height)));
         }
@@ -352,7 +352,7 @@ mod tests {
         let mut member = Member::of(FaultModel::Crash);
         member.appender = member.appender.without_delayed_syncs();
         let mut client = member.append(PAYLOAD_BYTES);
-        member.appender.end_group().unwrap();
+        member.appender.sync_if_due().unwrap();
         assert_eq!((client.try_recv(), member.executed()), (Ok(Height(1)), vec![1]));
     }
 
@@ -379,13 +379,13 @@ mod tests {
             let mut client = member.append(PAYLOAD_BYTES);
             // The test does not depend on the machine's speed: the first payload counts as new.
             member.appender.since = Instant::now() + LONG;
-            member.appender.end_group().unwrap();
+            member.appender.sync_if_due().unwrap();
             assert_eq!(client.try_recv(), Ok(Height(slot)));
         }
         assert_eq!(member.executed().len(), MOST_SLOTS);
         let mut late = member.append(PAYLOAD_BYTES);
         member.appender.since -= MAX_SYNC_DELAY;
-        member.appender.end_group().unwrap();
+        member.appender.sync_if_due().unwrap();
         assert_eq!(late.try_recv(), Ok(Height(MOST_SLOTS as u64 + 1)));
         assert_eq!(member.executed(), [MOST_SLOTS as u64 + 1], "it has waited long enough for others");
     }
@@ -396,10 +396,10 @@ mod tests {
     fn under_byzantine_faults_clients_get_responses_only_after_the_certificate() {
         let mut member = Member::of(FaultModel::Byzantine);
         let mut client = member.append(PAYLOAD_BYTES);
-        member.appender.end_group().unwrap();
+        member.appender.sync_if_due().unwrap();
         assert_eq!(member.executed(), [1]);
         assert_eq!(client.try_recv(), Err(oneshot::error::TryRecvError::Empty));
-        member.appender.calls.settled(Height(1));
+        member.appender.calls.finalise_up_to(Height(1));
         assert_eq!(client.try_recv(), Ok(Height(1)));
     }
 

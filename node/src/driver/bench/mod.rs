@@ -86,7 +86,7 @@ impl BenchMember {
         let (front, threads) = wiring.start(committee, validator.as_ref(), events)?;
 
         let rpc = RpcConfig { limits: rpc_limits(), ..RpcConfig::new(config.rpc.listen) };
-        let rpc = RpcServer::start_ordering(rpc, Arc::new(front)).await?;
+        let rpc = RpcServer::start_for_consensus_benchmark(rpc, Arc::new(front)).await?;
         home.write_pid()?;
         Ok(Self { stop, home, network, rpc, threads })
     }
@@ -136,8 +136,11 @@ mod tests {
     fn rpc_1_a_benchmark_client_on_loopback_is_never_rate_limited() {
         let limits = rpc_limits();
         let rates = Rates::new(limits.rate, limits.loopback_rate);
-        assert!((0..2_000_000).all(|_| rates.take(IpAddr::V4(Ipv4Addr::LOCALHOST))));
+        assert!((0..2_000_000).all(|_| rates.try_take_token(IpAddr::V4(Ipv4Addr::LOCALHOST))));
         let elsewhere = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
-        assert!(!(0..2_000_000).all(|_| rates.take(elsewhere)), "the usual limit holds for other machines");
+        assert!(
+            !(0..2_000_000).all(|_| rates.try_take_token(elsewhere)),
+            "the usual limit holds for other machines"
+        );
     }
 }

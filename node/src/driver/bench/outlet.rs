@@ -84,9 +84,9 @@ impl BenchOutlet {
             Effect::Accuse { peer, fault } => self.writer.accuse(peer, &fault),
             Effect::Tell(Event::Certified(certificate)) => {
                 self.certificates.store_in_background(&certificate);
-                self.calls.settled(certificate.statement.height);
+                self.calls.finalise_up_to(certificate.statement.height);
             }
-            Effect::Tell(Event::Abandoned { digest }) => self.calls.abandoned(digest),
+            Effect::Tell(Event::Abandoned { digest }) => self.calls.abandon_payload(digest),
             Effect::Tell(Event::LeaderChanged { view, leader }) => {
                 tracing::info!(view, leader, "a new view began");
                 self.calls.set_leader(leader);

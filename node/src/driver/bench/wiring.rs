@@ -71,7 +71,7 @@ impl BenchWiring<'_> {
         let (inputs, inbox) = ordering::queues::<Agreement>();
         let (tasks, waiting) = bounded(LOG_TASKS);
         let shared_epoch = SharedEpoch::new(EpochState::new(rules.clone(), inputs.network));
-        let calls = Arc::new(self.calls(&rules, inputs.demand));
+        let calls = Arc::new(self.client_requests(&rules, inputs.demand));
         let appender = self.appender(&rules, Arc::clone(&calls), inputs.answers.clone())?;
         let outlet = BenchOutlet {
             writer: CommitteeWriter { network: self.network.clone(), shared_epoch: shared_epoch.clone() },
@@ -82,7 +82,7 @@ impl BenchWiring<'_> {
             calls: Arc::clone(&calls),
             stop: self.stop.clone(),
         };
-        let ordering = self.ordering(rules, journal, records, outlet, inbox)?;
+        let ordering = self.ordering_thread(rules, journal, records, outlet, inbox)?;
         let reader = self.reader(events, shared_epoch.clone(), certificates.clone());
 
         let threads = vec![
@@ -100,7 +100,7 @@ impl BenchWiring<'_> {
             .map_err(NodeError::Certificates)
     }
 
-    fn calls(&self, rules: &Rules, board: DemandBoard) -> ClientRequests {
+    fn client_requests(&self, rules: &Rules, board: DemandBoard) -> ClientRequests {
         // View 0 belongs to member 0. Where leaders are elected, there is none at first.
         let first = (rules.committee().record().model == FaultModel::Byzantine).then_some(MemberIndex(0));
         let calls = ClientRequests::new(board, self.clock, rules.me(), first);
@@ -125,7 +125,7 @@ impl BenchWiring<'_> {
         })
     }
 
-    fn ordering(
+    fn ordering_thread(
         &self,
         rules: Rules,
         journal: VoteJournal,

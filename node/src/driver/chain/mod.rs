@@ -99,7 +99,7 @@ impl SharedChain {
     }
 
     /// Returns the height above which this node has all blocks and receipts. Never waits for the disk.
-    pub(super) fn base(&self) -> Height {
+    pub(super) fn history_base(&self) -> Height {
         self.reader.base_with(self.blocks.base_height().unwrap_or_default())
     }
 
@@ -109,7 +109,7 @@ impl SharedChain {
     }
 
     /// Captures the logs of the blocks above `fork`. This must precede the rewind, which deletes their receipts.
-    pub(super) fn abandon_above(&self, fork: BlockHash) {
+    pub(super) fn record_abandoned_branch(&self, fork: BlockHash) {
         let head = self.reader.head();
         let Some((fork_height, _)) = self.parent(fork) else { return };
         // An unreadable block is skipped. A client that needs its logs then gets an error.
@@ -149,7 +149,7 @@ impl SharedChain {
     }
 
     /// Returns true if the block is on the best chain.
-    pub(super) fn is_best(&self, height: Height, hash: BlockHash) -> bool {
+    pub(super) fn is_on_best_chain(&self, height: Height, hash: BlockHash) -> bool {
         self.hash_at(height) == Some(hash)
     }
 }

@@ -130,7 +130,7 @@ impl EpochStarter {
         let config = Config::with_limits(committee.clone(), signer, Arc::new(validity), block, own)?;
         let history = self.history(committee, has_ended);
         if config.signer().is_some() {
-            self.seat.will_attest_again(committee, &history);
+            self.seat.record_startup_attestations(committee, &history);
         }
         let replica = Replica::recover(
             config.clone(),
@@ -204,7 +204,7 @@ impl EpochStarter {
         let (committee, has_ended) = self.current_committee()?;
         // A node that started without a vote has not waited for the check for a restored backup. It could
         // otherwise vote in an epoch whose earlier votes it has forgotten.
-        if self.seat.might_vote(&committee) {
+        if self.seat.has_key_and_journal(&committee) {
             self.inquiry_latch.wait();
         }
         let StartedEpoch { config, replica, journal, .. } = self.begin(&committee, has_ended)?;

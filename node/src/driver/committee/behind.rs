@@ -85,7 +85,7 @@ mod tests {
 
     /// Returns the first second, out of 600, in which the node is behind. `state_at` returns a second's tip, its
     /// certified height, and whether the node is executing.
-    fn first_alarm(state_at: impl Fn(u64) -> (u64, u64, bool)) -> Option<u64> {
+    fn first_second_behind(state_at: impl Fn(u64) -> (u64, u64, bool)) -> Option<u64> {
         let progress = OwnProgress::default();
         (0..600).find(|second| {
             let (tip, certified, is_executing) = state_at(*second);
@@ -98,23 +98,23 @@ mod tests {
 
     #[test]
     fn an_advancing_node_is_behind_only_if_it_lacks_more_than_six_blocks() {
-        assert_eq!(first_alarm(|second| (second / 14, second / 14 + 6, false)), None);
-        assert_eq!(first_alarm(|second| (second, second + 7, true)), Some(0));
+        assert_eq!(first_second_behind(|second| (second / 14, second / 14 + 6, false)), None);
+        assert_eq!(first_second_behind(|second| (second, second + 7, true)), Some(0));
     }
 
     #[test]
     fn an_idle_node_is_behind_after_lacking_a_block_for_fifteen_seconds() {
-        assert_eq!(first_alarm(|_| (5, 6, false)), Some(15));
+        assert_eq!(first_second_behind(|_| (5, 6, false)), Some(15));
     }
 
     #[test]
     fn a_node_that_is_executing_a_slow_block_is_not_behind() {
-        assert_eq!(first_alarm(|_| (5, 6, true)), None);
+        assert_eq!(first_second_behind(|_| (5, 6, true)), None);
     }
 
     #[test]
     fn a_node_of_a_quiet_chain_gets_two_seconds_to_fetch_a_block() {
-        assert_eq!(first_alarm(|second| (second / 60, (second + 2) / 60, false)), None);
-        assert_eq!(first_alarm(|second| (0, second / 60, false)), Some(62));
+        assert_eq!(first_second_behind(|second| (second / 60, (second + 2) / 60, false)), None);
+        assert_eq!(first_second_behind(|second| (0, second / 60, false)), Some(62));
     }
 }

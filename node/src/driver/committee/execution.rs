@@ -21,9 +21,9 @@ use synod_types::{
 
 use super::epoch::SharedEpoch;
 use super::payload::checked::CheckedPayloads;
-use super::payload::{InvalidPayload, not_earlier_than, payload_of, payload_room, read_decided};
+use super::payload::{InvalidPayload, clamp_time_to_parent, payload_of, payload_room, read_decided};
 use super::seat::keys::OwnKeys;
-use crate::driver::check_ahead::check_ahead;
+use crate::driver::check_ahead::execute_while_verifying;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
 use crate::driver::intake::CurrentProposer;
 use crate::mempool::{BlockCapacity, Selection};
@@ -109,7 +109,7 @@ impl LedgerWorker for CommitteeExecutor {
                 Ok(())
             }
             CommitteeTask::Heartbeat => {
-                let (proposer, fee_recipient) = self.addresses();
+                let (proposer, fee_recipient) = self.proposer_and_fee_recipient();
                 let payload = payload_of(context.clock.wall(), proposer, fee_recipient, &[]);
                 if let Some(payload) = &payload {
                     // An empty block takes a height too, which brings deadlines closer.
@@ -123,9 +123,14 @@ impl LedgerWorker for CommitteeExecutor {
                 context.intake.execution.start(Instant::now());
                 let signatures = Arc::clone(&context.intake.signatures);
                 let prefetcher = context.ledger.reader().prefetcher();
-                let install = |checked: &dyn AlreadyVerified| self.install(&blocks, checked, context);
-                let verdict =
-                    check_ahead(blocks.iter(), |batch| signatures.verify(batch), &prefetcher, install);
+                let install =
+                    |checked: &dyn AlreadyVerified| self.append_fetched_blocks(&blocks, checked, context);
+                let verdict = execute_while_verifying(
+                    blocks.iter(),
+                    |batch| signatures.verify(batch),
+                    &prefetcher,
+                    install,
+                );
                 context.commit()?;
                 // The fetch may have ended.
                 let _ = reply.send(verdict);
@@ -144,7 +149,7 @@ impl LedgerWorker for CommitteeExecutor {
 
 impl CommitteeExecutor {
     /// Returns the proposer address and the fee recipient for this node's payloads.
-    fn addresses(&self) -> (Address, Address) {
+    fn proposer_and_fee_recipient(&self) -> (Address, Address) {
         let proposer = self.keys.public().map(|key| address_of(&key)).unwrap_or_default();
         (proposer, self.reward_to.unwrap_or(proposer))
     }
@@ -249,7 +254,7 @@ impl CommitteeExecutor {
         context: &CommitteeContext,
     ) -> Result<Proposal, InvalidPayload> {
         match digest.and_then(|digest| self.checked.take(digest)) {
-            Some(content) => Ok(not_earlier_than(parent, content)),
+            Some(content) => Ok(clamp_time_to_parent(parent, content)),
             None => read_decided(body, parent, |transactions| context.intake.signatures.verify(transactions)),
         }
     }
@@ -279,7 +284,7 @@ impl CommitteeExecutor {
         if selected.is_empty() {
             return None;
         }
-        let (proposer, fee_recipient) = self.addresses();
+        let (proposer, fee_recipient) = self.proposer_and_fee_recipient();
         let selection = Selection::new(selected, context.ledger.rules().chain_id);
         let payload = payload_of(time, proposer, fee_recipient, selection.transactions())?;
         context.intake.pool.mark_proposed(payload.digest(), &selection);
@@ -288,7 +293,7 @@ impl CommitteeExecutor {
         Some(payload)
     }
 
-    fn install(
+    fn append_fetched_blocks(
         &mut self,
         blocks: &[Block],
         checked: &dyn AlreadyVerified,

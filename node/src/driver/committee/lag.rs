@@ -93,7 +93,7 @@ mod tests {
 
     /// Returns the samples, out of 200, after which the member is lagging. Both functions map a sample's number
     /// to a height.
-    fn alarms(certified: impl Fn(u64) -> u64, reported: impl Fn(u64) -> Option<u64>) -> Vec<u64> {
+    fn lagging_samples(certified: impl Fn(u64) -> u64, reported: impl Fn(u64) -> Option<u64>) -> Vec<u64> {
         let tracker = LagTracker::default();
         let mut alarms = Vec::new();
         for now in 0..200 {
@@ -108,28 +108,28 @@ mod tests {
     #[test]
     fn a_stuck_member_is_lagging_from_fifteen_seconds_on_until_it_catches_up() {
         let reported = |now: u64| Some(if now < 100 { now.min(10) } else { now });
-        assert_eq!(alarms(|now| now, reported), Vec::from_iter(40..100));
+        assert_eq!(lagging_samples(|now| now, reported), Vec::from_iter(40..100));
     }
 
     #[test]
     fn a_member_stuck_one_block_behind_is_lagging() {
-        assert_eq!(alarms(|_| 8, |_| Some(7)), Vec::from_iter(29..200));
+        assert_eq!(lagging_samples(|_| 8, |_| Some(7)), Vec::from_iter(29..200));
     }
 
     #[test]
     fn a_member_that_advances_too_slowly_stays_lagging() {
-        assert_eq!(alarms(|now| 2 * now, Some), Vec::from_iter(50..200));
+        assert_eq!(lagging_samples(|now| 2 * now, Some), Vec::from_iter(50..200));
     }
 
     #[test]
     fn an_idle_chain_raises_no_alarm_even_when_a_burst_ends_it() {
         let certified = |now| if now < 100 { 5 } else { 5_000 };
-        assert!(alarms(certified, |now| Some(certified(now.saturating_sub(6)))).is_empty());
+        assert!(lagging_samples(certified, |now| Some(certified(now.saturating_sub(6)))).is_empty());
     }
 
     #[test]
     fn a_distant_member_of_a_fast_chain_raises_no_alarm() {
-        assert!(alarms(|now| 500 * now, |now| Some(500 * now.saturating_sub(10))).is_empty());
+        assert!(lagging_samples(|now| 500 * now, |now| Some(500 * now.saturating_sub(10))).is_empty());
     }
 
     #[test]
@@ -139,12 +139,12 @@ mod tests {
             100..108 => Some(0),
             _ => Some(now),
         };
-        assert!(alarms(|now| now, reported).is_empty());
+        assert!(lagging_samples(|now| now, reported).is_empty());
     }
 
     #[test]
     fn reconnecting_does_not_hide_a_stuck_member() {
-        let found = alarms(|now| now, |now| (now % 8 < 4).then_some(0));
+        let found = lagging_samples(|now| now, |now| (now % 8 < 4).then_some(0));
         assert_eq!(found, Vec::from_iter(41..200));
     }
 

@@ -41,7 +41,7 @@ impl Introduction {
     }
 
     /// Returns the member's index if its signature is valid for this peer ID.
-    fn member(&self, committee: &Committee, peer: PeerName) -> Option<MemberIndex> {
+    fn verified_member(&self, committee: &Committee, peer: PeerName) -> Option<MemberIndex> {
         let is_signed = committee.verify(self.member, TAG, peer.as_bytes(), &self.signature);
         is_signed.then_some(self.member)
     }
@@ -94,7 +94,7 @@ impl MemberPeers {
         }
         // Unsigned votes are attributed by connection, so without this signature any peer could vote as a
         // member.
-        let Some(member) = introduction.member(&self.committee, peer) else {
+        let Some(member) = introduction.verified_member(&self.committee, peer) else {
             return Err(IntroductionError::Forged);
         };
         let mut table = self.table();
@@ -109,7 +109,7 @@ impl MemberPeers {
     }
 
     /// Removes a disconnected peer, and returns its member index if it was a member.
-    pub(super) fn disconnected(&self, peer: PeerName) -> Option<MemberIndex> {
+    pub(super) fn remove_peer(&self, peer: PeerName) -> Option<MemberIndex> {
         let mut table = self.table();
         let member = table.members.remove(&peer)?;
         table.peers.remove(&member);
@@ -144,7 +144,7 @@ impl MemberPeers {
 
     /// Rate-limits requests to prioritise a transaction. Returns the peer's member index, or `None` if the
     /// peer is not a member or its last request was too recent.
-    pub(super) fn may_urge(&self, peer: PeerName, now: Instant) -> Option<MemberIndex> {
+    pub(super) fn take_priority_permit(&self, peer: PeerName, now: Instant) -> Option<MemberIndex> {
         let mut table = self.table();
         let member = *table.members.get(&peer)?;
         if table.urged_at.get(&member).is_some_and(|at| now < *at + URGING_PAUSE) {
@@ -228,8 +228,8 @@ mod tests {
             members.register_introduction(peer(2), &introduction(peer(2))),
             Err(IntroductionError::Twin)
         );
-        assert_eq!(members.disconnected(peer(2)), None);
-        assert_eq!(members.disconnected(peer(1)), Some(MemberIndex(0)));
+        assert_eq!(members.remove_peer(peer(2)), None);
+        assert_eq!(members.remove_peer(peer(1)), Some(MemberIndex(0)));
         assert_eq!(members.register_introduction(peer(2), &introduction(peer(2))), Ok(Some(MemberIndex(0))));
         assert_eq!(members.peers(), [peer(2)]);
     }

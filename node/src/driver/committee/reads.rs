@@ -148,7 +148,7 @@ impl LinearisableReads {
             let current = self.0.shared_epoch.current();
             let mut round = ReadRound::new(current.committee().clone());
             if let Some(height) = self.run_round(&current, &mut round, until).await
-                && !self.has_ended(&current)
+                && !self.has_epoch_ended(&current)
             {
                 return Ok(height);
             }
@@ -161,7 +161,7 @@ impl LinearisableReads {
 
     /// Returns true if this node's chain has moved past the epoch whose members were queried. The next
     /// committee may have certified blocks that those members do not know of.
-    fn has_ended(&self, asked: &EpochState) -> bool {
+    fn has_epoch_ended(&self, asked: &EpochState) -> bool {
         let reader = self.0.chain.reader();
         reader.record_after(&reader.head()).is_none_or(|record| record.epoch > asked.epoch())
     }

@@ -99,7 +99,7 @@ async fn query_all(network: &Network, current: &Arc<EpochState>) -> Presences {
 
 async fn query(network: &Network, current: &EpochState, member: MemberIndex) -> Option<Presence> {
     let peer = current.members.peer(member)?;
-    let status = network.timed_query(peer, Subject::Sync, status_request());
+    let status = network.query_unshared(peer, Subject::Sync, status_request());
     let (status, seats) = tokio::join!(status, ask_seats(network, peer));
     let stand = decode_status(network, peer, &status.ok()?)?;
     if !stand.votes || stand.epoch != current.epoch() {

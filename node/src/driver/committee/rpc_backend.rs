@@ -22,7 +22,7 @@ use super::roll_call::RollCall;
 use super::seat::OwnSeat;
 use super::seat::inquiry::InquiryLatch;
 use crate::blocking::Polled;
-use crate::diagnosis::follower_refusal;
+use crate::diagnosis::unreachable_quorum_error;
 use crate::driver::peers::PeerTable;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::Network;
@@ -74,7 +74,7 @@ impl CommitteeBackend {
             block_hash: statement.block_hash,
             position: statement.position,
             signers: certificate.signatures.members().map(|member| member.0).collect(),
-            quorum: count(quorum),
+            quorum: saturating_u32(quorum),
             certificate: certificate.to_bytes().into(),
             tip_height: tip,
             weakest: self.epochs.first_non_byzantine_epoch(epoch),
@@ -114,7 +114,7 @@ impl CommitteeBackend {
         if !self.contacts.is_member(committee.record()) {
             let peers = committee.indexes().filter_map(|index| peer_of(&current, &self.contacts, index));
             let reached = peers.filter(|peer| self.network.is_connected(*peer)).count();
-            if let Some(refusal) = follower_refusal(reached, committee.len(), committee.quorum()) {
+            if let Some(refusal) = unreachable_quorum_error(reached, committee.len(), committee.quorum()) {
                 return Err(refusal);
             }
         }
@@ -123,7 +123,7 @@ impl CommitteeBackend {
 
     /// Returns the reason why this node does not vote, if any.
     pub(in crate::driver) fn no_vote(&self) -> Option<NoVote> {
-        self.seat.no_vote()
+        self.seat.reason_not_voting()
     }
 
     /// Returns the RPC view of the committee, including which members are connected.
@@ -173,8 +173,8 @@ impl CommitteeBackend {
             epoch: record.epoch.0,
             ordering: record.ordering.clone(),
             base: record.base,
-            faults: count(committee.faults()),
-            quorum: count(committee.quorum()),
+            faults: saturating_u32(committee.faults()),
+            quorum: saturating_u32(committee.quorum()),
             members: committee.indexes().map(member).collect(),
             height,
             ends: height > record.base && head.commitment.next_committee != B256::ZERO,
@@ -182,6 +182,6 @@ impl CommitteeBackend {
     }
 }
 
-fn count(number: usize) -> u32 {
+fn saturating_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }

@@ -41,7 +41,7 @@ fn check_once(folder: &Path, genesis: &Genesis, lowest: Option<Height>) -> Resul
     let floor = floor::read(folder);
     let hash = genesis.hash();
     // An invalid environment variable is not damage to the data directory.
-    let settings = Config::read_with(&folder.join("node.toml"), |_| None)
+    let settings = Config::read_with_env(&folder.join("node.toml"), |_| None)
         .map_err(NodeError::from)
         .and_then(|config| Node::check(&config));
     let key_error =

@@ -75,7 +75,7 @@ pub enum BalancesError {
 
 /// Reads the certified balances from a stopped node's data directory.
 pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesError> {
-    read_decided(folder, balances)
+    with_decided_chain(folder, balances)
 }
 
 fn balances(decided: DecidedChain) -> Result<CertifiedBalances, BalancesError> {
@@ -113,7 +113,7 @@ pub(super) struct DecidedChain {
 }
 
 /// Opens and verifies a data directory, and keeps it locked while `read` runs.
-pub(super) fn read_decided<T>(
+pub(super) fn with_decided_chain<T>(
     folder: &Path,
     read: impl FnOnce(DecidedChain) -> Result<T, BalancesError>,
 ) -> Result<T, BalancesError> {
@@ -123,7 +123,7 @@ pub(super) fn read_decided<T>(
         return Err(BalancesError::NotCertified);
     }
     // No environment variable affects the balances, so an invalid one must not stop a recovery.
-    let config = Config::read_with(&folder.join("node.toml"), |_| None).map_err(NodeError::from)?;
+    let config = Config::read_with_env(&folder.join("node.toml"), |_| None).map_err(NodeError::from)?;
 
     // Opening would create an empty log, and hide from the next start that the blocks were lost.
     if !folder.join(BLOCKS).is_dir() {
@@ -152,7 +152,7 @@ pub(super) fn read_decided<T>(
         let proof = SnapshotProof { ends, certificate, headers: Vec::new() };
         // Without this check, a new network could start from the balances of a fork that the committee never
         // certified.
-        if !(chain.is_best(certified, statement.block_hash)
+        if !(chain.is_on_best_chain(certified, statement.block_hash)
             && proof.proves(&genesis, certified, statement.block_hash))
         {
             return Err(unproven());

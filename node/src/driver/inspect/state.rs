@@ -11,7 +11,7 @@ use synod_types::genesis::{Contract, Fees, Ordering};
 use synod_types::rules::{Consortium, Settings};
 use synod_types::{Address, BlockHash, Genesis, Height, U256};
 
-use super::balances::{BalancesError, DecidedChain, read_decided};
+use super::balances::{BalancesError, DecidedChain, with_decided_chain};
 
 /// The full state after the last block that the committee decided.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub struct CertifiedState {
 
 /// Reads the certified state from a stopped node's data directory.
 pub fn certified_state(folder: &Path) -> Result<CertifiedState, BalancesError> {
-    read_decided(folder, |DecidedChain { genesis, chain, uncertified, .. }| {
+    with_decided_chain(folder, |DecidedChain { genesis, chain, uncertified, .. }| {
         let reader = chain.reader();
         let head = chain.reader().head();
         let (alloc, contracts) = accounts(&head.view).ok_or(BalancesError::Unproven(head.height()))?;

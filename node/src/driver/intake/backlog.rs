@@ -146,7 +146,7 @@ impl<T> Backlog<T> {
             self.senders = [HashSet::default(), std::mem::take(&mut self.senders[0])];
             self.period = now;
         }
-        let (quiet, busy) = self.next_group(now);
+        let (quiet, busy) = self.releasable_counts(now);
         let quiet = self.quiet.drain(..quiet).map(|(_, submission)| (SenderActivity::Quiet, submission));
         quiet
             .chain(self.busy.drain(..busy).map(|(_, submission)| (SenderActivity::Busy, submission)))
@@ -164,13 +164,13 @@ impl<T> Backlog<T> {
     }
 
     /// Returns true if backpressure allows more of the queued submissions into the mempool now.
-    pub(super) fn has_more(&self, now: Instant) -> bool {
-        self.next_group(now) != (0, 0)
+    pub(super) fn can_release(&self, now: Instant) -> bool {
+        self.releasable_counts(now) != (0, 0)
     }
 
     /// Returns how many queued submissions may enter the mempool next, as two counts: those from senders with
     /// no recent submissions, and those from recently active senders.
-    fn next_group(&self, now: Instant) -> (usize, usize) {
+    fn releasable_counts(&self, now: Instant) -> (usize, usize) {
         let limit = self.inclusions.iter().map(|(_, count)| count).sum::<usize>().max(MIN_BACKLOG);
         let counted = self.entered.len() + self.verifying.len();
         let room = if self.is_stalled(now) { GROUP } else { limit.saturating_sub(counted).min(GROUP) };
@@ -180,7 +180,7 @@ impl<T> Backlog<T> {
         let busy = self.busy.len().min(room - quiet);
         // The first transactions of a flood may hold the whole reserve. A leader with heavy blocks could then
         // keep a lone payment out of the mempool, where no member would notice the censorship.
-        if self.has_waited(STALL, now) {
+        if self.has_made_no_progress_for(STALL, now) {
             quiet = self.quiet.len().min(GROUP);
         } else if quiet < self.quiet.len() {
             let clients = self.entered.iter().map(|(_, client, _)| client).chain(&self.verifying);
@@ -193,11 +193,11 @@ impl<T> Backlog<T> {
     /// Returns true if clients' transactions have waited so long for a block that load is not the cause.
     fn is_stalled(&self, now: Instant) -> bool {
         let excuse = self.execution_time.saturating_sub(self.execution_time_at_progress).min(LONGEST_EXCUSE);
-        self.has_waited(STALL + excuse, now)
+        self.has_made_no_progress_for(STALL + excuse, now)
     }
 
     /// Returns true if clients' transactions are waiting, and blocks have included none of them for `time`.
-    fn has_waited(&self, time: Duration, now: Instant) -> bool {
+    fn has_made_no_progress_for(&self, time: Duration, now: Instant) -> bool {
         !self.is_empty() && self.progress + time <= now
     }
 
@@ -252,7 +252,7 @@ impl<T> Backlog<T> {
     }
 
     /// Records how long the node has taken to verify, insert and sync a batch.
-    pub(super) fn note_admission(&mut self, took: Duration) {
+    pub(super) fn note_admission_time(&mut self, took: Duration) {
         self.admission_time = (3 * self.admission_time + took.min(LINGER)) / 4;
     }
 

@@ -39,7 +39,7 @@ impl Node {
                 self.backlog.note_admitted(client, address(sender), id, self.now);
             }
             self.refused.extend(self.backlog.take_overdue(self.now));
-            if !self.backlog.has_more(self.now) {
+            if !self.backlog.can_release(self.now) {
                 return;
             }
         }
@@ -164,12 +164,12 @@ fn a_lone_payment_is_admitted_during_heavy_blocks_although_a_flood_holds_the_res
 #[test]
 fn submissions_are_delayed_for_batching_only_under_load() {
     let mut node = Node::flooded(300);
-    node.backlog.note_admission(Duration::from_micros(400));
+    node.backlog.note_admission_time(Duration::from_micros(400));
     assert!(
         node.backlog.batching_delay(node.now) < Duration::from_millis(3),
         "slow blocks alone cause no wait"
     );
-    node.backlog.note_admission(Duration::from_millis(25));
+    node.backlog.note_admission_time(Duration::from_millis(25));
     assert_eq!(node.backlog.batching_delay(node.now), LINGER);
     assert_eq!(node.backlog.batching_delay(node.now + HORIZON), Duration::ZERO);
     node.block(1);
@@ -186,7 +186,7 @@ fn submissions_count_towards_the_limit_while_they_are_verified() {
     let group = backlog.release(now);
     backlog.begin_verifying(group.iter().map(|(client, _)| *client));
     assert_eq!(group.len(), MIN_BACKLOG);
-    assert!(!backlog.has_more(now));
+    assert!(!backlog.can_release(now));
 
     // None of them entered the mempool, so their capacity is free again.
     backlog.end_verifying(group.len());

@@ -64,7 +64,7 @@ impl BatchForwarder {
             let pool = self.pool.lock();
             batch.retain(|(id, _)| pool.has(*id));
         };
-        while let Some(due) = direct.next_due(proposer, now, keep_waiting) {
+        while let Some(due) = direct.next_to_gossip(proposer, now, keep_waiting) {
             self.gossip(&due);
         }
         if batch.is_empty() {
@@ -74,13 +74,13 @@ impl BatchForwarder {
         if let Some(member) = self.route.delegate() {
             self.network.send_new(member, (self.encode)(encodings(&batch)));
         }
-        let is_worthwhile = direct.is_worthwhile(batch.len(), now);
+        let is_worthwhile = direct.should_send_directly(batch.len(), now);
         let reaches = |proposer: &CurrentProposer| match proposer {
             CurrentProposer::ThisNode => true,
             CurrentProposer::Peer(peer) => self.network.send_new(*peer, (self.encode)(encodings(&batch))),
         };
         match proposer.filter(|proposer| is_worthwhile && reaches(proposer)) {
-            Some(proposer) => direct.hold(batch, proposer, now),
+            Some(proposer) => direct.record_sent(batch, proposer, now),
             None => self.gossip(&batch),
         }
     }

@@ -100,7 +100,7 @@ impl DemandReport {
     /// fee has fallen, or the delay before proposing a peer's transaction has ended.
     pub(in crate::driver) fn tick(&self) {
         let is_due = self.last().due_at.is_some_and(|at| at <= self.clock.wall());
-        if is_due { self.report() } else { self.check_base_fee() }
+        if is_due { self.report() } else { self.report_if_base_fee_fell() }
     }
 
     /// Sets the policy for how soon this node proposes transactions that it received from peers.
@@ -159,7 +159,7 @@ impl DemandReport {
 
     /// Reports transactions that have become executable because the base fee fell. The base fee falls over
     /// time, even without new blocks or transactions.
-    fn check_base_fee(&self) {
+    fn report_if_base_fee_fell(&self) {
         let mut last = self.last();
         if !last.waits && self.pool.lock().base_fee() != self.pool.base_fee() {
             self.report_locked(&mut last);
@@ -228,7 +228,7 @@ mod tests {
         let demand = DemandReport::new(Arc::clone(&pool), inputs.demand, clock).unwrap();
         for sender in 1..=2 {
             let payment = verified(&Terms { sender, max_fee: 1 << 40, ..Terms::default() });
-            pool.lock().insert(payment.clone(), Origin::Local, clock.wall(), &Accounts::rich()).unwrap();
+            pool.lock().insert(payment.clone(), Origin::Local, clock.wall(), &Accounts::funded()).unwrap();
             demand.note_added(payment.transaction().encoded_length(), Origin::Local);
             assert!(
                 matches!(inbox.take_demand(), Some(Input::Demand { bytes: 1.., .. })),

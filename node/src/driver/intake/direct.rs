@@ -141,7 +141,7 @@ impl DirectBatches {
 
     /// Returns true if a new batch of transactions should be sent only to the block proposer instead of being
     /// gossiped, which pays off under high load. Also adds the batch to the load measurement.
-    pub(super) fn is_worthwhile(&mut self, transactions: usize, now: Instant) -> bool {
+    pub(super) fn should_send_directly(&mut self, transactions: usize, now: Instant) -> bool {
         let (enough, within) = LOAD;
         self.recent.drain(..self.recent.partition_point(|(at, _)| *at + within <= now));
         let before: usize = self.recent.iter().map(|(_, count)| count).sum();
@@ -150,7 +150,12 @@ impl DirectBatches {
     }
 
     /// Records a batch that was sent only to `proposer`, so that it can be gossiped later if necessary.
-    pub(super) fn hold(&mut self, batch: Vec<OutgoingTransaction>, proposer: CurrentProposer, now: Instant) {
+    pub(super) fn record_sent(
+        &mut self,
+        batch: Vec<OutgoingTransaction>,
+        proposer: CurrentProposer,
+        now: Instant,
+    ) {
         self.bytes += size(&batch);
         self.held.push_back(DirectBatch {
             sent_at: now,
@@ -163,7 +168,7 @@ impl DirectBatches {
     /// Returns the next batch that was sent only to the block proposer and must now be gossiped, because it
     /// was not included in time or the proposer has changed. `keep_waiting` must remove the transactions that
     /// are no longer pending.
-    pub(super) fn next_due(
+    pub(super) fn next_to_gossip(
         &mut self,
         proposer: Option<CurrentProposer>,
         now: Instant,
@@ -219,44 +224,45 @@ mod tests {
     }
 
     /// Returns a filter that treats all transactions numbered below `below` as included in a block.
-    fn executed(below: u8) -> impl Fn(&mut Vec<OutgoingTransaction>) {
+    fn drop_included_below(below: u8) -> impl Fn(&mut Vec<OutgoingTransaction>) {
         move |batch| batch.retain(|(_, bytes)| bytes[0] >= below)
     }
 
-    fn holding(now: Instant) -> DirectBatches {
+    fn with_sent_batch(now: Instant) -> DirectBatches {
         let mut direct = DirectBatches::new(now);
-        direct.hold(batch(0..10), CurrentProposer::Peer(PeerName::from_bytes([1; 32])), now);
+        direct.record_sent(batch(0..10), CurrentProposer::Peer(PeerName::from_bytes([1; 32])), now);
         direct
     }
 
     fn is_used(direct: &mut DirectBatches, now: Instant) -> bool {
-        direct.is_worthwhile(LOAD.0, now);
-        direct.is_worthwhile(1, now)
+        direct.should_send_directly(LOAD.0, now);
+        direct.should_send_directly(1, now)
     }
 
     #[test]
     fn light_load_and_a_lone_burst_are_gossiped() {
         let now = Instant::now();
         let mut direct = DirectBatches::new(now);
-        assert!(!direct.is_worthwhile(1_000, now));
-        assert!(direct.is_worthwhile(1, now));
-        assert!((1..100).all(|step| !direct.is_worthwhile(20, now + LOAD.1 + step * LOAD.1 / 5)));
+        assert!(!direct.should_send_directly(1_000, now));
+        assert!(direct.should_send_directly(1, now));
+        assert!((1..100).all(|step| !direct.should_send_directly(20, now + LOAD.1 + step * LOAD.1 / 5)));
     }
 
     #[test]
     fn one_burst_per_slow_block_counts_as_load() {
         let start = Instant::now();
         let mut direct = DirectBatches::new(start);
-        let bursts = (0..6).map(|block| direct.is_worthwhile(400, start + block * LONGEST_BLOCK_INTERVAL));
+        let bursts =
+            (0..6).map(|block| direct.should_send_directly(400, start + block * LONGEST_BLOCK_INTERVAL));
         assert_eq!(bursts.collect::<Vec<_>>(), [false, false, true, true, true, true]);
     }
 
     #[test]
     fn a_censored_transaction_is_gossiped_although_the_others_were_executed() {
         let now = Instant::now();
-        let mut direct = holding(now);
-        assert_eq!(direct.next_due(LEADER, now + HOLD / 2, executed(9)), None);
-        assert_eq!(direct.next_due(LEADER, now + HOLD, executed(9)), Some(batch(9..10)));
+        let mut direct = with_sent_batch(now);
+        assert_eq!(direct.next_to_gossip(LEADER, now + HOLD / 2, drop_included_below(9)), None);
+        assert_eq!(direct.next_to_gossip(LEADER, now + HOLD, drop_included_below(9)), Some(batch(9..10)));
         assert!(direct.is_empty() && direct.bytes == 0 && is_used(&mut direct, now + HOLD));
     }
 
@@ -264,8 +270,8 @@ mod tests {
     fn all_held_transactions_are_gossiped_when_the_proposer_changes() {
         let now = Instant::now();
         for next in [None, Some(CurrentProposer::ThisNode)] {
-            let mut direct = holding(now);
-            assert_eq!(direct.next_due(next, now, executed(2)), Some(batch(2..10)));
+            let mut direct = with_sent_batch(now);
+            assert_eq!(direct.next_to_gossip(next, now, drop_included_below(2)), Some(batch(2..10)));
             assert!(is_used(&mut direct, now));
         }
     }
@@ -292,8 +298,8 @@ mod tests {
     #[test]
     fn a_slow_proposer_gets_no_direct_batches_for_a_while() {
         let now = Instant::now();
-        let mut direct = holding(now);
-        assert_eq!(direct.next_due(LEADER, now + HOLD, executed(4)), Some(batch(4..10)));
+        let mut direct = with_sent_batch(now);
+        assert_eq!(direct.next_to_gossip(LEADER, now + HOLD, drop_included_below(4)), Some(batch(4..10)));
         assert!(!is_used(&mut direct, now + HOLD));
         assert!(is_used(&mut direct, now + HOLD + DISTRUST));
     }
@@ -305,10 +311,10 @@ mod tests {
         now: &mut Instant,
         included: u8,
     ) -> Option<Vec<OutgoingTransaction>> {
-        direct.hold(batch(0..10), CurrentProposer::Peer(PeerName::from_bytes([1; 32])), *now);
+        direct.record_sent(batch(0..10), CurrentProposer::Peer(PeerName::from_bytes([1; 32])), *now);
         *now += HOLD;
         direct.note_execution_time(direct.execution_time + HOLD);
-        direct.next_due(LEADER, *now, executed(included))
+        direct.next_to_gossip(LEADER, *now, drop_included_below(included))
     }
 
     #[test]

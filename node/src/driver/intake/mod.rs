@@ -203,15 +203,15 @@ pub(super) trait TransactionHandler: Send + 'static {
 
 impl TransactionHandler for Intake {
     fn on_gossip(&self, id: GossipId, from: PeerName, data: Bytes) {
-        self.signatures.take_gossiped(id, from, &data, false);
+        self.signatures.submit_gossiped(id, from, &data, false);
     }
 
     fn on_gossip_to_all(&self, id: GossipId, from: PeerName, data: Bytes) {
-        self.signatures.take_gossiped(id, from, &data, true);
+        self.signatures.submit_gossiped(id, from, &data, true);
     }
 
     fn on_urge(&self, from: PeerName, member: u8, transaction: &[u8]) {
-        self.signatures.take_urged(from, member, transaction);
+        self.signatures.submit_prioritised(from, member, transaction);
     }
 
     fn on_mempool_request(&self, query: &[u8]) -> Option<Bytes> {
@@ -224,6 +224,6 @@ impl TransactionHandler for Intake {
     }
 
     fn on_direct_batch(&self, from: PeerName, batch: Vec<Bytes>) {
-        self.signatures.take_pushed(from, &batch);
+        self.signatures.submit_pushed(from, &batch);
     }
 }

@@ -281,7 +281,7 @@ impl SharedPool {
     }
 
     /// Waits until [`Pool::take_resends`] has transactions to resend.
-    pub(super) async fn resends_due(&self) {
+    pub(super) async fn wait_for_resends(&self) {
         loop {
             let due_at = self.lock().next_resend();
             match due_at.map(|at| at.0.saturating_sub(self.clock.wall().0)) {
@@ -310,7 +310,7 @@ impl SharedPool {
     }
 
     /// Sends the IDs of the newly added transactions to subscribers.
-    pub(super) fn announce(&self, inserted: &[InsertResult]) {
+    pub(super) fn notify_subscribers(&self, inserted: &[InsertResult]) {
         if self.arrivals.receiver_count() == 0 {
             return;
         }
@@ -357,7 +357,7 @@ impl AccountView for TipAccounts<'_> {
         let known = read
             .accounts
             .get(address)
-            .and_then(|account| tip.carried_from(&read.view, address, account.clone()));
+            .and_then(|account| tip.roll_account_forward(&read.view, address, account.clone()));
         let account = known.unwrap_or_else(|| tip.account(address));
         AccountState { nonce: account.nonce, balance: account.balance, has_code: account.has_code() }
     }

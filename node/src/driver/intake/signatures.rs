@@ -55,12 +55,12 @@ impl SignatureCheck {
     }
 
     /// Inserts locally submitted transactions into the mempool, given the results of their verification.
-    pub(super) fn take_local(&self, verdicts: Verdicts) -> Vec<InsertResult> {
+    pub(super) fn insert_local(&self, verdicts: Verdicts) -> Vec<InsertResult> {
         self.admit(verdicts, Origin::Local)
     }
 
     /// Reinserts the transactions from `pool.log` after a restart, omitting those that were replaced.
-    pub(super) fn take_logged(&self, transactions: Vec<Transaction>) -> Vec<InsertResult> {
+    pub(super) fn restore_logged(&self, transactions: Vec<Transaction>) -> Vec<InsertResult> {
         let logged = self.verify(transactions).into_iter().flatten().collect();
         let kept = self.pool.lock().without_replaced(logged);
         self.admit(kept.into_iter().map(Ok).collect(), Origin::Local)
@@ -68,7 +68,7 @@ impl SignatureCheck {
 
     /// Queues a transaction that a member has asked this leader to prioritise, without blocking. If the
     /// verifier is busy, the transaction is dropped, and the member sends it again.
-    pub(super) fn take_urged(self: &Arc<Self>, from: PeerName, member: u8, bytes: &[u8]) {
+    pub(super) fn submit_prioritised(self: &Arc<Self>, from: PeerName, member: u8, bytes: &[u8]) {
         let Ok(transaction) = Transaction::from_bytes(bytes) else {
             return self.network.demote(from, Demerit::Invalid);
         };
@@ -84,7 +84,7 @@ impl SignatureCheck {
     /// Queues a gossiped batch of transactions for verification without blocking, and later tells the gossip
     /// layer whether message `id` was valid. `is_everywhere` means that all peers already have the batch, so
     /// it is not relayed.
-    pub(super) fn take_gossiped(
+    pub(super) fn submit_gossiped(
         self: &Arc<Self>,
         id: GossipId,
         from: PeerName,
@@ -98,7 +98,7 @@ impl SignatureCheck {
 
     /// Queues transactions that a peer sent directly to this node. They are not relayed, because that peer is
     /// responsible for spreading them.
-    pub(super) fn take_pushed(self: &Arc<Self>, from: PeerName, batch: &[Bytes]) {
+    pub(super) fn submit_pushed(self: &Arc<Self>, from: PeerName, batch: &[Bytes]) {
         if self.queue_pushed(from, batch) == Err(Verdict::Reject) {
             self.network.demote(from, Demerit::Invalid);
         }
@@ -106,7 +106,7 @@ impl SignatureCheck {
 
     /// Verifies and inserts transactions fetched from a peer's mempool, blocking if necessary. Returns the
     /// number of new transactions, or `None` if any is malformed or has an invalid signature.
-    pub(super) fn take_fetched(&self, transactions: &[Bytes]) -> Option<usize> {
+    pub(super) fn verify_and_insert_fetched(&self, transactions: &[Bytes]) -> Option<usize> {
         let verdicts = self.verifier.verify(read_batch(transactions).ok()?);
         let is_valid = verdicts.iter().all(Result::is_ok);
         let inserted = self.admit(verdicts, Origin::Network);
@@ -127,7 +127,7 @@ impl SignatureCheck {
         let transactions = read_batch(&batch)?;
         let check = Arc::clone(self);
         let on_verified = move |verdicts: Verdicts| {
-            let verdict = check.take_verdicts(verdicts);
+            let verdict = check.admit_peer_batch(verdicts);
             if verdict == Verdict::Reject {
                 check.network.demote(from, Demerit::Invalid);
             }
@@ -148,7 +148,7 @@ impl SignatureCheck {
         let transactions = read_batch(batch)?;
         let on_verified = move |verdicts: Verdicts| {
             let ids: Vec<_> = verdicts.iter().flatten().map(|verified| verified.id()).collect();
-            if check.take_verdicts(verdicts) == Verdict::Reject {
+            if check.admit_peer_batch(verdicts) == Verdict::Reject {
                 check.network.demote(from, Demerit::Invalid);
             }
             check.demand.note_delegated(ids);
@@ -158,7 +158,7 @@ impl SignatureCheck {
 
     /// Inserts a peer's verified batch and returns the gossip validation result. A batch is relayed if all
     /// its signatures are valid and at least one transaction is new.
-    fn take_verdicts(&self, verdicts: Verdicts) -> Verdict {
+    fn admit_peer_batch(&self, verdicts: Verdicts) -> Verdict {
         let invalid = verdicts.iter().any(Result::is_err);
         let inserted = self.admit(verdicts, Origin::Network);
         let news =
@@ -176,7 +176,7 @@ impl SignatureCheck {
         let (inserted, added_bytes) = self.pool.insert_all(verdicts, origin);
         if let Some(bytes) = added_bytes {
             self.demand.note_added(bytes, origin);
-            self.pool.announce(&inserted);
+            self.pool.notify_subscribers(&inserted);
         }
         inserted
     }

@@ -93,7 +93,7 @@ impl Intake {
     /// Restores the transactions from `pool.log` after a restart, and returns their number. The nonce check
     /// rejects those that have since been included.
     pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
-        let inserted = self.signatures.take_logged(transactions);
+        let inserted = self.signatures.restore_logged(transactions);
         let restored = inserted.into_iter().flatten();
         let restored: Vec<OutgoingTransaction> =
             restored.map(|(verified, _)| to_outgoing(&verified)).collect();
@@ -209,7 +209,7 @@ impl SubmissionThread {
     }
 
     fn can_release(&self, now: Instant) -> bool {
-        self.has_capacity() && self.backlogs.iter().any(|backlog| backlog.has_more(now))
+        self.has_capacity() && self.backlogs.iter().any(|backlog| backlog.can_release(now))
     }
 
     /// Starts to verify the submissions that backpressure allows, and rejects those that have waited too
@@ -226,7 +226,7 @@ impl SubmissionThread {
                     self.begin_verifying(lane, group);
                 }
             }
-            if !self.backlogs.iter().any(|backlog| backlog.has_more(now)) {
+            if !self.backlogs.iter().any(|backlog| backlog.can_release(now)) {
                 return linger;
             }
         }
@@ -285,7 +285,7 @@ impl SubmissionThread {
             if self.is_paced {
                 self.backlogs[batch.lane].end_verifying(batch.clients.len());
             }
-            let inserted = self.intake.signatures.take_local(verdicts);
+            let inserted = self.intake.signatures.insert_local(verdicts);
             let is_new =
                 |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
             let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
@@ -299,7 +299,7 @@ impl SubmissionThread {
         // Respond only after the sync, so that every acknowledged transaction survives a crash.
         let synced = self.write_pool_log(&records).inspect_err(|error| self.stop.fail(error.to_string()));
         for (lane, released_at) in releases {
-            self.backlogs[lane].note_admission(released_at.elapsed());
+            self.backlogs[lane].note_admission_time(released_at.elapsed());
         }
         for (reply, response) in responses {
             // The client may have disconnected.
@@ -344,7 +344,7 @@ impl SubmissionThread {
             stall::note_progress();
             pool.lock().local().map(|verified| verified.transaction().clone()).collect()
         };
-        stall::during(Activity::Disk, || self.log.record(transactions, live_bytes, live))
+        stall::run_as_activity(Activity::Disk, || self.log.record(transactions, live_bytes, live))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::driver::clock::Clock;
 use crate::driver::ordering::queues;
 use crate::mempool::PoolLimits;
 use crate::network::{self, NetworkConfig, NetworkEvents, NetworkKey};
-use crate::testing::in_time;
+use crate::testing::with_deadline;
 
 /// Starts transaction admission with four verification threads, on a node that has no peers.
 async fn start_intake(genesis: &Genesis, log: PoolLog, stop: &StopHandle) -> (Intake, NetworkEvents) {
@@ -80,7 +80,7 @@ async fn nonces_keep_their_order_when_later_batches_are_verified_first() {
     }
     let mut accepted = Vec::new();
     for reply in replies {
-        if let Ok(submitted) = in_time("a response", reply).await.unwrap() {
+        if let Ok(submitted) = with_deadline("a response", reply).await.unwrap() {
             accepted.push(submitted);
         }
     }

@@ -36,11 +36,11 @@ pub(super) struct Forger<'a> {
 
 impl Forger<'_> {
     /// Returns true if the protocol signs its votes, so that two conflicting votes prove misbehaviour.
-    pub(super) fn is_provable(&self) -> bool {
+    pub(super) fn protocol_signs_votes(&self) -> bool {
         self.committee.record().model == FaultModel::Byzantine
     }
 
-    fn attest_another(&self, known: &Attestation) -> Attestation {
+    fn conflicting_attestation(&self, known: &Attestation) -> Attestation {
         let mut statement = known.statement;
         statement.block_hash.0 = another_digest(Some(statement.block_hash.0));
         Attestation::new(self.committee, self.signer, statement)
@@ -52,20 +52,20 @@ impl Forger<'_> {
     }
 
     /// Returns a vote that conflicts with `known` by naming a different digest.
-    fn vote_otherwise<P: Phase>(&self, known: &Vote<P>) -> Vote<P> {
+    fn conflicting_vote<P: Phase>(&self, known: &Vote<P>) -> Vote<P> {
         self.vote_for(known, another_digest(known.choice.digest))
     }
 
     /// Returns a proposal that conflicts with `known` for the same sequence number. If the original carries a
     /// transaction batch (`body`), the result carries a different but valid one.
-    fn propose_otherwise<P: Phase>(
+    fn conflicting_proposal<P: Phase>(
         &self,
         known: &Vote<P>,
         body: Option<&Payload>,
     ) -> (Vote<P>, Option<Payload>) {
         match body.and_then(another_payload) {
             Some(other) => (self.vote_for(known, other.digest()), Some(other)),
-            None => (self.vote_otherwise(known), None),
+            None => (self.conflicting_vote(known), None),
         }
     }
 }
@@ -75,7 +75,7 @@ impl Forger<'_> {
 pub(super) trait Falsifiable: CommitteeMessage + Clone {
     /// Returns a message that conflicts with this message, or `None` if there is no statement to contradict.
     fn conflicting_message(&self, forger: &Forger<'_>) -> Option<Self> {
-        self.as_attestation().map(|known| Self::attestation(forger.attest_another(known)))
+        self.as_attestation().map(|known| Self::attestation(forger.conflicting_attestation(known)))
     }
 
     /// Returns the message without its transaction batch (payload), for the withholding attack. Returns
@@ -111,12 +111,12 @@ impl Falsifiable for pbft::Message {
     fn conflicting_message(&self, forger: &Forger<'_>) -> Option<Self> {
         Some(match self {
             Self::PrePrepare { vote, body } => {
-                let (vote, body) = forger.propose_otherwise(vote, body.as_ref());
+                let (vote, body) = forger.conflicting_proposal(vote, body.as_ref());
                 Self::PrePrepare { vote, body }
             }
-            Self::Prepare(vote) => Self::Prepare(forger.vote_otherwise(vote)),
-            Self::Commit(vote) => Self::Commit(forger.vote_otherwise(vote)),
-            _ => Self::attestation(forger.attest_another(self.as_attestation()?)),
+            Self::Prepare(vote) => Self::Prepare(forger.conflicting_vote(vote)),
+            Self::Commit(vote) => Self::Commit(forger.conflicting_vote(vote)),
+            _ => Self::attestation(forger.conflicting_attestation(self.as_attestation()?)),
         })
     }
 
@@ -154,12 +154,12 @@ impl Falsifiable for bpcon::Message {
     fn conflicting_message(&self, forger: &Forger<'_>) -> Option<Self> {
         Some(match self {
             Self::PrePrepare { vote, body } => {
-                let (vote, body) = forger.propose_otherwise(vote, body.as_ref());
+                let (vote, body) = forger.conflicting_proposal(vote, body.as_ref());
                 Self::PrePrepare { vote, body }
             }
-            Self::Echo(vote) => Self::Echo(forger.vote_otherwise(vote)),
-            Self::Accepted(vote) => Self::Accepted(forger.vote_otherwise(vote)),
-            _ => Self::attestation(forger.attest_another(self.as_attestation()?)),
+            Self::Echo(vote) => Self::Echo(forger.conflicting_vote(vote)),
+            Self::Accepted(vote) => Self::Accepted(forger.conflicting_vote(vote)),
+            _ => Self::attestation(forger.conflicting_attestation(self.as_attestation()?)),
         })
     }
 
@@ -206,7 +206,7 @@ impl Falsifiable for paxos::Message {
                 let vote = paxos::messages::Vote { digest: Some(other.digest()), ..*vote };
                 Some(Self::Accept { vote, body: Some(other) })
             }
-            _ => Some(Self::attestation(forger.attest_another(self.as_attestation()?))),
+            _ => Some(Self::attestation(forger.conflicting_attestation(self.as_attestation()?))),
         }
     }
 }

@@ -111,7 +111,7 @@ impl ByzantineSender {
             // The two halves of the committee receive conflicting statements first.
             Attack::Equivocate => match falsify!(message, own => own.conflicting_message(forger)) {
                 None => vec![honest()],
-                Some(other) if !forger.is_provable() => {
+                Some(other) if !forger.protocol_signs_votes() => {
                     vec![if is_deceived(forger, to) { other } else { honest() }]
                 }
                 Some(other) if is_deceived(forger, to) => vec![other, honest()],

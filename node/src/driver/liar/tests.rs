@@ -315,7 +315,7 @@ fn a_censor_leaves_out_one_sender() {
 }
 
 /// Whether an ordinary start, or one that lies, may vote with the memory that it finds.
-fn votes(folder: &std::path::Path, incarnation: u32) -> bool {
+fn may_vote(folder: &std::path::Path, incarnation: u32) -> bool {
     start(folder, incarnation).signer.is_some()
 }
 
@@ -336,12 +336,12 @@ fn gen_3_a_member_that_ran_an_attack_votes_only_after_a_rejoin() {
     let first = Four::new(1).committee.record().clone();
     crate::identity::write_plain(&node.join(crate::identity::VALIDATOR_KEY_FILE), &[2; 32]).unwrap();
     begin_seat(node, &first.members[1].key).unwrap();
-    assert!(votes(node, 0) && !has_lied(node) && !is_lying(node));
+    assert!(may_vote(node, 0) && !has_lied(node) && !is_lying(node));
     let lies = void_votes(node).unwrap();
-    assert!(votes(&lies, 0), "it lies with its own vote");
-    assert!(has_lied(node) && !votes(node, 0));
+    assert!(may_vote(&lies, 0), "it lies with its own vote");
+    assert!(has_lied(node) && !may_vote(node, 0));
     assert_eq!(void_votes(node).unwrap(), lies);
-    assert!(votes(&lies, 0), "another attack goes on with the same memory");
+    assert!(may_vote(&lies, 0), "another attack goes on with the same memory");
 
     let running = start(&lies, 0);
     assert!(is_lying(node));
@@ -349,9 +349,9 @@ fn gen_3_a_member_that_ran_an_attack_votes_only_after_a_rejoin() {
     assert!(!is_lying(node));
 
     prepare_rejoin(node, &first.members[1], first.epoch, B256::repeat_byte(1)).unwrap();
-    assert!(votes(node, 1) && !votes(&lies, 1), "the committee has readmitted it");
+    assert!(may_vote(node, 1) && !may_vote(&lies, 1), "the committee has readmitted it");
     void_votes(node).unwrap();
-    assert!(votes(&lies, 1) && !votes(node, 1));
+    assert!(may_vote(&lies, 1) && !may_vote(node, 1));
 }
 
 #[test]

@@ -71,7 +71,7 @@ impl RepairClient {
         read: impl Fn(&[u8]) -> Option<T> + Send + Sync + 'static,
     ) -> Option<T> {
         let (reply, answer) = bounded(1);
-        let _awaited = self.table.await_reply(move |from, data| {
+        let _awaited = self.table.register_interceptor(move |from, data| {
             from == peer && read(data).is_some_and(|found| reply.try_send(found).is_ok())
         });
         self.network.send(peer, Class::Vote, query.into());

@@ -55,7 +55,7 @@ impl SnapshotMaker {
         }
         reader.forget_below(next.blocks, next.state);
         let kept = Height(blocks.min(unwanted).min(reader.base()).0.saturating_sub(HEADERS));
-        self.remove_below(kept.min(self.base_snapshot(blocks).unwrap_or(kept)))?;
+        self.prune_below(kept.min(self.base_snapshot(blocks).unwrap_or(kept)))?;
         self.remove_unneeded_snapshots()
     }
 
@@ -74,7 +74,7 @@ impl SnapshotMaker {
         let is_best = |height: &Height| {
             self.snapshots
                 .manifest(*height)
-                .is_some_and(|manifest| self.chain.is_best(*height, manifest.hash()))
+                .is_some_and(|manifest| self.chain.is_on_best_chain(*height, manifest.hash()))
         };
         self.verified.range(self.log_base()..).copied().filter(is_best).collect()
     }
@@ -89,7 +89,7 @@ impl SnapshotMaker {
         nearest.filter(|height| floor.0 - height.0 <= near.max(self.blocks_above(floor) / 3)).or(genesis)
     }
 
-    fn remove_below(&self, kept: Height) -> Result<(), JobError> {
+    fn prune_below(&self, kept: Height) -> Result<(), JobError> {
         let blocks = self.chain.blocks();
         let before = self.log_base();
         let lows = blocks.sealed().map(|sealed| {

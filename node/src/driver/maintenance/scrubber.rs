@@ -127,13 +127,15 @@ impl Scrubber {
                 is_starting = false;
                 allocator::release_free_memory();
             }
-            let compaction =
-                chain.reader().wanted_room().map_or(Ok(()), |bytes| Err(space::shortage_error(bytes)));
+            let compaction = chain
+                .reader()
+                .space_needed_for_compaction()
+                .map_or(Ok(()), |bytes| Err(space::shortage_error(bytes)));
             chain.jobs.note(BackgroundJob::COMPACTION, compaction, Instant::now());
             chain.jobs.run(BackgroundJob::SEALING, || self.scrub().and(self.seal()));
             self.damaged.extend(self.sealed.take_suspect());
             chain.jobs.run(BackgroundJob::SEGMENTS, || self.repair());
-            chain.jobs.run(BackgroundJob::EPOCHS, || self.restore_ends());
+            chain.jobs.run(BackgroundJob::EPOCHS, || self.restore_epoch_ends());
         }
     }
 
@@ -193,7 +195,7 @@ impl Scrubber {
         result
     }
 
-    fn restore_ends(&mut self) -> Result<(), JobError> {
+    fn restore_epoch_ends(&mut self) -> Result<(), JobError> {
         let Some(committee) = &self.committee else { return Ok(()) };
         let epoch = committee.settled_epoch();
         if self.ends_checked.is_none_or(|(checked, at)| checked != epoch || at.elapsed() > ENDS_PAUSE) {

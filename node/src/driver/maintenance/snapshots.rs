@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use synod_ledger::Floor;
 use synod_ledger::disk::Disk;
-use synod_ledger::snapshot::{MakeError, Manifest, SnapshotError, Snapshots, make_frozen};
+use synod_ledger::snapshot::{MakeError, Manifest, SnapshotError, Snapshots, make_from_frozen_state};
 use synod_types::{Genesis, Height};
 
 use super::proofs::FinalityProofs;
@@ -204,7 +204,7 @@ impl SnapshotMaker {
         let commitment = block.commitment.clone();
         let keep_running = || !self.stop.is_stopping();
         drop(block);
-        match make_frozen(
+        match make_from_frozen_state(
             &self.snapshots,
             reader.genesis(),
             (&commitment, &state),

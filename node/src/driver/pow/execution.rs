@@ -72,7 +72,7 @@ impl LedgerWorker for MiningExecutor {
                 Ok(())
             }
             MiningTask::Rewind { to } => rewind(to, &self.reorganisations, context),
-            MiningTask::Load { block_hash } => load(block_hash, context),
+            MiningTask::Load { block_hash } => load_block_for_consensus(block_hash, context),
             MiningTask::Job(job) => {
                 // The mempool follows the chain only at a commit. Without one, the template's transactions
                 // would be selected for an earlier tip.
@@ -134,7 +134,7 @@ fn rewind(
 ) -> Result<(), ExecutionError> {
     // A rewind lowers the settled height. Reading it afterwards would hide a reversal of settled blocks.
     let settled = context.chain.settled_height();
-    context.chain.abandon_above(to);
+    context.chain.record_abandoned_branch(to);
     let rewound = context.ledger.rewind(&to)?;
     let rules = &context.ledger.rules().pow;
     let dropped = reorganisations.note_dropped(&rewound.blocks, rules, settled, context.clock.wall());
@@ -154,7 +154,7 @@ fn rewind(
     Ok(())
 }
 
-fn load(block_hash: BlockHash, context: &MiningContext) -> Result<(), ExecutionError> {
+fn load_block_for_consensus(block_hash: BlockHash, context: &MiningContext) -> Result<(), ExecutionError> {
     // A block in a damaged segment counts as missing until the scrubber has fetched it again.
     let block = match context.chain.block(block_hash) {
         Err(HistoryError::Log(BlockLogError::Log(

@@ -131,7 +131,7 @@ impl OwnMiner {
     }
 
     /// Starts mining on `template`, replacing the previous job.
-    pub(super) fn search(&self, template: Block) {
+    pub(super) fn start_mining(&self, template: Block) {
         let Ok(target) = Target::from_compact(template.header.bits) else { return };
         let id = JobId(self.next_job.fetch_add(1, Atomic::Relaxed));
         let template = Arc::new(UnsolvedBlock::new(template));
@@ -172,7 +172,7 @@ impl OwnMiner {
 
     /// Returns the percentage of its possible hash rate that the miner reaches, if other programs starve it. The
     /// measurement needs a call every second, which the log of warnings makes through the status.
-    pub(super) fn starved_percent(&self) -> Option<u64> {
+    pub(super) fn hash_rate_percent_if_starved(&self) -> Option<u64> {
         self.starvation.lock().unwrap_or_else(PoisonError::into_inner).sample(self.miner.activity())
     }
 
@@ -208,11 +208,11 @@ fn submit_solution(current: &CurrentJob, solution: &Solution, ordering: &Sender<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::unsolved;
+    use crate::testing::unmined_block;
 
     #[test]
     fn a_template_gives_the_header_that_its_block_will_have() {
-        let template = UnsolvedBlock::new(unsolved());
+        let template = UnsolvedBlock::new(unmined_block());
         for extra_nonce in [0, 1, u64::MAX] {
             let solved = template.solved(extra_nonce, 1_700_000_001, 9);
             assert_eq!(solved.check_body(), Ok(()));
@@ -224,7 +224,7 @@ mod tests {
     fn a_solution_reaches_ordering_as_a_block_that_meets_its_target() {
         let (ordering, inbox) = crossbeam_channel::bounded(4);
         let miner = OwnMiner::start(1, MiningPriority::Normal, 5, ordering).expect("a thread");
-        miner.search(unsolved());
+        miner.start_mining(unmined_block());
         let Ok(Input::Done(Outcome::Solved(body))) = inbox.recv_timeout(crate::testing::DEADLINE) else {
             panic!("a solution is due")
         };

@@ -79,7 +79,7 @@ impl Outlet<ProofOfWork> for PowOutlet {
                 return self
                     .queue_ledger_task(MiningTask::Load { block_hash }, || Effect::Load { block_hash });
             }
-            Effect::Start(Job::Search { template }) => self.search(&template),
+            Effect::Start(Job::Search { template }) => self.start_mining(&template),
             Effect::Start(job) => {
                 if let Job::Assemble { bits, height, .. } = &job {
                     self.tip_bits.set(*bits);
@@ -97,7 +97,7 @@ impl Outlet<ProofOfWork> for PowOutlet {
                     miner.cancel();
                 }
             }
-            Effect::Accuse { peer, fault } => self.writer.accuse(peer, &fault),
+            Effect::Accuse { peer, fault } => self.writer.penalise_peer(peer, &fault),
             Effect::Tell(event) => self.handle_event(&event),
         }
         Ok(())
@@ -105,10 +105,10 @@ impl Outlet<ProofOfWork> for PowOutlet {
 }
 
 impl PowOutlet {
-    fn search(&self, template: &[u8]) {
+    fn start_mining(&self, template: &[u8]) {
         let Some(miner) = &self.miner else { return };
         match Block::from_bytes(template) {
-            Ok(block) => miner.search(block),
+            Ok(block) => miner.start_mining(block),
             Err(error) => tracing::error!(%error, "this node's own mining template is not a valid block"),
         }
     }

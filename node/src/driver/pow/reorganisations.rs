@@ -165,13 +165,13 @@ fn is_recent(record: &ReorganisationView, now: UnixMillis) -> bool {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::testing::unsolved;
+    use crate::testing::unmined_block;
 
     #[test]
     fn a_deep_reorganisation_is_reported_for_a_day_despite_many_small_ones() {
         let folder = tempfile::tempdir().unwrap();
         let log = ReorganisationLog::open(folder.path());
-        let mut block = unsolved();
+        let mut block = unmined_block();
         log.note_miner(block.commitment.fee_recipient);
         for time in 0..40 {
             block.header.nonce += 1;

@@ -72,7 +72,7 @@ impl MiningBackend {
             let mut base = self.base.clone();
             let parent = base.borrow_and_update().as_ref().map(|base| base.parent);
             // If the tip has moved since the miner got its template, there is nothing to wait for.
-            let may_wait = self.templates().may_wait(&id, parent);
+            let may_wait = self.templates().should_long_poll(&id, parent);
             if may_wait {
                 // After this time the miner gets a template on the same tip, with a newer time.
                 let _ = tokio::time::timeout(LONG_POLL_TIMEOUT, base.changed()).await;
@@ -116,7 +116,8 @@ impl MiningBackend {
         solution: SubmittedSolution,
         now: UnixMillis,
     ) -> Result<SolveView, Refusal> {
-        let (view, body) = self.templates().solve(template_id, solution, chain.reader().head().hash, now);
+        let (view, body) =
+            self.templates().check_solution(template_id, solution, chain.reader().head().hash, now);
         let (Some(body), Some(height)) = (body, view.height) else { return Ok(view) };
         let hash = body.hash();
         let stale = |reason| Ok(rejected_solution(SolveOutcome::Stale, Some((hash, height)), reason));
@@ -143,7 +144,7 @@ impl MiningBackend {
         }
         // A peer's block may have taken this height. The miner must not count a reward that the chain does
         // not pay.
-        let is_best = chain.look_up(move |chain| chain.is_best(height, hash)).await;
+        let is_best = chain.look_up(move |chain| chain.is_on_best_chain(height, hash)).await;
         if is_best { Ok(view) } else { stale("another block on this tip came first") }
     }
 
@@ -167,10 +168,10 @@ impl MiningBackend {
 
     /// Returns a warning if other programs leave the built-in miner almost no CPU time.
     pub(in crate::driver) fn starvation_warning(&self) -> Option<Concern> {
-        let percent = self.miner.as_ref()?.starved_percent()?;
+        let percent = self.miner.as_ref()?.hash_rate_percent_if_starved()?;
         let remedy = "set mining.priority (`priority = \"normal\"` under [mining] in node.toml) or \
                       SYNOD_MINE_PRIORITY=normal, and restart the node with that setting";
-        Some(diagnosis::of_starved_miner("this node's miner", percent, remedy))
+        Some(diagnosis::starved_miner_warning("this node's miner", percent, remedy))
     }
 
     /// Returns true if an external miner is requesting templates.

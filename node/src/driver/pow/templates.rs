@@ -70,14 +70,14 @@ impl IssuedTemplates {
 
     /// Returns true if a miner that holds template `id` should long-poll: either the template still builds on
     /// `parent`, or no new template is available.
-    pub(super) fn may_wait(&self, id: &str, parent: Option<BlockHash>) -> bool {
+    pub(super) fn should_long_poll(&self, id: &str, parent: Option<BlockHash>) -> bool {
         let issued = self.issued.iter().find(|issued| issued.id == id);
         parent.is_none() || issued.map(|issued| issued.template.block().header.parent) == parent
     }
 
     /// Checks a miner's solution, and returns the RPC response. For a valid solution, also returns the solved
     /// block. The caller must append that block before it sends the response.
-    pub(super) fn solve(
+    pub(super) fn check_solution(
         &mut self,
         id: &str,
         solution: SubmittedSolution,
@@ -189,7 +189,7 @@ pub(super) fn miner_payout(reward: U256, base_fee: u128, receipts: &[synod_types
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::unsolved;
+    use crate::testing::unmined_block;
 
     fn base(block: &Block) -> TemplateBase {
         let parent = block.header.parent;
@@ -200,15 +200,15 @@ mod tests {
     #[test]
     fn pow_11_a_miner_whose_template_is_of_an_older_tip_does_not_wait_for_the_next_change() {
         let mut templates = IssuedTemplates::default();
-        let block = unsolved();
+        let block = unmined_block();
         let parent = block.header.parent;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
         let moved = BlockHash(synod_types::B256::repeat_byte(1));
-        assert!(templates.may_wait(&id, Some(parent)));
-        assert!(!templates.may_wait(&id, Some(moved)));
-        assert!(!templates.may_wait("of an earlier run", Some(parent)));
+        assert!(templates.should_long_poll(&id, Some(parent)));
+        assert!(!templates.should_long_poll(&id, Some(moved)));
+        assert!(!templates.should_long_poll("of an earlier run", Some(parent)));
         assert!(
-            templates.may_wait("of an earlier run", None),
+            templates.should_long_poll("of an earlier run", None),
             "while the node synchronises there is no template"
         );
     }
@@ -216,14 +216,14 @@ mod tests {
     #[test]
     fn pow_11_solutions_are_checked_in_order_and_only_one_is_accepted_per_tip() {
         let mut templates = IssuedTemplates::default();
-        let block = unsolved();
+        let block = unmined_block();
         let parent = block.header.parent;
         let time = block.header.time;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
         let moved = BlockHash(synod_types::B256::repeat_byte(1));
         let mut outcome = |id: &str, (extra_nonce, time, nonce): (u64, u32, u32), tip, now| {
             let solution = SubmittedSolution { extra_nonce, time, nonce };
-            let (view, body) = templates.solve(id, solution, tip, UnixMillis(now));
+            let (view, body) = templates.check_solution(id, solution, tip, UnixMillis(now));
             assert_eq!(body.is_some(), view.outcome == SolveOutcome::Accepted);
             view.outcome
         };
@@ -252,13 +252,13 @@ mod tests {
     #[test]
     fn an_undone_solution_can_be_submitted_again() {
         let mut templates = IssuedTemplates::default();
-        let block = unsolved();
+        let block = unmined_block();
         let parent = block.header.parent;
         let time = block.header.time;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
         let solution = |nonce| SubmittedSolution { extra_nonce: 7, time, nonce };
         let solve = |templates: &mut IssuedTemplates, nonce| {
-            templates.solve(&id, solution(nonce), parent, UnixMillis(0)).0.outcome
+            templates.check_solution(&id, solution(nonce), parent, UnixMillis(0)).0.outcome
         };
         let solved = (0..64).find(|nonce| solve(&mut templates, *nonce) == SolveOutcome::Accepted);
         let solved = solved.expect("one solves");

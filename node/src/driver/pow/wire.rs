@@ -89,7 +89,7 @@ impl<D: TransactionHandler> PowReader<D> {
         match event {
             NetworkEvent::Connected { peer, address, outbound } => {
                 tracing::info!(%peer, %address, outbound, "peer connected");
-                let (number, replaced) = self.peers.connected(peer);
+                let (number, replaced) = self.peers.add_connection(peer);
                 if let Some(old) = replaced {
                     self.send_to_consensus(Input::Disconnected(old));
                 }
@@ -97,7 +97,7 @@ impl<D: TransactionHandler> PowReader<D> {
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");
-                if let Some(number) = self.peers.disconnected(peer) {
+                if let Some(number) = self.peers.remove_connection(peer) {
                     self.send_to_consensus(Input::Disconnected(number));
                 }
             }
@@ -133,7 +133,7 @@ impl<D: TransactionHandler> PowReader<D> {
             Ok(message) => {
                 // Rate-limit short requests that cause large responses (P2P-5).
                 self.network.charge_answer(from, request_cost(&message));
-                self.network.charge_self(from, response_cost(&message, data));
+                self.network.charge_outgoing_rate_limit(from, response_cost(&message, data));
                 if let Message::Tip { height, .. } = &message {
                     self.peers.record_height(from, *height);
                 }
@@ -192,7 +192,7 @@ impl PowWriter {
     pub(super) fn send(&self, to: Peer, message: &Message) {
         if let Some(name) = self.peers.name(to) {
             let bytes = Bytes::from(message.to_bytes());
-            self.network.charge_self(name, request_cost(message));
+            self.network.charge_outgoing_rate_limit(name, request_cost(message));
             self.network.charge_answer(name, response_cost(message, &bytes));
             self.network.send(name, class(message), bytes);
         }
@@ -214,7 +214,7 @@ impl PowWriter {
     }
 
     /// Lowers a peer's score.
-    pub(super) fn accuse(&self, peer: Peer, fault: &Fault) {
+    pub(super) fn penalise_peer(&self, peer: Peer, fault: &Fault) {
         if let Some(name) = self.peers.name(peer) {
             penalise(&self.network, name, fault);
         }

@@ -69,7 +69,7 @@ pub(in crate::driver) fn start(
 ) -> Result<(ConsensusHandles, ConsensusWorkers), NodeError> {
     let ConsensusParts { config, genesis, shared, stores, events, .. } = parts;
     let (certificates, unwritten) = open_certificates(&config.folder, config.storage.sync)?;
-    let (journal_folder, twin) = twin::prepare(config, &shared.stop)?;
+    let (journal_folder, twin) = twin::prepare_byzantine_node(config, &shared.stop)?;
     let seat = OwnSeat::new(journal_folder, config.storage.sync, keys.clone());
     let wiring = CommitteeWiring::new(config, genesis, shared, keys, seat, certificates, stores.snapshots)?;
 
@@ -86,16 +86,16 @@ pub(in crate::driver) fn start(
     let (fetches, goals) = bounded(1);
     let (queries, asked) = bounded(QUERIES);
     let evidence_folder = EvidenceFolder::of(&config.folder);
-    let execution = wiring.execution(&shared_epoch, stores.ledger, inputs.answers, command_queue)?;
+    let execution = wiring.execution_thread(&shared_epoch, stores.ledger, inputs.answers, command_queue)?;
     let outlet = wiring.outlet(&shared_epoch, &evidence_folder, commands.clone(), fetches);
-    let ordering = wiring.ordering(starter, started, outlet, inbox);
+    let ordering = wiring.ordering_thread(starter, started, outlet, inbox);
     let status = ordering.status.subscribe();
     let rpc_backend = wiring.rpc_backend(shared_epoch, evidence_folder, inquiry_latch.clone());
 
     let mut tasks = wiring.spawn_tasks(&rpc_backend, status.clone());
     let ordering = match config.p2p.attack {
         None => {
-            let inquiry = wiring.inquiry(&rpc_backend.shared_epoch).run(waiting);
+            let inquiry = wiring.backup_inquiry(&rpc_backend.shared_epoch).run(waiting);
             let stop = shared.stop.clone();
             tasks.push((
                 "the task that asks peers for this member's signatures",
@@ -178,7 +178,7 @@ impl<'a> CommitteeWiring<'a> {
         })
     }
 
-    fn inquiry(&self, shared_epoch: &SharedEpoch) -> BackupInquiry {
+    fn backup_inquiry(&self, shared_epoch: &SharedEpoch) -> BackupInquiry {
         let NodeHandles { network, stop, .. } = self.shared;
         BackupInquiry {
             seat: self.seat.clone(),
@@ -206,7 +206,7 @@ impl<'a> CommitteeWiring<'a> {
         }
     }
 
-    fn execution(
+    fn execution_thread(
         &self,
         shared_epoch: &SharedEpoch,
         ledger: Ledger<SharedBlocks<NodeDisk>>,
@@ -246,14 +246,14 @@ impl<'a> CommitteeWiring<'a> {
             demand: Arc::clone(&intake.demand),
             route: Arc::clone(&intake.route),
             evidence_folder: evidence_folder.clone(),
-            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(shared_epoch)),
+            inquiry: self.config.p2p.attack.is_none().then(|| self.backup_inquiry(shared_epoch)),
             dissent_log: DissentLog::default(),
             is_silenced: false,
             stop: stop.clone(),
         }
     }
 
-    fn ordering(
+    fn ordering_thread(
         &self,
         starter: EpochStarter,
         started: StartedEpoch,
@@ -432,7 +432,7 @@ impl<'a> CommitteeWiring<'a> {
             certificates: self.certificates.clone(),
             folder: self.config.folder.clone(),
             evidence_folder: rpc_backend.evidence_folder.clone(),
-            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(&rpc_backend.shared_epoch)),
+            inquiry: self.config.p2p.attack.is_none().then(|| self.backup_inquiry(&rpc_backend.shared_epoch)),
             goals,
             shared_epoch: rpc_backend.shared_epoch.clone(),
             chain: Arc::clone(&self.shared.chain),

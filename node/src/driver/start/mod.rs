@@ -103,7 +103,7 @@ impl Node {
     pub fn check(config: &Config) -> Result<(), NodeError> {
         let genesis = lean_genesis::read(&config.folder)?;
         config.check_with(&genesis)?;
-        if !faults::are_possible(config, &genesis) && faults::has_switches(&config.folder) {
+        if !faults::are_possible(config, &genesis) && faults::has_fault_file(&config.folder) {
             let problem =
                 "fault injection is allowed only on a test network that listens on loopback alone: \
                  remove this file"
@@ -195,7 +195,7 @@ impl<'a> Startup<'a> {
     /// Locks the data directory, starts the web server so that monitors can see the progress, and opens the
     /// node's key.
     async fn begin(config: &'a Config, password: Option<&Password>) -> Result<Self, NodeError> {
-        let home = Home::with(&config.folder, lean_genesis::read(&config.folder)?)?;
+        let home = Home::open_with_genesis(&config.folder, lean_genesis::read(&config.folder)?)?;
         let genesis = home.genesis().clone();
         if faults::are_possible(config, &genesis) {
             faults::refresh(&config.folder);
@@ -203,11 +203,16 @@ impl<'a> Startup<'a> {
         let clock = Clock::start();
         let stop = StopHandle::new();
         let progress = StartupProgress::new();
-        let shares = config.connection_shares();
-        let web =
-            WebServer::of_node(config, genesis.testnet, shares, home.begin_instance(), progress.readiness())?;
+        let shares = config.connection_limits();
+        let web = WebServer::of_node(
+            config,
+            genesis.testnet,
+            shares,
+            home.create_instance_id(),
+            progress.readiness(),
+        )?;
         let key_paths = KeyPaths::of(config);
-        let key = key_paths.open_node(genesis.testnet, &random_bytes()?, password)?;
+        let key = key_paths.open_identity_key(genesis.testnet, &random_bytes()?, password)?;
         summary::log_start(config, &genesis);
         if let Err(error) = key_paths.record() {
             tracing::warn!(%error, "the key paths cannot be recorded, so commands may not find the keys");
@@ -321,16 +326,19 @@ impl<'a> Startup<'a> {
         let height = move || chain.upgrade().map(|chain| chain.reader().head().height()).unwrap_or_default();
         let file = self.config.folder.join(crate::home::GENESIS_FILE);
         spawn_until_stop(self.stop.clone(), network.clone().serve_genesis(file, height));
-        if let Some(task) = crate::discovery::task(self.config, &self.genesis, network) {
+        if let Some(task) = crate::discovery::peer_exchange_task(self.config, &self.genesis, network) {
             spawn_until_stop(self.stop.clone(), task);
         }
         if self.genesis.testnet {
             let folder = self.config.folder.clone();
-            spawn_until_stop(self.stop.clone(), async move { crate::test_time::follow(&folder).await });
+            spawn_until_stop(
+                self.stop.clone(),
+                async move { crate::test_time::poll_offset_file(&folder).await },
+            );
         }
         if faults::are_possible(self.config, &self.genesis) {
             let folder = self.config.folder.clone();
-            spawn_until_stop(self.stop.clone(), async move { faults::follow(&folder).await });
+            spawn_until_stop(self.stop.clone(), async move { faults::poll_fault_file(&folder).await });
         }
         if self.genesis.ordering.has_committee() {
             let stalls = backend.stalls.clone();
@@ -350,7 +358,7 @@ impl<'a> Startup<'a> {
         servers: Result<NodeServers, NodeError>,
         mut supervisor: Supervisor,
     ) -> Result<Node, NodeError> {
-        supervisor.add_task("the web server", self.web.accepting());
+        supervisor.add_task("the web server", self.web.accept_task_handle());
         if let Ok(servers) = &servers {
             servers.supervise(&mut supervisor);
         }
@@ -366,9 +374,9 @@ impl<'a> Startup<'a> {
                 return Err(error);
             }
         };
-        lean_genesis::release();
+        lean_genesis::clear_cache();
         summary::log_services(self.config, &self.genesis, self.web.address());
-        summary::log_up(self.config, servers.rpc.address(), network.name());
+        summary::log_startup_complete(self.config, servers.rpc.address(), network.name());
         let port_mapper =
             PortMapper::start(self.config.p2p.map_port, &self.config.folder, network.clone(), nat);
         Ok(Node {

@@ -53,7 +53,7 @@ pub(in crate::driver) fn start(
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (base, base_watch) = watch::channel(None);
     let reorganisations = ReorganisationLog::open(&config.folder);
-    reorganisations.forget_undone(|height, block| shared.chain.is_best(height, block));
+    reorganisations.forget_undone(|height, block| shared.chain.is_on_best_chain(height, block));
     let rpc_backend = MiningBackend {
         external_miners: Arc::default(),
         miner: own_miner(config, &inputs.answers)?,

@@ -48,7 +48,7 @@ impl Startup<'_> {
             let lacks_state = matches!(error, NodeError::Ledger(OpenError::NoBase(_) | OpenError::Base(_)))
                 && !matches!(error, NodeError::Ledger(OpenError::Base(SnapshotError::Disk(_))));
             match suspect {
-                Some(segment) => self.repair(segment, keys).await?,
+                Some(segment) => self.repair_segment(segment, keys).await?,
                 None if lacks_state && std::mem::take(&mut may_move) => {
                     tracing::error!("no intact snapshot matches the block log: the node syncs again");
                     let [base, tip] =
@@ -60,13 +60,15 @@ impl Startup<'_> {
         }
     }
 
-    async fn repair(&self, number: u32, keys: &OwnKeys) -> Result<(), NodeError> {
+    async fn repair_segment(&self, number: u32, keys: &OwnKeys) -> Result<(), NodeError> {
         let config = self.config.clone();
         let genesis = self.genesis.clone();
         let blocks =
             SharedBlocks::new(LoggedHistory::new(self.context().block_log(&self.progress)?, &genesis));
-        self.fetch(keys, move |peers| segment::repair(&config, &genesis, &blocks, number, peers).map(drop))
-            .await
+        self.repair_from_peers(keys, move |peers| {
+            segment::repair(&config, &genesis, &blocks, number, peers).map(drop)
+        })
+        .await
     }
 
     /// Returns all headers from height 1 under proof of work, fetching lost headers from peers. Returns no
@@ -90,11 +92,11 @@ impl Startup<'_> {
                 let lost = "the headers of its pruned blocks are lost, and no connected peer has sent them";
                 Ok(headers::write(&folder, 0, &peers.headers(genesis, base).ok_or(lost)?)?)
             };
-            self.fetch(keys, fetch).await?;
+            self.repair_from_peers(keys, fetch).await?;
         }
     }
 
-    async fn fetch(
+    async fn repair_from_peers(
         &self,
         keys: &OwnKeys,
         attempt: impl Fn(&RepairClient) -> Result<(), JobError> + Send + Sync + 'static,

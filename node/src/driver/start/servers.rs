@@ -36,15 +36,15 @@ impl NodeServers {
         if let Some(getwork) = &getwork {
             registry.register_collector(Box::new(MinersFigures(getwork.figures())));
         }
-        opening.web.show_running(Arc::new(registry), readiness(Arc::clone(&backend)), probes(backend));
-        opening.web.connect_page(rpc.page());
+        opening.web.attach_running_node(Arc::new(registry), readiness(Arc::clone(&backend)), probes(backend));
+        opening.web.connect_explorer(rpc.explorer_endpoint());
         Ok(Self { rpc, getwork })
     }
 
     pub(super) fn supervise(&self, supervisor: &mut Supervisor) {
-        supervisor.add_task("the RPC server", self.rpc.accepting());
+        supervisor.add_task("the RPC server", self.rpc.accept_task_handle());
         if let Some(getwork) = &self.getwork {
-            supervisor.add_task("the server for miners", getwork.accepting());
+            supervisor.add_task("the server for miners", getwork.accept_task());
         }
     }
 

@@ -34,8 +34,8 @@ pub(super) fn log_chain(height: Height, restored: usize) {
 }
 
 /// Logs that startup is complete.
-pub(super) fn log_up(config: &Config, rpc: SocketAddr, peer: PeerName) {
-    if logging::is_read_by_person() {
+pub(super) fn log_startup_complete(config: &Config, rpc: SocketAddr, peer: PeerName) {
+    if logging::logs_to_terminal() {
         tracing::info!(
             "the node is up, and serves wallets at http://{}; Ctrl-C stops it",
             locally_reachable_address(rpc)

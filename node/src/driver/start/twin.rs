@@ -119,7 +119,7 @@ fn run(config: Config, connected: &Sender<()>, stop: &StopHandle) -> Result<(), 
 ///
 /// # Errors
 /// Fails on an I/O error, or if no port or thread is available.
-pub(super) fn prepare(
+pub(super) fn prepare_byzantine_node(
     node: &Config,
     stop: &StopHandle,
 ) -> Result<(PathBuf, Option<JoinHandle<()>>), NodeError> {

@@ -100,7 +100,7 @@ pub(crate) async fn wait_for_capacity(
 ) -> Result<(), NodeError> {
     match serve_while_disk_full(config, password, reason).await {
         // A node that has never run cannot even create its lock file, so it waits without its servers.
-        Err(error) if error.is_of_a_disk() => {
+        Err(error) if error.may_be_disk_full() => {
             tracing::error!(%error, "the disk is full: the node waits for free space");
             wait_for_free_space(config, false).await;
             Ok(())
@@ -134,7 +134,8 @@ async fn serve_while_disk_full(
     {
         tracing::warn!(%error, "the process id cannot be written");
     }
-    let key: SecretKey = KeyPaths::of(config).open_node(genesis.testnet, &random_bytes()?, password)?;
+    let key: SecretKey =
+        KeyPaths::of(config).open_identity_key(genesis.testnet, &random_bytes()?, password)?;
     let concern = diagnosis::of_full_disk(&config.name, reason);
     tracing::error!("{}; {}", concern.sentence, concern.hint);
     let status_text = watch::channel(concern.sentence.clone()).1;
@@ -142,8 +143,8 @@ async fn serve_while_disk_full(
         let status_text = status_text.clone();
         Arc::new(move || ReadyView::not_yet(status_text.borrow().clone()))
     };
-    let shares = config.connection_shares();
-    let web = WebServer::of_node(config, genesis.testnet, shares, home.begin_instance(), readiness)?;
+    let shares = config.connection_limits();
+    let web = WebServer::of_node(config, genesis.testnet, shares, home.create_instance_id(), readiness)?;
     let opening = StartupContext { config, home: &home, genesis, key: &key, web: &web, shares };
     let peer = PeerName::from_bytes(key.public().0);
     let backend = RepairBackend::new(config, genesis, peer, None, status_text)

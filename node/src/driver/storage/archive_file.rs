@@ -40,22 +40,22 @@ impl ArchiveEntry {
 }
 
 /// Encodes the header of an archive.
-pub fn beginning(genesis: B256) -> Vec<u8> {
+pub fn encode_header(genesis: B256) -> Vec<u8> {
     [&MAGIC[..], &VERSION.to_be_bytes(), genesis.as_slice()].concat()
 }
 
 /// Encodes one entry of an archive, with its length and checksum.
-pub fn entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
+pub fn encode_entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
     [&[kind][..], &(bytes.len() as u32).to_be_bytes(), bytes, &sha256(&[bytes])[..8]].concat()
 }
 
 /// Encodes a small archive entirely in memory.
 pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[ArchiveEntry]) -> Vec<u8> {
     let encoded = entries.iter().flat_map(|archived| match archived {
-        ArchiveEntry::Block(block) => entry(BLOCK, &block.to_bytes()),
-        ArchiveEntry::Certificate(certificate) => entry(CERTIFICATE, &certificate.to_bytes()),
+        ArchiveEntry::Block(block) => encode_entry(BLOCK, &block.to_bytes()),
+        ArchiveEntry::Certificate(certificate) => encode_entry(CERTIFICATE, &certificate.to_bytes()),
     });
-    beginning(genesis).into_iter().chain(encoded).collect()
+    encode_header(genesis).into_iter().chain(encoded).collect()
 }
 
 /// A sequential reader of an archive file.
@@ -81,7 +81,7 @@ impl ArchiveReader {
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed(path))?);
         let mut archive = Self { path: path.to_owned(), file, offset: 44, is_cut: false };
         let found = archive.read(44)?;
-        let expected = beginning(B256::ZERO);
+        let expected = encode_header(B256::ZERO);
         let problem = match found.len() {
             44 if found[..12] == expected[..12] => return Ok((archive, B256::from_slice(&found[12..]))),
             44 if found.starts_with(MAGIC) => "a later version of synod wrote this archive: update synod",

@@ -36,8 +36,9 @@ pub(in crate::driver) fn cut_before_damage(
     let had = height(log.tip());
     let at = first.map(|lost| lost.at);
     let kept = height(first.and_then(|lost| lost.after));
-    keep_earlier_aside(config)?;
-    set_aside(config, at.map_or(0, |(segment, _)| segment)).map_err(failed(&config.folder.join(BLOCKS)))?;
+    rename_previous_aside(config)?;
+    copy_segments_aside(config, at.map_or(0, |(segment, _)| segment))
+        .map_err(failed(&config.folder.join(BLOCKS)))?;
     log.cut_at_damage()?;
     tracing::error!(
         segment = at.map(|(segment, _)| segment),
@@ -53,7 +54,7 @@ pub(in crate::driver) fn cut_before_damage(
 /// Renames an existing `blocks.aside`, the saved tail of a previously damaged block log, by adding a number.
 /// It must not be overwritten, because it may hold the only copy of some blocks, for example after a crash
 /// during a truncation.
-pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
+pub(super) fn rename_previous_aside(config: &Config) -> Result<(), NodeError> {
     let aside = config.folder.join(format!("{BLOCKS}.aside"));
     let free = (1..u32::MAX)
         .map(|number| aside.with_added_extension(number.to_string()))
@@ -67,7 +68,7 @@ pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
 }
 
 /// Copies the damaged segment and all later segments into `blocks.aside`.
-fn set_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
+fn copy_segments_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
     let log = config.folder.join(BLOCKS);
     let aside = config.folder.join(format!("{BLOCKS}.aside"));
     std::fs::create_dir(&aside)?;

@@ -11,7 +11,7 @@ use synod_files::write::sync_folder;
 use synod_ledger::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
 
 use crate::driver::error::NodeError;
-use crate::driver::stall::on_disk;
+use crate::driver::stall::watch_disk_operation;
 use crate::faults;
 
 /// Creates the directory if it is missing, and locks it.
@@ -35,7 +35,7 @@ pub(in crate::driver) fn syncs() -> u64 {
 
 fn count_sync<T>(sync: impl FnOnce() -> T) -> T {
     SYNCS.fetch_add(1, Ordering::Relaxed);
-    on_disk(sync)
+    watch_disk_operation(sync)
 }
 
 /// A locked directory of files on the real disk. A test network may disable its syncs.
@@ -54,14 +54,14 @@ pub(in crate::driver) struct NodeFile {
 
 /// Fails with `NoSpace` while a test network simulates a full disk. Only creating and growing files is
 /// checked, because a real full disk still allows overwriting.
-fn refuse_growth(operation: Operation, name: &str) -> Result<(), DiskError> {
+fn check_simulated_full_disk(operation: Operation, name: &str) -> Result<(), DiskError> {
     if faults::is_disk_full() { Err(DiskError::NoSpace { operation, name: name.to_owned() }) } else { Ok(()) }
 }
 
 impl NodeFile {
     fn check_injected_full_disk(&self, end: u64) -> Result<(), DiskError> {
         if faults::is_disk_full() && end > self.real.length()? {
-            return refuse_growth(Operation::Write, &self.name);
+            return check_simulated_full_disk(Operation::Write, &self.name);
         }
         Ok(())
     }
@@ -79,26 +79,26 @@ impl Disk for NodeDisk {
     type File = NodeFile;
 
     fn list(&self) -> Result<Vec<String>, DiskError> {
-        on_disk(|| self.real.list())
+        watch_disk_operation(|| self.real.list())
     }
 
     fn open(&self, name: &str) -> Result<NodeFile, DiskError> {
-        let real = on_disk(|| Disk::open(&*self.real, name))?;
+        let real = watch_disk_operation(|| Disk::open(&*self.real, name))?;
         Ok(NodeFile { real, name: name.to_owned(), sync: self.sync })
     }
 
     fn create(&self, name: &str) -> Result<NodeFile, DiskError> {
-        refuse_growth(Operation::Create, name)?;
-        let real = on_disk(|| self.real.create(name))?;
+        check_simulated_full_disk(Operation::Create, name)?;
+        let real = watch_disk_operation(|| self.real.create(name))?;
         Ok(NodeFile { real, name: name.to_owned(), sync: self.sync })
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
-        on_disk(|| self.real.rename(from, to))
+        watch_disk_operation(|| self.real.rename(from, to))
     }
 
     fn remove(&self, name: &str) -> Result<(), DiskError> {
-        on_disk(|| self.real.remove(name))
+        watch_disk_operation(|| self.real.remove(name))
     }
 
     fn sync_folder(&self) -> Result<(), DiskError> {
@@ -112,21 +112,21 @@ impl DiskFile for NodeFile {
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), DiskError> {
-        on_disk(|| self.real.read_at(offset, buffer))
+        watch_disk_operation(|| self.real.read_at(offset, buffer))
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         self.check_injected_full_disk(offset.saturating_add(bytes.len() as u64))?;
-        on_disk(|| self.real.write_at(offset, bytes))
+        watch_disk_operation(|| self.real.write_at(offset, bytes))
     }
 
     fn grow_by_zeros(&self, offset: u64, length: usize) -> Result<(), DiskError> {
         let end = offset.saturating_add(length as u64);
         self.check_injected_full_disk(end)?;
         if self.sync {
-            return on_disk(|| self.real.grow_by_zeros(offset, length));
+            return watch_disk_operation(|| self.real.grow_by_zeros(offset, length));
         }
-        if self.real.length()? < end { on_disk(|| self.real.end_at(end)) } else { Ok(()) }
+        if self.real.length()? < end { watch_disk_operation(|| self.real.end_at(end)) } else { Ok(()) }
     }
 
     fn sync_data(&self) -> Result<(), DiskError> {
@@ -164,7 +164,7 @@ pub(in crate::driver) fn failed(path: &Path) -> impl Fn(std::io::Error) -> NodeE
 }
 
 pub(super) fn write_text(path: &Path, text: &str) -> Result<(), NodeError> {
-    on_disk(|| synod_files::write::replace(path, text.as_bytes())).map_err(failed(path))
+    watch_disk_operation(|| synod_files::write::replace(path, text.as_bytes())).map_err(failed(path))
 }
 
 pub(in crate::driver) fn read_text(path: &Path) -> Result<Option<String>, NodeError> {

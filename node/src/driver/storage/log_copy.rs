@@ -11,7 +11,7 @@ use synod_ledger::{BlockHistory, LoggedHistory};
 use synod_types::{Block, Genesis, Height};
 
 use super::block_log::{BLOCKS, SharedBlocks, open_log};
-use super::cut::keep_earlier_aside;
+use super::cut::rename_previous_aside;
 use super::disk::{NodeDisk, rename_durably};
 use super::jobs::JobError;
 use crate::config::Config;
@@ -36,7 +36,7 @@ pub(in crate::driver) fn adopt_copy(config: &Config, genesis: &Genesis) -> Resul
         tracing::warn!(%error, "the repaired copy of the block log cannot be used, and will be recreated");
         return home.remove_folder(REPAIRED).map_err(|error| NodeError::BlockLog(error.into()));
     }
-    keep_earlier_aside(config)?;
+    rename_previous_aside(config)?;
     rename_durably(&repaired, &config.folder.join(begin_copy(&home, BLOCKS)?))?;
     replace_by_copy(&home, BLOCKS)?;
     Ok(forget_replaced(&home, BLOCKS)?)

@@ -165,7 +165,7 @@ mod tests {
         DiskRecords::open(disk.clone(), options(), newest)
     }
 
-    fn filled(disk: &SimDisk, records: u64) {
+    fn write_records(disk: &SimDisk, records: u64) {
         let (mut journal, _) = start(disk).unwrap();
         for record in 0..records {
             let number = FrameNumber(journal.durable_through().0 + 1);
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn gen_12_a_long_journal_is_compacted_and_a_crash_amid_it_loses_nothing() {
         let disk = SimDisk::new(0);
-        filled(&disk, 100);
+        write_records(&disk, 100);
         let long = disk.image();
         let survived = |crash: u64| {
             disk.restore(&long);

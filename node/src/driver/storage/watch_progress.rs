@@ -11,7 +11,7 @@ use synod_consensus_core::pow::settlement::{Arrival, WatchProgress, WatchedHeigh
 use synod_types::hash::sha256;
 use synod_types::{B256, BlockHash, Header, Height};
 
-use crate::driver::stall::on_disk;
+use crate::driver::stall::watch_disk_operation;
 use crate::files;
 
 const FILE: &str = "watched.json";
@@ -82,8 +82,8 @@ impl ProgressFile {
         Some(WatchProgress {
             watched_ms,
             completed: WatchedHeights {
-                safe: safe.completed_in(headers),
-                settled: settled.completed_in(headers),
+                safe: safe.completed_height_in(headers),
+                settled: settled.completed_height_in(headers),
             },
             safe: safe.arrivals_in(headers),
             settled: settled.arrivals_in(headers),
@@ -117,7 +117,7 @@ impl ProgressFile {
         };
         let file = Checksummed { checksum: stored.checksum(), progress: stored };
         let bytes = serde_json::to_vec(&file).expect("the progress always serializes");
-        match on_disk(|| synod_files::write::replace(&self.path, &bytes)) {
+        match watch_disk_operation(|| synod_files::write::replace(&self.path, &bytes)) {
             Ok(()) => {
                 self.written_ms = progress.watched_ms;
                 self.has_rewound = false;
@@ -134,7 +134,7 @@ impl StoredProgress {
 }
 
 impl StoredDepth {
-    fn completed_in(&self, headers: &[Header]) -> Height {
+    fn completed_height_in(&self, headers: &[Header]) -> Height {
         self.completed.and_then(|block| block.height_in(headers)).unwrap_or_default()
     }
 
@@ -150,10 +150,10 @@ impl StoredDepth {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::testing::unsolved;
+    use crate::testing::unmined_block;
 
     fn chain(length: u32) -> Vec<Header> {
-        (0..length).map(|nonce| Header { nonce, ..unsolved().header }).collect()
+        (0..length).map(|nonce| Header { nonce, ..unmined_block().header }).collect()
     }
 
     /// Stores one entry for each block of `headers`, with the longest numbers that can occur.

@@ -12,7 +12,7 @@ use synod_ledger::execution::genesis_block;
 use synod_types::{BlockHash, Genesis, Header, Height};
 
 use super::watch_progress::{ProgressFile, WatchedBlock};
-use crate::driver::stall::on_disk;
+use crate::driver::stall::watch_disk_operation;
 use crate::files;
 
 const FILE: &str = "settled.json";
@@ -85,7 +85,7 @@ impl WatchedFiles {
             return;
         }
         let bytes = serde_json::to_vec(&blocks).expect("the blocks always serialize");
-        match on_disk(|| synod_files::write::replace(&self.path, &bytes)) {
+        match watch_disk_operation(|| synod_files::write::replace(&self.path, &bytes)) {
             Ok(()) => self.stored = Some(blocks),
             Err(error) => {
                 tracing::warn!(%error, "cannot write {FILE}, so a restart may lower the settled height");

@@ -79,7 +79,7 @@ impl Mapping {
         let mut connections = Vec::new();
         for service in services {
             let connection = Connection { gateway: gateway_of(service, route.gateway), local, lease_seconds };
-            let is_idle = has_choice && connection.is_idle().await;
+            let is_idle = has_choice && connection.is_down().await;
             connections.push((is_idle, connection));
         }
         // An idle connection may still report its last address, and accept mappings that lead nowhere.
@@ -196,7 +196,7 @@ impl Connection {
     }
 
     /// Returns true if the router reports that this connection is not up.
-    async fn is_idle(&self) -> bool {
+    async fn is_down(&self) -> bool {
         let Some(status) = self.query("GetStatusInfo", "").await else { return false };
         status.text("NewConnectionStatus").is_some_and(|status| !["Connected", "Up"].contains(&status))
     }

@@ -99,7 +99,7 @@ async fn receive_location(socket: &UdpSocket, gateway: Ipv4Addr) -> std::io::Res
             && let Some((_, location)) =
                 headers.find(|(name, _)| name.trim().eq_ignore_ascii_case("location"))
             && let Ok(location) = Url::parse(location.trim())
-            && is_at(&location, gateway)
+            && is_gateway_url(&location, gateway)
         {
             return Ok(location);
         }
@@ -118,12 +118,12 @@ fn services_in(description: &Elements, location: &Url, gateway: Ipv4Addr) -> Vec
     let services = description.services().filter_map(|(service_type, control_url)| {
         let version = SERVICE_PREFIXES.iter().find_map(|prefix| service_type.strip_prefix(prefix))?;
         version.parse::<u8>().ok()?;
-        let control_url = base.join(control_url).ok().filter(|url| is_at(url, gateway))?;
+        let control_url = base.join(control_url).ok().filter(|url| is_gateway_url(url, gateway))?;
         Some(Service { service_type: service_type.to_owned(), control_url })
     });
     services.take(CANDIDATES).collect()
 }
 
-fn is_at(url: &Url, gateway: Ipv4Addr) -> bool {
+fn is_gateway_url(url: &Url, gateway: Ipv4Addr) -> bool {
     url.scheme() == "http" && url.host() == Some(Host::Ipv4(gateway))
 }

@@ -26,7 +26,7 @@ pub(super) async fn nonce<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     let Some(at) = at.resolve_unless_pending(call.backend()) else {
-        return pending_nonce(&call.steps()?, address).await.map(|nonce| json(&U64::from(nonce)));
+        return pending_nonce(&call.into_steps()?, address).await.map(|nonce| json(&U64::from(nonce)));
     };
     call.look_up(move |backend| {
         Ok(U64::from(backend.account(address, Some(at)).map_err(with_geth_state_wording)?.nonce))

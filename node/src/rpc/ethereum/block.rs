@@ -65,7 +65,7 @@ impl BlockAnswer {
                 block.transactions.iter().map(|transaction| transaction.id(style.chain.genesis)).collect(),
             )
         };
-        let head = Self::head(block);
+        let head = Self::header_only(block);
         Self {
             hash: hash.map(|hash| hash.0),
             nonce: hash.and(head.nonce),
@@ -106,7 +106,7 @@ impl BlockAnswer {
 
     /// Converts a block to the Ethereum RPC format without its transactions, as sent to `newHeads`
     /// subscribers.
-    pub(super) fn head(block: &Block) -> Self {
+    pub(super) fn header_only(block: &Block) -> Self {
         let bound = &block.commitment;
         let root = |root| if block.transactions.is_empty() { EMPTY_ROOT } else { root };
         let work = Target::from_compact(block.header.bits).map_or(U256::ZERO, |target| target.work().0);

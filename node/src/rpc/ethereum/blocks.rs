@@ -14,7 +14,7 @@ use synod_types::{Block, BlockHash, Receipt, Transaction, TransactionId};
 use super::block::BlockAnswer;
 use super::receipt::ReceiptAnswer;
 use super::reference::Reference;
-use super::submit::receipt_within;
+use super::submit::wait_for_receipt;
 use super::transaction::{Inclusion, Style, TransactionAnswer, raw};
 use super::{none_if_not_found, receipt};
 use crate::rpc::backend::Backend;
@@ -28,7 +28,7 @@ const MOMENT: Duration = Duration::from_millis(100);
 const SYNC_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) async fn number<B: Backend>(call: Call<'_, B>) -> Answer {
-    let tip = call.context()?.backend.tips().borrow().head;
+    let tip = call.into_context()?.backend.tips().borrow().head;
     Ok(json(&U64::from(tip.height.0)))
 }
 
@@ -47,21 +47,21 @@ async fn block_response<B: Backend>(mut call: Call<'_, B>, at: Reference) -> Ans
     respond_with_block(call, at, move |block, hash, style| BlockAnswer::new(block, hash, full, style)).await
 }
 
-pub(super) async fn transactions_by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction_count_by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
     respond_with_block(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
-pub(super) async fn transactions_by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction_count_by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = hash_reference(call.arguments.required()?);
     respond_with_block(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
 /// Returns the uncle count of a block, which is always zero.
-pub(super) async fn uncles<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn uncle_count<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
     call.read(move |backend| {
-        Ok(none_if_not_found(backend.whole_block(at.at_most_latest(backend)))?.map(|_| U64::ZERO))
+        Ok(none_if_not_found(backend.whole_block(at.resolve_pending_as_latest(backend)))?.map(|_| U64::ZERO))
     })
     .await
 }
@@ -109,7 +109,7 @@ async fn respond_with_block<B: Backend, T: Serialize>(
 
 pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
-    call.look_up(move |backend| known_transaction(backend, id)).await
+    call.look_up(move |backend| find_transaction(backend, id)).await
 }
 
 pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -118,7 +118,7 @@ pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer
 }
 
 /// Looks up a transaction in the chain or in the mempool.
-pub(super) fn known_transaction<B: Backend>(
+pub(super) fn find_transaction<B: Backend>(
     backend: &B,
     id: TransactionId,
 ) -> Result<Option<TransactionAnswer>, Refusal> {
@@ -148,8 +148,8 @@ fn inclusion_of(found: &TransactionStatusView) -> Option<Inclusion> {
 /// tools poll once right after sending and then only seconds later.
 pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
-    let steps = call.steps()?;
-    let most = steps.answer_bytes();
+    let steps = call.into_steps()?;
+    let most = steps.max_response_bytes();
     let look = move |backend: &B| {
         if backend.is_imminent(id) {
             return Ok(ControlFlow::Continue(MOMENT));
@@ -164,7 +164,7 @@ pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
     match steps.run_on(Lane::Reads, look).await? {
         ControlFlow::Break(answer) => Ok(answer),
         ControlFlow::Continue(wait) => {
-            let receipt = receipt_within(&steps, id, wait).await;
+            let receipt = wait_for_receipt(&steps, id, wait).await;
             steps.run_on(Lane::Reads, move |_| json_within(&receipt, most)).await
         }
     }

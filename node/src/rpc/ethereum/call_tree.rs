@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer};
 use synod_vm::{Execution, Status};
 
-use super::calls::error_of;
+use super::calls::geth_error_text;
 use crate::rpc::context::RAISE_RESPONSE_LIMIT;
 use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
 
@@ -76,7 +76,7 @@ pub(super) fn tracer(options: CallTreeOptions, response_bytes: usize) -> CallTra
 ///
 /// # Errors
 /// Fails if the trace exceeded the tracer's limit on calls or data.
-pub(super) fn write(
+pub(super) fn serialize_call_tree(
     execution: &Execution,
     calls: &CallTracer,
     options: CallTreeOptions,
@@ -110,7 +110,7 @@ pub(super) fn write(
         }
         let destroyed = if options.only_top_call { None } else { record.self_destruct };
         let heir = destroyed.map(|(to, value)| CallObject::of_self_destruct(record.address, to, value));
-        tree.begin(&object, Open { has_calls: false, failed, heir });
+        tree.open_call(&object, Open { has_calls: false, failed, heir });
     }
     tree.close_to(0);
     Ok(RawValue::from_string(tree.text).expect("the tree is JSON"))
@@ -134,7 +134,7 @@ struct Open {
 
 impl Tree {
     /// Writes a call's fields, and leaves its JSON object open for subcalls.
-    fn begin(&mut self, object: &CallObject, call: Open) {
+    fn open_call(&mut self, object: &CallObject, call: Open) {
         if let Some(caller) = self.open.last_mut() {
             self.text.push_str(if caller.has_calls { "," } else { ",\"calls\":[" });
             caller.has_calls = true;
@@ -148,7 +148,7 @@ impl Tree {
     fn close_to(&mut self, depth: usize) {
         while self.open.len() > depth {
             if let Some(heir) = self.open.last_mut().and_then(|call| call.heir.take()) {
-                self.begin(&heir, Open { has_calls: false, failed: false, heir: None });
+                self.open_call(&heir, Open { has_calls: false, failed: false, heir: None });
             }
             let has_calls = self.open.pop().is_some_and(|call| call.has_calls);
             self.text.push_str(if has_calls { "]}" } else { "}" });
@@ -160,7 +160,7 @@ impl From<&CallRecord> for CallObject {
     fn from(call: &CallRecord) -> Self {
         // These two run another account's code on the caller's own storage, so geth names the caller as `from`.
         let is_own = matches!(call.kind, CallKind::DelegateCall | CallKind::CallCode);
-        let error = call.status.and_then(error_of);
+        let error = call.status.and_then(geth_error_text);
         let revert_reason =
             (call.status == Some(Status::Revert)).then(|| revert_reason(&call.output)).flatten();
         Self {
@@ -236,7 +236,7 @@ mod tests {
         let call = Transaction { to, gas_limit: GAS, ..Transaction::default() };
         let mut calls = tracer(options, 16 << 20);
         let ran = Vm::new().call_traced(&world, &Block::default(), &call, GAS, &mut calls);
-        write(&ran.unwrap(), &calls, options, 5)
+        serialize_call_tree(&ran.unwrap(), &calls, options, 5)
     }
 
     fn read(tree: &RawValue) -> Value {

@@ -91,7 +91,7 @@ pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
                 return Ok(Listed {
                     access_list,
                     gas_used: U64::from(execution.gas_used),
-                    error: error_of(execution.status),
+                    error: geth_error_text(execution.status),
                 });
             }
             trial.call.access_list = found;
@@ -101,7 +101,7 @@ pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Returns geth's error text for a failed execution, or `None` on success.
-pub(super) fn error_of(status: Status) -> Option<String> {
+pub(super) fn geth_error_text(status: Status) -> Option<String> {
     match status {
         Status::Success => None,
         Status::Revert => Some("execution reverted".to_owned()),

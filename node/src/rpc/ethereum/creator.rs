@@ -23,17 +23,17 @@ struct Creation {
 /// The Ape framework accepts any level. Otterscan itself needs methods that this node lacks, and the low
 /// level makes it report that immediately.
 pub(super) async fn api_level<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.context().map(|_| json(&0))
+    call.into_context().map(|_| json(&0))
 }
 
 pub(super) async fn creator<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let contract = call.arguments.required()?;
-    call.execute(move |backend| find(backend, contract).map_err(with_geth_state_wording)).await
+    call.execute(move |backend| find_creation(backend, contract).map_err(with_geth_state_wording)).await
 }
 
 /// Finds the transaction that created a contract. Code cannot be removed after its creating transaction
 /// (EIP-6780), so a binary search finds the block.
-fn find<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, Refusal> {
+fn find_creation<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, Refusal> {
     let at = |height| BlockReference::Height(Height(height));
     let has_code = |height| match backend.code(contract, Some(at(height))) {
         // Treat pruned state as having no code. If the search ends at a pruned height, it fails below.

@@ -107,8 +107,8 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max
         Some("callTracer") => {
             let tracer = || call_tree::tracer(config.calls, max_bytes);
             let logs = Cell::new(if config.calls.with_log { subject.logs_before(backend)? } else { 0 });
-            subject.run(backend, max_bytes, tracer, |execution, calls| {
-                call_tree::write(
+            subject.execute_and_trace(backend, max_bytes, tracer, |execution, calls| {
+                call_tree::serialize_call_tree(
                     execution,
                     calls,
                     config.calls,
@@ -117,8 +117,8 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max
             })
         }
         Some("prestateTracer") => {
-            subject.run(backend, max_bytes, Accessed::default, |execution, accessed| {
-                prestate::write(execution, accessed, config.prestate)
+            subject.execute_and_trace(backend, max_bytes, Accessed::default, |execution, accessed| {
+                prestate::serialize_prestate(execution, accessed, config.prestate)
             })
         }
         None | Some("") => trace_instructions(backend, subject, options, max_bytes),
@@ -149,11 +149,11 @@ fn trace_instructions<B: Backend>(
         };
         StepTracer::new(recorded).with_return_data(return_data).with_data_limit(struct_logs::DATA_BYTES)
     };
-    subject.run(backend, max_bytes, tracer, |execution, steps| {
+    subject.execute_and_trace(backend, max_bytes, tracer, |execution, steps| {
         if steps.omitted() > 0 && steps.records().len() < wanted {
             return Err(struct_logs::trace_too_large_error());
         }
-        struct_logs::write(execution, steps.records(), parts)
+        struct_logs::serialize_steps(execution, steps.records(), parts)
     })
 }
 
@@ -169,7 +169,7 @@ impl Subject {
     }
 
     /// Executes the transactions, and serialises the trace of each with `write`.
-    fn run<B: Backend, T: Tracer>(
+    fn execute_and_trace<B: Backend, T: Tracer>(
         &self,
         backend: &B,
         max_bytes: usize,

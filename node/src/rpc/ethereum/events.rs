@@ -38,7 +38,7 @@ impl RecentEvents {
         let joins = step.kind == EventKind::Block;
         let events = match step.logs {
             None => Arc::default(),
-            Some(_) => self.load(backend, hash)?.ok_or_else(|| unavailable(step))?,
+            Some(_) => self.load(backend, hash)?.ok_or_else(|| removed_logs_unavailable_error(step))?,
         };
         let matches =
             LogFilter { addresses: filter.addresses.clone(), topics: filter.topics.clone() }.matcher();
@@ -47,7 +47,7 @@ impl RecentEvents {
             indexes.reverse();
         }
         let answers = indexes.into_iter().skip(skipped).map(move |at| LogAnswer::from(&events[at]));
-        Ok(answers.map(move |answer| if joins { answer } else { answer.removed() }))
+        Ok(answers.map(move |answer| if joins { answer } else { answer.into_removed() }))
     }
 
     fn load<B: Backend>(&self, backend: &B, hash: BlockHash) -> Result<Option<Arc<[FoundLog]>>, Refusal> {
@@ -65,7 +65,7 @@ impl RecentEvents {
     }
 }
 
-fn unavailable(step: &Event) -> Refusal {
+fn removed_logs_unavailable_error(step: &Event) -> Refusal {
     let message = format!(
         "a reorganisation dropped block {}, and the node no longer has its events to report them as removed",
         step.block.height

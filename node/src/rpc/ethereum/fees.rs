@@ -19,12 +19,12 @@ pub(super) const MOST_PERCENTILES: usize = 100;
 
 /// Handles `eth_gasPrice`, which returns the next block's base fee plus the suggested tip.
 pub(super) async fn gas_price<B: Backend>(call: Call<'_, B>) -> Answer {
-    let fees = call.context()?.backend.fees();
+    let fees = call.into_context()?.backend.fees();
     Ok(json(&U128::from(fees.next_base_fee.saturating_add(fees.suggested_tip))))
 }
 
 pub(super) async fn tip<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&U128::from(call.context()?.backend.fees().suggested_tip)))
+    Ok(json(&U128::from(call.into_context()?.backend.fees().suggested_tip)))
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -50,12 +50,12 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
         return Err(Refusal::new(ErrorCode::Malformed, sentence));
     }
     call.read(move |backend| {
-        read(backend, count.to(), newest.resolve_unless_pending(backend), percentiles.as_deref())
+        read_fee_history(backend, count.to(), newest.resolve_unless_pending(backend), percentiles.as_deref())
     })
     .await
 }
 
-fn read<B: Backend>(
+fn read_fee_history<B: Backend>(
     backend: &B,
     count: u64,
     newest: Option<BlockReference>,

@@ -91,17 +91,17 @@ enum FilterChanges {
 }
 
 pub(super) async fn new_block_filter<B: Backend>(call: Call<'_, B>) -> Answer {
-    add(call, |context| Follows::Blocks(context.tips().borrow().head.into()))
+    install_filter(call, |context| Follows::Blocks(context.tips().borrow().head.into()))
 }
 
 pub(super) async fn new_pending_transaction_filter<B: Backend>(call: Call<'_, B>) -> Answer {
-    add(call, |backend| Follows::Arrivals(backend.arrivals()))
+    install_filter(call, |backend| Follows::Arrivals(backend.arrivals()))
 }
 
 pub(super) async fn new_log_filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: EventFilter = call.arguments.required()?;
-    let search = filter.read(call.limits().filter_values)?;
-    add(call, |backend| {
+    let search = filter.into_search(call.limits().filter_values)?;
+    install_filter(call, |backend| {
         let head = backend.tips().borrow().head;
         Follows::Events(
             search,
@@ -110,25 +110,25 @@ pub(super) async fn new_log_filter<B: Backend>(mut call: Call<'_, B>) -> Answer 
     })
 }
 
-fn add<B: Backend>(call: Call<'_, B>, follows: impl FnOnce(&B) -> Follows) -> Answer {
+fn install_filter<B: Backend>(call: Call<'_, B>, follows: impl FnOnce(&B) -> Follows) -> Answer {
     let followers = call.followers();
     let owner = call.client().clone();
-    let follows = follows(&*call.context()?.backend);
+    let follows = follows(&*call.into_context()?.backend);
     followers.filters.add(Filter { follows, owner, asked_at: Instant::now() }).map(|name| json(&name))
 }
 
 pub(super) async fn remove<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let name: String = call.arguments.required()?;
     let followers = call.followers();
-    call.context()?;
+    call.into_context()?;
     Ok(json(&followers.filters.table().remove(&name).is_some()))
 }
 
 /// Handles `eth_getFilterLogs`, which returns all logs that match a filter, including those returned by
 /// earlier polls.
-pub(super) async fn all_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn filter_logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let name: String = call.arguments.required()?;
-    let FilterPosition::Events(filter, _) = call.followers().filters.position(&name)? else {
+    let FilterPosition::Events(filter, _) = call.followers().filters.touch_and_get_position(&name)? else {
         return Err(Refusal::new(ErrorCode::Malformed, "this filter is not a log filter"));
     };
     call.read(move |backend| logs::find(backend, &filter)).await
@@ -138,14 +138,14 @@ pub(super) async fn all_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let name: String = call.arguments.required()?;
     let followers = call.followers();
-    let steps = call.steps()?;
-    let available_bytes = steps.available_bytes();
+    let steps = call.into_steps()?;
+    let available_bytes = steps.response_capacity_fn();
     let read = move |backend: &B| {
         let most = available_bytes();
-        let news = match followers.filters.position(&name)? {
-            FilterPosition::Arrivals => {
-                Ok(FilterChanges::Arrivals(followers.filters.take_arrivals(&name, most / HASH_JSON_BYTES)))
-            }
+        let news = match followers.filters.touch_and_get_position(&name)? {
+            FilterPosition::Arrivals => Ok(FilterChanges::Arrivals(
+                followers.filters.take_pending_transaction_ids(&name, most / HASH_JSON_BYTES),
+            )),
             FilterPosition::Blocks(from) => followers.collect_changes(backend, &name, &from, None, most),
             FilterPosition::Events(filter, from) => {
                 followers.collect_changes(backend, &name, &from, Some(&filter), most)
@@ -194,16 +194,16 @@ impl Followers {
                     for (sent, event) in
                         (sent..).zip(self.events.logs_for_step(backend, &step, &search.events, sent)?)
                     {
-                        if events.len() == MOST || (event.size() > room && !events.is_empty()) {
+                        if events.len() == MOST || (event.memory_bytes() > room && !events.is_empty()) {
                             seen.unfinished =
                                 Some((Box::new(Event { logs: Some(Vec::new()), ..step }), sent));
                             break;
                         }
-                        if event.size() > room && answer_bytes == SMALL_RESPONSE_BYTES {
+                        if event.memory_bytes() > room && answer_bytes == SMALL_RESPONSE_BYTES {
                             // The filter stays where it is, so that a later poll gets this event.
                             return Err(response_budget_error());
                         }
-                        room = room.saturating_sub(event.size());
+                        room = room.saturating_sub(event.memory_bytes());
                         events.push(event);
                     }
                 }
@@ -238,7 +238,7 @@ fn steps_after<B: Backend>(
 }
 
 impl Filter {
-    fn bytes(&self) -> usize {
+    fn memory_bytes(&self) -> usize {
         if let Follows::Events(search, _) = &self.follows { filter_bytes(&search.events) } else { 0 }
     }
 }
@@ -257,8 +257,9 @@ impl Filters {
         table.retain(|_, kept| filter.asked_at.duration_since(kept.asked_at) < KEPT);
         let fit = |owner: Option<&Client>, shares: usize| {
             let kept = table.values().filter(|kept| owner.is_none_or(|owner| kept.owner == *owner));
-            let (count, bytes) =
-                kept.fold((1, filter.bytes()), |(count, bytes), kept| (count + 1, bytes + kept.bytes()));
+            let (count, bytes) = kept.fold((1, filter.memory_bytes()), |(count, bytes), kept| {
+                (count + 1, bytes + kept.memory_bytes())
+            });
             count <= self.most / shares && bytes <= self.most_bytes / shares
         };
         if !fit(None, 1) || !(filter.owner.is_local() || fit(Some(&filter.owner), 4)) {
@@ -271,7 +272,7 @@ impl Filters {
     }
 
     /// Returns the position from which a filter's next poll continues, and resets the filter's expiry timer.
-    fn position(&self, name: &str) -> Result<FilterPosition, Refusal> {
+    fn touch_and_get_position(&self, name: &str) -> Result<FilterPosition, Refusal> {
         let mut table = self.table();
         let filter =
             table.get_mut(name).filter(|kept| kept.asked_at.elapsed() < KEPT).ok_or_else(not_found)?;
@@ -285,7 +286,7 @@ impl Filters {
 
     /// Takes up to `most` new pending transaction ids from a filter. If the filter's buffer overflowed, the
     /// oldest ids are lost.
-    fn take_arrivals(&self, name: &str, most: usize) -> Vec<TransactionId> {
+    fn take_pending_transaction_ids(&self, name: &str, most: usize) -> Vec<TransactionId> {
         let mut ids = Vec::new();
         if let Some(Filter { follows: Follows::Arrivals(arrivals), .. }) = self.table().get_mut(name) {
             while ids.len() < most {
@@ -355,11 +356,11 @@ mod tests {
         assert_eq!(add([10, 0, 0, 7], now).unwrap_err().code, ErrorCode::LimitExceeded);
         assert!((FILTERS_OF_ONE..FILTERS).all(|_| add([127, 0, 0, 1], now).is_ok()));
         assert_eq!(add([127, 0, 0, 1], now).unwrap_err().code, ErrorCode::LimitExceeded);
-        assert!(filters.position(&first).is_ok());
+        assert!(filters.touch_and_get_position(&first).is_ok());
         // Later, only the filter with a recent request and the new one are left.
         filters.table().get_mut(&first).unwrap().asked_at = now + KEPT;
         add([127, 0, 0, 1], now + KEPT).unwrap();
         assert_eq!(filters.table().len(), 2);
-        assert!(filters.position("0x1").is_err());
+        assert!(filters.touch_and_get_position("0x1").is_err());
     }
 }

@@ -18,11 +18,11 @@ const EXPECTED: &[Parameter] = &[Parameter::new("parameter", "valid"); 4];
 #[inline]
 pub fn call_parameters(json: &str) -> Result<(), Refusal> {
     let params = Params::new(Some(json));
-    let mut arguments = Arguments::of(&params, EXPECTED)?;
+    let mut arguments = Arguments::parse(&params, EXPECTED)?;
     let call: Unsigned = arguments.required()?;
     arguments.optional::<Reference>()?;
     let overrides = overrides(arguments.optional()?, arguments.optional()?)?;
-    arguments.end()?;
+    arguments.ensure_no_more()?;
     call.into_simulation(None, overrides).map(drop)
 }
 
@@ -30,14 +30,14 @@ pub fn call_parameters(json: &str) -> Result<(), Refusal> {
 #[inline]
 pub fn transaction_parameter(json: &str, chain_id: u64, fees: &FeesView) -> Result<EthereumRequest, Refusal> {
     let params = Params::new(Some(json));
-    Arguments::of(&params, EXPECTED)?.required::<Unsigned>()?.transaction(chain_id, 0, fees)
+    Arguments::parse(&params, EXPECTED)?.required::<Unsigned>()?.into_transaction(chain_id, 0, fees)
 }
 
 /// Parses the parameter of `eth_getLogs`, which may list up to `limit` values in each place.
 #[inline]
 pub fn filter_parameter(json: &str, limit: usize) -> Result<(), Refusal> {
     let params = Params::new(Some(json));
-    Arguments::of(&params, EXPECTED)?.required::<Filter>()?.read(limit).map(drop)
+    Arguments::parse(&params, EXPECTED)?.required::<Filter>()?.into_search(limit).map(drop)
 }
 
 /// Parses EIP-712 typed data, and returns the hash to sign.

@@ -29,7 +29,7 @@ pub(super) const BEYOND: &str = "block range extends beyond current head block";
 
 pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: Filter = call.arguments.required()?;
-    let search = filter.read(call.limits().filter_values)?;
+    let search = filter.into_search(call.limits().filter_values)?;
     call.read(move |backend| find(backend, &search)).await
 }
 
@@ -52,7 +52,7 @@ pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAn
         LogFilter { addresses: search.events.addresses.clone(), topics: search.events.topics.clone() };
     let expected = each_matching(&filter, next.height(), BlockHash::default(), next.time(), &receipts);
     found.extend(expected.take(MOST + 1).map(|log| LogAnswer::from(&log)));
-    check_size(found.len(), found.iter().map(LogAnswer::size).sum()).map(|()| found)
+    check_size(found.len(), found.iter().map(LogAnswer::memory_bytes).sum()).map(|()| found)
 }
 
 fn search_range<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
@@ -74,7 +74,7 @@ fn search_range<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswe
             return Err(beyond_head_error(BEYOND, to, page.height));
         }
         let logs: Vec<LogAnswer> = page.logs.into_iter().map(LogAnswer::from).collect();
-        bytes += logs.iter().map(LogAnswer::size).sum::<usize>();
+        bytes += logs.iter().map(LogAnswer::memory_bytes).sum::<usize>();
         found.extend(logs);
         check_size(found.len(), bytes)?;
         request.cursor = page.next_cursor;
@@ -86,7 +86,7 @@ fn search_range<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswe
         }
     }
     // The range was read by height, and another block may be there by now.
-    if let Some(hash) = search.block() {
+    if let Some(hash) = search.block_hash() {
         found.retain(|log| log.is_in_block(hash.0));
     }
     Ok(found)
@@ -117,8 +117,8 @@ pub(super) fn resolve_range<B: Backend>(
     to: Reference,
 ) -> Result<(Height, Height), Refusal> {
     // Resolve `from` before `to`, so that a block that arrives in between cannot invert the range.
-    let from = height_of(backend, from.at_most_latest(backend))?;
-    let to = height_of(backend, to.at_most_latest(backend))?;
+    let from = height_of(backend, from.resolve_pending_as_latest(backend))?;
+    let to = height_of(backend, to.resolve_pending_as_latest(backend))?;
     let head = backend.heights().1;
     if from > to {
         return Err(if from > head {

@@ -79,7 +79,7 @@ impl Followers {
 }
 
 /// Returns descriptions of the limits of individual methods, for the manual.
-pub(super) fn limits() -> Vec<(&'static str, String)> {
+pub(super) fn limit_descriptions() -> Vec<(&'static str, String)> {
     let mib = |bytes: usize| bytes >> 20;
     let events = logs::MOST;
     let time = logs::TIME.as_secs();

@@ -9,11 +9,11 @@ use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::StatusView;
 
 pub(super) async fn chain_id<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&U64::from(call.context()?.backend.chain().id)))
+    Ok(json(&U64::from(call.into_context()?.backend.chain().id)))
 }
 
 pub(super) async fn network_id<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&call.context()?.backend.chain().id.to_string()))
+    Ok(json(&call.into_context()?.backend.chain().id.to_string()))
 }
 
 #[derive(Serialize)]
@@ -26,7 +26,7 @@ struct Progress {
 
 /// Handles `eth_syncing`, which returns the sync progress, or `false` if the node is up to date.
 pub(super) async fn syncing<B: Backend>(call: Call<'_, B>) -> Answer {
-    let backend = &call.context()?.backend;
+    let backend = &call.into_context()?.backend;
     let Some(highest) = backend.lags_behind() else { return Ok(json(&false)) };
     let status = backend.status();
     Ok(json(&Progress {
@@ -37,16 +37,16 @@ pub(super) async fn syncing<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn listening<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.context()?;
+    call.into_context()?;
     Ok(json(&true))
 }
 
 pub(super) async fn peer_count<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&U64::from(call.context()?.backend.peers().len())))
+    Ok(json(&U64::from(call.into_context()?.backend.peers().len())))
 }
 
 pub(super) async fn client_version<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&client_name(&call.context()?.backend.status())))
+    Ok(json(&client_name(&call.into_context()?.backend.status())))
 }
 
 /// Returns this node's software name and version for `web3_clientVersion`. Tools adapt their behaviour to the
@@ -57,6 +57,6 @@ pub(super) fn client_name(status: &StatusView) -> String {
 
 pub(super) async fn keccak<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let bytes = call.arguments.bytes()?;
-    call.context()?;
+    call.into_context()?;
     Ok(json(&hex::encode_prefixed(keccak256(bytes))))
 }

@@ -74,15 +74,15 @@ pub(super) fn overrides(
         return Ok(None);
     }
     let accounts = state.unwrap_or_default().into_iter();
-    let accounts = accounts.map(|(address, object)| Ok((address, object.read()?)));
+    let accounts = accounts.map(|(address, object)| Ok((address, object.into_override()?)));
     let block = block.unwrap_or_default();
     block.others.reject_if_set()?;
-    let block = block.read();
+    let block = block.into_override();
     Ok(Some(Overrides { accounts: accounts.collect::<Result<_, Refusal>>()?, block }))
 }
 
 impl AccountObject {
-    fn read(self) -> Result<AccountOverride, Refusal> {
+    fn into_override(self) -> Result<AccountOverride, Refusal> {
         self.others.reject_if_set()?;
         if self.state.is_some() && self.state_diff.is_some() {
             let sentence = "an account is overridden with state or with stateDiff, not with both";
@@ -101,7 +101,7 @@ impl AccountObject {
 }
 
 impl BlockObject {
-    fn read(self) -> BlockOverride {
+    fn into_override(self) -> BlockOverride {
         let number = |number: Option<U64>| number.map(|number| number.to());
         BlockOverride {
             number: number(self.number),

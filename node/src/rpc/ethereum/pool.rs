@@ -36,13 +36,14 @@ pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn content<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.read(|backend| by_sender(backend, |verified| transaction_object(backend, verified))).await
+    call.read(|backend| all_grouped_by_sender(backend, |verified| transaction_object(backend, verified)))
+        .await
 }
 
 pub(super) async fn content_from<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let sender: Address = call.arguments.required()?;
     call.read(move |backend| {
-        let all = by_sender_of(backend, Some(sender), |verified| transaction_object(backend, verified))?;
+        let all = grouped_by_sender(backend, Some(sender), |verified| transaction_object(backend, verified))?;
         let own = |mut table: Table<Table<TransactionAnswer>>| table.pop_first().map(|(_, own)| own);
         Ok(Sorted {
             pending: own(all.pending).unwrap_or_default(),
@@ -53,7 +54,7 @@ pub(super) async fn content_from<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn inspect<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.read(|backend| by_sender(backend, summary)).await
+    call.read(|backend| all_grouped_by_sender(backend, summary)).await
 }
 
 fn transaction_object<B: Backend>(backend: &B, verified: &VerifiedTransaction) -> TransactionAnswer {
@@ -67,14 +68,14 @@ fn summary(verified: &VerifiedTransaction) -> String {
     format!("{to}: {} wei + {} gas × {} wei", body.value, body.gas_limit, body.max_fee)
 }
 
-fn by_sender<B: Backend, T>(
+fn all_grouped_by_sender<B: Backend, T>(
     backend: &B,
     show: impl Fn(&VerifiedTransaction) -> T,
 ) -> Result<Sorted<Table<Table<T>>>, Refusal> {
-    by_sender_of(backend, None, show)
+    grouped_by_sender(backend, None, show)
 }
 
-fn by_sender_of<B: Backend, T>(
+fn grouped_by_sender<B: Backend, T>(
     backend: &B,
     sender: Option<Address>,
     show: impl Fn(&VerifiedTransaction) -> T,

@@ -49,7 +49,11 @@ struct Difference {
 ///
 /// # Errors
 /// Fails if the accounts' code exceeds `CODE_BYTES`.
-pub(super) fn write(execution: &Execution, accessed: &Accessed, options: PrestateOptions) -> Answer {
+pub(super) fn serialize_prestate(
+    execution: &Execution,
+    accessed: &Accessed,
+    options: PrestateOptions,
+) -> Answer {
     let changes = &execution.diff.accounts;
     let is_shown = |address: &Address| !options.diff_mode || changes.contains_key(address);
     let shown = || accessed.accounts.iter().filter(|(address, _)| is_shown(address));

@@ -26,7 +26,7 @@ pub(super) struct LogAnswer {
 
 impl LogAnswer {
     /// Marks the log as removed, because its block has left the chain.
-    pub(super) fn removed(self) -> Self {
+    pub(super) fn into_removed(self) -> Self {
         Self { removed: true, ..self }
     }
 
@@ -36,7 +36,7 @@ impl LogAnswer {
     }
 
     /// Returns the approximate size of the log in memory, in bytes.
-    pub(super) fn size(&self) -> usize {
+    pub(super) fn memory_bytes(&self) -> usize {
         size_of::<Self>() + self.data.len()
     }
 }

@@ -43,7 +43,7 @@ impl Reference {
     }
 
     /// Resolves the reference to a block of the chain, treating `pending` as `latest`.
-    pub(super) fn at_most_latest(self, backend: &impl Backend) -> BlockReference {
+    pub(super) fn resolve_pending_as_latest(self, backend: &impl Backend) -> BlockReference {
         self.resolve_unless_pending(backend).unwrap_or(BlockReference::Latest)
     }
 }
@@ -79,14 +79,15 @@ impl<'de> Deserialize<'de> for Reference {
                 "earliest" => return Ok(Self::Earliest),
                 "safe" => BlockReference::Safe,
                 "finalized" => BlockReference::Settled,
-                text => of_hex(text).ok_or_else(|| D::Error::custom("not a block tag, number or hash"))?,
+                text => parse_hash_or_height(text)
+                    .ok_or_else(|| D::Error::custom("not a block tag, number or hash"))?,
             },
         };
         Ok(Self::Block(block))
     }
 }
 
-fn of_hex(text: &str) -> Option<BlockReference> {
+fn parse_hash_or_height(text: &str) -> Option<BlockReference> {
     let digits = text.strip_prefix("0x")?;
     if digits.len() == 64 {
         return text.parse().ok().map(|hash| BlockReference::Hash(BlockHash(hash)));

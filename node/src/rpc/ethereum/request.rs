@@ -13,7 +13,7 @@ use super::reference::Reference;
 use super::submit::decoding_error;
 use super::with_geth_wording;
 use crate::rpc::backend::{Backend, Trial};
-use crate::rpc::contracts::check_filter;
+use crate::rpc::contracts::check_filter_limits;
 use crate::rpc::types::{AccessView, BlockReference, CallRequest, ErrorCode, FeesView, LogsFilter, Refusal};
 
 /// The call object of `eth_call` or `eth_sendTransaction`: an unsigned transaction whose fields are all
@@ -63,14 +63,14 @@ impl Unsigned {
     ///
     /// # Errors
     /// Fails if the request names another chain, or a type that does not match its fields.
-    pub(super) fn transaction(
+    pub(super) fn into_transaction(
         mut self,
         chain_id: u64,
         nonce: u64,
         fees: &FeesView,
     ) -> Result<EthereumRequest, Refusal> {
-        number_in(self.chain_id.as_ref(), "chainId")?
-            .map_or(Ok(()), |theirs| same_chain(theirs, chain_id))?;
+        parse_hex_field(self.chain_id.as_ref(), "chainId")?
+            .map_or(Ok(()), |theirs| ensure_same_chain_id(theirs, chain_id))?;
         self.check_data()?;
         let kind = self.kind()?;
         let price = |price: Option<U128>| price.map(|price| price.to::<u128>());
@@ -84,7 +84,7 @@ impl Unsigned {
             (price, price)
         };
         let authorizations = self.authorization_list.take().unwrap_or_default();
-        let CallRequest { to, data, value, gas_limit, access_list, .. } = self.read()?;
+        let CallRequest { to, data, value, gas_limit, access_list, .. } = self.into_call_request()?;
         let access_list =
             access_list.into_iter().map(|AccessView { address, slots }| AccessListItem { address, slots });
         Ok(EthereumRequest {
@@ -105,8 +105,8 @@ impl Unsigned {
     /// Rejects a call whose `chainId` names another chain. `0x0` counts as unset, because some libraries fill
     /// in every field.
     pub(super) fn check_chain(&self, ours: u64) -> Result<(), Refusal> {
-        let theirs = number_in(self.chain_id.as_ref(), "chainId").ok().flatten();
-        theirs.filter(|theirs| *theirs > 0).map_or(Ok(()), |theirs| same_chain(theirs, ours))
+        let theirs = parse_hex_field(self.chain_id.as_ref(), "chainId").ok().flatten();
+        theirs.filter(|theirs| *theirs > 0).map_or(Ok(()), |theirs| ensure_same_chain_id(theirs, ours))
     }
 
     /// Rejects a transaction request whose `data` and `input` fields conflict. Also rejects one with neither
@@ -131,7 +131,7 @@ impl Unsigned {
         let has_authorizations = self.authorization_list.as_ref().is_some_and(|list| !list.is_empty());
         let has_one_price = self.gas_price.is_some() && self.max_fee_per_gas.is_none();
         let malformed = |sentence| Err(Refusal::new(ErrorCode::Malformed, sentence));
-        match number_in(self.r#type.as_ref(), "type")? {
+        match parse_hex_field(self.r#type.as_ref(), "type")? {
             _ if self.nonce == Some(U64::MAX) => malformed("no account can use this nonce"),
             None | Some(4) if has_authorizations && self.to.is_some() => Ok(EthereumKind::SetCode),
             _ if has_authorizations => {
@@ -150,14 +150,14 @@ impl Unsigned {
     /// 0, unless it overrides the base fee.
     ///
     /// # Errors
-    /// Fails in the same cases as [`Self::read`].
+    /// Fails in the same cases as [`Self::into_search`].
     pub(super) fn into_simulation(
         mut self,
         at: Option<BlockReference>,
         mut overrides: Option<Overrides>,
     ) -> Result<Trial, Refusal> {
         let authorizations = self.authorization_list.take().unwrap_or_default();
-        let call = self.read()?;
+        let call = self.into_call_request()?;
         if call.max_fee == 0 {
             overrides.get_or_insert_default().block.base_fee.get_or_insert(U256::ZERO);
         }
@@ -167,7 +167,7 @@ impl Unsigned {
     /// Converts the request into a simulated call at the block `at`.
     ///
     /// # Errors
-    /// Fails if the chain id is wrong, or in the same cases as [`Self::read`].
+    /// Fails if the chain id is wrong, or in the same cases as [`Self::into_search`].
     pub(super) fn into_simulation_at(
         self,
         at: Reference,
@@ -186,7 +186,7 @@ impl Unsigned {
     ///
     /// # Errors
     /// Fails if the request has blobs, which the ledger does not support, or conflicting fee fields.
-    fn read(self) -> Result<CallRequest, Refusal> {
+    fn into_call_request(self) -> Result<CallRequest, Refusal> {
         let of_blobs = [
             ("blobVersionedHashes", &self.blob_versioned_hashes),
             ("blobs", &self.blobs),
@@ -226,7 +226,7 @@ impl Unsigned {
     }
 }
 
-fn same_chain(theirs: u64, ours: u64) -> Result<(), Refusal> {
+fn ensure_same_chain_id(theirs: u64, ours: u64) -> Result<(), Refusal> {
     let refusal = with_geth_wording(Refusal::from(&TransactionError::WrongChain { theirs, ours }));
     if theirs == ours {
         Ok(())
@@ -237,7 +237,7 @@ fn same_chain(theirs: u64, ours: u64) -> Result<(), Refusal> {
 
 /// Parses an optional request field, such as `chainId`, as a hex number. The field is parsed only when
 /// needed, so that `eth_call` can tolerate an invalid value that `eth_sendTransaction` rejects.
-fn number_in(member: Option<&Value>, name: &str) -> Result<Option<u64>, Refusal> {
+fn parse_hex_field(member: Option<&Value>, name: &str) -> Result<Option<u64>, Refusal> {
     let number = member.map(|value| U64::deserialize(value).map(|number| number.to())).transpose();
     number.map_err(|_| Refusal::new(ErrorCode::Malformed, format!("{name} must be a number in hex")))
 }
@@ -285,7 +285,7 @@ impl Filter {
     ///
     /// # Errors
     /// Fails if the filter has more than `most` addresses or values for one topic, or an invalid block range.
-    pub(super) fn read(self, most: usize) -> Result<Search, Refusal> {
+    pub(super) fn into_search(self, most: usize) -> Result<Search, Refusal> {
         let values = |topic: OneOrMany<Option<B256>>| {
             topic.into_list().into_iter().collect::<Option<_>>().unwrap_or_default()
         };
@@ -293,7 +293,7 @@ impl Filter {
             addresses: self.address.map(OneOrMany::into_list).unwrap_or_default(),
             topics: self.topics.into_iter().flatten().map(values).collect(),
         };
-        check_filter(&events, most)?;
+        check_filter_limits(&events, most)?;
         let (from, to) = match (self.block_hash, self.from_block, self.to_block) {
             (Some(hash), None, None) => {
                 let block = Reference::Block(BlockReference::Hash(BlockHash(hash)));
@@ -316,7 +316,7 @@ impl Filter {
 
 impl Search {
     /// Returns the block's hash if the filter selects a single block by hash.
-    pub(super) fn block(&self) -> Option<BlockHash> {
+    pub(super) fn block_hash(&self) -> Option<BlockHash> {
         match self.from {
             Reference::Block(BlockReference::Hash(hash)) if self.to == self.from => Some(hash),
             _ => None,
@@ -328,7 +328,7 @@ impl Search {
     pub(super) fn covers(&self, height: Height, hash: BlockHash) -> bool {
         explicit_height(self.from).is_none_or(|from| from <= height)
             && explicit_height(self.to).is_none_or(|to| height <= to)
-            && self.block().is_none_or(|block| block == hash)
+            && self.block_hash().is_none_or(|block| block == hash)
             && self.to != Reference::Earliest
     }
 }
@@ -356,7 +356,7 @@ mod tests {
     fn a_call_object_in_the_format_of_ethereum_tools_is_parsed() {
         let text = r#"{"from": "0x2222222222222222222222222222222222222222", "gasPrice": "0x3b9aca00", "gas": "0x5208",
                        "input": "0x01", "data": "0x01", "value": "0x0", "chainId": "0x7a69", "type": "0x0"}"#;
-        let read = |text: &str| serde_json::from_str::<Unsigned>(text).unwrap().read();
+        let read = |text: &str| serde_json::from_str::<Unsigned>(text).unwrap().into_call_request();
         let request = read(text).unwrap();
         assert_eq!((request.max_fee, request.max_tip), (1_000_000_000, 1_000_000_000));
         assert_eq!((request.gas_limit, request.data), (Some(21_000), Bytes::from(vec![1])));
@@ -369,7 +369,7 @@ mod tests {
     fn zero_or_empty_call_fields_count_as_unset() {
         let text =
             r#"{"gas": "0x0", "input": "0x", "data": "0x01", "maxFeePerGas": "0x0", "gasPrice": "0x5"}"#;
-        let call = serde_json::from_str::<Unsigned>(text).unwrap().read().unwrap();
+        let call = serde_json::from_str::<Unsigned>(text).unwrap().into_call_request().unwrap();
         assert_eq!((call.gas_limit, call.data, call.max_fee), (None, Bytes::from(vec![1]), 5));
     }
 
@@ -377,7 +377,7 @@ mod tests {
     fn a_log_filter_accepts_single_or_multiple_addresses_and_topics() {
         let address = Address::repeat_byte(0x22);
         let topic = B256::repeat_byte(7);
-        let read = |filter| serde_json::from_value::<Filter>(filter).unwrap().read(2);
+        let read = |filter| serde_json::from_value::<Filter>(filter).unwrap().into_search(2);
         let topics = json!([null, topic, [topic, topic], [topic, null]]);
         let search = read(json!({ "address": address, "topics": topics, "fromBlock": "0x5" })).unwrap();
         assert_eq!(search.events.addresses, [address]);

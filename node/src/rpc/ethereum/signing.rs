@@ -21,7 +21,7 @@ use tokio::sync::Mutex;
 use super::accounts::pending_nonce;
 use super::calls::estimate;
 use super::request::Unsigned;
-use super::submit::{receipt_within, submit};
+use super::submit::{submit, wait_for_receipt};
 use super::typed_data;
 use crate::rpc::backend::{Backend, Trial};
 use crate::rpc::caller::Lane;
@@ -68,7 +68,7 @@ impl TestAccounts {
 }
 
 pub(super) async fn accounts<B: Backend>(call: Call<'_, B>) -> Answer {
-    let accounts = call.context()?.test_accounts.iter().flat_map(|accounts| &accounts.0);
+    let accounts = call.into_context()?.test_accounts.iter().flat_map(|accounts| &accounts.0);
     Ok(json(&accounts.map(|account| account.key.address()).collect::<Vec<_>>()))
 }
 
@@ -76,9 +76,9 @@ pub(super) async fn accounts<B: Backend>(call: Call<'_, B>) -> Answer {
 /// the state immediately afterwards.
 pub(super) async fn send_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
-    let steps = call.steps()?;
+    let steps = call.into_steps()?;
     let watched = steps.context.failed_calls.is_recording().then(|| request.clone());
-    let sent = send(&steps, request).await;
+    let sent = sign_and_submit(&steps, request).await;
     if let (Err(refusal), Some(request)) = (&sent, watched) {
         // The client needs the reason why sending failed, and not why recording did.
         let _ = record_failure(&steps, request, refusal.clone()).await;
@@ -86,7 +86,7 @@ pub(super) async fn send_transaction<B: Backend>(mut call: Call<'_, B>) -> Answe
     let id = sent?;
     if steps.context.backend.validators().is_ok() {
         // The transaction was accepted, so return its hash even if the wait for the receipt fails.
-        let _late = receipt_within(&steps, id, WAIT).await;
+        let _late = wait_for_receipt(&steps, id, WAIT).await;
     }
     Ok(json(&id))
 }
@@ -105,11 +105,14 @@ async fn record_failure<B: Backend>(
     steps.run_on(Lane::Executions, record).await
 }
 
-async fn send<B: Backend>(steps: &Steps<'_, B>, request: Unsigned) -> Result<TransactionId, Refusal> {
-    let account = account(steps.context, request.sender())?;
+async fn sign_and_submit<B: Backend>(
+    steps: &Steps<'_, B>,
+    request: Unsigned,
+) -> Result<TransactionId, Refusal> {
+    let account = find_test_account(steps.context, request.sender())?;
     let _sending = account.sending.lock().await;
     let key = account.key.clone();
-    let transaction = complete(steps, request, key.address()).await?;
+    let transaction = fill_missing_fields(steps, request, key.address()).await?;
     submit(steps, heap_bytes(&transaction), move || Ok(transaction.sign(&key))).await
 }
 
@@ -123,13 +126,13 @@ fn heap_bytes(transaction: &EthereumRequest) -> usize {
 /// Handles `eth_signTransaction`, which returns the encoded signed transaction.
 pub(super) async fn sign_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
-    let steps = call.steps()?;
-    let key = &account(steps.context, request.sender())?.key;
-    Ok(json(complete(&steps, request, key.address()).await?.sign(key).raw()))
+    let steps = call.into_steps()?;
+    let key = &find_test_account(steps.context, request.sender())?.key;
+    Ok(json(fill_missing_fields(&steps, request, key.address()).await?.sign(key).raw()))
 }
 
 /// Fills in the nonce, the prices and the gas limit where they are missing.
-async fn complete<B: Backend>(
+async fn fill_missing_fields<B: Backend>(
     steps: &Steps<'_, B>,
     request: Unsigned,
     sender: Address,
@@ -141,17 +144,17 @@ async fn complete<B: Backend>(
     };
     trial.call.nonce = Some(nonce);
     let backend = &steps.context.backend;
-    let mut transaction = request.transaction(backend.chain().id, nonce, &backend.fees())?;
+    let mut transaction = request.into_transaction(backend.chain().id, nonce, &backend.fees())?;
     if trial.call.gas_limit.is_none() {
         transaction.gas_limit =
-            steps.run_on(Lane::Executions, move |backend| gas_for(backend, &trial)).await?;
+            steps.run_on(Lane::Executions, move |backend| estimate_gas_with_margin(backend, &trial)).await?;
     }
     Ok(transaction)
 }
 
 /// Returns the gas estimate plus 20 %, because the state may change before the transaction runs. A plain
 /// transfer gets no margin.
-fn gas_for<B: Backend>(backend: &B, trial: &Trial) -> Result<Gas, Refusal> {
+fn estimate_gas_with_margin<B: Backend>(backend: &B, trial: &Trial) -> Result<Gas, Refusal> {
     let needed = estimate(backend, trial)?;
     if needed == synod_vm::gas::TRANSACTION {
         return Ok(Gas(needed));
@@ -164,7 +167,10 @@ fn gas_for<B: Backend>(backend: &B, trial: &Trial) -> Result<Gas, Refusal> {
 pub(super) async fn sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address = call.arguments.required()?;
     let message = call.arguments.bytes()?;
-    Ok(json(&signature(&account(call.context()?, Some(address))?.key, &eip191_hash_message(message))))
+    Ok(json(&signature(
+        &find_test_account(call.into_context()?, Some(address))?.key,
+        &eip191_hash_message(message),
+    )))
 }
 
 /// Handles `personal_sign`, which is `eth_sign` with the parameters swapped. As in wallets, a message that is
@@ -175,14 +181,14 @@ pub(super) async fn personal_sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.arguments.optional::<IgnoredAny>()?;
     let bytes = message.strip_prefix("0x").and_then(|digits| hex::decode(digits).ok());
     let hash = eip191_hash_message(bytes.unwrap_or_else(|| message.into_bytes()));
-    Ok(json(&signature(&account(call.context()?, Some(address))?.key, &hash)))
+    Ok(json(&signature(&find_test_account(call.into_context()?, Some(address))?.key, &hash)))
 }
 
 pub(super) async fn sign_typed_data<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address = call.arguments.required()?;
     let data: Box<RawValue> = call.arguments.required()?;
-    let steps = call.steps()?;
-    let key = account(steps.context, Some(address))?.key.clone();
+    let steps = call.into_steps()?;
+    let key = find_test_account(steps.context, Some(address))?.key.clone();
     steps
         .run_on(Lane::Executions, move |_| Ok(json(&signature(&key, &typed_data::signing_hash(&data)?))))
         .await
@@ -194,7 +200,7 @@ fn signature(key: &EthereumKey, hash: &B256) -> Bytes {
     [&r[..], &s[..], &[27 + u8::from(is_odd)]].concat().into()
 }
 
-fn account<B>(context: &Context<B>, address: Option<Address>) -> Result<&TestAccount, Refusal> {
+fn find_test_account<B>(context: &Context<B>, address: Option<Address>) -> Result<&TestAccount, Refusal> {
     let elsewhere = "sign in MetaMask, with cast --private-key, or with hardhat's `accounts`; then eth_sendRawTransaction";
     let Some(accounts) = &context.test_accounts else {
         let sentence = "this node holds no keys: it takes transactions that a wallet signed";

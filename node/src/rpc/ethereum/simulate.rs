@@ -9,7 +9,7 @@ use synod_types::{BlockHash, Height, Log, TransactionId, UnixMillis};
 use synod_vm::{Execution, Status};
 
 use super::block::{BlockAnswer, Transactions};
-use super::calls::error_of;
+use super::calls::geth_error_text;
 use super::overrides::{BlockObject, StateObject, overrides};
 use super::receipt::LogAnswer;
 use super::reference::Reference;
@@ -93,7 +93,7 @@ fn plan_block(block: BlockRequest) -> Result<PlannedBlock, Refusal> {
     let call = |call: Unsigned| {
         let trial = call.into_simulation(None, None)?;
         Ok(PlannedCall {
-            call: trial.for_machine(0),
+            call: trial.to_vm_transaction(0),
             nonce: trial.call.nonce,
             gas_limit: trial.call.gas_limit,
         })
@@ -154,7 +154,7 @@ fn block_result(simulated: &SimulatedBlock, full: bool) -> BlockResult {
 
 fn call_result(execution: &Execution, logs: Vec<LogAnswer>) -> CallResult {
     let output = &execution.output;
-    let error = error_of(execution.status).map(|message| match execution.status {
+    let error = geth_error_text(execution.status).map(|message| match execution.status {
         Status::Revert => CallFailure {
             code: ErrorCode::Reverted.number(),
             message: revert_reason(output).map(|reason| format!("{message}: {reason}")).unwrap_or(message),

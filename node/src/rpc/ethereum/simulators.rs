@@ -55,7 +55,7 @@ struct Metadata {
 /// Handles `hardhat_metadata`, which Hardhat Ignition calls on chain 31337 to check that the chain is still
 /// the one that it deployed to.
 pub(super) async fn metadata<B: Backend>(call: Call<'_, B>) -> Answer {
-    let status = call.context()?.backend.status();
+    let status = call.into_context()?.backend.status();
     if !status.testnet {
         return Err(no_method("hardhat_metadata"));
     }

@@ -57,7 +57,7 @@ pub(super) fn trace_too_large_error() -> Refusal {
 ///
 /// # Errors
 /// Fails if the JSON would exceed `BYTES`.
-pub(super) fn write(
+pub(super) fn serialize_steps(
     execution: &Execution,
     steps: &[StepRecord],
     parts: Parts,
@@ -132,7 +132,8 @@ mod tests {
         let ran = Vm::new().call_traced(&World::default(), &Block::default(), &call, 200_000, &mut steps);
         let parts = Parts { stack: false, storage: false, return_data: true };
         let trace: Value =
-            serde_json::from_str(write(&ran.unwrap(), steps.records(), parts).unwrap().get()).unwrap();
+            serde_json::from_str(serialize_steps(&ran.unwrap(), steps.records(), parts).unwrap().get())
+                .unwrap();
         let logs = trace["structLogs"].as_array().unwrap();
         let first = &logs[0];
         let last = logs.last().unwrap();
@@ -163,7 +164,7 @@ mod tests {
         let mut steps =
             StepTracer::new(StepOptions { stack: true, memory: true, steps: 100, bytes: 1 << 20 });
         let ran = Vm::new().call_traced(&world, &Block::default(), &call, 100_000, &mut steps).unwrap();
-        let written = write(&ran, steps.records(), USUAL).unwrap();
+        let written = serialize_steps(&ran, steps.records(), USUAL).unwrap();
         let trace: Value = serde_json::from_str(written.get()).unwrap();
         assert_eq!((&trace["failed"], &trace["gas"]), (&true.into(), &100_000.into()));
         let logs = trace["structLogs"].as_array().unwrap();
@@ -175,6 +176,6 @@ mod tests {
         assert!(logs.last().unwrap()["error"].as_str().unwrap().starts_with("invalid opcode: opcode 0x0c"));
         let mut large = steps.records().to_vec();
         large[0].memory = vec![0; BYTES / 2];
-        assert_eq!(write(&ran, &large, USUAL).unwrap_err().code, ErrorCode::LimitExceeded);
+        assert_eq!(serialize_steps(&ran, &large, USUAL).unwrap_err().code, ErrorCode::LimitExceeded);
     }
 }

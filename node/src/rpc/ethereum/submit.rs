@@ -25,7 +25,7 @@ pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let raw = call.arguments.bytes()?;
-    let steps = call.steps()?;
+    let steps = call.into_steps()?;
     Ok(json(&submit_raw(&steps, raw).await?))
 }
 
@@ -34,9 +34,9 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
     let raw = call.arguments.bytes()?;
     let millis = call.arguments.optional::<U64>()?.filter(|millis| !millis.is_zero());
     let wait = millis.map_or(USUAL_WAIT, |millis| Duration::from_millis(millis.to())).min(LONGEST_WAIT);
-    let steps = call.steps()?;
+    let steps = call.into_steps()?;
     let id = submit_raw(&steps, raw).await?;
-    let receipt = receipt_within(&steps, id, wait).await.ok_or_else(|| {
+    let receipt = wait_for_receipt(&steps, id, wait).await.ok_or_else(|| {
         let sentence = format!(
             "the transaction was added to the mempool but was not included in a block within {} ms",
             wait.as_millis()
@@ -45,7 +45,7 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
     })?;
     // The transaction has been executed, so bypass the bounded thread pools, which could reject this response
     // as busy.
-    let available_bytes = steps.available_bytes();
+    let available_bytes = steps.response_capacity_fn();
     let written = tokio::task::spawn_blocking(move || json_within(&receipt, available_bytes())).await;
     written.map_err(|_| Refusal::internal())?.map_err(|too_long| {
         too_long.hint(format!(
@@ -106,7 +106,7 @@ fn check_fields<B: Backend>(backend: &B, signed: &EthereumTransaction) -> Result
 /// Waits until the transaction is in a block, and returns its receipt, or `None` on timeout or shutdown.
 ///
 /// The receipt is returned only once its block is durable. A failed lookup is retried at the next block.
-pub(super) async fn receipt_within<B: Backend>(
+pub(super) async fn wait_for_receipt<B: Backend>(
     steps: &Steps<'_, B>,
     id: TransactionId,
     wait: Duration,
@@ -138,12 +138,12 @@ pub(super) fn decoding_error(error: EthereumError) -> Refusal {
 }
 
 /// Rejects `eth_blobBaseFee`, because the chain does not support blob transactions.
-pub(super) async fn without_blobs<B: Backend>(_: Call<'_, B>) -> Answer {
+pub(super) async fn reject_blob_base_fee<B: Backend>(_: Call<'_, B>) -> Answer {
     Err(Refusal::new(ErrorCode::Unavailable, "this chain keeps no blobs (EIP-4844), so they have no price"))
 }
 
 /// Rejects `eth_getProof`, because the state is not stored in a Merkle-Patricia trie.
-pub(super) async fn without_proofs<B: Backend>(_: Call<'_, B>) -> Answer {
+pub(super) async fn reject_get_proof<B: Backend>(_: Call<'_, B>) -> Answer {
     let sentence = "this ledger's state tree has another form than Ethereum's, so there is no eth_getProof";
     Err(Refusal::new(ErrorCode::Unavailable, sentence).hint("synod_proof proves a balance"))
 }

@@ -14,7 +14,7 @@ use tokio::sync::broadcast::{self, error::RecvError};
 
 use super::Followers;
 use super::block::BlockAnswer;
-use super::blocks::known_transaction;
+use super::blocks::find_transaction;
 use super::receipt::LogAnswer;
 use super::request::Filter;
 use super::table::{SUBSCRIBE, UNSUBSCRIBE};
@@ -82,7 +82,7 @@ async fn serve<B: Backend>(
     context: Arc<Context<B>>,
     extensions: Extensions,
 ) {
-    let opened = open(params, &context);
+    let opened = parse_subscription(params, &context);
     let visited_branches = context.backend.abandoned_branches();
     let followers = Arc::clone(&context.followers);
     let bytes = match &opened {
@@ -97,11 +97,13 @@ async fn serve<B: Backend>(
             let progress = Mutex::new(LogProgress { unfinished: None, visited_branches });
             let steps = move |backend: &B, after| {
                 let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
-                step(backend, &followers, after, filter.as_ref(), &mut progress)
+                next_block_notifications(backend, &followers, after, filter.as_ref(), &mut progress)
             };
-            subscriber.follow(Boundary::Head, cursor, steps).await
+            subscriber.stream_chain_changes(Boundary::Head, cursor, steps).await
         }
-        Subscription::Arrivals(arrivals, whole) => follow_pool(&subscriber, arrivals, whole).await,
+        Subscription::Arrivals(arrivals, whole) => {
+            stream_pending_transactions(&subscriber, arrivals, whole).await
+        }
     };
     if let Err(refusal) = ended {
         subscriber.send_error(refusal).await;
@@ -110,11 +112,14 @@ async fn serve<B: Backend>(
 
 /// Parses the subscription's parameters and frees their text, which may be large and would otherwise live as
 /// long as the subscription.
-fn open<B: Backend>(params: Params<'static>, context: &Context<B>) -> Result<Subscription, Refusal> {
-    let mut arguments = Arguments::of(&params, SUBSCRIBE.parameters)?;
+fn parse_subscription<B: Backend>(
+    params: Params<'static>,
+    context: &Context<B>,
+) -> Result<Subscription, Refusal> {
+    let mut arguments = Arguments::parse(&params, SUBSCRIBE.parameters)?;
     let topic: Topic = arguments.required()?;
     let detail: Option<Detail> = arguments.optional()?;
-    arguments.end()?;
+    arguments.ensure_no_more()?;
     let backend = &context.backend;
     backend.check_available(SUBSCRIBE.name)?;
     let head = backend.tips().borrow().head;
@@ -122,7 +127,7 @@ fn open<B: Backend>(params: Params<'static>, context: &Context<B>) -> Result<Sub
         (Topic::NewHeads, None | Some(Detail::Events(_))) => Ok(Subscription::Chain(head, None)),
         (Topic::Logs, None) => Ok(Subscription::Chain(head, Some(LogsFilter::default()))),
         (Topic::Logs, Some(Detail::Events(filter))) => {
-            Ok(Subscription::Chain(head, Some(filter.read(context.limits.filter_values)?.events)))
+            Ok(Subscription::Chain(head, Some(filter.into_search(context.limits.filter_values)?.events)))
         }
         (Topic::NewPendingTransactions, None) => Ok(Subscription::Arrivals(backend.arrivals(), false)),
         (Topic::NewPendingTransactions, Some(Detail::Whole(whole))) => {
@@ -133,7 +138,7 @@ fn open<B: Backend>(params: Params<'static>, context: &Context<B>) -> Result<Sub
 }
 
 /// Returns the notifications for the next block that joins or leaves the chain, together with the new cursor.
-fn step<B: Backend>(
+fn next_block_notifications<B: Backend>(
     backend: &B,
     followers: &Followers,
     after: Cursor,
@@ -165,7 +170,7 @@ fn step<B: Backend>(
             .collect(),
         None if step.kind == EventKind::Block => {
             let block = backend.whole_block(BlockReference::Hash(step.block.hash))?;
-            vec![Notification::Head(Box::new(BlockAnswer::head(&block)))]
+            vec![Notification::Head(Box::new(BlockAnswer::header_only(&block)))]
         }
         None => Vec::new(),
     };
@@ -175,7 +180,7 @@ fn step<B: Backend>(
 }
 
 /// Sends transactions as they enter the mempool, until the subscriber disconnects or an error occurs.
-async fn follow_pool<B: Backend>(
+async fn stream_pending_transactions<B: Backend>(
     subscriber: &Subscriber<B>,
     mut arrivals: broadcast::Receiver<TransactionId>,
     whole: bool,
@@ -195,8 +200,7 @@ async fn follow_pool<B: Backend>(
         }
         // Skip a transaction that has already left the mempool, or that the node is too busy to look up.
         let news = |transaction| ((), vec![Notification::Transaction(Box::new(transaction))]);
-        match subscriber.query_and_notify(move |backend| Ok(known_transaction(backend, id)?.map(news))).await
-        {
+        match subscriber.query_and_notify(move |backend| Ok(find_transaction(backend, id)?.map(news))).await {
             Err(refusal) if refusal.code != ErrorCode::Busy => return Err(refusal),
             _ => {}
         }

@@ -18,11 +18,11 @@ methods! {
     "eth_syncing" [] => network::syncing, "the sync progress, or `false` if the node is up to date";
     "eth_getBlockByNumber" [BLOCK, FULL.optional()] => blocks::by_number, "a block";
     "eth_getBlockByHash" [HASH, FULL.optional()] => blocks::by_hash, "a block";
-    "eth_getBlockTransactionCountByNumber" [BLOCK] => blocks::transactions_by_number, "the number of transactions in a block";
-    "eth_getBlockTransactionCountByHash" [HASH] => blocks::transactions_by_hash, "the number of transactions in a block";
+    "eth_getBlockTransactionCountByNumber" [BLOCK] => blocks::transaction_count_by_number, "the number of transactions in a block";
+    "eth_getBlockTransactionCountByHash" [HASH] => blocks::transaction_count_by_hash, "the number of transactions in a block";
     "eth_getBlockReceipts" [BLOCK] => blocks::receipts, "the receipts of all transactions in a block";
-    "eth_getUncleCountByBlockNumber" [BLOCK] => blocks::uncles, "0";
-    "eth_getUncleCountByBlockHash" [HASH] => blocks::uncles, "0";
+    "eth_getUncleCountByBlockNumber" [BLOCK] => blocks::uncle_count, "0";
+    "eth_getUncleCountByBlockHash" [HASH] => blocks::uncle_count, "0";
     "eth_getTransactionByHash" [HASH] => blocks::transaction, "an included or pending transaction";
     "eth_getTransactionByBlockNumberAndIndex" [BLOCK, INDEX] => blocks::transaction_at, "a transaction";
     "eth_getTransactionByBlockHashAndIndex" [HASH, INDEX] => blocks::transaction_at, "a transaction";
@@ -46,7 +46,7 @@ methods! {
     "eth_newBlockFilter" [] => filters::new_block_filter, "the id of a new filter for new blocks";
     "eth_newPendingTransactionFilter" [] => filters::new_pending_transaction_filter, "the id of a new filter for transactions that enter the mempool";
     "eth_getFilterChanges" [NAME] => filters::changes, "a filter's results since the previous poll";
-    "eth_getFilterLogs" [NAME] => filters::all_events, "all logs that match a filter";
+    "eth_getFilterLogs" [NAME] => filters::filter_logs, "all logs that match a filter";
     "eth_uninstallFilter" [NAME] => filters::remove, "removes a filter; filters also expire after 5 minutes without a poll";
     "eth_gasPrice" [] => fees::gas_price, "a gas price that is enough for the next block";
     "eth_maxPriorityFeePerGas" [] => fees::tip, "a priority fee (tip) that is enough for the next block";
@@ -62,8 +62,8 @@ methods! {
     "eth_signTypedData_v4" [ADDRESS, TYPED_DATA] => signing::sign_typed_data,
         "with an unlocked account: the signature of typed data (EIP-712)";
     "eth_signTypedData" [ADDRESS, TYPED_DATA] => signing::sign_typed_data, "with an unlocked account: an alias of `eth_signTypedData_v4`";
-    "eth_getProof" [ADDRESS, SLOTS, BLOCK.optional()] => submit::without_proofs, "refused: use `synod_proof` to prove a balance";
-    "eth_blobBaseFee" [] => submit::without_blobs, "refused: this chain does not support blobs";
+    "eth_getProof" [ADDRESS, SLOTS, BLOCK.optional()] => submit::reject_get_proof, "refused: use `synod_proof` to prove a balance";
+    "eth_blobBaseFee" [] => submit::reject_blob_base_fee, "refused: this chain does not support blobs";
     "net_version" [] => network::network_id, "the chain id as a decimal string";
     "net_listening" [] => network::listening, "`true`";
     "net_peerCount" [] => network::peer_count, "the number of connected peers";

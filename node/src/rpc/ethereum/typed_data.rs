@@ -70,9 +70,9 @@ pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
     types.entry(DOMAIN.to_owned()).or_insert_with(|| usual.collect());
     let mut hasher = Hasher { types: &types, hashes: BTreeMap::new(), within: Vec::new() };
     let mut signed = vec![0x19, 1];
-    signed.extend(hasher.of_struct(DOMAIN, &domain).ok_or_else(malformed_error)?);
+    signed.extend(hasher.hash_struct(DOMAIN, &domain).ok_or_else(malformed_error)?);
     if primary_type != DOMAIN {
-        signed.extend(hasher.of_struct(&primary_type, &message).ok_or_else(malformed_error)?);
+        signed.extend(hasher.hash_struct(&primary_type, &message).ok_or_else(malformed_error)?);
     }
     Ok(keccak256(signed))
 }
@@ -89,9 +89,9 @@ struct Hasher<'a> {
 
 impl<'a> Hasher<'a> {
     /// Computes EIP-712's `hashStruct`.
-    fn of_struct(&mut self, name: &'a str, value: &Value) -> Option<B256> {
+    fn hash_struct(&mut self, name: &'a str, value: &Value) -> Option<B256> {
         let object = value.as_object()?;
-        let mut words = vec![self.of_type(name)?];
+        let mut words = vec![self.type_hash(name)?];
         self.within.push(name);
         for member in &self.types[name] {
             words.push(self.encode_member(&member.r#type, object.get(&member.name)?)?);
@@ -114,7 +114,7 @@ impl<'a> Hasher<'a> {
             return if value.is_null() && self.within.contains(&of) {
                 Some(B256::ZERO)
             } else {
-                self.of_struct(of, value)
+                self.hash_struct(of, value)
             };
         }
         let value = parse_atomic_type(of)?.coerce_json(value).ok()?;
@@ -123,7 +123,7 @@ impl<'a> Hasher<'a> {
 
     /// Computes the hash of EIP-712's `encodeType`. Returns `None` if a referenced type is unknown, has too
     /// long a name, or has duplicate members.
-    fn of_type(&mut self, name: &'a str) -> Option<B256> {
+    fn type_hash(&mut self, name: &'a str) -> Option<B256> {
         if let Some(hash) = self.hashes.get(name) {
             return Some(*hash);
         }

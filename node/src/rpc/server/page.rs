@@ -87,7 +87,7 @@ impl PageCalls {
     }
 
     /// Upgrades a request from the explorer to a WebSocket. Returns `None` if the RPC server has stopped.
-    pub(crate) async fn open(
+    pub(crate) async fn upgrade_to_websocket(
         &self,
         request: HttpRequest,
         visitor: &Visitor,
@@ -96,7 +96,7 @@ impl PageCalls {
     ) -> Option<HttpResponse> {
         let shared = self.shared.upgrade()?;
         let Some(permit) = self.websockets.take_one(&pass.client) else { return Some(self.too_many_tabs()) };
-        if !shared.requests.rates.wait(&pass.client).await {
+        if !shared.requests.rates.wait_for_token(&pass.client).await {
             return Some(error_response(StatusCode::TOO_MANY_REQUESTS, &rate_limit_error()));
         }
         let connection = Arc::new(Connection {
@@ -106,7 +106,7 @@ impl PageCalls {
             address: visitor.address,
         });
         let calls = if may_send { &self.sending } else { &self.reading };
-        Some(socket::open(request, pass, connection, Arc::clone(calls), permit))
+        Some(socket::accept_upgrade(request, pass, connection, Arc::clone(calls), permit))
     }
 
     /// Returns the error that this visitor would get for opening another explorer tab, if the limit is

@@ -41,7 +41,7 @@ type Stream = Compat<BufStream<TokioIo<Upgraded>>>;
 
 /// Accepts a WebSocket upgrade, and spawns the task that serves the connection. The task holds `permit` until
 /// the connection closes.
-pub(super) fn open(
+pub(super) fn accept_upgrade(
     request: HttpRequest,
     pass: Pass,
     connection: Arc<Connection>,
@@ -62,7 +62,7 @@ pub(super) fn open(
             let (sender, receiver) = builder.finish();
             serve(sender, receiver, pass, &connection, &calls).await;
         }
-        connection.slot.release();
+        connection.slot.unmark_busy();
         drop(permit);
     });
     response.map(|()| HttpBody::empty())
@@ -84,7 +84,7 @@ async fn serve(
         // Dropping this set cancels the calls of a client that has disconnected.
         let mut running = JoinSet::new();
         let is_stopping = tokio::select! {
-            () = read(receiver, calls, &caller, answers, &mut running) => false,
+            () = read_loop(receiver, calls, &caller, answers, &mut running) => false,
             () = caller.pass.wait_until_revoked() => false,
             () = connection.shared.stop.clone().shutdown() => true,
         };
@@ -92,7 +92,7 @@ async fn serve(
             let _ = tokio::time::timeout(LAST_CALLS, running.join_all()).await;
         }
     };
-    let writing = write(sender, answered, happened, calls.limits.ping_timeout / 2);
+    let writing = write_loop(sender, answered, happened, calls.limits.ping_timeout / 2);
     tokio::pin!(writing);
     let written = tokio::select! {
         written = &mut writing => written,
@@ -104,7 +104,7 @@ async fn serve(
 }
 
 /// Reads messages and spawns their calls, until the client disconnects or times out.
-async fn read(
+async fn read_loop(
     mut receiver: Receiver<Stream>,
     calls: &Arc<Calls>,
     caller: &Arc<Caller>,
@@ -127,7 +127,7 @@ async fn read(
                 Ok(Ok(Incoming::Closed(_)) | Err(_)) | Err(_) => return,
             };
         let paced = calls.wait_for_rate_limit(caller).await;
-        let parsed = json_shape::parsed_bytes(&message).min(limits.message_bytes as usize);
+        let parsed = json_shape::estimate_parsed_bytes(&message).min(limits.message_bytes as usize);
         let weight = u32::try_from(message.len().max(share).max(parsed)).unwrap_or(u32::MAX);
         let Ok(place) = Arc::clone(&room).acquire_many_owned(weight).await else { return };
         let calls = Arc::clone(calls);
@@ -141,7 +141,7 @@ async fn read(
                 return;
             }
             let answer = if is_too_large {
-                ticket.run(async { Some(too_large(calls.limits.message_bytes)) }).await
+                ticket.run_in_order(async { Some(too_large_response(calls.limits.message_bytes)) }).await
             } else {
                 calls.answer(message.into(), caller, paced, ticket).await
             };
@@ -154,13 +154,13 @@ async fn read(
     }
 }
 
-fn too_large(limit: u32) -> String {
+fn too_large_response(limit: u32) -> String {
     let refusal = Refusal::new(ErrorCode::LimitExceeded, format!("a message is at most {limit} bytes"));
-    message::error(Id::Null, refusal.hint("split the batch, or send it over HTTP"))
+    message::serialize_error(Id::Null, refusal.hint("split the batch, or send it over HTTP"))
 }
 
 /// Writes responses, subscription notifications and pings, until the response channel closes.
-async fn write(
+async fn write_loop(
     mut sender: Sender<Stream>,
     mut answers: mpsc::Receiver<String>,
     mut events: mpsc::Receiver<Box<RawValue>>,
@@ -173,7 +173,7 @@ async fn write(
                 Some(answer) => sender.send_text_owned(answer).await?,
                 None => return sender.close().await,
             },
-            Some(event) = events.recv() => sender.send_text_owned(message::with_own_id(event)).await?,
+            Some(event) = events.recv() => sender.send_text_owned(message::restore_client_id(event)).await?,
             _ = pings.tick() => sender.send_ping([][..].try_into().expect("no bytes fit a ping")).await?,
         }
         if answers.is_empty() && events.is_empty() {

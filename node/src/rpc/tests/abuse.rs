@@ -10,7 +10,7 @@ use super::mock::Mock;
 use super::{serve, serve_limited, serve_with};
 use crate::rpc::limits::Rate;
 use crate::rpc::types::ErrorCode;
-use crate::testing::{in_time, until};
+use crate::testing::{until, with_deadline};
 
 fn scale() -> usize {
     std::env::var("SYNOD_ABUSE_SCALE").ok().and_then(|text| text.parse().ok()).unwrap_or(1)
@@ -75,7 +75,7 @@ async fn rpc_1_draining_rejected_bodies_is_limited_in_bytes_time_and_connections
     let mut silent = Http::connect(address).await;
     silent.send(&[head.as_bytes(), &chunk].concat()).await.unwrap();
     assert_eq!(silent.reply().await.unwrap().status, 413);
-    silent.rest().await;
+    silent.read_to_end().await;
     until("the server to close its connections", async || server.connections() == 0).await;
     // The limit of slots: if none is free, the server reads no further and closes the connection at once.
     let (server, _, address) = serve_limited(|limits| {
@@ -89,7 +89,7 @@ async fn rpc_1_draining_rejected_bodies_is_limited_in_bytes_time_and_connections
     assert_eq!(first.reply().await.unwrap().status, 413);
     let mut second = Http::connect(address).await;
     second.send(&[head.as_bytes(), &chunk].concat()).await.unwrap();
-    second.rest().await;
+    second.read_to_end().await;
     until("the server to close the second connection", async || server.connections() <= 1).await;
 }
 
@@ -180,13 +180,13 @@ async fn rpc_1_idle_connections_are_evicted_for_new_callers() {
         Http::connect(address).await.result("synod_fees", json!([])).await;
     }
     assert!(server.connections() <= 8 + crate::serving::slots::LEAVING);
-    assert!(held[0].rest().await.is_empty(), "the longest idle one was closed");
+    assert!(held[0].read_to_end().await.is_empty(), "the longest idle one was closed");
 }
 
 #[tokio::test]
 async fn rpc_1_websockets_and_running_calls_are_not_evicted() {
     let (release, hold) = std::sync::mpsc::sync_channel::<()>(0);
-    let (server, _, address) = serve_with(Mock::holding(hold), |config| {
+    let (server, _, address) = serve_with(Mock::blocking_calls_until(hold), |config| {
         config.limits.connections = 3;
         config.limits.queue_timeout = std::time::Duration::from_millis(10);
         config.limits.websockets = 3;
@@ -202,7 +202,10 @@ async fn rpc_1_websockets_and_running_calls_are_not_evicted() {
     );
     calling.send(head.as_bytes()).await.unwrap();
     // Until the server has read the call, its connection counts as idle and may be closed.
-    until("the server to read the call", async || server.connections() >= 3 && server.idle() == 0).await;
+    until("the server to read the call", async || {
+        server.connections() >= 3 && server.idle_connection_count() == 0
+    })
+    .await;
     for _ in 0..10 {
         assert_eq!(Http::connect(address).await.reply().await.unwrap().status, 503);
     }
@@ -214,11 +217,14 @@ async fn rpc_1_websockets_and_running_calls_are_not_evicted() {
 #[tokio::test]
 async fn a_call_that_never_ends_does_not_keep_the_server_from_stopping() {
     let (_release, hold) = std::sync::mpsc::sync_channel::<()>(0);
-    let (server, _, address) = serve_with(Mock::holding(hold), |_| {}).await;
+    let (server, _, address) = serve_with(Mock::blocking_calls_until(hold), |_| {}).await;
     let call = request("synod_call", json!([{}])).to_string();
     let calling = tokio::spawn(async move { Http::connect(address).await.post(call.as_bytes()).await });
-    until("the server to read the call", async || server.connections() > 0 && server.idle() == 0).await;
-    in_time("the server to stop", server.stop()).await;
+    until("the server to read the call", async || {
+        server.connections() > 0 && server.idle_connection_count() == 0
+    })
+    .await;
+    with_deadline("the server to stop", server.stop()).await;
     assert!(calling.await.unwrap().is_none());
 }
 
@@ -377,8 +383,8 @@ async fn r17_requests_that_could_be_smuggled_are_refused() {
             format!("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n{headers}\r\n");
         // One parser could read the `0` as the end of the first request, and `inner` as a second request.
         http.send(format!("{head}0\r\n\r\n{inner}").as_bytes()).await.unwrap();
-        http.finish().await.unwrap();
-        let received = String::from_utf8_lossy(&http.rest().await).into_owned();
+        http.shutdown_write().await.unwrap();
+        let received = String::from_utf8_lossy(&http.read_to_end().await).into_owned();
         let answers = received.matches("\"base_fee\"").count();
         if headers == both {
             assert!(received.matches("HTTP/1.1 ").count() <= 2 && answers <= 1, "{headers:?}: {received}");
@@ -442,7 +448,7 @@ async fn rpc_1_a_flood_of_subscriptions_is_bounded() {
         assert_eq!((granted, refused), (16, 84));
         sockets.push(socket);
     }
-    mock.extend(0, 3, 1, &[]);
+    mock.add_best_branch(0, 3, 1, &[]);
     for socket in &mut sockets {
         assert_eq!(socket.event().await["kind"], "block");
     }

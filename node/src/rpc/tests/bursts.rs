@@ -13,16 +13,16 @@ use crate::rpc::limits::Rate;
 use crate::rpc::types::ErrorCode;
 
 /// Calls with the ids 0, 1, 2 and so on.
-fn numbered(count: usize, method: &str, params: &Value) -> Vec<Value> {
+fn numbered_calls(count: usize, method: &str, params: &Value) -> Vec<Value> {
     (0..count).map(|id| json!({ "jsonrpc": "2.0", "id": id, "method": method, "params": params })).collect()
 }
 
 fn batch(count: usize, method: &str, params: Value) -> Vec<u8> {
-    json!(numbered(count, method, &params)).to_string().into_bytes()
+    json!(numbered_calls(count, method, &params)).to_string().into_bytes()
 }
 
 /// How many calls of a batch have a result. The others must follow them, refused under their ids for this reason.
-fn answered(answers: &Value, count: usize, reason: &str) -> usize {
+fn count_successes(answers: &Value, count: usize, reason: &str) -> usize {
     let answers = answers.as_array().unwrap();
     assert!(answers.iter().map(|response| response["id"].as_u64().unwrap()).eq(0..count as u64));
     let results = answers.iter().take_while(|response| response.get("result").is_some()).count();
@@ -39,11 +39,11 @@ async fn rpc_1_a_batch_above_the_rate_is_slowed_and_not_refused() {
     let thousand = batch(1_000, "eth_chainId", json!([]));
     let begun = std::time::Instant::now();
     let answers = Http::connect(address).await.post(&thousand).await.unwrap().json();
-    assert_eq!(answered(&answers, 1_000, ""), 1_000);
+    assert_eq!(count_successes(&answers, 1_000, ""), 1_000);
     assert!(begun.elapsed() >= Duration::from_millis(190));
     let mut socket = Socket::connect(address).await;
     socket.send(&thousand).await.unwrap();
-    assert_eq!(answered(&socket.receive().await.unwrap(), 1_000, ""), 1_000);
+    assert_eq!(count_successes(&socket.receive().await.unwrap(), 1_000, ""), 1_000);
 }
 
 #[tokio::test]
@@ -57,10 +57,10 @@ async fn rpc_1_a_batch_is_cut_off_at_its_size_or_time_limit_and_keeps_earlier_re
     let reply =
         Http::connect(address).await.post(&batch(50, "synod_block", json!(["latest"]))).await.unwrap();
     assert!(reply.body.len() <= 1_000_000);
-    assert_eq!(answered(&reply.json(), 50, "response too large"), 9);
+    assert_eq!(count_successes(&reply.json(), 50, "response too large"), 9);
     let (_server, _, address) = serve_limited(|limits| limits.batch_time = Duration::ZERO).await;
     let reply = Http::connect(address).await.post(&batch(5, "eth_chainId", json!([]))).await.unwrap();
-    assert_eq!(answered(&reply.json(), 5, "the batch took too long"), 1);
+    assert_eq!(count_successes(&reply.json(), 5, "the batch took too long"), 1);
 }
 
 #[tokio::test]
@@ -75,7 +75,7 @@ async fn rpc_1_a_small_request_is_accepted_when_the_memory_for_large_bodies_is_f
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rpc_1_a_burst_over_websocket_waits_while_others_are_answered() {
     let (release, hold) = std::sync::mpsc::sync_channel(0);
-    let (_server, _, address) = serve_with(Mock::holding(hold), |config| {
+    let (_server, _, address) = serve_with(Mock::blocking_calls_until(hold), |config| {
         config.limits.calls = 8;
         config.limits.executors = 1;
         config.limits.waiting_executions = 0;
@@ -84,7 +84,7 @@ async fn rpc_1_a_burst_over_websocket_waits_while_others_are_answered() {
     let mut socket = Socket::connect(address).await;
     let mut batching = Socket::connect(address).await;
     batching.send(&batch(1_000, "eth_call", json!([{}]))).await.unwrap();
-    for call in numbered(300, "eth_call", &json!([{}])) {
+    for call in numbered_calls(300, "eth_call", &json!([{}])) {
         socket.send(call.to_string().as_bytes()).await.unwrap();
     }
     socket.send(request("eth_chainId", json!([])).to_string().as_bytes()).await.unwrap();
@@ -97,7 +97,7 @@ async fn rpc_1_a_burst_over_websocket_waits_while_others_are_answered() {
     }
     let last = results.iter().position(|result| result == "0x7").unwrap();
     assert!(last >= 300 - 8, "the last message was read after only {last} answers");
-    assert_eq!(answered(&batching.receive().await.unwrap(), 1_000, ""), 1_000);
+    assert_eq!(count_successes(&batching.receive().await.unwrap(), 1_000, ""), 1_000);
 }
 
 #[tokio::test]
@@ -115,7 +115,7 @@ async fn rpc_1_a_socket_has_1024_subscriptions_whose_filters_are_bounded_togethe
         refusal(&socket.call("eth_subscribe", json!(["newHeads"])).await).code,
         ErrorCode::LimitExceeded
     );
-    mock.extend(0, 1, 1, &[]);
+    mock.add_best_branch(0, 1, 1, &[]);
     for _ in 2..1_024 {
         assert_eq!(socket.event().await["number"], "0x1");
     }

@@ -7,7 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
 
 use crate::rpc::types::Refusal;
-use crate::testing::in_time;
+use crate::testing::with_deadline;
 
 /// An HTTP connection.
 pub(super) struct Http {
@@ -57,12 +57,12 @@ impl Http {
     }
 
     pub(super) async fn send(&mut self, bytes: &[u8]) -> std::io::Result<()> {
-        in_time("the server to read", self.stream.get_mut().write_all(bytes)).await
+        with_deadline("the server to read", self.stream.get_mut().write_all(bytes)).await
     }
 
     /// Reads a response; `None` when the server closed the connection instead.
     pub(super) async fn reply(&mut self) -> Option<Reply> {
-        in_time("a response or the end of the connection", self.read_reply()).await
+        with_deadline("a response or the end of the connection", self.read_reply()).await
     }
 
     async fn read_reply(&mut self) -> Option<Reply> {
@@ -85,15 +85,15 @@ impl Http {
     }
 
     /// Everything that still comes, until the server closes the connection.
-    pub(super) async fn rest(&mut self) -> Vec<u8> {
+    pub(super) async fn read_to_end(&mut self) -> Vec<u8> {
         let mut rest = Vec::new();
         // A reset ends it as well.
-        let _ = in_time("the end of the connection", self.stream.read_to_end(&mut rest)).await;
+        let _ = with_deadline("the end of the connection", self.stream.read_to_end(&mut rest)).await;
         rest
     }
 
     /// Says no more.
-    pub(super) async fn finish(&mut self) -> std::io::Result<()> {
+    pub(super) async fn shutdown_write(&mut self) -> std::io::Result<()> {
         self.stream.get_mut().shutdown().await
     }
 
@@ -180,7 +180,7 @@ impl Socket {
 
     /// The next message; `None` when the connection is closed. Pings are answered.
     pub(super) async fn receive(&mut self) -> Option<Value> {
-        in_time("a message or the end of the connection", self.read_message()).await
+        with_deadline("a message or the end of the connection", self.read_message()).await
     }
 
     async fn read_message(&mut self) -> Option<Value> {

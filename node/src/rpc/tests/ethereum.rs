@@ -91,12 +91,12 @@ async fn pow_9_subscribers_get_removed_logs_after_a_reorganisation() {
     let mut heads = Socket::connect(address).await;
     subscribe(&mut events, json!(["logs", { "address": Address::repeat_byte(1) }])).await;
     subscribe(&mut heads, json!(["newHeads"])).await;
-    mock.extend(0, 3, 1, &[outcome(1, 2), outcome(3, 4)]);
+    mock.add_best_branch(0, 3, 1, &[outcome(1, 2), outcome(3, 4)]);
     for height in 1..=3 {
         assert_eq!(height_and_removed(&events.event().await), (number(height), false));
         assert_eq!(heads.event().await["number"], number(height));
     }
-    mock.extend(1, 3, 2, &[outcome(1, 2)]);
+    mock.add_best_branch(1, 3, 2, &[outcome(1, 2)]);
     for (height, removed) in [(3, true), (2, true), (2, false), (3, false), (4, false)] {
         assert_eq!(height_and_removed(&events.event().await), (number(height), removed));
     }
@@ -110,12 +110,12 @@ async fn pow_9_subscribers_get_removed_logs_after_a_reorganisation() {
 #[tokio::test]
 async fn filters_and_subscriptions_end_if_reverted_events_are_unavailable() {
     let (_server, mock, address) = serve().await;
-    mock.extend(0, 1, 1, &[outcome(1, 2)]);
+    mock.add_best_branch(0, 1, 1, &[outcome(1, 2)]);
     let mut http = Http::connect(address).await;
     let filter = http.result("eth_newFilter", json!([{}])).await;
     let mut socket = Socket::connect(address).await;
     subscribe(&mut socket, json!(["logs"])).await;
-    mock.extend(0, 2, 2, &[]);
+    mock.add_best_branch(0, 2, 2, &[]);
 
     let ended = refusal(&http.call("eth_getFilterChanges", json!([filter])).await);
     assert!(ended.message.contains("dropped block 1"), "{ended}");
@@ -131,13 +131,13 @@ async fn filters_return_the_changes_since_the_last_poll() {
     let some = http.result("eth_newFilter", json!([{ "fromBlock": "0x3", "toBlock": "0x5" }])).await;
     let blocks = http.result("eth_newBlockFilter", json!([])).await;
     let pending = http.result("eth_newPendingTransactionFilter", json!([])).await;
-    mock.extend(0, 200, 1, &[outcome(1, 2), outcome(3, 4)]);
+    mock.add_best_branch(0, 200, 1, &[outcome(1, 2), outcome(3, 4)]);
     let found = http.result("eth_getFilterChanges", json!([events])).await;
     assert_eq!(found.as_array().unwrap().len(), 200);
     let found = http.result("eth_getFilterChanges", json!([some])).await;
     let heights: Vec<_> = found.as_array().unwrap().iter().map(|event| height_and_removed(event).0).collect();
     assert_eq!(heights, [3, 3, 4, 4, 5, 5].map(number), "its range bounds it");
-    mock.extend(198, 1, 2, &[outcome(1, 2)]);
+    mock.add_best_branch(198, 1, 2, &[outcome(1, 2)]);
     let found = http.result("eth_getFilterChanges", json!([events])).await;
     let found: Vec<_> = found.as_array().unwrap().iter().map(height_and_removed).collect();
     assert_eq!(found, [(200, true), (199, true), (199, false)].map(|(at, removed)| (number(at), removed)));
@@ -158,8 +158,8 @@ async fn filters_return_the_changes_since_the_last_poll() {
 
 #[tokio::test]
 async fn blocks_that_the_node_lacks_are_refused_and_not_answered_as_empty() {
-    let (_server, mock, address) = serve_with(Mock::based_at(1), |_| {}).await;
-    mock.extend(0, 3, 1, &[]);
+    let (_server, mock, address) = serve_with(Mock::from_snapshot_at(1), |_| {}).await;
+    mock.add_best_branch(0, 3, 1, &[]);
     let mut http = Http::connect(address).await;
     let range = |from: &str, to: &str| json!([{ "fromBlock": from, "toBlock": to }]);
     let ahead = http.result("eth_newFilter", range("0x2", "0x9")).await;

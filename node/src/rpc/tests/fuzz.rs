@@ -43,7 +43,7 @@ fn victim() {
         (server, address)
     });
     let memory = Memory::start();
-    victim_process::announce(&address.to_string());
+    victim_process::announce_address(&address.to_string());
     let what = std::io::stdin().lines().next().unwrap().unwrap();
     memory.check(&what);
     // Connections are not waited for: whoever attacked may still hold some.
@@ -89,10 +89,10 @@ impl Attacker {
     async fn run(mut self, total: u64) {
         while self.tried.load(Ordering::Relaxed) < total {
             let tried = match self.mutator.below(16) {
-                0..=7 => self.calls().await,
-                8..=13 => self.messages().await,
-                14 => self.head().await,
-                _ => self.frames().await,
+                0..=7 => self.send_http_calls().await,
+                8..=13 => self.send_websocket_messages().await,
+                14 => self.send_malformed_head().await,
+                _ => self.send_malformed_frames().await,
             };
             self.tried.fetch_add(tried, Ordering::Relaxed);
         }
@@ -110,7 +110,7 @@ impl Attacker {
     }
 
     /// Calls over HTTP, several before the first answer.
-    async fn calls(&mut self) -> u64 {
+    async fn send_http_calls(&mut self) -> u64 {
         let mut http = match self.http.take() {
             Some(http) => http,
             None => self.connect().await,
@@ -142,7 +142,7 @@ impl Attacker {
     }
 
     /// Messages over a WebSocket, and a call whose answer shows that it lives; a protocol error may end it.
-    async fn messages(&mut self) -> u64 {
+    async fn send_websocket_messages(&mut self) -> u64 {
         let Some(mut socket) = self.socket().await else { return 0 };
         for sent in 0..PIPELINED {
             let body = self.body();
@@ -164,7 +164,7 @@ impl Attacker {
     }
 
     /// A head that is wrong somewhere: lengths, encodings, names, ends of lines.
-    async fn head(&mut self) -> u64 {
+    async fn send_malformed_head(&mut self) -> u64 {
         let heads = [
             &b"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\
                Transfer-Encoding: chunked\r\nUpgrade: websocket\r\nConnection: close\r\n\r\n{}"[..],
@@ -176,7 +176,7 @@ impl Attacker {
         let bytes = self.mutator.bytes(&heads.map(<[u8]>::to_vec));
         let mut http = self.connect().await;
         // The client says no more, so that a server which waits for the rest of a head comes to an end.
-        if http.send(&bytes).await.is_ok() && http.finish().await.is_ok() {
+        if http.send(&bytes).await.is_ok() && http.shutdown_write().await.is_ok() {
             let answered = tokio::time::timeout(STEP, http.reply()).await;
             assert!(answered.is_ok(), "neither an answer nor an end: {:?}", String::from_utf8_lossy(&bytes));
         }
@@ -184,7 +184,7 @@ impl Attacker {
     }
 
     /// WebSocket frames that are wrong themselves: lengths, masks, opcodes, fragments.
-    async fn frames(&mut self) -> u64 {
+    async fn send_malformed_frames(&mut self) -> u64 {
         let Some(socket) = Socket::upgrade(self.connect().await).await else { return 0 };
         let call = &self.samples[0];
         let mut text = vec![0x81, 0x80 | call.len() as u8, 0, 0, 0, 0];
@@ -194,8 +194,8 @@ impl Attacker {
         let frames = [text, begun, long, vec![0x89, 0x80, 0, 0, 0, 0], vec![0x88, 0x80, 0, 0, 0, 0]];
         let bytes: Vec<u8> = (0..8).flat_map(|_| self.mutator.bytes(&frames)).collect();
         let mut http = socket.into_http();
-        if http.send(&bytes).await.is_ok() && http.finish().await.is_ok() {
-            let ended = tokio::time::timeout(STEP, http.rest()).await;
+        if http.send(&bytes).await.is_ok() && http.shutdown_write().await.is_ok() {
+            let ended = tokio::time::timeout(STEP, http.read_to_end()).await;
             assert!(ended.is_ok(), "the connection does not end: {bytes:?}");
         }
         8
@@ -230,7 +230,7 @@ async fn a7_a8_and_r17_hostile_inputs_to_the_rpc() {
     }
     let tried = tried.load(Ordering::Relaxed);
     println!("{tried} inputs in {:?}; an honest call took {slowest:?} at most", begun.elapsed());
-    server.end(&format!("{tried} hostile inputs to the RPC"));
+    server.finish_with_command(&format!("{tried} hostile inputs to the RPC"));
 }
 
 async fn honest_call(address: SocketAddr) -> Duration {

@@ -19,7 +19,7 @@ fn raw(terms: &Terms) -> String {
 }
 
 /// Reads the result as its struct, and checks that the struct says the same again.
-fn read<T: serde::Serialize + serde::de::DeserializeOwned>(result: Value) -> T {
+fn decode_with_round_trip<T: serde::Serialize + serde::de::DeserializeOwned>(result: Value) -> T {
     let view: T = serde_json::from_value(result.clone()).unwrap();
     assert_eq!(serde_json::to_value(&view).unwrap(), result);
     view
@@ -28,27 +28,29 @@ fn read<T: serde::Serialize + serde::de::DeserializeOwned>(result: Value) -> T {
 #[tokio::test]
 async fn every_method_returns_its_declared_result_type() {
     let (server, mock, address) = serve().await;
-    mock.extend(0, 3, 0, &[]);
+    mock.add_best_branch(0, 3, 0, &[]);
     let mut http = Http::connect(address).await;
-    let status: StatusView = read(http.result("synod_status", json!([])).await);
+    let status: StatusView = decode_with_round_trip(http.result("synod_status", json!([])).await);
     assert_eq!(status.head.height.0, 3);
     assert_eq!(http.result("synod_genesis", json!([])).await["chain_id"], 7);
-    read::<FeesView>(http.result("synod_fees", json!([])).await);
-    read::<Vec<PeerView>>(http.result("synod_peers", json!([])).await);
-    let account: AccountView = read(http.result("synod_account", json!([WHO])).await);
+    decode_with_round_trip::<FeesView>(http.result("synod_fees", json!([])).await);
+    decode_with_round_trip::<Vec<PeerView>>(http.result("synod_peers", json!([])).await);
+    let account: AccountView = decode_with_round_trip(http.result("synod_account", json!([WHO])).await);
     assert_eq!(format_address(&account.address), WHO);
-    read::<TransactionStatusView>(http.result("synod_transaction", json!([B256::ZERO])).await);
+    decode_with_round_trip::<TransactionStatusView>(
+        http.result("synod_transaction", json!([B256::ZERO])).await,
+    );
     for reference in [json!("latest"), json!(2), json!("2"), json!(mock.best()[1].to_string())] {
-        read::<BlockView>(http.result("synod_block", json!([reference, true])).await);
+        decode_with_round_trip::<BlockView>(http.result("synod_block", json!([reference, true])).await);
     }
     assert_eq!(http.result("synod_headers", json!([1, 2])).await.as_array().unwrap().len(), 2);
-    let page: HistoryPage = read(http.result("synod_history", json!([WHO])).await);
+    let page: HistoryPage = decode_with_round_trip(http.result("synod_history", json!([WHO])).await);
     assert_eq!(page.next_cursor.as_deref(), Some("next"));
-    read::<HistoryPage>(http.result("synod_history", json!([WHO, "next", 1000])).await);
-    read::<PoolView>(http.result("synod_pool", json!([])).await);
-    let template: TemplateView = read(http.result("synod_template", json!([WHO])).await);
+    decode_with_round_trip::<HistoryPage>(http.result("synod_history", json!([WHO, "next", 1000])).await);
+    decode_with_round_trip::<PoolView>(http.result("synod_pool", json!([])).await);
+    let template: TemplateView = decode_with_round_trip(http.result("synod_template", json!([WHO])).await);
     let solution = json!([template.template_id, "18446744073709551615", 5, 4_294_967_295_u32]);
-    let solved: SolveView = read(http.result("synod_solve", solution).await);
+    let solved: SolveView = decode_with_round_trip(http.result("synod_solve", solution).await);
     assert_eq!(solved.outcome, SolveOutcome::Accepted);
     server.stop().await;
 }
@@ -94,15 +96,16 @@ async fn rpc_4_submitting_again_gives_the_same_answer_and_refusals_have_codes() 
     let (_server, _, address) = serve().await;
     let mut http = Http::connect(address).await;
     let transaction = raw(&Terms::default());
-    let first: SubmitView = read(http.result("synod_submit", json!([transaction])).await);
+    let first: SubmitView = decode_with_round_trip(http.result("synod_submit", json!([transaction])).await);
     assert_eq!(first.outcome, SubmitOutcome::Pending);
-    let again: SubmitView = read(http.result("synod_submit", json!([transaction])).await);
+    let again: SubmitView = decode_with_round_trip(http.result("synod_submit", json!([transaction])).await);
     assert_eq!(first, again);
-    let pool: PoolView = read(http.result("synod_pool", json!([])).await);
+    let pool: PoolView = decode_with_round_trip(http.result("synod_pool", json!([])).await);
     assert_eq!((pool.transactions, pool.entries.len(), pool.entries[0].id), (1, 1, first.id));
     let others = json!([format_address(&Address::repeat_byte(1))]);
-    assert_eq!(read::<PoolView>(http.result("synod_pool", others).await).entries, []);
-    let found: TransactionStatusView = read(http.result("synod_transaction", json!([first.id])).await);
+    assert_eq!(decode_with_round_trip::<PoolView>(http.result("synod_pool", others).await).entries, []);
+    let found: TransactionStatusView =
+        decode_with_round_trip(http.result("synod_transaction", json!([first.id])).await);
     assert_eq!(found.status, TransactionStatus::Pending);
     assert_eq!(found.transaction.unwrap().raw, signed(&Terms::default()).to_bytes());
 
@@ -193,17 +196,17 @@ async fn a_template_long_poll_returns_at_the_next_block_without_blocking_other_c
     let (_server, mock, address) = serve_limited(|limits| limits.long_polls = 1).await;
     let mut miner = Http::connect(address).await;
     let mut other = Http::connect(address).await;
-    let template: TemplateView = read(miner.result("synod_template", json!([WHO])).await);
+    let template: TemplateView = decode_with_round_trip(miner.result("synod_template", json!([WHO])).await);
     let waiting = tokio::spawn(async move {
         let template = miner.result("synod_template", json!([WHO, template.template_id])).await;
-        read::<TemplateView>(template)
+        decode_with_round_trip::<TemplateView>(template)
     });
     // The only place is taken when another miner is refused.
     until("the first miner to wait", async || {
         other.call("synod_template", json!([WHO, "outdated"])).await.get("error").is_some()
     })
     .await;
-    mock.extend(0, 1, 0, &[]);
+    mock.add_best_branch(0, 1, 0, &[]);
     assert_eq!(waiting.await.unwrap().height.0, 1);
 }
 
@@ -214,7 +217,7 @@ async fn a_stopping_server_ends_long_polls_and_subscriptions() {
     let mut other = Http::connect(address).await;
     let mut socket = Socket::connect(address).await;
     assert!(socket.call("synod_subscribe", json!(["blocks"])).await["result"].is_string());
-    let template: TemplateView = read(miner.result("synod_template", json!([WHO])).await);
+    let template: TemplateView = decode_with_round_trip(miner.result("synod_template", json!([WHO])).await);
     let waiting =
         tokio::spawn(async move { miner.call("synod_template", json!([WHO, template.template_id])).await });
     until("the first miner to wait", async || {
@@ -255,7 +258,7 @@ fn a_transaction_id_serialises_as_its_display_string() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rpc_3_calls_and_estimates_run_on_their_own_bounded_thread_pool() {
     let (release, hold) = std::sync::mpsc::sync_channel(1);
-    let (_server, _, address) = serve_with(Mock::holding(hold), |config| {
+    let (_server, _, address) = serve_with(Mock::blocking_calls_until(hold), |config| {
         config.limits.executors = 1;
         config.limits.waiting_executions = 2;
     })

@@ -102,7 +102,7 @@ impl Mock {
     }
 
     /// One whose calls and estimates take until the sender is dropped.
-    pub(super) fn holding(hold: Receiver<()>) -> Self {
+    pub(super) fn blocking_calls_until(hold: Receiver<()>) -> Self {
         Self { hold: Some(Mutex::new(hold)), ..Self::new() }
     }
 
@@ -115,7 +115,7 @@ impl Mock {
         let verified = transaction.verify(&CHAIN).map_err(|error| Refusal::from(&error))?;
         let id = verified.id();
         let mut pool = self.pool.lock().unwrap();
-        let mut accounts = Accounts::rich();
+        let mut accounts = Accounts::funded();
         let money = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
         accounts.0.insert(verified.sender(), money);
         let inserted = pool.insert(verified, Origin::Local, NOW, &accounts);
@@ -142,7 +142,7 @@ impl Mock {
     }
 
     /// One that began with a snapshot at this height.
-    pub(super) fn based_at(height: u64) -> Self {
+    pub(super) fn from_snapshot_at(height: u64) -> Self {
         Self { base_height: Height(height), ..Self::new() }
     }
 
@@ -152,7 +152,13 @@ impl Mock {
 
     /// Makes `count` blocks on the best chain's block at `fork`, the new best chain. `salt` tells branches
     /// apart.
-    pub(super) fn extend(&self, fork: u64, count: u64, salt: u8, transactions: &[TransactionOutcome]) {
+    pub(super) fn add_best_branch(
+        &self,
+        fork: u64,
+        count: u64,
+        salt: u8,
+        transactions: &[TransactionOutcome],
+    ) {
         let tips = {
             let mut chain = self.chain();
             chain.best.truncate(fork as usize + 1);

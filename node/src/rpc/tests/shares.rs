@@ -67,7 +67,7 @@ async fn a_filter_without_shared_capacity_delivers_everything_in_small_pages() {
     let (_server, mock, address) = serve_limited(|limits| limits.output_bytes = 0).await;
     let mut http = Http::connect(address).await;
     let filter = http.result("eth_newBlockFilter", json!([])).await;
-    mock.extend(0, 1_000, 0, &[]);
+    mock.add_best_branch(0, 1_000, 0, &[]);
     let mut pages = Vec::new();
     for _ in 0..3 {
         pages.push(http.result("eth_getFilterChanges", json!([filter])).await.as_array().unwrap().len());

@@ -14,7 +14,7 @@ const WHO: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rpc_3_history_queries_do_not_block_balance_queries() {
     let (release, hold) = std::sync::mpsc::sync_channel(1);
-    let (_server, _, address) = serve_with(Mock::holding(hold), |config| {
+    let (_server, _, address) = serve_with(Mock::blocking_calls_until(hold), |config| {
         config.limits.readers = 1;
         config.limits.waiting_reads = 2;
     })

@@ -21,7 +21,7 @@ async fn event(socket: &mut Socket) -> Event {
 }
 
 /// Applies `count` events to a view of the chain.
-async fn follow(socket: &mut Socket, view: &mut Vec<BlockHash>, count: usize) -> String {
+async fn apply_events(socket: &mut Socket, view: &mut Vec<BlockHash>, count: usize) -> String {
     let mut cursor = String::new();
     for _ in 0..count {
         let event = event(socket).await;
@@ -43,11 +43,11 @@ async fn a_subscriber_is_notified_of_a_reorg_block_by_block() {
     let mut socket = Socket::connect(address).await;
     subscribe(&mut socket, json!(["blocks"])).await;
     let mut view = mock.best();
-    mock.extend(0, 3, 1, &[]);
-    follow(&mut socket, &mut view, 3).await;
+    mock.add_best_branch(0, 3, 1, &[]);
+    apply_events(&mut socket, &mut view, 3).await;
     assert_eq!(view, mock.best());
-    mock.extend(1, 3, 2, &[]);
-    follow(&mut socket, &mut view, 2 + 3).await;
+    mock.add_best_branch(1, 3, 2, &[]);
+    apply_events(&mut socket, &mut view, 2 + 3).await;
     assert_eq!(view, mock.best());
 }
 
@@ -57,13 +57,13 @@ async fn a_cursor_resumes_on_another_connection_without_a_gap() {
     let mut first = Socket::connect(address).await;
     subscribe(&mut first, json!(["blocks"])).await;
     let mut view = mock.best();
-    mock.extend(0, 5, 1, &[]);
-    let cursor = follow(&mut first, &mut view, 5).await;
+    mock.add_best_branch(0, 5, 1, &[]);
+    let cursor = apply_events(&mut first, &mut view, 5).await;
     drop(first);
-    mock.extend(2, 200, 2, &[]);
+    mock.add_best_branch(2, 200, 2, &[]);
     let mut second = Socket::connect(address).await;
     subscribe(&mut second, json!(["blocks", { "cursor": cursor }])).await;
-    follow(&mut second, &mut view, 3 + 200).await;
+    apply_events(&mut second, &mut view, 3 + 200).await;
     assert_eq!(view, mock.best());
 }
 
@@ -88,9 +88,9 @@ async fn pow_14_reverting_a_settled_block_sends_a_settled_reversed_event() {
     let mut socket = Socket::connect(address).await;
     subscribe(&mut socket, json!(["settled"])).await;
     let mut view = mock.best();
-    mock.extend(0, 5, 1, &[]);
-    follow(&mut socket, &mut view, 3).await;
-    mock.extend(1, 6, 2, &[]);
+    mock.add_best_branch(0, 5, 1, &[]);
+    apply_events(&mut socket, &mut view, 3).await;
+    mock.add_best_branch(1, 6, 2, &[]);
     let mut kinds = Vec::new();
     for _ in 0..2 + 4 {
         let event = event(&mut socket).await;
@@ -106,8 +106,8 @@ async fn the_transactions_topic_delivers_only_those_of_the_requested_accounts() 
     let mut socket = Socket::connect(address).await;
     let who = format_address(&Address::repeat_byte(2));
     subscribe(&mut socket, json!(["transactions", { "accounts": [who] }])).await;
-    mock.extend(0, 1, 1, &[outcome(1, 3)]);
-    mock.extend(1, 1, 1, &[outcome(1, 2), outcome(3, 3), outcome(2, 3)]);
+    mock.add_best_branch(0, 1, 1, &[outcome(1, 3)]);
+    mock.add_best_branch(1, 1, 1, &[outcome(1, 2), outcome(3, 3), outcome(2, 3)]);
     let notification = event(&mut socket).await;
     assert_eq!(notification.cursor.height.0, 2);
     assert_eq!(notification.transactions.unwrap(), [outcome(1, 2), outcome(2, 3)]);
@@ -125,9 +125,9 @@ async fn a_slow_subscriber_catches_up() {
     subscribe(&mut socket, json!(["blocks"])).await;
     let mut view = mock.best();
     for height in 0..500 {
-        mock.extend(height, 1, 1, &[]);
+        mock.add_best_branch(height, 1, 1, &[]);
     }
-    follow(&mut socket, &mut view, 500).await;
+    apply_events(&mut socket, &mut view, 500).await;
     assert_eq!(view, mock.best());
 }
 
@@ -147,7 +147,7 @@ async fn rpc_1_subscriptions_per_connection_are_capped_and_unsubscribing_frees_o
         socket.call("synod_subscribe", json!(["blocks"])).await.get("error").is_none()
     })
     .await;
-    mock.extend(0, 1, 1, &[]);
+    mock.add_best_branch(0, 1, 1, &[]);
     for _ in 0..3 {
         event(&mut socket).await;
     }

@@ -171,7 +171,7 @@ async fn an_authenticated_session_stays_revoked_when_its_token_is_restored() {
     headers.insert(AUTHORIZATION, format!("Bearer {}", *file.add("alice").unwrap()).parse().unwrap());
     std::fs::write(&saved, file.text()).unwrap();
     let tokens = Arc::new(Tokens::new(saved.path().to_owned()));
-    let admit = async || Pass::of(Some(&tokens), &headers, [127, 0, 0, 1].into()).await.unwrap();
+    let admit = async || Pass::authenticate(Some(&tokens), &headers, [127, 0, 0, 1].into()).await.unwrap();
     let pass = admit().await;
 
     std::fs::write(&saved, "").unwrap();

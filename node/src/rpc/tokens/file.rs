@@ -46,7 +46,7 @@ impl TokensFile {
         let mut callers = Vec::new();
         let mut faults = Vec::new();
         for (number, line) in files::entries(&text) {
-            match caller(&line) {
+            match parse_caller_line(&line) {
                 Some(caller) => callers.push(caller),
                 None => faults.push(number),
             }
@@ -124,7 +124,7 @@ pub(super) fn hash(token: &[u8]) -> B256 {
     sha256(&[token])
 }
 
-fn caller(line: &str) -> Option<(Arc<str>, B256)> {
+fn parse_caller_line(line: &str) -> Option<(Arc<str>, B256)> {
     let mut words = line.split('#').next()?.split_whitespace();
     let name = words.next()?;
     let hash = words.next()?.strip_prefix("sha256:")?.parse().ok()?;

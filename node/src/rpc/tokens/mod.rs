@@ -98,29 +98,30 @@ impl Tokens {
 
     async fn caller_of(self: &Arc<Self>, hash: &B256) -> Option<Client> {
         let arrived = Instant::now();
-        let is_hung = self.in_force().checking_since.is_some_and(|since| since.elapsed() >= CHECK_TIMEOUT);
+        let is_hung =
+            self.lock_active_list().checking_since.is_some_and(|since| since.elapsed() >= CHECK_TIMEOUT);
         if !is_hung {
             // After a timeout, the last list holds.
-            let _ = tokio::time::timeout(CHECK_TIMEOUT, self.check_after(arrived)).await;
+            let _ = tokio::time::timeout(CHECK_TIMEOUT, self.wait_for_reload_after(arrived)).await;
         }
-        let file = Arc::clone(&self.in_force().file);
+        let file = Arc::clone(&self.lock_active_list().file);
         file.caller_of(hash).map(Client::Named)
     }
 
     /// Waits for a check of the file that began after `arrived`. An earlier check could miss a revocation.
-    async fn check_after(self: &Arc<Self>, arrived: Instant) {
+    async fn wait_for_reload_after(self: &Arc<Self>, arrived: Instant) {
         let mut last = Arc::clone(&self.last).lock_owned().await;
         if last.checked_at <= arrived {
             let tokens = Arc::clone(self);
-            blocking::run(move || tokens.check(&mut last)).await;
+            blocking::run(move || tokens.reload_if_changed(&mut last)).await;
         }
     }
 
     /// Reads the file again if it may have changed.
-    fn check(&self, last: &mut Reading) {
+    fn reload_if_changed(&self, last: &mut Reading) {
         last.checked_at = Instant::now();
-        self.in_force().checking_since = Some(last.checked_at);
-        if last.at.elapsed() >= REREAD || last.stamp != stamp(&self.path) {
+        self.lock_active_list().checking_since = Some(last.checked_at);
+        if last.at.elapsed() >= REREAD || last.stamp != file_change_stamp(&self.path) {
             let next = Reading::of(&self.path);
             if next.file != last.file {
                 tracing::info!(tokens = next.file.names().count(), "the file of tokens has changed");
@@ -132,10 +133,10 @@ impl Tokens {
             }
             *last = next;
         }
-        *self.in_force() = ListInForce { file: Arc::clone(&last.file), checking_since: None };
+        *self.lock_active_list() = ListInForce { file: Arc::clone(&last.file), checking_since: None };
     }
 
-    fn in_force(&self) -> MutexGuard<'_, ListInForce> {
+    fn lock_active_list(&self) -> MutexGuard<'_, ListInForce> {
         self.in_force.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -144,7 +145,7 @@ impl Reading {
     fn of(path: &Path) -> Self {
         // Taken first, so that a change during the reading is noticed.
         let checked_at = Instant::now();
-        let stamp = stamp(path);
+        let stamp = file_change_stamp(path);
         let read = TokensFile::read(path);
         let warning = match &read {
             Ok(file) => file.warning(path),
@@ -155,14 +156,14 @@ impl Reading {
     }
 }
 
-fn stamp(path: &Path) -> Option<Stamp> {
+fn file_change_stamp(path: &Path) -> Option<Stamp> {
     path.metadata().ok().map(|file| (file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
 }
 
 impl Pass {
     /// Authenticates a request, and returns `None` if its token is missing or unknown. Without `tokens`,
     /// every request is accepted and identified by its IP address.
-    pub(crate) async fn of(
+    pub(crate) async fn authenticate(
         tokens: Option<&Arc<Tokens>>,
         headers: &HeaderMap,
         address: IpAddr,

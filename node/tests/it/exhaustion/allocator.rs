@@ -39,7 +39,7 @@ pub(super) fn measure<T>(wait: impl FnOnce() -> T) -> (T, Allocated) {
 
 struct Counting;
 
-fn count(before: usize, after: usize) {
+fn record_size_change(before: usize, after: usize) {
     if IS_ON.load(Relaxed) && !IS_CLIENT.get() {
         let change = after.cast_signed() - before.cast_signed();
         PEAK.fetch_max(HELD.fetch_add(change, Relaxed) + change, Relaxed);
@@ -50,25 +50,25 @@ fn count(before: usize, after: usize) {
 // SAFETY: each method passes its arguments to the system's allocator, and counting allocates nothing.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        count(0, layout.size());
+        record_size_change(0, layout.size());
         // SAFETY: the caller keeps the same contract.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        count(0, layout.size());
+        record_size_change(0, layout.size());
         // SAFETY: the caller keeps the same contract.
         unsafe { System.alloc_zeroed(layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        count(layout.size(), size);
+        record_size_change(layout.size(), size);
         // SAFETY: the caller keeps the same contract.
         unsafe { System.realloc(pointer, layout, size) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        count(layout.size(), 0);
+        record_size_change(layout.size(), 0);
         // SAFETY: the caller keeps the same contract.
         unsafe { System.dealloc(pointer, layout) }
     }

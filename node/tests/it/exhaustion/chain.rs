@@ -79,8 +79,8 @@ pub(super) fn signed(sender: u8, nonce: u64, to: Address, gas: u64, data_bytes: 
 
 impl FullChain {
     pub(super) fn fill(&mut self) {
-        self.until("synod_status", &json!([]), |status| status["ready"] == true);
-        self.filter = self.ask("eth_newFilter", json!([{ "fromBlock": "earliest" }]));
+        self.poll_until("synod_status", &json!([]), |status| status["ready"] == true);
+        self.filter = self.request("eth_newFilter", json!([{ "fromBlock": "earliest" }]));
         let gas = genesis(self.percent).limits.block_gas.0;
         let payee = key(0).address();
         for (nonce, contract) in (0..).zip(contracts()) {
@@ -93,22 +93,22 @@ impl FullChain {
             (0..gas / 21_000).map(|at| signed(2 + (at % 5) as u8, at / 5, payee, 21_000, 0)),
         ));
         // The pending block is full, too.
-        self.ask("eth_sendRawTransaction", json!([signed(7, 0, contracts()[0], gas, 0)]));
+        self.request("eth_sendRawTransaction", json!([signed(7, 0, contracts()[0], gas, 0)]));
     }
 
-    pub(super) fn ask(&self, method: &str, params: Value) -> Value {
+    pub(super) fn request(&self, method: &str, params: Value) -> Value {
         self.try_request(method, params).unwrap_or_else(|refusal| panic!("{method}: {refusal}"))
     }
 
     fn try_request(&self, method: &str, params: Value) -> Result<Value, Refusal> {
-        client::answer(
-            &http::post(&self.url, &client::request(1, method, params), request_timeout()).unwrap(),
+        client::decode_response(
+            &http::post(&self.url, &client::encode_request(1, method, params), request_timeout()).unwrap(),
         )
         .unwrap()
     }
 
     /// Asks until the answer fits.
-    fn until(&self, method: &str, params: &Value, fits: impl Fn(&Value) -> bool) -> Value {
+    fn poll_until(&self, method: &str, params: &Value, fits: impl Fn(&Value) -> bool) -> Value {
         let begun = Instant::now();
         loop {
             match self.try_request(method, params.clone()) {
@@ -120,22 +120,23 @@ impl FullChain {
     }
 
     fn mine(&mut self, transactions: &[String]) {
-        let ids =
-            Vec::from_iter(transactions.iter().map(|raw| self.ask("eth_sendRawTransaction", json!([raw]))));
+        let ids = Vec::from_iter(
+            transactions.iter().map(|raw| self.request("eth_sendRawTransaction", json!([raw]))),
+        );
         // A new recipient gets a new template.
         let recipient = Address::with_last_byte(0x80 + self.last.len() as u8);
         let height = self.last.len() + 1;
         let is_full =
             |template: &Value| template["height"] == height && template["transactions"] == ids.len();
-        let template = self.until("synod_template", &json!([recipient]), is_full);
+        let template = self.poll_until("synod_template", &json!([recipient]), is_full);
         let solution = |nonce: u32| json!([template["template_id"], 0, template["min_time"], nonce]);
         assert!(
-            (0..200).any(|nonce| self.ask("synod_solve", solution(nonce))["outcome"] == "accepted"),
+            (0..200).any(|nonce| self.request("synod_solve", solution(nonce))["outcome"] == "accepted"),
             "{template}"
         );
-        self.until("synod_fees", &json!([]), |fees| fees["height"] == height);
-        self.last.push(
-            self.until("eth_getTransactionByHash", &json!([ids.last()]), |it| it["blockNumber"].is_string()),
-        );
+        self.poll_until("synod_fees", &json!([]), |fees| fees["height"] == height);
+        self.last.push(self.poll_until("eth_getTransactionByHash", &json!([ids.last()]), |it| {
+            it["blockNumber"].is_string()
+        }));
     }
 }

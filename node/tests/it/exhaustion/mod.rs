@@ -95,9 +95,9 @@ fn send(url: &Url, method: &str, body: &str) -> Vec<u8> {
     }
     let mut socket = WebSocket::open(url, request_timeout()).unwrap();
     socket.send(body.as_bytes()).unwrap();
-    let answer = socket.message(request_timeout()).unwrap();
+    let answer = socket.receive(request_timeout()).unwrap();
     if body.contains("cursor") && String::from_utf8_lossy(&answer).contains("\"result\"") {
-        (0..3).for_each(|_| drop(socket.message(request_timeout()).unwrap()));
+        (0..3).for_each(|_| drop(socket.receive(request_timeout()).unwrap()));
     }
     answer
 }

@@ -90,7 +90,7 @@ impl FullChain {
                 return vec![Value::Null, accounts.collect()];
             }
             ("options", _) if is_own => {
-                let genesis = self.ask("synod_block", json!([0]));
+                let genesis = self.request("synod_block", json!([0]));
                 json!({ "cursor": format!("0:{}", genesis["hash"].as_str().unwrap()) })
             }
             ("options", _) => {

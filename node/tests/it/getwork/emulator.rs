@@ -171,7 +171,7 @@ impl Work {
     }
 
     /// The request that hands a solution in.
-    pub fn request(&self, kind: Kind) -> String {
+    pub fn submission_request(&self, kind: Kind) -> String {
         let hex: String =
             self.data.iter().flat_map(|word| word.to_le_bytes()).map(|byte| format!("{byte:02x}")).collect();
         match kind {
@@ -181,7 +181,7 @@ impl Work {
     }
 
     /// The parent block. A miner recognises a new tip by it.
-    pub fn previous(&self) -> &[u32] {
+    pub fn parent_hash(&self) -> &[u32] {
         &self.data[1..9]
     }
 
@@ -287,10 +287,10 @@ impl Miner {
     pub fn mine_until(&self, done: impl Fn(u64) -> bool) -> Mined {
         let mut connection = self.connection();
         let first = self.first_work(&mut connection).unwrap();
-        self.state.take(Work::decode(&first.json["result"]));
+        self.state.replace_work(Work::decode(&first.json["result"]));
         let path = first.long_poll.expect("every answer names the path of long polls");
         std::thread::scope(|scope| {
-            scope.spawn(|| self.follow(&path));
+            scope.spawn(|| self.run_long_poll(&path));
             let begun = Instant::now();
             while !done(self.state.accepted.load(Ordering::Relaxed)) && begun.elapsed() < DEADLINE {
                 self.scan(&mut connection);
@@ -312,7 +312,7 @@ impl Miner {
         let (mut work, taken) = self.state.work.lock().unwrap().unwrap();
         if taken.elapsed() >= Duration::from_secs(60) {
             let reply = connection.call("/", GETWORK_REQUEST, false).unwrap();
-            self.state.take(Work::decode(&reply.json["result"]));
+            self.state.replace_work(Work::decode(&reply.json["result"]));
             return;
         }
         self.state.restart.store(false, Ordering::Relaxed);
@@ -329,11 +329,11 @@ impl Miner {
 
     fn submit(&self, connection: &mut Connection, work: &Work) {
         let held = self.state.work.lock().unwrap().unwrap().0;
-        if held.previous() != work.previous() {
+        if held.parent_hash() != work.parent_hash() {
             self.state.stale.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        let reply = connection.call("/", &work.request(self.kind), false).unwrap();
+        let reply = connection.call("/", &work.submission_request(self.kind), false).unwrap();
         if reply.json["result"] == true {
             assert_eq!(reply.reject_reason, None);
             self.state.accepted.fetch_add(1, Ordering::Relaxed);
@@ -343,18 +343,18 @@ impl Miner {
     }
 
     /// minerd's long-poll thread.
-    fn follow(&self, path: &str) {
+    fn run_long_poll(&self, path: &str) {
         let mut connection = self.connection();
         while !self.state.stop.load(Ordering::Relaxed) {
             let reply = connection.call(path, GETWORK_REQUEST, false).unwrap();
             self.state.long_polls.fetch_add(1, Ordering::Relaxed);
-            self.state.take(Work::decode(&reply.json["result"]));
+            self.state.replace_work(Work::decode(&reply.json["result"]));
         }
     }
 }
 
 impl State {
-    fn take(&self, work: Work) {
+    fn replace_work(&self, work: Work) {
         *self.work.lock().unwrap() = Some((work, Instant::now()));
         self.restart.store(true, Ordering::Relaxed);
     }

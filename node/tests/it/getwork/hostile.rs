@@ -16,7 +16,7 @@ use crate::support::DEADLINE;
 /// More than there are places.
 const IDLERS: usize = 400;
 
-fn inputs() -> u64 {
+fn input_count() -> u64 {
     std::env::var("SYNOD_HOSTILE_INPUTS").ok().and_then(|text| text.parse().ok()).unwrap_or(2_000)
 }
 
@@ -117,8 +117,8 @@ async fn fuzzed_requests_get_an_http_response_or_are_dropped_and_mine_no_block()
     let address = node.address();
     blocking(move || {
         let mut random = ChaCha20Rng::seed_from_u64(0x6e75);
-        let solution = Work { data: [7; 32], target: [0; 8] }.request(Kind::Minerd);
-        for input in 0..inputs() {
+        let solution = Work { data: [7; 32], target: [0; 8] }.submission_request(Kind::Minerd);
+        for input in 0..input_count() {
             let bytes = mutated(&mut random, &solution);
             let reply = exchange(address, &bytes);
             // A request may become one of HTTP/1.0 on the way.

@@ -142,7 +142,7 @@ async fn two_different_miner_programs_share_a_node_and_mine_its_transactions() {
 
 /// The endpoint's verdict on a solution: whether it was accepted, and the reason if not.
 fn submit(connection: &mut Connection, work: &Work) -> (bool, String) {
-    let reply = connection.call("/", &work.request(Kind::Minerd), false).unwrap();
+    let reply = connection.call("/", &work.submission_request(Kind::Minerd), false).unwrap();
     assert_eq!((reply.status, &reply.json["error"], &reply.json["id"]), (200, &Value::Null, &json!(1)));
     (reply.json["result"].as_bool().unwrap(), reply.reject_reason.unwrap_or_default())
 }
@@ -208,7 +208,7 @@ async fn getblocktemplate_is_not_found_so_miners_fall_back_to_getwork() {
             assert_eq!(one.long_poll.as_deref(), Some("/long-poll"));
             let units = [&one, &other].map(|reply| Work::decode(&reply.json["result"]));
             assert_ne!(units[0].data[9..17], units[1].data[9..17], "every request gets a header of its own");
-            assert_eq!(units[0].previous(), units[1].previous());
+            assert_eq!(units[0].parent_hash(), units[1].parent_hash());
         }
         for (user, password) in [("miner", "wrong"), ("somebody", "secret"), ("miner", "")] {
             let mut connection = Connection::new(address, Kind::Minerd, user, password);

@@ -69,7 +69,7 @@ fn certificate(committee: &Committee, signers: &[Signer]) -> Certificate {
 }
 
 /// Messages of one ordering: what decodes must be judged without harm, whoever sent it.
-fn messages<P>(name: &'static str, samples: &[P::Message], config: P::Config) -> Decoder
+fn message_decoder<P>(name: &'static str, samples: &[P::Message], config: P::Config) -> Decoder
 where
     P: Protocol,
     P::Message: Serialize + DeserializeOwned + Clone,
@@ -111,7 +111,7 @@ fn of_pbft() -> Vec<Decoder> {
     };
     let genuine = certificate.clone();
     vec![
-        messages::<Pbft>("message of PBFT", &samples, config),
+        message_decoder::<Pbft>("message of PBFT", &samples, config),
         super::canonical::<pbft::Record, { 8 << 20 }>("journal of PBFT", &[pbft::Record::ViewChange(change)]),
         Decoder::bytes("certificate", vec![encode(&certificate)], move |bytes| {
             let read = decode::<Certificate, { 64 << 10 }>(bytes).ok()?;
@@ -149,7 +149,7 @@ fn of_paxos() -> Vec<Decoder> {
     };
     let records = [paxos::Record::Promised(ballot), paxos::Record::Accepted(vote)];
     vec![
-        messages::<Paxos>("message of Multi-Paxos", &samples, config),
+        message_decoder::<Paxos>("message of Multi-Paxos", &samples, config),
         super::canonical::<paxos::Record, { 8 << 20 }>("journal of Multi-Paxos", &records),
     ]
 }
@@ -192,7 +192,7 @@ fn of_zab() -> Vec<Decoder> {
         zab::Record::Current(epoch),
     ];
     vec![
-        messages::<Zab>("message of Zab", &samples, config),
+        message_decoder::<Zab>("message of Zab", &samples, config),
         super::canonical::<zab::Record, { 8 << 20 }>("journal of Zab", &records),
     ]
 }
@@ -228,7 +228,7 @@ fn of_fast_paxos() -> Vec<Decoder> {
     let records =
         [fast_paxos::Record::Promised(ballot), fast_paxos::Record::Voted(vote(Round::fast(ballot)))];
     vec![
-        messages::<FastPaxos>("message of Fast Paxos", &samples, config),
+        message_decoder::<FastPaxos>("message of Fast Paxos", &samples, config),
         super::canonical::<fast_paxos::Record, { 8 << 20 }>("journal of Fast Paxos", &records),
     ]
 }
@@ -270,7 +270,7 @@ fn of_epaxos() -> Vec<Decoder> {
         epaxos::Record::Cut(cut),
     ];
     vec![
-        messages::<EPaxos>("message of EPaxos", &samples, config),
+        message_decoder::<EPaxos>("message of EPaxos", &samples, config),
         super::canonical::<epaxos::Record, { 8 << 20 }>("journal of EPaxos", &records),
     ]
 }
@@ -315,7 +315,7 @@ fn of_bpcon() -> Vec<Decoder> {
     };
     let records = [bpcon::Record::Accepted(proof), bpcon::Record::NewBallot(begun)];
     vec![
-        messages::<Bpcon>("message of BPCon", &samples, config),
+        message_decoder::<Bpcon>("message of BPCon", &samples, config),
         super::canonical::<bpcon::Record, { 8 << 20 }>("journal of BPCon", &records),
     ]
 }

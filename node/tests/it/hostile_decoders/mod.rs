@@ -197,7 +197,7 @@ fn canonical<T: Serialize + DeserializeOwned + 'static, const LIMIT: usize>(
     Decoder::bytes(name, samples, |bytes| decode::<T, LIMIT>(bytes).ok().map(|value| encode(&value)))
 }
 
-fn from_wires_and_disks() -> Vec<Decoder> {
+fn network_and_disk_decoders() -> Vec<Decoder> {
     let encoded = |transactions: Vec<Transaction>| transactions.iter().map(Transaction::to_bytes).collect();
     let [transfer, call, _] = transactions().try_into().unwrap();
     let batch: Vec<Bytes> = [&transfer, &call].map(|transaction| transaction.to_bytes().into()).into();
@@ -293,7 +293,7 @@ fn json<T: Serialize + DeserializeOwned + 'static>(name: &'static str, samples: 
     })
 }
 
-fn from_people_and_clients() -> Vec<Decoder> {
+fn user_input_decoders() -> Vec<Decoder> {
     let name = "12D3KooWGzBaX8A1fwJdc8i3xhSBy4jhAxdMFE5YkuCHWnAJNrYV";
     let address = format!("/ip4/127.0.0.1/tcp/30300/p2p/{name}");
     let six = format!("/ip6/::1/tcp/1/p2p/{name}");
@@ -379,9 +379,9 @@ fn proof_view(account: &str) -> String {
 #[test]
 fn cry_4_and_sto_9_hostile_bytes_are_rejected_or_round_trip_exactly() {
     alone(module_path!(), "cry_4_and_sto_9_hostile_bytes_are_rejected_or_round_trip_exactly", || {
-        let mut decoders = from_wires_and_disks();
+        let mut decoders = network_and_disk_decoders();
         decoders.extend(committee::decoders());
-        decoders.extend(from_people_and_clients());
+        decoders.extend(user_input_decoders());
         try_decoders(&decoders, inputs(40_000));
     });
 }

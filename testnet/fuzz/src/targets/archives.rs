@@ -36,7 +36,7 @@ pub fn decoders() -> Vec<Decoder> {
 /// No mutation can sign a certificate, so the last proven block and its certificate must be those of the seed.
 fn archive(name: &'static str, network: Consortium, prepare: fn(&[u8]) -> Vec<u8>) -> Decoder {
     let directory = scratch_file::directory();
-    let blocks = network.epoch();
+    let blocks = network.epoch_blocks();
     let sample = certified_archive(&network, &blocks);
     let genuine: Vec<_> = blocks.iter().map(|block| certified_entries(&network, block)).collect();
     parser(name, vec![sample], move |bytes| {
@@ -56,7 +56,7 @@ fn archive(name: &'static str, network: Consortium, prepare: fn(&[u8]) -> Vec<u8
 /// The input is a list of blocks, which are then linked and certified.
 fn certified_chain(network: Consortium) -> Decoder {
     let directory = scratch_file::directory();
-    parser("certified chain", vec![codec::encode(&network.epoch())], move |bytes| {
+    parser("certified chain", vec![codec::encode(&network.epoch_blocks())], move |bytes| {
         let Some(mut blocks) = decode::<Vec<Block>>(bytes) else { return false };
         chain::link(&network.genesis, &mut blocks);
         check(&directory, &certified_archive(&network, &blocks), &network.genesis).is_some()

@@ -11,7 +11,7 @@ use synod_types::hash::sha256;
 use synod_types::{B256, Genesis};
 
 use crate::chain::Consortium;
-use crate::oracles::{displayed, parser};
+use crate::oracles::{parser, text_round_trip};
 
 const PREFIX: &str = "synod1";
 const CHECKSUM_BYTES: usize = 4;
@@ -26,13 +26,13 @@ pub fn decoders() -> Vec<Decoder> {
     let invitation = Invitation { genesis: B256::repeat_byte(3), peers: ENDPOINTS.map(peer).into() };
     let code = invitation.to_string();
     vec![
-        displayed::<Invitation>("invitation code", &[&code, &format!("\"{code}\".\n")]),
+        text_round_trip::<Invitation>("invitation code", &[&code, &format!("\"{code}\".\n")]),
         invitation_content(&code),
-        displayed::<PeerAddress>(
+        text_round_trip::<PeerAddress>(
             "peer address",
             &[&invitation.peers[0].to_string(), &invitation.peers[2].to_string()],
         ),
-        displayed::<Endpoint>("endpoint", &ENDPOINTS),
+        text_round_trip::<Endpoint>("endpoint", &ENDPOINTS),
         genesis(),
     ]
 }

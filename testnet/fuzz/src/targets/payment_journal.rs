@@ -46,7 +46,7 @@ fn journal(name: &'static str, sample: Vec<u8>, prepare: fn(&[u8]) -> Vec<u8>) -
     parser(name, vec![sample], move |bytes| {
         scratch_file::write(&wallet.journal(), &prepare(bytes));
         let Ok(slots) = wallet.read() else { return false };
-        assert_eq!(wallet.read_back(&slots), slots);
+        assert_eq!(wallet.write_and_read_back(&slots), slots);
         true
     })
 }
@@ -92,7 +92,7 @@ fn legacy_journal() -> Decoder {
     parser("journal of release 0.4.0", vec![lines(&events)], move |bytes| {
         scratch_file::write(&old.legacy_journal(), bytes);
         let Ok(slots) = old.read() else { return false };
-        assert_eq!(current.read_back(&slots), slots);
+        assert_eq!(current.write_and_read_back(&slots), slots);
         true
     })
 }
@@ -140,7 +140,7 @@ impl Wallet {
     }
 
     /// Replaces the journal with `slots`, and reads it.
-    fn read_back(&self, slots: &[Slot]) -> Vec<Slot> {
+    fn write_and_read_back(&self, slots: &[Slot]) -> Vec<Slot> {
         let records: Vec<_> = slots.iter().map(|slot| json!({"slot": slot})).collect();
         scratch_file::write(&self.journal(), &with_checksums(&lines(&records)));
         self.read().expect("the wallet reads the slots that it has accepted")

@@ -9,7 +9,7 @@ use synod_types::address::format_address;
 use synod_types::{Address, U256};
 use synod_wallet::names::Account;
 use synod_wallet::tables::write::{self, Cell};
-use synod_wallet::tables::{Mark, Reader, Row, Tokens, text_of};
+use synod_wallet::tables::{Mark, Reader, Row, Tokens, decode_text};
 use synod_wallet::text::amount::{Units, decimal};
 use synod_wallet::tokens::Token;
 
@@ -64,22 +64,23 @@ fn read(bytes: &[u8], mark: Option<Mark>) -> Outcome<Vec<Row>> {
     };
     let units = Units::of_coin();
     let tokens = Tokens::new(None, &known, &find);
-    let table = Reader::new(&units, mark, ROW_LIMIT, &resolve).with(&tokens).read(&text_of(bytes)?)?;
+    let table =
+        Reader::new(&units, mark, ROW_LIMIT, &resolve).with_tokens(&tokens).read(&decode_text(bytes)?)?;
     table.faults.demand_none("list.csv")?;
     Ok(table.rows)
 }
 
 /// Writes payments with the wallet's own encoder.
 fn table_of(rows: &[Row], mark: Mark) -> String {
-    let mut table = write::line(["to", "amount", "token"].map(Cell::Own), mark);
+    let mut table = write::format_csv_row(["to", "amount", "token"].map(Cell::Own), mark);
     for row in rows {
         let (asset, decimals) =
             if row.token.is_some() { ("gold", GOLD_DECIMALS) } else { ("SYN", COIN_DECIMALS) };
         let to = format_address(&row.to);
         let amount = decimal(row.amount, decimals);
-        table += &write::line([Cell::Own(&to), Cell::Number(&amount), Cell::Own(asset)], mark);
+        table += &write::format_csv_row([Cell::Own(&to), Cell::Number(&amount), Cell::Own(asset)], mark);
     }
-    write::file(table)
+    write::add_bom_if_needed(table)
 }
 
 /// Returns a table that the wallet wrote, in UTF-8 and in UTF-16, and the layouts of other programs.

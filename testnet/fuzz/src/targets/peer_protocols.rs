@@ -125,20 +125,20 @@ fn catch_up(genesis: &Genesis) -> [Decoder; 5] {
         Decoder::bytes("catch-up request", requests, node::catch_up_request),
         Decoder::bytes("catch-up response", responses, node::catch_up_response),
         Decoder::bytes("snapshot offer", vec![codec::encode(&(&data, &data))], node::snapshot_offer),
-        Decoder::bytes("headers", vec![headers], rewrite_headers),
-        Decoder::bytes("blocks", vec![codec::encode(&bodies)], rewrite_blocks),
+        Decoder::bytes("headers", vec![headers], reencode_headers),
+        Decoder::bytes("blocks", vec![codec::encode(&bodies)], reencode_blocks),
     ]
 }
 
 /// Reads headers as a node does that expects the last of them.
-fn rewrite_headers(bytes: &[u8]) -> Option<Vec<u8>> {
+fn reencode_headers(bytes: &[u8]) -> Option<Vec<u8>> {
     let last = Header::from_bytes(bytes.last_chunk()?).hash();
     let headers = node::headers_response(bytes, u32::try_from(bytes.len() / HEADER_LENGTH).ok()?, last)?;
     Some(headers.iter().rev().flat_map(Header::to_bytes).collect())
 }
 
 /// Reads blocks as a node does that expects their hashes.
-fn rewrite_blocks(bytes: &[u8]) -> Option<Vec<u8>> {
+fn reencode_blocks(bytes: &[u8]) -> Option<Vec<u8>> {
     let hash = |body: &Bytes| Block::from_bytes(body).map_or(BlockHash::default(), |block| block.hash());
     let expected: Vec<_> = decode::<Vec<Bytes>>(bytes)?.iter().map(hash).collect();
     let blocks = node::blocks_response(bytes, &expected)?;

@@ -168,9 +168,9 @@ fn inclusion_view() -> Decoder {
 }
 
 fn certificate(network: Consortium) -> Decoder {
-    let block = network.epoch().remove(0);
+    let block = network.epoch_blocks().remove(0);
     let genuine = network.certify(&block);
-    let samples = (0..=QUORUM).map(|count| network.attest(&block, count).to_bytes()).collect();
+    let samples = (0..=QUORUM).map(|count| network.certify_with_signers(&block, count).to_bytes()).collect();
     Decoder::bytes("certificate", samples, move |bytes| {
         let certificate = Certificate::from_bytes(bytes).ok()?;
         if certificate.verify(&network.committee).is_ok() {
@@ -195,9 +195,9 @@ fn succession(network: Consortium) -> Decoder {
 
 /// The seeds prove the first block through the second block's certificate.
 fn snapshot_finality(network: Consortium) -> Decoder {
-    let blocks = network.epoch();
+    let blocks = network.epoch_blocks();
     let proof = |ends: Vec<Succession>, signer_count| {
-        codec::encode(&(ends, network.attest(&blocks[1], signer_count), vec![blocks[1].header]))
+        codec::encode(&(ends, network.certify_with_signers(&blocks[1], signer_count), vec![blocks[1].header]))
     };
     let valid = proof(Vec::new(), QUORUM);
     let mut samples: Vec<_> = (0..=QUORUM).map(|count| proof(Vec::new(), count)).collect();
@@ -213,9 +213,9 @@ fn snapshot_finality(network: Consortium) -> Decoder {
 }
 
 fn end_of_epoch(network: &Consortium, signer_count: usize) -> Succession {
-    let block = network.epoch().remove(1);
+    let block = network.epoch_blocks().remove(1);
     Succession {
-        certificate: network.attest(&block, signer_count),
+        certificate: network.certify_with_signers(&block, signer_count),
         next: chain::next_committee(&block).expect("the block ends the epoch"),
         header: block.header,
         commitment: block.commitment,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use synod_api::client::{batch_request, request};
+use synod_api::client::{encode_batch_request, encode_request};
 use synod_api::types::{CallRequest, FeesView, LogsRequest, SubscribeOptions};
 use synod_hostile::Decoder;
 use synod_ledger::testing;
@@ -16,7 +16,7 @@ use synod_types::ethereum::{Authorization, EthereumTransaction};
 use synod_types::{Address, B256, BlockHash, ForkName, Height, TransactionId};
 
 use crate::chain;
-use crate::oracles::{json, parser, text_parser};
+use crate::oracles::{json_round_trip, parser, text_parser};
 
 const ADDRESS: Address = Address::repeat_byte(0xab);
 const HASH: B256 = B256::repeat_byte(0xcd);
@@ -35,8 +35,8 @@ pub fn decoders() -> Vec<Decoder> {
 
 fn message() -> Decoder {
     let samples = vec![
-        request(1, "synod_status", json!([])),
-        batch_request("synod_block", [json!([1]), json!([{"a": ["\"]"]}])].into_iter()),
+        encode_request(1, "synod_status", json!([])),
+        encode_batch_request("synod_block", [json!([1]), json!([{"a": ["\"]"]}])].into_iter()),
         br#"{"jsonrpc":"2.0","id":"a\u0041","method":"eth_chainId"}"#.to_vec(),
         br#"{"jsonrpc":"2.0","id":-1.5e3,"method":"eth_chainId"}"#.to_vec(),
     ];
@@ -72,7 +72,7 @@ fn depth_of(value: &Value) -> usize {
 
 fn getwork() -> Decoder {
     let header = chain::blocks(&testing::genesis())[0].header.to_bytes();
-    parser("getwork request", vec![request(1, "getwork", json!([layout::data(&header)]))], |bytes| {
+    parser("getwork request", vec![encode_request(1, "getwork", json!([layout::data(&header)]))], |bytes| {
         let Some(header) = submitted_header(bytes) else { return false };
         assert_eq!(layout::header(&layout::data(&header)), Some(header));
         true
@@ -84,12 +84,18 @@ fn native_parameters() -> [Decoder; 4] {
     let cursor = format!("12:{}", BlockHash(HASH));
     [
         text_parser("native parameters", &[positional], |json| rpc::native_parameters(json).is_ok()),
-        json::<CallRequest>("native call", &[json!({"to": ADDRESS, "data": "0x01", "value": "5"})]),
-        json::<LogsRequest>(
+        json_round_trip::<CallRequest>(
+            "native call",
+            &[json!({"to": ADDRESS, "data": "0x01", "value": "5"})],
+        ),
+        json_round_trip::<LogsRequest>(
             "native log filter",
             &[json!({"filter": {"addresses": [ADDRESS], "topics": [[HASH]]}, "from_height": 1})],
         ),
-        json::<SubscribeOptions>("subscription", &[json!({"cursor": cursor, "accounts": [ADDRESS]})]),
+        json_round_trip::<SubscribeOptions>(
+            "subscription",
+            &[json!({"cursor": cursor, "accounts": [ADDRESS]})],
+        ),
     ]
 }
 

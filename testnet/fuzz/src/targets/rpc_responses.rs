@@ -5,14 +5,14 @@ use std::hint::black_box;
 use std::io::Read;
 
 use serde_json::{Value, json};
-use synod_api::client::{HttpError, Url, answer, batch_answer, http, read_frame};
+use synod_api::client::{HttpError, Url, decode_batch_response, decode_response, http, read_frame};
 use synod_api::types::{BlockView, ErrorCode, Event, Refusal, TransactionView, revert_reason};
 use synod_hostile::Decoder;
 use synod_ledger::testing;
 use synod_types::{Address, B256, BlockHash, U256};
 
 use crate::chain;
-use crate::oracles::{json, parser};
+use crate::oracles::{json_round_trip, parser};
 
 /// Builds the target.
 pub fn decoders() -> Vec<Decoder> {
@@ -32,8 +32,11 @@ fn http_response() -> Decoder {
         format!("HTTP/1.0 413 Payload Too Large\r\n\r\n{body}"),
     ];
     parser("HTTP response", samples.map(String::into_bytes).into(), |bytes| {
-        if matches!(http::is_whole_and_kept(bytes), Ok(true)) {
-            assert!(matches!(http::is_whole(bytes), Ok(true)), "the two kinds of connection disagree");
+        if matches!(http::has_reached_content_length(bytes), Ok(true)) {
+            assert!(
+                matches!(http::is_response_complete(bytes), Ok(true)),
+                "the two kinds of connection disagree"
+            );
         }
         let Ok(body) = http::body_of(bytes.to_vec()) else { return false };
         assert!(bytes.ends_with(&body));
@@ -65,7 +68,7 @@ fn websocket_frames() -> Decoder {
 fn response() -> Decoder {
     let samples = [json!({"jsonrpc": "2.0", "id": 0, "result": [1]}), error_response()];
     parser("JSON-RPC response", samples.map(|sample| sample.to_string().into_bytes()).into(), |bytes| {
-        let Ok(result) = answer::<Value>(bytes) else { return false };
+        let Ok(result) = decode_response::<Value>(bytes) else { return false };
         black_box(result.map_err(|refusal| refusal.to_string())).ok();
         true
     })
@@ -75,7 +78,7 @@ fn batch_response() -> Decoder {
     const CALLS: usize = 2;
     let sample = json!([error_response(), {"jsonrpc": "2.0", "id": 0, "result": 5}]);
     parser("JSON-RPC batch response", vec![sample.to_string().into_bytes()], |bytes| {
-        let Ok(Ok(results)) = batch_answer::<u64>(bytes, CALLS) else { return false };
+        let Ok(Ok(results)) = decode_batch_response::<u64>(bytes, CALLS) else { return false };
         assert_eq!(results.len(), CALLS);
         true
     })
@@ -97,9 +100,9 @@ fn results() -> [Decoder; 3] {
     });
     let transactions: Vec<_> = views.map(|view| json!(view)).collect();
     [
-        json::<BlockView>("block", &blocks),
-        json::<TransactionView>("transaction", &transactions),
-        json::<Event>("event", &[event()]),
+        json_round_trip::<BlockView>("block", &blocks),
+        json_round_trip::<TransactionView>("transaction", &transactions),
+        json_round_trip::<Event>("event", &[event()]),
     ]
 }
 

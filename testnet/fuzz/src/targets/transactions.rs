@@ -95,7 +95,7 @@ fn block(genesis: &Genesis) -> Decoder {
 }
 
 fn committee_change(network: Consortium) -> Decoder {
-    let genuine = network.change();
+    let genuine = network.signed_change();
     let approved_by =
         |count| SignedChange { approvals: genuine.approvals[..count].to_vec(), ..genuine.clone() };
     let samples = (0..=QUORUM).map(|count| approved_by(count).to_bytes()).collect();
@@ -111,7 +111,7 @@ fn committee_change(network: Consortium) -> Decoder {
 
 /// The members approve whatever change the fuzzer proposes.
 fn approved_change(network: Consortium) -> Decoder {
-    parser("approved committee change", vec![codec::encode(&network.change().change)], move |bytes| {
+    parser("approved committee change", vec![codec::encode(&network.signed_change().change)], move |bytes| {
         let Some(change) = decode::<CommitteeChange>(bytes) else { return false };
         let committee = &network.committee;
         let mut signed = SignedChange::new(change);

@@ -14,13 +14,13 @@
 
 mod translate;
 
-use super::arithmetic::{self, truth};
+use super::arithmetic::{self, from_bool};
 use super::{Stack, data, storage, word};
 use crate::code::Code;
 use crate::fork::ForkName;
 use crate::frame::{Frame, Scope};
 use crate::halt::Halt;
-use crate::memory::saturated;
+use crate::memory::saturating_usize;
 use crate::{gas, opcode as op};
 use alloy_primitives::U256;
 use std::ops::Range;
@@ -132,7 +132,7 @@ impl Segments {
     /// Returns the register operations for the code segment that starts at `pc`. Translates the segment if it
     /// has now run often enough, and returns `None` if it should still be interpreted.
     #[inline(always)]
-    pub(super) fn find(&mut self, code: &Code, pc: usize) -> Option<&Segment> {
+    pub(super) fn get_or_translate(&mut self, code: &Code, pc: usize) -> Option<&Segment> {
         let position = code.cache_position? + pc as u64;
         if self.lines.is_empty() {
             self.lines = vec![Line::default(); Self::LINES];
@@ -166,7 +166,7 @@ impl Segments {
         stack: &mut Stack,
         scope: &mut Scope<'_, '_, T>,
     ) -> Result<(), Halt> {
-        while let Some(segment) = self.find(&frame.code, frame.pc)
+        while let Some(segment) = self.get_or_translate(&frame.code, frame.pc)
             && segment.heights.contains(&frame.stack_height)
         {
             let base = frame.stack_height - segment.heights.start;
@@ -182,10 +182,10 @@ impl Segments {
             let target = match segment.end {
                 End::Branch { if_zero, target } if operand.const_is_zero() == if_zero => target,
                 End::Branch { .. } | End::Continue => continue,
-                End::Jump => frame.code.destination(&operand).ok_or(Halt::BadJump)?,
+                End::Jump => frame.code.jump_destination(&operand).ok_or(Halt::BadJump)?,
                 End::Interpret => break,
             };
-            frame.gas = gas::charge(frame.gas, op::row(op::JUMPDEST).gas.into())?;
+            frame.gas = gas::charge(frame.gas, op::properties(op::JUMPDEST).gas.into())?;
             frame.pc = target + 1;
         }
         Ok(())
@@ -217,11 +217,11 @@ impl Operation {
             op::MOD => registers[output] = arithmetic::rem(&input(0), &input(1)),
             op::SMOD => registers[output] = arithmetic::smod(&input(0), &input(1)),
             op::SIGNEXTEND => registers[output] = arithmetic::signextend(&input(0), &input(1)),
-            op::LT => registers[output] = truth(input(0) < input(1)),
-            op::GT => registers[output] = truth(input(0) > input(1)),
-            op::SLT => registers[output] = truth(arithmetic::signed_cmp(&input(0), &input(1)).is_lt()),
-            op::SGT => registers[output] = truth(arithmetic::signed_cmp(&input(0), &input(1)).is_gt()),
-            op::EQ => registers[output] = truth(input(0).const_eq(&input(1))),
+            op::LT => registers[output] = from_bool(input(0) < input(1)),
+            op::GT => registers[output] = from_bool(input(0) > input(1)),
+            op::SLT => registers[output] = from_bool(arithmetic::signed_cmp(&input(0), &input(1)).is_lt()),
+            op::SGT => registers[output] = from_bool(arithmetic::signed_cmp(&input(0), &input(1)).is_gt()),
+            op::EQ => registers[output] = from_bool(input(0).const_eq(&input(1))),
             op::AND => registers[output] = input(0) & input(1),
             op::OR => registers[output] = input(0) | input(1),
             op::XOR => registers[output] = input(0) ^ input(1),
@@ -231,7 +231,7 @@ impl Operation {
             op::SAR => registers[output] = arithmetic::sar(&input(0), &input(1)),
             op::ADDMOD => registers[output] = arithmetic::addmod(&input(0), &input(1), &input(2)),
             op::MULMOD => registers[output] = arithmetic::mulmod(&input(0), &input(1), &input(2)),
-            op::ISZERO => registers[output] = truth(input(0).const_is_zero()),
+            op::ISZERO => registers[output] = from_bool(input(0).const_is_zero()),
             op::NOT => registers[output] = !input(0),
             op::KECCAK256 => {
                 (gas, registers[output]) = data::keccak256(scope.memory, gas, &input(0), &input(1))?;
@@ -241,12 +241,12 @@ impl Operation {
             op::CALLDATALOAD => registers[output] = data::call_data_word(scope, frame, &input(0)),
             op::CALLDATASIZE => registers[output] = U256::from(frame.input.len),
             op::MLOAD => {
-                let offset = saturated(&input(0));
+                let offset = saturating_usize(&input(0));
                 gas = scope.memory.expand(gas, offset, 32)?;
                 registers[output] = scope.memory.word(offset);
             }
             op::MSTORE => {
-                let offset = saturated(&input(0));
+                let offset = saturating_usize(&input(0));
                 gas = scope.memory.expand(gas, offset, 32)?;
                 scope.memory.set_word(offset, &input(1));
             }

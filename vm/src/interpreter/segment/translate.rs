@@ -67,24 +67,27 @@ pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
     let mut end = End::Continue;
     for _ in 0..INSTRUCTION_LIMIT {
         let opcode = code.padded()[this.pc];
-        if !(is_translated(opcode) || opcode == op::JUMP || opcode == op::JUMPI && this.target().is_some()) {
+        if !(is_translated(opcode)
+            || opcode == op::JUMP
+            || opcode == op::JUMPI && this.constant_jump_target().is_some())
+        {
             end = End::Interpret;
             break;
         }
-        let row = op::row(opcode);
+        let row = op::properties(opcode);
         let height = this.stack.len();
         if !(usize::from(row.inputs)..SLOTS).contains(&height) || this.drafts.len() >= OPERATION_LIMIT {
             break;
         }
         this.pending_gas += row.gas;
         lowest = lowest.min(height - usize::from(row.inputs));
-        if let Some(jump) = this.instruction(opcode, row) {
+        if let Some(jump) = this.translate_instruction(opcode, row) {
             end = jump;
             break;
         }
         highest = highest.max(this.stack.len());
     }
-    let operand = this.end_operand.map(|operand| this.preserve(operand));
+    let operand = this.end_operand.map(|operand| this.preserve_across_write_back(operand));
     this.write_back(lowest);
     let register = |value| this.register(value, lowest);
     let operation = |(index, draft): (usize, &Draft)| Operation {
@@ -109,7 +112,7 @@ pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
 impl Translator<'_> {
     /// Translates one EVM instruction into register operations. If it is a jump that ends the code segment,
     /// returns the kind of jump.
-    fn instruction(&mut self, opcode: u8, row: Opcode) -> Option<End> {
+    fn translate_instruction(&mut self, opcode: u8, row: Opcode) -> Option<End> {
         let data = &self.code.padded()[self.pc + 1..][..row.immediate.into()];
         self.pc += 1 + data.len();
         let height = self.stack.len();
@@ -120,12 +123,12 @@ impl Translator<'_> {
             op::DUP1..=op::DUP16 => self.stack.push(self.stack[deepest]),
             op::SWAP1..=op::SWAP16 => self.stack.swap(deepest, height - 1),
             op::JUMP | op::JUMPI => {
-                let target = self.target();
+                let target = self.constant_jump_target();
                 let operand = self.stack[deepest];
                 self.stack.truncate(deepest);
                 match target {
                     Some(target) if opcode == op::JUMP => self.pc = target,
-                    Some(target) => return Some(self.branch(operand, target)),
+                    Some(target) => return Some(self.translate_conditional_jump(operand, target)),
                     None => {
                         self.end_operand = Some(operand);
                         return Some(End::Jump);
@@ -145,13 +148,13 @@ impl Translator<'_> {
     }
 
     /// Returns the top stack item as a code offset, if it is a constant and a valid jump destination.
-    fn target(&self) -> Option<usize> {
-        self.code.destination(&self.stack.last()?.constant()?)
+    fn constant_jump_target(&self) -> Option<usize> {
+        self.code.jump_destination(&self.stack.last()?.constant()?)
     }
 
     /// Translates a conditional jump. Directly preceding `ISZERO` operations are folded into the condition,
     /// unless their results are still on the stack.
-    fn branch(&mut self, mut condition: Value, target: usize) -> End {
+    fn translate_conditional_jump(&mut self, mut condition: Value, target: usize) -> End {
         let mut if_zero = false;
         while let Some(&Draft { opcode: op::ISZERO, base_gas, inputs: [Some(input), ..], .. }) =
             self.drafts.last()
@@ -169,7 +172,7 @@ impl Translator<'_> {
 
     /// Returns a register value equal to `value` that stays valid after [`Self::write_back`] overwrites the
     /// stack slots. Copies `value` to a scratch register if necessary.
-    fn preserve(&mut self, value: Value) -> Value {
+    fn preserve_across_write_back(&mut self, value: Value) -> Value {
         match value {
             Value::Result(_) => value,
             Value::Slot(slot) if self.stack.get(slot).is_none_or(|now| *now == value) => value,

@@ -201,7 +201,7 @@ impl<'r> Generator<'r> {
     }
 
     /// An offset or length: small as a rule, rarely one that no gas can pay for.
-    fn push_extent(&mut self, code: &mut Vec<u8>, bound: u64) {
+    fn push_offset_or_length(&mut self, code: &mut Vec<u8>, bound: u64) {
         if self.random.one_in(400) {
             self.push_value(code);
         } else {
@@ -233,13 +233,13 @@ impl<'r> Generator<'r> {
                 self.push_small(code, 3);
                 self.push_small(code, 3);
             }
-            op::KECCAK256 => self.push_extent(code, 100),
+            op::KECCAK256 => self.push_offset_or_length(code, 100),
             _ => {
-                self.push_extent(code, 100);
-                self.push_extent(code, 100);
+                self.push_offset_or_length(code, 100);
+                self.push_offset_or_length(code, 100);
             }
         }
-        self.push_extent(code, 200);
+        self.push_offset_or_length(code, 200);
         if opcode == op::EXTCODECOPY {
             self.push_address(code);
         }
@@ -262,8 +262,8 @@ impl<'r> Generator<'r> {
     fn log(&mut self, code: &mut Vec<u8>) {
         let topics = self.random.below(5) as u8;
         (0..topics).for_each(|_| self.push_value(code));
-        self.push_extent(code, 70);
-        self.push_extent(code, 100);
+        self.push_offset_or_length(code, 70);
+        self.push_offset_or_length(code, 100);
         self.emit(code, op::LOG0 + topics);
     }
 
@@ -271,8 +271,8 @@ impl<'r> Generator<'r> {
         let opcode =
             self.random.choose(&[op::CALL, op::CALL, op::CALLCODE, op::DELEGATECALL, op::STATICCALL]);
         for _ in 0..2 {
-            self.push_extent(code, 70);
-            self.push_extent(code, 100);
+            self.push_offset_or_length(code, 70);
+            self.push_offset_or_length(code, 100);
         }
         if matches!(opcode, op::CALL | op::CALLCODE) {
             match self.random.below(4) {
@@ -426,7 +426,7 @@ impl<'r> Generator<'r> {
             }
             6 => {}
             _ => {
-                self.push_extent(&mut code, 70);
+                self.push_offset_or_length(&mut code, 70);
                 self.push_small(&mut code, 70);
                 self.emit(&mut code, op::RETURN);
             }

@@ -54,7 +54,7 @@ impl Scene {
         let mut transaction = transaction(random, creates);
         // revm leaves it to its decoder to refuse a creation with authorizations.
         if !creates && random.one_in(if fork == ForkName::Osaka { 4 } else { 100 }) {
-            delegate(random, &mut transaction);
+            add_authorizations(random, &mut transaction);
         }
         Self { fork, programs, init_code, transaction, storage }
     }
@@ -137,7 +137,7 @@ fn transaction(random: &mut Random, creates: bool) -> Transaction {
 }
 
 /// Adds authorizations, some of them invalid. The transaction may call one of their signers, or come from one.
-fn delegate(random: &mut Random, transaction: &mut Transaction) {
+fn add_authorizations(random: &mut Random, transaction: &mut Transaction) {
     let list = (0..random.choose(&[0, 1, 1, 1, 2, 2, 3, 4])).map(|_| {
         let others = [Address::ZERO, Address::with_last_byte(4), signer(0).address(), PEOPLE[3]];
         let address = if random.one_in(3) { random.choose(&others) } else { contract(random.below(4)) };

@@ -21,11 +21,11 @@ fn candidates(scene: &Scene) -> impl Iterator<Item = Scene> {
         all.push(smaller);
     };
     for at in 0..scene.programs.len() {
-        for program in shorter(&scene.programs[at]) {
+        for program in shrink_pieces(&scene.programs[at]) {
             with(&|scene| scene.programs[at] = program.clone());
         }
     }
-    for program in scene.init_code.iter().flat_map(|program| shorter(program)) {
+    for program in scene.init_code.iter().flat_map(|program| shrink_pieces(program)) {
         with(&|scene| scene.init_code = Some(program.clone()));
     }
     for at in 0..scene.storage.len() {
@@ -46,7 +46,7 @@ fn candidates(scene: &Scene) -> impl Iterator<Item = Scene> {
 }
 
 /// The program without a run of pieces, or without a part of an inner body.
-fn shorter(pieces: &[Piece]) -> Vec<Vec<Piece>> {
+fn shrink_pieces(pieces: &[Piece]) -> Vec<Vec<Piece>> {
     let mut all = Vec::new();
     let mut run = pieces.len();
     while run > 0 {
@@ -59,9 +59,9 @@ fn shorter(pieces: &[Piece]) -> Vec<Vec<Piece>> {
     for (at, piece) in pieces.iter().enumerate() {
         let bodies = match piece {
             Piece::Loop(times, body) => {
-                shorter(body).into_iter().map(|body| Piece::Loop(*times, body)).collect()
+                shrink_pieces(body).into_iter().map(|body| Piece::Loop(*times, body)).collect()
             }
-            Piece::When(body) => shorter(body).into_iter().map(Piece::When).collect(),
+            Piece::When(body) => shrink_pieces(body).into_iter().map(Piece::When).collect(),
             Piece::Code(_) => Vec::new(),
         };
         for body in bodies {

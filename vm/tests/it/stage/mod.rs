@@ -39,27 +39,27 @@ impl Stage {
     }
 
     /// Puts a contract in place, with 1,000 wei.
-    pub fn contract(self, last: u8, source: &str) -> Self {
-        self.code(last, assemble(source))
+    pub fn with_contract(self, last: u8, source: &str) -> Self {
+        self.with_code(last, assemble(source))
     }
 
-    pub fn code(mut self, last: u8, code: Bytes) -> Self {
+    pub fn with_code(mut self, last: u8, code: Bytes) -> Self {
         self.world.insert(at(last), U256::from(1_000), 1, code, []);
         self
     }
 
-    pub fn slot(mut self, last: u8, key: u64, value: u64) -> Self {
+    pub fn with_slot(mut self, last: u8, key: u64, value: u64) -> Self {
         self.world.storage.entry(at(last)).or_default().insert(U256::from(key), U256::from(value));
         self
     }
 
     /// A transaction that calls a contract with a million gas.
-    pub fn calling(&self, last: u8) -> Transaction {
-        Transaction { to: Some(at(last)), ..self.creating(Bytes::new()) }
+    pub fn call_transaction(&self, last: u8) -> Transaction {
+        Transaction { to: Some(at(last)), ..self.create_transaction(Bytes::new()) }
     }
 
     /// A transaction that creates a contract.
-    pub fn creating(&self, init_code: Bytes) -> Transaction {
+    pub fn create_transaction(&self, init_code: Bytes) -> Transaction {
         Transaction {
             sender: SENDER,
             nonce: self.world.accounts[&SENDER].nonce,
@@ -82,13 +82,13 @@ impl Stage {
 
     /// Calls a contract.
     pub fn call(&mut self, last: u8) -> Execution {
-        let transaction = self.calling(last);
+        let transaction = self.call_transaction(last);
         self.execute(&transaction).expect("the sender can pay")
     }
 
     /// Calls a contract, watched, without making the changes.
-    pub fn watch<T: Tracer>(&mut self, last: u8, tracer: &mut T) -> Execution {
-        let transaction = self.calling(last);
+    pub fn call_with_tracer<T: Tracer>(&mut self, last: u8, tracer: &mut T) -> Execution {
+        let transaction = self.call_transaction(last);
         self.vm.execute_traced(&self.world, &self.block, &transaction, tracer).expect("the sender can pay")
     }
 }

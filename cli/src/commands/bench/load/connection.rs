@@ -41,7 +41,7 @@ impl Connection {
     /// # Errors
     /// Fails if the connection breaks or the node rejects the call.
     pub(crate) fn call<T: DeserializeOwned>(&mut self, method: &str, params: Value) -> Outcome<T> {
-        client::answer(&self.post(&client::request(1, method, params))?)
+        client::decode_response(&self.post(&client::encode_request(1, method, params))?)
             .map_err(|error| Failure::failed(codes::BENCH, format!("{method}: {error}")))?
             .map_err(|refusal| {
                 Failure::failed(codes::BENCH, format!("the node rejected {method}: {refusal}"))

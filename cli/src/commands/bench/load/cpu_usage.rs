@@ -49,8 +49,8 @@ struct Usage {
 
 /// Takes a reading of each node. The list is empty if the benchmark did not start the network, or if any
 /// node's times are unavailable, as on a system without `/proc`.
-pub(super) fn read(network: &Network) -> Vec<Reading> {
-    let Some((_, nodes)) = network.own() else { return Vec::new() };
+pub(super) fn read_cpu_times(network: &Network) -> Vec<Reading> {
+    let Some((_, nodes)) = network.started_testnet() else { return Vec::new() };
     let readings = nodes.iter().map(|node| {
         let pid = process::running_pid(node)?;
         Some(Reading { threads: process::thread_times(pid)?, total: process::cpu_time(pid)? })

@@ -55,7 +55,7 @@ impl Follower {
     }
 
     /// Returns all blocks that the node has reported as final so far, oldest first.
-    pub(crate) fn settled(&self) -> Vec<Settled> {
+    pub(crate) fn final_blocks(&self) -> Vec<Settled> {
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -78,8 +78,8 @@ impl Drop for Follower {
 fn subscribe(url: &Url) -> Result<WebSocket, Box<dyn std::error::Error>> {
     let time_limit = RequestTimeout::of(TIMEOUT);
     let mut socket = WebSocket::open(url, time_limit)?;
-    socket.send(&client::request(1, "synod_subscribe", json!(["settled"])))?;
-    client::answer::<Value>(&socket.message(time_limit)?)??;
+    socket.send(&client::encode_request(1, "synod_subscribe", json!(["settled"])))?;
+    client::decode_response::<Value>(&socket.receive(time_limit)?)??;
     Ok(socket)
 }
 
@@ -102,7 +102,7 @@ fn record_settled_blocks(mut socket: WebSocket, settled: &Mutex<Vec<Settled>>, s
     struct Block {
         height: u64,
     }
-    while let Ok(message) = socket.message(RequestTimeout::of(Duration::MAX).unless(stop)) {
+    while let Ok(message) = socket.receive(RequestTimeout::of(Duration::MAX).with_cancel_flag(stop)) {
         let at = Instant::now();
         let Ok(Message { params: Params { result: Event { block } } }) = serde_json::from_slice(&message)
         else {

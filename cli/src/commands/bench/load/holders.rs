@@ -65,8 +65,8 @@ impl Holders {
     }
 
     /// Signs and schedules `count` token transfers, as
-    /// [`Payers::transfers`](super::payers::Payers::transfers) does for coin transfers.
-    pub(crate) fn transfers(
+    /// [`Payers::sign_and_schedule_transfers`](super::payers::Payers::transfers) does for coin transfers.
+    pub(crate) fn sign_and_schedule_transfers(
         &mut self,
         terms: &Terms,
         rate: u32,

@@ -12,7 +12,7 @@ use synod_api::types::ErrorCode;
 use super::connection::Connection;
 use super::network::check_not_interrupted;
 use crate::failure::{Failure, Outcome};
-use crate::output::shown;
+use crate::output::escape_line;
 
 /// The maximum number of calls in one JSON-RPC batch (see rule RPC-1 in `docs/internals/rules.md`).
 const BATCH: usize = 100;
@@ -137,10 +137,12 @@ fn items_to_retry(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
             Some(error) => {
                 let read: serde_json::Value = serde_json::from_str(error).unwrap_or_default();
                 let reason = read["message"].as_str().unwrap_or(error);
-                let failure =
-                    Failure::failed(codes::BENCH, format!("the node rejected the load: {}", shown(reason)));
+                let failure = Failure::failed(
+                    codes::BENCH,
+                    format!("the node rejected the load: {}", escape_line(reason)),
+                );
                 let hint = read["data"]["hint"].as_str();
-                return Err(hint.into_iter().fold(failure, |failure, hint| failure.hint(shown(hint))));
+                return Err(hint.into_iter().fold(failure, |failure, hint| failure.hint(escape_line(hint))));
             }
         }
     }

@@ -16,7 +16,7 @@ use synod_testnet::process;
 use synod_types::genesis::Ordering;
 
 use super::connection::Connection;
-use super::network::{check_not_interrupted, options};
+use super::network::{bench_testnet_options, check_not_interrupted};
 use crate::client::interrupt;
 use crate::failure::{Failure, Outcome};
 use synod_api::client::Url;
@@ -43,11 +43,11 @@ impl Members {
     /// Fails if the members do not start.
     pub(crate) fn start(folder: &Path, ordering: Ordering, nodes: usize, sync: bool) -> Outcome<Self> {
         // From here on, Ctrl-C must stop the processes.
-        interrupt::arm();
+        interrupt::start_catching_signals();
         let failed = |error: &dyn std::fmt::Display| Failure::failed(codes::BENCH, error.to_string());
         let synod = std::env::current_exe().map_err(|error| failed(&error))?;
         let testnet = Testnet::new(&synod, &folder.join("members"));
-        let options = options(ordering, nodes, sync)?;
+        let options = bench_testnet_options(ordering, nodes, sync)?;
         let endpoints = testnet.make(&options).map_err(|error| failed(&error))?.nodes;
         let urls = endpoints.iter().map(|node| Url::parse(&node.rpc));
         let urls = urls.collect::<Result<Vec<Url>, _>>().map_err(|error| failed(&error))?;
@@ -109,7 +109,7 @@ impl Members {
     }
 
     /// Returns each member's name and the CPU time that it has used so far.
-    pub(crate) fn cpu(&self) -> Vec<(String, Duration)> {
+    pub(crate) fn cpu_times(&self) -> Vec<(String, Duration)> {
         let time = |child: &Child| i32::try_from(child.id()).ok().and_then(process::cpu_time);
         let all = self.endpoints.iter().zip(&self.children);
         all.map(|(node, child)| (node.name.clone(), time(child).unwrap_or_default())).collect()
@@ -119,7 +119,7 @@ impl Members {
     ///
     /// # Errors
     /// Fails if a member does not respond.
-    pub(crate) fn views(&self) -> Outcome<Vec<OrderedView>> {
+    pub(crate) fn query_statuses(&self) -> Outcome<Vec<OrderedView>> {
         let view = |url| Connection::open(url)?.call("synod_ordered", json!([]));
         self.urls.iter().map(view).collect()
     }

@@ -65,7 +65,8 @@ impl Network {
         accounts: u32,
         cache: Option<Size>,
     ) -> Outcome<Self> {
-        let options = options(ordering, nodes.unwrap_or_else(|| usual_members(ordering)), sync)?;
+        let options =
+            bench_testnet_options(ordering, nodes.unwrap_or_else(|| usual_members(ordering)), sync)?;
         let own = TemporaryNetwork::create(folder, &options, |plan| {
             plan.genesis.alloc.extend(recipients::balances(accounts));
             for node in &mut plan.nodes {
@@ -90,7 +91,8 @@ impl Network {
         block_interval: Span,
     ) -> Outcome<Self> {
         let members = usual_members(ordering);
-        let options = Options { faults: !round_trip.is_zero(), ..options(ordering, members + 1, true)? };
+        let options =
+            Options { faults: !round_trip.is_zero(), ..bench_testnet_options(ordering, members + 1, true)? };
         // A node that joined later would bypass the fault proxy.
         let mut links = Vec::new();
         let own = TemporaryNetwork::create(folder, &options, |plan| {
@@ -101,7 +103,7 @@ impl Network {
             }
         })?;
         let network = Self::up(own, &options)?;
-        if let Some((testnet, _)) = network.own()
+        if let Some((testnet, _)) = network.started_testnet()
             && options.faults
         {
             let effect = Effect::Delay(round_trip.as_millis() as u64 / 2);
@@ -131,19 +133,19 @@ impl Network {
     }
 
     /// Targets a network that is already running at these RPC addresses.
-    pub(crate) fn running(nodes: Vec<Url>) -> Self {
-        interrupt::arm();
+    pub(crate) fn already_running(nodes: Vec<Url>) -> Self {
+        interrupt::start_catching_signals();
         Self { nodes, own: None }
     }
 
     /// Returns the test network and its nodes, or `None` if the benchmark did not start the network.
-    pub(crate) fn own(&self) -> Option<(&Testnet, &[Endpoint])> {
+    pub(crate) fn started_testnet(&self) -> Option<(&Testnet, &[Endpoint])> {
         self.own.as_ref().map(|own| (&own.testnet, &own.endpoints[..]))
     }
 
     /// Returns each node's name and the CPU time that it has used so far. The list is empty if the benchmark
     /// did not start the network.
-    pub(crate) fn cpu(&self) -> Vec<(String, Duration)> {
+    pub(crate) fn cpu_times(&self) -> Vec<(String, Duration)> {
         let endpoints = self.own.iter().flat_map(|own| &own.endpoints);
         let time = |node: &Endpoint| process::running_pid(node).and_then(process::cpu_time);
         endpoints.map(|node| (node.name.clone(), time(node).unwrap_or_default())).collect()
@@ -154,7 +156,7 @@ impl TemporaryNetwork {
     /// Writes the files of a new network below `folder`, after `adjust` has changed its plan.
     fn create(folder: &Path, options: &Options, adjust: impl FnOnce(&mut Plan)) -> Outcome<Self> {
         // From here on, Ctrl-C must stop the processes.
-        interrupt::arm();
+        interrupt::start_catching_signals();
         let testnet = Testnet::new(&current_executable()?, &folder.join("testnet"));
         let endpoints = write_files(testnet.root(), options, adjust)?;
         Ok(Self { testnet, endpoints })
@@ -198,7 +200,7 @@ impl Drop for TemporaryNetwork {
 ///
 /// # Errors
 /// Fails if no ports are free.
-pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<Options> {
+pub(crate) fn bench_testnet_options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<Options> {
     let first = first_free_port()?;
     Ok(Options {
         nodes,

@@ -66,7 +66,7 @@ impl Payers {
 
     /// Signs `count` transfers in parallel. The accounts send in turn, and each account always uses the same
     /// connection (lane).
-    pub(crate) fn transfers(
+    pub(crate) fn sign_and_schedule_transfers(
         &mut self,
         terms: &Terms,
         rate: u32,
@@ -256,7 +256,7 @@ mod tests {
         let mut payers = Payers { keys, next_nonce: vec![0; 3], recipients: 12 };
         let mut sent = String::new();
         for _step in 0..2 {
-            let (lanes, _) = payers.transfers(&terms, 1, 6, 1);
+            let (lanes, _) = payers.sign_and_schedule_transfers(&terms, 1, 6, 1);
             for item in &lanes[0] {
                 sent.push_str(&String::from_utf8_lossy(&item.hex));
             }

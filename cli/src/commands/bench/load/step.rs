@@ -201,15 +201,15 @@ impl Step<'_> {
                 .collect();
             let probing = scope.spawn(|| probe_rpc_latency(&mut Connection::open(&nodes[0])?, from, to));
             sleep_until(from)?;
-            let nodes_before = self.network.cpu();
+            let nodes_before = self.network.cpu_times();
             let load_before = own_cpu_time();
-            threads_before = cpu_usage::read(self.network);
-            storage_before = storage_work::read(self.network)?;
+            threads_before = cpu_usage::read_cpu_times(self.network);
+            storage_before = storage_work::read_cache_statistics(self.network)?;
             sleep_until(to)?;
-            let nodes_after = self.network.cpu();
+            let nodes_after = self.network.cpu_times();
             let load_after = own_cpu_time();
-            threads_after = cpu_usage::read(self.network);
-            storage_after = storage_work::read(self.network)?;
+            threads_after = cpu_usage::read_cpu_times(self.network);
+            storage_after = storage_work::read_cache_statistics(self.network)?;
             let share = |before: Duration, after: Duration| {
                 after.saturating_sub(before).as_secs_f64() / self.steady.as_secs_f64()
             };
@@ -232,7 +232,9 @@ impl Step<'_> {
         // see it.
         let reported_at: Vec<HashMap<u64, Instant>> = followers
             .iter()
-            .map(|follower| follower.settled().into_iter().map(|block| (block.height, block.at)).collect())
+            .map(|follower| {
+                follower.final_blocks().into_iter().map(|block| (block.height, block.at)).collect()
+            })
             .collect();
         let mut times = Vec::with_capacity(self.ids.len());
         let mut lone = Vec::new();

@@ -31,7 +31,7 @@ pub(crate) struct StorageWork {
 ///
 /// # Errors
 /// Fails if a node does not respond.
-pub(super) fn read(network: &Network) -> Outcome<Vec<CacheView>> {
+pub(super) fn read_cache_statistics(network: &Network) -> Outcome<Vec<CacheView>> {
     let mut readings = Vec::new();
     for url in &network.nodes {
         let status: StatusView = Connection::open(url)?.call("synod_status", json!([]))?;
@@ -47,7 +47,9 @@ pub(super) fn read(network: &Network) -> Outcome<Vec<CacheView>> {
 /// Fails if a node does not respond.
 pub(crate) fn await_preload(network: &Network) -> Outcome<()> {
     let begun = Instant::now();
-    while read(network)?.iter().any(|cache| cache.preloading) && begun.elapsed() < PRELOAD_TIMEOUT {
+    while read_cache_statistics(network)?.iter().any(|cache| cache.preloading)
+        && begun.elapsed() < PRELOAD_TIMEOUT
+    {
         check_not_interrupted()?;
         std::thread::sleep(Duration::from_millis(100));
     }
@@ -76,7 +78,7 @@ impl StorageWork {
         })
     }
 
-    pub(crate) fn is_steady(&self) -> bool {
+    pub(crate) fn has_enough_checkpoints(&self) -> bool {
         self.checkpoints >= STEADY_CHECKPOINTS
     }
 }
@@ -105,7 +107,7 @@ mod tests {
         let after = [reading(4, 200, 50), reading(3, 150, 70)];
         let work = StorageWork::between(&before, &after, 100).expect("both readings exist");
         let expected = "checkpoints: 2; 0.75 buckets written and 0.10 pages missed per transfer and member";
-        assert_eq!((work.to_string().as_str(), work.is_steady()), (expected, false));
+        assert_eq!((work.to_string().as_str(), work.has_enough_checkpoints()), (expected, false));
         assert!(StorageWork::between(&[], &[], 100).is_none());
     }
 }

@@ -149,7 +149,7 @@ fn findings_of(sources: &[Source], places: BTreeMap<Position, Vec<Claim>>) -> Ou
             Some(known) => known,
             unknown => unknown.insert(Committees::new(sources)?),
         };
-        let committee = committees.of(position.epoch)?;
+        let committee = committees.committee_of_epoch(position.epoch)?;
         for claim in &mut claims {
             claim.signed.retain(|attestation| attestation.is_valid(&committee));
             claim.signed.sort_by_key(|attestation| attestation.member);
@@ -209,7 +209,7 @@ impl Committees {
     }
 
     /// Returns the committee of `epoch`, verifying each committee change that leads to it.
-    fn of(&mut self, epoch: Epoch) -> Outcome<Committee> {
+    fn committee_of_epoch(&mut self, epoch: Epoch) -> Outcome<Committee> {
         while self.newest.epoch() < epoch {
             let next = self.ends.iter().find_map(|end| end.follow(&self.newest).ok());
             let next = next.ok_or_else(|| {

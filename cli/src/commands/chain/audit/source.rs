@@ -40,7 +40,7 @@ impl Source {
         let home = context.home()?;
         let (name, located) = locate_named(text, &home, &context.access)?;
         let folder = home.testnet().join(&name);
-        if is_folder(&folder) && !located.url.answers() {
+        if is_folder(&folder) && !located.url.accepts_connections() {
             return Self::read(name, &folder);
         }
         let node = Node::new(located);

@@ -14,7 +14,7 @@ use super::token_events::{MAX_SHOWN, is_token_event, write_omitted};
 use crate::console;
 use crate::decoder::{Callee, DecodedCall, Decoder, Emitter, EventLine};
 use crate::failure::Outcome;
-use crate::output::{row, shown};
+use crate::output::{escape_line, row};
 
 /// The part of `synod chain tx` that describes the work of contracts.
 #[derive(Debug, Default, Serialize)]
@@ -101,7 +101,8 @@ impl ContractActivity {
             let output =
                 top_call.filter(|call| call.succeeded && !call.output.is_empty()).map(|call| &call.output);
             let contract = Callee::of_recipient(to, traced);
-            let mut call = decoder.call(&contract, &transaction.data, output.map(|output| &output[..]));
+            let mut call =
+                decoder.decode_call(&contract, &transaction.data, output.map(|output| &output[..]));
             activity.returned = output.map(|output| Returned {
                 output: output.clone(),
                 values: call.values.take(),
@@ -112,7 +113,7 @@ impl ContractActivity {
         }
         let logs = view.receipt.as_ref().map_or(&[][..], |receipt| &receipt.logs);
         for (index, (log, emitter)) in logs.iter().zip(Emitter::of_receipt(logs, traced)).enumerate() {
-            activity.events.push(decoder.event(log, &emitter));
+            activity.events.push(decoder.decode_event(log, &emitter));
             if !is_token_event(log) {
                 activity.other_events.push(index);
             }
@@ -173,7 +174,7 @@ impl fmt::Display for ContractActivity {
             Some(problem) => row!(
                 formatter,
                 "  trace    inner payments and console.log may be missing: {}",
-                shown(problem)
+                escape_line(problem)
             ),
             None => Ok(()),
         }

@@ -48,7 +48,8 @@ impl Explanation {
         let output = &view.receipt.as_ref().filter(|receipt| !receipt.succeeded)?.output;
         let recipient = view.transaction.as_ref().and_then(|transaction| transaction.to);
         let contract = recipient.map(|address| Callee::of_recipient(address, trace.as_ref().ok()));
-        let outer_reason = |halt: Option<&str>| decoder.reason(output, halt, contract.as_ref());
+        let outer_reason =
+            |halt: Option<&str>| decoder.decode_failure_reason(output, halt, contract.as_ref());
         let trace = match trace {
             Ok(trace) => trace,
             Err(error) if output.is_empty() => {
@@ -61,7 +62,8 @@ impl Explanation {
             return Some(Self { failure: outer_reason(trace.reason.as_deref()), cause: None });
         };
         let call = &trace.calls[index];
-        let inner_reason = decoder.reason(&call.output, call.halt_reason(), Some(&call.into()));
+        let inner_reason =
+            decoder.decode_failure_reason(&call.output, call.halt_reason(), Some(&call.into()));
         // The receipt can be proven and the trace cannot, so the trace never replaces the receipt's revert data.
         let failure = if output.is_empty() || *output == call.output {
             inner_reason.clone()

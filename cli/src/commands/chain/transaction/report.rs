@@ -15,7 +15,7 @@ use super::cause::Explanation;
 use super::delegations::Delegations;
 use super::token_events::TokenEvents;
 use crate::client::Node;
-use crate::client::checks::{or_not_checked, verification_note};
+use crate::client::checks::{finality_or_not_checked, verification_note};
 use crate::date;
 use crate::decoder::{Callee, CodeMatch, Decoder};
 use crate::failure::{Failure, Outcome};
@@ -141,7 +141,8 @@ impl fmt::Display for Report {
         let Self { view, check, failure, has_committee, .. } = self;
         match (view.status, view.height, view.depth) {
             (TransactionStatus::Included, Some(height), Some(depth)) => {
-                let how_deep = or_not_checked(describe_finality(depth, view.settled, *has_committee), check);
+                let how_deep =
+                    finality_or_not_checked(describe_finality(depth, view.settled, *has_committee), check);
                 let outcome = match &view.receipt {
                     Some(receipt) if receipt.succeeded => "✓ succeeded",
                     Some(_) => "✗ FAILED",

@@ -10,7 +10,7 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_client::proof_file::payment::{Expected, ProvenPayment};
 use synod_client::proof_file::trust::{TrustBasis, TrustError, Weakest};
-use synod_client::proof_file::{LENGTH_LIMIT, ProofError, ProofFile, ProofSubject, refuted};
+use synod_client::proof_file::{LENGTH_LIMIT, ProofError, ProofFile, ProofSubject, invalid_proof_failure};
 use synod_node::files;
 use synod_types::BlockHash;
 use synod_types::address::format_address;
@@ -92,13 +92,13 @@ impl Verify {
                 Failure::usage(codes::MALFORMED, format!("{} is not a proof: {problem}", self.file.display()))
                     .hint("create a proof with `synod chain proof ACCOUNT --out FILE`")
             }
-            ProofError::Refuted(problem) => refuted(problem),
+            ProofError::Refuted(problem) => invalid_proof_failure(problem),
         })?;
         let genesis =
             self.genesis.as_ref().map(|path| read_genesis(path, bad_genesis_failure)).transpose()?;
         self.check_subject(&proof.subject, context)?;
         let verified = Verified {
-            ground: proof.trust(self.block, genesis.as_ref()).map_err(untrusted_block_failure)?,
+            ground: proof.establish_trust(self.block, genesis.as_ref()).map_err(untrusted_block_failure)?,
             height: proof.block.height.0,
             block_hash: proof.block.header.hash().to_string(),
             trusted: self.block.is_some(),
@@ -112,7 +112,7 @@ impl Verify {
                  with --token",
             );
         }
-        payment.verdict()
+        payment.require_success()
     }
 
     /// Checks that the proven balance or payment matches `--account`, `--token` and `--amount`.
@@ -125,9 +125,14 @@ impl Verify {
         let names_asset = self.token.is_some() || self.amount.is_some();
         let payment = match (subject, &self.account) {
             (ProofSubject::Payment(payment), _) => payment,
-            _ if names_asset => return Err(refuted("it shows a balance, not a payment".to_owned())),
+            _ if names_asset => {
+                return Err(invalid_proof_failure("it shows a balance, not a payment".to_owned()));
+            }
             (ProofSubject::Account { address, .. }, Some(name)) if account != Some(*address) => {
-                return Err(refuted(format!("it is about {}, not about {name}", format_address(address))));
+                return Err(invalid_proof_failure(format!(
+                    "it is about {}, not about {name}",
+                    format_address(address)
+                )));
             }
             _ => return Ok(()),
         };
@@ -139,7 +144,7 @@ impl Verify {
             .transpose()?;
         let amount =
             self.amount.as_deref().map(|text| parse_expected_amount(context, text, token)).transpose()?;
-        payment.check(&Expected { account, token, amount, names_asset }).map_err(refuted)
+        payment.check(&Expected { account, token, amount, names_asset }).map_err(invalid_proof_failure)
     }
 }
 
@@ -149,7 +154,7 @@ fn bad_genesis_failure(problem: String) -> Failure {
 
 /// Words a reason to distrust the proof's block in terms of the command's flags.
 fn untrusted_block_failure(error: TrustError) -> Failure {
-    refuted(match error {
+    invalid_proof_failure(match error {
         TrustError::OtherBlock(hash) => {
             format!("it is about block {hash}, not about the one given with --block")
         }

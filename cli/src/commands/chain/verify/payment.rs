@@ -4,7 +4,7 @@ use std::fmt;
 
 use synod_api::codes;
 use synod_client::TokenTransfer;
-use synod_client::proof_file::payment::{ProvenPayment, recipient};
+use synod_client::proof_file::payment::{ProvenPayment, describe_recipient};
 use synod_types::address::format_address;
 use synod_types::amount::parse_amount;
 use synod_types::{Address, U256};
@@ -39,13 +39,13 @@ pub(super) fn parse_expected_amount(context: &Context, text: &str, token: Option
 }
 
 pub(super) fn write_payment(payment: &ProvenPayment, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let (mark, verb) = match payment.verdict().map_err(|failure| failure.exit()) {
+    let (mark, verb) = match payment.require_success().map_err(|failure| failure.exit()) {
         Ok(()) => ("✓", "paid"),
         Err(Exit::Refused) => ("✗", "FAILED to pay"),
         Err(_) => ("?", "tried to pay"),
     };
     let from = format_address(&payment.transaction.sender);
-    let called = recipient(payment.transaction.to);
+    let called = describe_recipient(payment.transaction.to);
     let token_recipient =
         if payment.transaction.value.is_zero() { payment.intended_recipient() } else { None };
     match token_recipient {

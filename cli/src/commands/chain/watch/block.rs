@@ -94,7 +94,7 @@ impl<'a> BlockReader<'a> {
     }
 
     /// Reports or counts each transaction of `block`. `status` is the node's status from before the block was fetched.
-    pub(super) fn read(
+    pub(super) fn report_or_count_transactions(
         &mut self,
         block: &BlockView,
         connection: &Connection,
@@ -107,7 +107,7 @@ impl<'a> BlockReader<'a> {
             record: BlockRecord { block: cursor, shown: Vec::new(), is_complete: true },
         };
         let candidates = self.candidates(block);
-        let admitted = self.admit(candidates, &mut content.summary);
+        let admitted = self.apply_rate_limit(candidates, &mut content.summary);
         for group in admitted.chunks(GROUP) {
             let begun = Instant::now();
             let (timely, late): (Vec<Candidate>, Vec<Candidate>) =
@@ -137,7 +137,7 @@ impl<'a> BlockReader<'a> {
         let mut calls = page.calls;
         calls.retain(|call| self.filter.matches_failed_call(call));
         // A tool that repeats a failing call must not use up the allowance of the transactions.
-        if !self.pace.admit(calls.len(), Relevance::Possible, Instant::now()) {
+        if !self.pace.try_take_allowance(calls.len(), Relevance::Possible, Instant::now()) {
             return Ok((Vec::new(), page.omitted.saturating_add(calls.len() as u64)));
         }
         let names = connection.names(self.context)?;
@@ -183,10 +183,10 @@ impl<'a> BlockReader<'a> {
     }
 
     /// Returns the candidates for which the pace leaves time, and counts the others.
-    fn admit(&mut self, mut candidates: Vec<Candidate>, summary: &mut Summary) -> Vec<Candidate> {
+    fn apply_rate_limit(&mut self, mut candidates: Vec<Candidate>, summary: &mut Summary) -> Vec<Candidate> {
         for relevance in [Relevance::Certain, Relevance::Possible] {
             let count = candidates.iter().filter(|candidate| candidate.relevance == relevance).count();
-            if !self.pace.admit(count, relevance, Instant::now()) {
+            if !self.pace.try_take_allowance(count, relevance, Instant::now()) {
                 candidates.retain(|candidate| candidate.relevance != relevance);
                 summary.add(relevance, count);
             }

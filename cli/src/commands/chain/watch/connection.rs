@@ -5,7 +5,7 @@ use synod_api::types::StatusView;
 use synod_client::Check;
 use synod_types::{B256, Height};
 
-use crate::client::locate::endpoints;
+use crate::client::locate::read_testnet_endpoints;
 use crate::client::{CallError, Node};
 use crate::context::{Context, Reading, has_committee};
 use crate::failure::{Exit, Failure, Outcome};
@@ -24,8 +24,8 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn open(context: &Context) -> Outcome<(Self, StatusView)> {
-        let Reading { node, status, unpinned } = context.reading_newest()?;
-        if !node.checks_answers() {
+        let Reading { node, status, unpinned } = context.open_reading_at_highest_node()?;
+        if !node.verifies_responses() {
             context.checking.require_proof_if_checked(&Check::Skipped)?;
         }
         let connection = Self {
@@ -46,7 +46,7 @@ impl Connection {
     /// waiting cannot help, because the node rejects the token or cannot supply what `--checked` requires.
     pub(super) fn reopen(&self, context: &Context) -> Outcome<Option<Self>> {
         // During a reset, the test network has no addresses, and an unrelated node may listen at the default one.
-        let is_chosen_by_default = context.named_nodes()?.is_empty();
+        let is_chosen_by_default = context.nodes_from_rpc_option()?.is_empty();
         let follows_own = self.is_own_test_network && is_chosen_by_default;
         if follows_own && testnet_genesis_hash(context).is_none() {
             return Ok(None);
@@ -73,9 +73,9 @@ impl Connection {
     }
 
     /// Switches to the known node with the highest block, and returns true if that is another node.
-    pub(super) fn switch_to_newest(&mut self, status: &StatusView) -> bool {
+    pub(super) fn switch_to_highest_node(&mut self, status: &StatusView) -> bool {
         let before = self.node.url().clone();
-        self.node.use_all(&mut status.clone());
+        self.node.use_all_nodes_and_read_from_highest(&mut status.clone());
         *self.node.url() != before
     }
 
@@ -110,7 +110,7 @@ impl Connection {
 
     /// Returns the height up to which blocks are read. A committee certifies a block within milliseconds, and only
     /// then can its transactions be verified.
-    pub(super) fn tip(&self, status: &StatusView) -> Height {
+    pub(super) fn readable_height(&self, status: &StatusView) -> Height {
         if self.has_committee { status.settled_height } else { status.head.height }
     }
 
@@ -121,7 +121,7 @@ impl Connection {
 }
 
 fn testnet_genesis_hash(context: &Context) -> Option<B256> {
-    endpoints(&context.home().ok()?).ok()??.genesis_hash.parse().ok()
+    read_testnet_endpoints(&context.home().ok()?).ok()??.genesis_hash.parse().ok()
 }
 
 fn other_network_failure(node: &Node) -> Failure {

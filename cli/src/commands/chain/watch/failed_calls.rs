@@ -24,7 +24,7 @@ use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::decoder::{Callee, DecodedCall, Decoder};
 use crate::failure::Outcome;
-use crate::output::{row, shown};
+use crate::output::{escape_line, row};
 use crate::wallet::names::Names;
 
 /// The number of pages that may wait to be printed. Beyond it, the nodes count what they cannot keep.
@@ -66,7 +66,7 @@ impl FailedCallFeed {
     }
 
     /// Polls the test network's present nodes from now on, and waits until the new ones record.
-    pub(super) fn follow_nodes(&mut self, context: &Context, connection: &Connection) {
+    pub(super) fn update_polled_nodes(&mut self, context: &Context, connection: &Connection) {
         // During a reset, the list of nodes is briefly unreadable.
         let Ok(nodes) = nodes_of_test_network(context, connection) else { return };
         self.pollers.retain(|url, _| nodes.iter().any(|node| node.url().to_string() == *url));
@@ -104,7 +104,7 @@ fn nodes_of_test_network(context: &Context, connection: &Connection) -> Outcome<
     }
     let mut nodes: Vec<Node> = Vec::new();
     for candidate in candidates {
-        if !nodes.iter().any(|node| node.url().is_same_place(candidate.url())) {
+        if !nodes.iter().any(|node| node.url().is_same_node(candidate.url())) {
             nodes.push(candidate);
         }
     }
@@ -149,14 +149,15 @@ impl FailedCall {
     pub(super) fn describe(node: &str, view: FailedCallView, decoder: &Decoder<'_>, names: &Names) -> Self {
         let contract = view.to.map(Callee::from);
         let call = match &contract {
-            Some(contract) => decoder.call(contract, &view.data, None),
+            Some(contract) => decoder.decode_call(contract, &view.data, None),
             None => DecodedCall::of_creation(&view.data),
         };
         let target = match view.to {
             Some(to) => named(names, to, decoder.labelled_address(&to.into())),
             None => "a new contract".to_owned(),
         };
-        let decode_reason = || decoder.reason(&view.output, view.reason.as_deref(), contract.as_ref());
+        let decode_reason =
+            || decoder.decode_failure_reason(&view.output, view.reason.as_deref(), contract.as_ref());
         Self {
             node: node.to_owned(),
             failure: view.rejection.is_none().then(decode_reason),
@@ -177,7 +178,7 @@ impl fmt::Display for FailedCall {
             row!(formatter, "  reason   {failure}")?;
         }
         if let Some(rejection) = &view.rejection {
-            row!(formatter, "  reason   {}", shown(rejection))?;
+            row!(formatter, "  reason   {}", escape_line(rejection))?;
         }
         if !view.value.is_zero() {
             row!(formatter, "  amount   {} SYN", format_syn(view.value))?;

@@ -63,7 +63,7 @@ impl BlockRecord {
 
 impl History {
     /// Creates a history that knows only `block`.
-    pub(super) fn after(block: Cursor) -> Self {
+    pub(super) fn with_single_block(block: Cursor) -> Self {
         Self { blocks: [BlockRecord::unread(block)].into(), transactions: 0 }
     }
 
@@ -81,7 +81,10 @@ impl History {
         let blocks: VecDeque<_> = blocks.map(BlockRecord::unread).collect();
         // A node that has just started from a snapshot stores no block yet.
         if blocks.is_empty() {
-            return Ok(Self::after(Cursor { height: status.head.height, hash: status.head.hash }));
+            return Ok(Self::with_single_block(Cursor {
+                height: status.head.height,
+                hash: status.head.hash,
+            }));
         }
         Ok(Self { blocks, transactions: 0 })
     }
@@ -138,7 +141,7 @@ impl History {
         let dropped = Vec::from(self.blocks.split_off(kept));
         self.transactions -= dropped.iter().map(|record| record.shown.len()).sum::<usize>();
         if !fork.is_exact {
-            *self = Self::after(fork.block);
+            *self = Self::with_single_block(fork.block);
         }
         dropped
     }

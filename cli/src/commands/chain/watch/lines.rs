@@ -13,7 +13,7 @@ use super::failed_calls::FailedCall;
 use super::pace::Relevance;
 use crate::commands::chain::transaction::report::Report;
 use crate::failure::Failure;
-use crate::output::{Output, count, shown};
+use crate::output::{Output, count, escape_line};
 
 /// How long an empty payment is held back, to see whether another one follows.
 const EMPTY_PAYMENT_DELAY: Duration = Duration::from_secs(1);
@@ -135,7 +135,7 @@ impl Printer {
     }
 
     /// Notes the node from which the next lines come.
-    pub(super) fn use_node(&mut self, node: String) {
+    pub(super) fn set_source_node(&mut self, node: String) {
         self.has_unreported_node |= node != self.node;
         self.node = node;
     }
@@ -189,7 +189,7 @@ impl Printer {
     }
 
     /// Adds a block's summary to the summary that precedes the next line.
-    pub(super) fn summarise(&mut self, block: Summary) {
+    pub(super) fn add_to_pending_summary(&mut self, block: Summary) {
         if block.is_empty() {
             return;
         }
@@ -253,7 +253,7 @@ impl fmt::Display for Line {
                     formatter,
                     "! {} at {} not shown: too many, or too large",
                     count(*calls, "failed request"),
-                    shown(node)
+                    escape_line(node)
                 )
             }
             Self::Ready => formatter.write_str("the node is ready again"),
@@ -273,11 +273,15 @@ impl fmt::Display for Line {
                 write!(
                     formatter,
                     "! {}\n  waiting for the node, to continue after block {last_height}",
-                    shown(reason)
+                    escape_line(reason)
                 )
             }
             Self::NotReady { reason } => {
-                write!(formatter, "! the node is not ready, so it may lack new blocks: {}", shown(reason))
+                write!(
+                    formatter,
+                    "! the node is not ready, so it may lack new blocks: {}",
+                    escape_line(reason)
+                )
             }
             Self::Reconnected { node } => write!(formatter, "connected to {node}"),
             Self::Filter { accounts } => {

@@ -29,7 +29,7 @@ pub(super) struct Pace {
 }
 
 impl Relevance {
-    fn divisor(self) -> u32 {
+    fn allowance_divisor(self) -> u32 {
         match self {
             Self::Certain => 1,
             Self::Possible => 2,
@@ -47,10 +47,10 @@ impl Pace {
     }
 
     /// Takes the allowance for `count` reports, and returns false if it is not available.
-    pub(super) fn admit(&mut self, count: usize, relevance: Relevance, now: Instant) -> bool {
+    pub(super) fn try_take_allowance(&mut self, count: usize, relevance: Relevance, now: Instant) -> bool {
         let cost = |count: usize| REPORT_INTERVAL.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
         let level = self.drained_at.saturating_duration_since(now) + cost(count);
-        if level > cost(MAX_BURST) / relevance.divisor() {
+        if level > cost(MAX_BURST) / relevance.allowance_divisor() {
             return false;
         }
         self.drained_at = now + level;
@@ -58,7 +58,7 @@ impl Pace {
     }
 
     pub(super) fn has_time_for(&self, relevance: Relevance) -> bool {
-        self.poll_time < MAX_POLL_TIME / relevance.divisor()
+        self.poll_time < MAX_POLL_TIME / relevance.allowance_divisor()
     }
 
     pub(super) fn spend(&mut self, time: Duration) {
@@ -74,19 +74,19 @@ mod tests {
     fn a_burst_of_reports_is_admitted_and_later_reports_are_rate_limited() {
         let start = Instant::now();
         let mut pace = Pace::new(start);
-        assert!(!pace.admit(MAX_BURST + 1, Relevance::Certain, start));
-        assert!(pace.admit(MAX_BURST, Relevance::Certain, start));
+        assert!(!pace.try_take_allowance(MAX_BURST + 1, Relevance::Certain, start));
+        assert!(pace.try_take_allowance(MAX_BURST, Relevance::Certain, start));
         let later = start + Duration::from_secs(1);
-        assert!(!pace.admit(51, Relevance::Certain, later));
-        assert!(pace.admit(50, Relevance::Certain, later));
+        assert!(!pace.try_take_allowance(51, Relevance::Certain, later));
+        assert!(pace.try_take_allowance(50, Relevance::Certain, later));
     }
 
     #[test]
     fn possible_matches_may_use_only_half_of_the_report_and_time_budgets() {
         let now = Instant::now();
         let mut pace = Pace::new(now);
-        while pace.admit(1, Relevance::Possible, now) {}
-        assert!(pace.admit(MAX_BURST / 2, Relevance::Certain, now));
+        while pace.try_take_allowance(1, Relevance::Possible, now) {}
+        assert!(pace.try_take_allowance(MAX_BURST / 2, Relevance::Certain, now));
         pace.spend(MAX_POLL_TIME / 2);
         assert!(pace.has_time_for(Relevance::Certain) && !pace.has_time_for(Relevance::Possible));
     }

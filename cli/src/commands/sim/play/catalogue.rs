@@ -44,7 +44,7 @@ impl Catalogue {
     }
 
     /// Adds a puzzle or a scene unless it is built in, and returns the URL fragment that opens it.
-    pub(super) fn include(&mut self, path: &str, script: String, context: &Context) -> Outcome<String> {
+    pub(super) fn add_script(&mut self, path: &str, script: String, context: &Context) -> Outcome<String> {
         let kind = if Puzzle::is_puzzle(&script) { "puzzle" } else { "scene" };
         if let Some(built_in) = PUZZLES.iter().chain(SCENES).find(|known| known.script == script) {
             return Ok(format!("#{kind}={}", built_in.name));

@@ -11,7 +11,7 @@ use super::marking::Mark;
 use crate::commands::sim::show::read_script_file;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::shown;
+use crate::output::escape_line;
 
 /// The maximum number of characters in the explanation of a row, which may quote a student's line.
 const EXPLANATION_LIMIT: usize = 300;
@@ -25,7 +25,7 @@ pub(super) fn mark_all(puzzle: &Puzzle, files: &[&Path], context: &Context) -> O
     let solutions: Vec<MarkedFile> = files.iter().map(|path| MarkedFile::of(puzzle, path)).collect();
     drop(progress);
     let unsolved = solutions.iter().filter(|solution| !solution.is_solved()).count();
-    context.output.result_and_stay(&MarkSheet { puzzle: &puzzle.name, solutions })?;
+    context.output.result_ignoring_closed_pipe(&MarkSheet { puzzle: &puzzle.name, solutions })?;
     if unsolved > 0 {
         let message = format!("the puzzle is not solved in {unsolved} of {} files", files.len());
         return Err(Failure::failed(codes::NOT_SOLVED, message)
@@ -87,12 +87,12 @@ impl FileResult {
 
 impl fmt::Display for MarkSheet<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let widths = self.solutions.iter().map(|solution| shown(&solution.file).chars().count());
+        let widths = self.solutions.iter().map(|solution| escape_line(&solution.file).chars().count());
         let width = widths.max().unwrap_or(0);
         for MarkedFile { file, result } in &self.solutions {
             let (outcome, explanation) = result.describe();
             let explanation: String = explanation.chars().take(EXPLANATION_LIMIT).collect();
-            let row = format!("{:<width$}  {outcome:<12}  {}", shown(file), shown(&explanation));
+            let row = format!("{:<width$}  {outcome:<12}  {}", escape_line(file), escape_line(&explanation));
             writeln!(formatter, "{}", row.trim_end())?;
         }
         let solved = self.solutions.iter().filter(|solution| solution.is_solved()).count();

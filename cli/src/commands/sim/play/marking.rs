@@ -18,7 +18,7 @@ use crate::failure::{Failure, Outcome};
 pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) -> Outcome<()> {
     let position = match solution {
         Some(path) => puzzle.position(&read_script_file(path)?),
-        None => play_own_sections(puzzle)?,
+        None => play_scene_and_author_solution(puzzle)?,
     };
     let mark = Mark::of(position);
     let mut warnings = Vec::new();
@@ -29,7 +29,11 @@ pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) 
         );
     }
     warnings.iter().for_each(|warning| context.output.warning(warning));
-    context.output.result_and_stay(&MarkedSolution { puzzle: &puzzle.name, mark: &mark, warnings })?;
+    context.output.result_ignoring_closed_pipe(&MarkedSolution {
+        puzzle: &puzzle.name,
+        mark: &mark,
+        warnings,
+    })?;
     let path = solution.unwrap_or(Path::new(&puzzle.name));
     let source = if path == Path::new("-") { "standard input".into() } else { path.to_string_lossy() };
     match mark.refusal {
@@ -46,7 +50,7 @@ pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) 
 }
 
 /// Checks the puzzle's companion scene, and returns the result of the author's solution.
-fn play_own_sections(puzzle: &Puzzle) -> Outcome<GamePosition> {
+fn play_scene_and_author_solution(puzzle: &Puzzle) -> Outcome<GamePosition> {
     let name = &puzzle.name;
     if puzzle.solution().is_none() {
         return Err(Failure::usage(codes::SCENE, format!("{name} has no solution of its own")).hint(

@@ -58,7 +58,7 @@ impl Playground {
 
     pub(super) async fn respond(self: Arc<Self>, request: Request<Incoming>) -> Response<String> {
         let (head, body) = request.into_parts();
-        if let Err(reason) = check_sender(&head.headers) {
+        if let Err(reason) = check_host_and_origin(&head.headers) {
             return response(StatusCode::FORBIDDEN, TEXT, reason);
         }
         match (head.method, head.uri.path()) {
@@ -108,9 +108,9 @@ impl Playground {
 }
 
 /// Rejects foreign host names (DNS rebinding) and requests from other web pages, by the explorer's rules.
-fn check_sender(headers: &HeaderMap) -> Result<(), &'static str> {
+fn check_host_and_origin(headers: &HeaderMap) -> Result<(), &'static str> {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    if !hosts::is_ours(host, &[]) {
+    if !hosts::is_accepted_host(host, &[]) {
         return Err("the request's Host is not this machine: open the playground at 127.0.0.1 or localhost");
     }
     if headers.get(header::ORIGIN).is_some_and(|origin| !hosts::is_origin_of(origin.as_bytes(), host)) {

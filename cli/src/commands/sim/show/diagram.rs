@@ -4,7 +4,7 @@
 use synod_consensus::sim::scene::{Act, Event, Kind, Step, Story};
 
 use super::wrap_lines;
-use crate::output::shown;
+use crate::output::escape_line;
 
 /// The assumed width of a character, in pixels. The estimate is generous, because the reader's fonts are
 /// unknown.
@@ -64,7 +64,7 @@ pub(super) fn draw(story: &Story) -> String {
 
 /// Escapes text for XML. U+FFFE and U+FFFF cannot be represented in XML, so they are replaced.
 fn escape_xml(text: &str) -> String {
-    let text = shown(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let text = escape_line(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
 

@@ -14,9 +14,9 @@ use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_testnet::soak::leads;
 
-use super::payments::{Paid, pay};
+use super::payments::{Paid, send_payments_for};
 use super::witness::{Observations, Witness};
-use super::{begin_attack, client, end_attack, failure, guard, is_voting};
+use super::{begin_attack, client, end_attack, guard, is_voting, to_failure};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
@@ -41,14 +41,14 @@ pub(super) fn run(
     for kind in kinds {
         let liar = current_leader(testnet)?;
         guard::check_attack_allowed(testnet, &liar, force)?;
-        progress.say(format!("{kind}: {} {}", liar.name, kind.does()));
+        progress.set_message(format!("{kind}: {} {}", liar.name, kind.does()));
         let drill = run_attack(testnet, &liar, *kind, length);
         // Restore the node even if the attack failed, so that no Byzantine member is left running.
         let restored = restore_honest_member(testnet, &liar);
         let drill = drill?;
         restored?;
         if !context.output.is_json() {
-            progress.aside(|| context.output.text(&format!("{drill}\n")));
+            progress.suspend(|| context.output.text(&format!("{drill}\n")));
         }
         shown.drills.push(drill);
     }
@@ -63,7 +63,7 @@ pub(super) fn run(
 }
 
 fn current_leader(testnet: &Testnet) -> Outcome<Endpoint> {
-    let nodes = testnet.endpoints().map_err(failure)?.nodes;
+    let nodes = testnet.endpoints().map_err(to_failure)?.nodes;
     let ask = |node: &Endpoint| {
         let client = client(node).ok()?;
         let (_, leader) = leads(&client.status().ok()?.facts)?;
@@ -74,20 +74,20 @@ fn current_leader(testnet: &Testnet) -> Outcome<Endpoint> {
         Failure::failed(codes::NOT_RUNNING, "no node knows who leads")
             .hint("start the network with `synod testnet up`; proof of work has no leader")
     })?;
-    testnet.find(&name).map_err(failure)
+    testnet.find(&name).map_err(to_failure)
 }
 
 fn run_attack(testnet: &Testnet, liar: &Endpoint, kind: Attack, length: Duration) -> Outcome<Drill> {
-    let nodes = testnet.endpoints().map_err(failure)?.nodes;
+    let nodes = testnet.endpoints().map_err(to_failure)?.nodes;
     let mut others: Vec<&Endpoint> = nodes.iter().filter(|node| node.name != liar.name).collect();
     let witness = Witness::new(testnet, liar)?;
     begin_attack(testnet, liar, kind)?;
     // False sync responses only matter to a node that lags, so one honest node is stopped during the attack.
     let absent = if kind == Attack::LyingSync { others.pop() } else { None };
     if let Some(absent) = absent {
-        testnet.stop(&absent.name, false).map_err(failure)?;
+        testnet.stop(&absent.name, false).map_err(to_failure)?;
     }
-    let paid = pay(&others, liar, length);
+    let paid = send_payments_for(&others, liar, length);
     let caught_up_ms = absent.map(|absent| measure_catch_up_ms(testnet, absent, others[0])).transpose()?;
     Ok(Drill {
         kind: kind.name(),
@@ -103,7 +103,7 @@ fn run_attack(testnet: &Testnet, liar: &Endpoint, kind: Attack, length: Duration
 fn measure_catch_up_ms(testnet: &Testnet, absent: &Endpoint, other: &Endpoint) -> Outcome<u64> {
     let goal = client(other)?.status();
     let begun = Instant::now();
-    testnet.start(&absent.name).map_err(failure)?;
+    testnet.start(&absent.name).map_err(to_failure)?;
     let goal = goal?.settled_height;
     wait_until(&format!("{} to catch up", absent.name), || {
         Ok(client(absent)?.status()?.settled_height >= goal)
@@ -116,7 +116,7 @@ fn restore_honest_member(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
     end_attack(testnet, liar)?;
     // The payments do not use this account, so their nonces cannot conflict.
     let from = format!("dev{}", DEV_ACCOUNTS - 1);
-    testnet.synod(&["validator", "rejoin", &liar.name, "--from", &from, "--json"]).map_err(failure)?;
+    testnet.synod(&["validator", "rejoin", &liar.name, "--from", &from, "--json"]).map_err(to_failure)?;
     wait_until(&format!("{} to vote again", liar.name), || Ok(is_voting(&client(liar)?.status()?.facts)))
 }
 

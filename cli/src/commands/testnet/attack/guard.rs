@@ -11,7 +11,7 @@ use synod_testnet::process;
 use synod_types::committee::fault_model;
 use synod_types::genesis::Ordering;
 
-use super::{client, failure};
+use super::{client, to_failure};
 use crate::failure::{Exit, Failure, Outcome};
 
 /// Checks that a node may be made Byzantine, and returns the committee. `force` allows an attack that exceeds
@@ -30,7 +30,7 @@ pub(super) fn check_attack_allowed(
     Attack::check(&config, &genesis)
         .map_err(|refused| Failure::new(Exit::Refused, codes::NO_ATTACK, refused.to_string()))?;
 
-    let nodes = testnet.endpoints().map_err(failure)?.nodes;
+    let nodes = testnet.endpoints().map_err(to_failure)?.nodes;
     let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
     let ask = |node: &Endpoint| client(node).ok()?.validators().ok();
     let Some(committee) = others.iter().find_map(ask) else {

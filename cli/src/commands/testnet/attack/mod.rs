@@ -25,9 +25,9 @@ use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 
 use self::witness::{Observations, Witness};
-use super::failure;
 use super::leader::find_node;
 use super::nodes::client;
+use super::to_failure;
 use crate::choice::attack_parser;
 use crate::client::interrupt;
 use crate::context::Context;
@@ -73,7 +73,7 @@ pub(crate) struct AttackCommand {
 
 impl AttackCommand {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        interrupt::arm();
+        interrupt::start_catching_signals();
         if self.split {
             return split::run(testnet, context, self.force);
         }
@@ -94,7 +94,7 @@ impl AttackCommand {
             no_chance: None,
         };
         if let Some(length) = self.length {
-            progress.say(format!("{} {}", liar.name, kind.does()));
+            progress.set_message(format!("{} {}", liar.name, kind.does()));
             // Ctrl-C only ends the attack early. The node is still restored and the result printed.
             let _ = client(&liar)?.pause(length);
             lied.seen = Some(witness.observations());
@@ -122,7 +122,7 @@ pub(super) fn warn_of_former_attackers(testnet: &Testnet, context: &Context) {
 /// Restarts a node so that it runs the attack `kind`. An attacker must be a voting validator; otherwise this
 /// function restarts the node in honest mode and returns an error.
 fn begin_attack(testnet: &Testnet, liar: &Endpoint, kind: Attack) -> Outcome<()> {
-    testnet.attack(&liar.name, kind).map_err(failure)?;
+    testnet.attack(&liar.name, kind).map_err(to_failure)?;
     let votes = client(liar)?.status().map(|status| is_voting(&status.facts));
     match votes {
         Ok(true) => Ok(()),
@@ -145,8 +145,8 @@ fn is_voting(facts: &std::collections::BTreeMap<String, String>) -> bool {
 
 /// Restarts the Byzantine member as an honest node, which follows the chain without voting.
 fn end_attack(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
-    testnet.stop(&liar.name, false).map_err(failure)?;
-    testnet.start(&liar.name).map_err(failure)?;
+    testnet.stop(&liar.name, false).map_err(to_failure)?;
+    testnet.start(&liar.name).map_err(to_failure)?;
     Ok(())
 }
 

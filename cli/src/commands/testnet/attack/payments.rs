@@ -42,12 +42,12 @@ pub(super) struct Paid {
 ///
 /// # Errors
 /// Fails if a node does not respond, or if the user presses Ctrl-C.
-pub(super) fn pay(nodes: &[&Endpoint], leader: &Endpoint, length: Duration) -> Outcome<Paid> {
+pub(super) fn send_payments_for(nodes: &[&Endpoint], leader: &Endpoint, length: Duration) -> Outcome<Paid> {
     let until = Instant::now() + length;
     std::thread::scope(|scope| {
         let payers = PAYERS.zip(nodes.iter().copied().cycle());
-        let payers =
-            payers.map(|(account, node)| scope.spawn(move || Payer::new(account, node, leader)?.pay(until)));
+        let payers = payers
+            .map(|(account, node)| scope.spawn(move || Payer::new(account, node, leader)?.pay_until(until)));
         let payers: Vec<_> = payers.collect();
         payers.into_iter().try_fold(Paid::default(), |all, payer| {
             let paid = payer.join().map_err(|_| Failure::failed(codes::SYSTEM, "a thread panicked"))??;
@@ -110,7 +110,7 @@ impl Payer {
         Ok(())
     }
 
-    fn pay(&self, until: Instant) -> Outcome<Paid> {
+    fn pay_until(&self, until: Instant) -> Outcome<Paid> {
         let mut nonce = self.nonce()?;
         let mut paid = Paid::default();
         while (paid.payments == 0 || Instant::now() < until) && paid.lost == 0 {

@@ -21,7 +21,7 @@ use synod_types::{BlockHash, Bytes, Height};
 
 use super::super::snapshot::{interruptible_scope, wallet_paths};
 use super::payments::pay_once;
-use super::{client, failure, guard, is_voting};
+use super::{client, guard, is_voting, to_failure};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
@@ -32,7 +32,7 @@ use crate::output::count;
 /// # Errors
 /// Fails unless `force` is set and all validators are running and voting.
 pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<()> {
-    let committee = guard::check_attack_allowed(testnet, &testnet.find("0").map_err(failure)?, true)?;
+    let committee = guard::check_attack_allowed(testnet, &testnet.find("0").map_err(to_failure)?, true)?;
     let members = committee.members.iter().map(|member| find_voting_member(testnet, &member.name));
     let members: Vec<Endpoint> = members.collect::<Outcome<_>>()?;
     // Any two quorums overlap in this many members, and all of those must be Byzantine for a fork.
@@ -49,21 +49,21 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
     }
     let progress = context.output.progress("saving the network");
     let (snapshot, tip) = save_snapshot(testnet, context)?;
-    progress.say("deciding one block with each side");
+    progress.set_message("deciding one block with each side");
     let height = Height(tip + 1);
     let (first_half, second_half) = honest.split_at(honest.len() / 2);
     let decide = |payer: u8, side: &[Endpoint]| {
-        testnet.down(false).map_err(failure)?;
+        testnet.down(false).map_err(to_failure)?;
         for node in liars.iter().chain(side) {
-            testnet.make_forget(&node.name, &snapshot).map_err(failure)?;
-            testnet.start(&node.name).map_err(failure)?;
+            testnet.make_forget(&node.name, &snapshot).map_err(to_failure)?;
+            testnet.start(&node.name).map_err(to_failure)?;
         }
         pay_once(payer, &side[0])?;
         let certificate = client(&side[0])?.certificate(Some(BlockReference::Height(height)))?;
         Ok::<_, Failure>(FinalBlock::new(&side[0], certificate, &members))
     };
     let blocks = decide(0, first_half).and_then(|first| Ok([first, decide(1, second_half)?]));
-    testnet.down(false).map_err(failure)?;
+    testnet.down(false).map_err(to_failure)?;
     for liar in liars {
         void_votes(&liar.folder).map_err(|error| Failure::failed(codes::FILE, error.to_string()))?;
     }
@@ -81,7 +81,7 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
 
 /// Returns a member's node, after checking that it is running, voting and allowed to attack.
 fn find_voting_member(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
-    let node = testnet.find(name).map_err(failure)?;
+    let node = testnet.find(name).map_err(to_failure)?;
     guard::check_attack_allowed(testnet, &node, true)?;
     if is_voting(&client(&node)?.status()?.facts) && !synod_node::driver::has_lied(&node.folder) {
         return Ok(node);
@@ -96,12 +96,17 @@ fn find_voting_member(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
 
 /// Saves a snapshot of the network under an unused name. Returns the name and the chain's height.
 fn save_snapshot(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
-    let taken: Vec<String> =
-        testnet.snapshots().map_err(failure)?.into_iter().flatten().map(|snapshot| snapshot.name).collect();
+    let taken: Vec<String> = testnet
+        .snapshots()
+        .map_err(to_failure)?
+        .into_iter()
+        .flatten()
+        .map(|snapshot| snapshot.name)
+        .collect();
     let mut names = (1..=taken.len() + 1).map(|number| format!("before-split-{number}"));
     let name = names.find(|name| !taken.contains(name)).expect("there is one name more than snapshots");
     let saved =
-        testnet.save(&name, &interruptible_scope(&wallet_paths(testnet, context)?)).map_err(failure)?;
+        testnet.save(&name, &interruptible_scope(&wallet_paths(testnet, context)?)).map_err(to_failure)?;
     Ok((name, saved.height.unwrap_or(0)))
 }
 

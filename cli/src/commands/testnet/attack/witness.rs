@@ -13,7 +13,7 @@ use synod_testnet::process::{ANSWER, log_file};
 use synod_testnet::soak::leads;
 use synod_types::B256;
 
-use super::{client, failure};
+use super::{client, to_failure};
 use crate::client::Node;
 use crate::failure::Outcome;
 use crate::output::count;
@@ -80,7 +80,7 @@ impl Witness {
     /// # Errors
     /// Fails if there is no test network.
     pub(super) fn new(testnet: &Testnet, liar: &Endpoint) -> Outcome<Self> {
-        let nodes = testnet.endpoints().map_err(failure)?.nodes;
+        let nodes = testnet.endpoints().map_err(to_failure)?.nodes;
         let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
         Ok(Self { before: Sample::collect_from(&others, &liar.name), liar: liar.name.clone(), others })
     }

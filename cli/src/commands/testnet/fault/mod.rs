@@ -34,8 +34,8 @@ use self::kinds::{
 };
 use self::show::FaultsReport;
 use self::topology::Topology;
-use super::failure;
 use super::leader::{LEADER, leader_number};
+use super::to_failure;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
@@ -68,16 +68,16 @@ pub(crate) enum Fault {
 impl Fault {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let root = testnet.root();
-        let endpoints = read_endpoints(root).map_err(failure)?.nodes;
-        let network = Folder::read_network(root).map_err(failure)?;
+        let endpoints = read_endpoints(root).map_err(to_failure)?.nodes;
+        let network = Folder::read_network(root).map_err(to_failure)?;
         let mut topology = Topology::new(endpoints.len(), &network.links);
         if self.node_arguments().iter().any(|argument| argument.contains(LEADER)) {
             topology.leader = Some(leader_number(testnet, context)?);
         }
         let replaced = self.superseded_kinds();
         let order = self.into_proxy_order(&topology, &endpoints, network.options.ordering.has_committee())?;
-        let control = testnet.fault_control().map_err(failure)?;
-        let ask = |order: &Order| proxy::command(control, order).map_err(failure);
+        let control = testnet.fault_control().map_err(to_failure)?;
+        let ask = |order: &Order| proxy::command(control, order).map_err(to_failure);
         // Note which nodes are down, so that `heal` can wait until they are ready again.
         let before = match order {
             Order::Heal { .. } => nodes_out_of_service(&ask(&Order::Show)?, &endpoints),
@@ -277,7 +277,7 @@ fn wait_for_nodes(nodes: &[&Endpoint]) {
 /// # Errors
 /// Fails if there is no test network, or if a port is in use.
 pub(super) fn run_proxy(root: &Path) -> Outcome<()> {
-    let network = Folder::read_network(root).map_err(failure)?;
+    let network = Folder::read_network(root).map_err(to_failure)?;
     let system = |error: std::io::Error| Failure::failed(codes::SYSTEM, error.to_string());
     let nodes = Nodes::new(&std::env::current_exe().map_err(system)?, root);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(system)?;
@@ -292,5 +292,5 @@ pub(super) fn run_proxy(root: &Path) -> Outcome<()> {
 
 /// Returns the error for a link fault on a network that was created without `--faults`.
 fn no_proxy_failure() -> Failure {
-    failure(TestnetError::NoProxy)
+    to_failure(TestnetError::NoProxy)
 }

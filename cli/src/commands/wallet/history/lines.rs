@@ -8,7 +8,7 @@ use crate::amount::decimal;
 use crate::date;
 use crate::failure::Outcome;
 use crate::formats::describe_depth;
-use crate::output::{briefly, in_quotes, shown};
+use crate::output::{escape_and_quote, escape_and_truncate, escape_line};
 use crate::wallet::statements::book::Book;
 
 /// The width of the date column, including the time zone. `NUMBER` is the width of the amount column.
@@ -31,7 +31,7 @@ fn format_pending_entry(book: &Book<'_>, entry: &PoolEntry) -> Outcome<String> {
         describe_counterparty(book, is_out, if is_out { entry.to } else { Some(entry.sender) })?;
     let number =
         format_signed_amount(book, Some(entry.sender), entry.to, entry.value, &format_syn(entry.value));
-    let reason = entry.reason.as_deref().map_or("in the mempool".into(), shown);
+    let reason = entry.reason.as_deref().map_or("in the mempool".into(), escape_line);
     Ok(format!("{:>WHEN$}  {number} SYN  {counterparty}  {reason}  {}", "pending", entry.id))
 }
 
@@ -39,13 +39,13 @@ fn format_history_item(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
     let signed = |number: &str| format_signed_amount(book, item.sender, item.to, item.value, number);
     let amount = match book.token(item.token) {
         Some(token) if item.kind == HistoryKind::Nft => {
-            format!("{} of {}", signed(&format!("#{}", item.value)), token.contract.short())
+            format!("{} of {}", signed(&format!("#{}", item.value)), token.contract.name_or_address())
         }
         Some(token) => token.with_unit(&signed(&decimal(item.value, token.decimals))),
         None => format!("{} SYN", signed(&format_syn(item.value))),
     };
-    let is_out = book.is_out(item);
-    let other = book.other(item)?;
+    let is_out = book.is_outgoing(item);
+    let other = book.counterparty(item)?;
     let counterparty = match item.kind {
         HistoryKind::Reward => "mining reward".to_owned(),
         HistoryKind::Minted => "minted by the committee".to_owned(),
@@ -68,10 +68,12 @@ fn format_history_item(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
         describe_depth(item.depth, false)
     };
     let parts = [
-        Some(format!("{} UTC  {amount}  {counterparty}", date::brief(item.time))),
-        Some(book.note(item)).filter(|note| !note.is_empty()).map(|note| in_quotes(&briefly(note))),
+        Some(format!("{} UTC  {amount}  {counterparty}", date::format_to_minute(item.time))),
+        Some(book.note(item))
+            .filter(|note| !note.is_empty())
+            .map(|note| escape_and_quote(&escape_and_truncate(note))),
         (is_out && !item.fee.is_zero()).then(|| format!("fee {} SYN", format_syn(item.fee))),
-        book.mark(item).map(|mark| format!("({mark})")),
+        book.poisoning_warning(item).map(|mark| format!("({mark})")),
         (!item.succeeded).then(|| "FAILED".to_owned()),
         Some(format!("block {}, {depth}", item.height)),
         item.id.map(|id| id.to_string()),
@@ -105,6 +107,6 @@ fn describe_counterparty(book: &Book<'_>, is_out: bool, other: Option<Address>) 
     if other == book.of.address {
         return Ok("to itself".to_owned());
     }
-    let label = book.label(other).map(|label| format!(" ({})", shown(label))).unwrap_or_default();
-    Ok(format!("{} {}{label}", if is_out { "to" } else { "from" }, book.account(other)?.short()))
+    let label = book.label(other).map(|label| format!(" ({})", escape_line(label))).unwrap_or_default();
+    Ok(format!("{} {}{label}", if is_out { "to" } else { "from" }, book.account(other)?.name_or_address()))
 }

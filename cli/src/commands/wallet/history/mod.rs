@@ -23,7 +23,7 @@ use crate::client::Node;
 use crate::context::Context;
 use crate::date::{self, Period};
 use crate::failure::{Failure, Outcome};
-use crate::output::shell_word;
+use crate::output::shell_quote;
 use crate::table::Mark;
 use crate::wallet::pages::{PAGE, Pages};
 use crate::wallet::statements::book::Book;
@@ -53,10 +53,10 @@ pub(crate) struct History {
     #[arg(long, conflicts_with_all = ["limit", "cursor"])]
     csv: bool,
     /// Start at this day, month or time, such as 2026-03-01, 2026-03 or "2026-03-01 14:30"
-    #[arg(long, value_name = "DATE", value_parser = date::period)]
+    #[arg(long, value_name = "DATE", value_parser = date::parse_period)]
     since: Option<Period>,
     /// End with this day, month or time (inclusive)
-    #[arg(long, value_name = "DATE", value_parser = date::period)]
+    #[arg(long, value_name = "DATE", value_parser = date::parse_period)]
     until: Option<Period>,
     /// Decimal separator in the CSV output; with a comma, cells are separated by semicolons [default: point]
     #[arg(long, value_parser = crate::wallet::values::decimal_mark_parser(), ignore_case = true, value_name = "MARK", requires = "csv")]
@@ -95,9 +95,13 @@ impl History {
             ));
         }
         let session = context.session()?;
-        let mut book =
-            Book::open(&context.wallet()?, &context.output, &session, session.names.account(&self.account)?)?;
-        let mut warnings = Vec::from_iter(session.lag());
+        let mut book = Book::open(
+            &context.wallet_directory()?,
+            &context.output,
+            &session,
+            session.names.account(&self.account)?,
+        )?;
+        let mut warnings = Vec::from_iter(session.lag_warning());
         warnings.iter().for_each(|warning| context.output.warning(warning));
         if self.csv {
             let statement =
@@ -111,11 +115,11 @@ impl History {
         let mut page = self.collect_page(&mut pages, &period)?;
         let shows_pending = self.cursor.is_none() && self.until.is_none();
         let pending = if shows_pending { pending_transactions(&session.node, address)? } else { Vec::new() };
-        book.learn_tokens(&page.items)?;
+        book.load_token_metadata(&page.items)?;
         warnings.extend(session.questions.warning().inspect(|warning| context.output.warning(warning)));
         let lines = lines::format_history(&book, &pending, &page.items)?;
         let token_items = page.items.extract_if(.., |item| item.token.is_some()).collect();
-        let all_kinds = pages.is_whole();
+        let all_kinds = pages.has_all_entry_kinds();
         let has_period = self.since.is_some() || self.until.is_some();
         let address = format_address(&address);
         context.output.result(&AccountHistory {
@@ -155,8 +159,9 @@ impl History {
         while room > 0
             && let Some(mut page) = pages.next(room)?
         {
-            let is_last = page.items.last().is_some_and(|item| date::millis(item.time) < period.start);
-            page.items.retain(|item| period.contains(&date::millis(item.time)));
+            let is_last =
+                page.items.last().is_some_and(|item| date::to_signed_millis(item.time) < period.start);
+            page.items.retain(|item| period.contains(&date::to_signed_millis(item.time)));
             room = if is_last { 0 } else { room.saturating_sub(page.items.len() as u32) };
             let all = gathered.get_or_insert_with(|| HistoryPage { items: Vec::new(), ..page.clone() });
             all.items.append(&mut page.items);
@@ -169,7 +174,7 @@ impl History {
 /// Advances `pages` past the full pages whose entries are all at or after the time `end`.
 fn skip_pages_after(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
     let is_later = |page: HistoryPage| {
-        page.next_cursor.is_some() && page.items.iter().all(|item| date::millis(item.time) >= end)
+        page.next_cursor.is_some() && page.items.iter().all(|item| date::to_signed_millis(item.time) >= end)
     };
     let mut ahead = pages.clone();
     while ahead.next(PAGE)?.is_some_and(is_later) {
@@ -203,7 +208,7 @@ impl fmt::Display for AccountHistory {
             writeln!(formatter, "{line}")?;
         }
         match &self.page.next_cursor {
-            Some(cursor) => write!(formatter, "more: --cursor {}", shell_word(cursor)),
+            Some(cursor) => write!(formatter, "more: --cursor {}", shell_quote(cursor)),
             None if base > Height(0) => {
                 write!(
                     formatter,

@@ -12,15 +12,17 @@ use synod_vm::fork::Fork;
 
 use super::Paying;
 use crate::client::batch::BATCH;
-use crate::client::{CallError, refused_locally};
+use crate::client::{CallError, local_refusal_failure};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::paying::dry_run::{payment_gas, request_for, token_gas, token_warning};
-use crate::table::{Faults, ranges};
-use crate::wallet::draft::no_expiry;
+use crate::paying::dry_run::{
+    call_request_for_transfer, inexact_delivery_warning, payment_gas_limit, token_transfer_gas_limit,
+};
+use crate::table::{Faults, format_row_ranges};
+use crate::wallet::draft::expiry_unsupported_error;
 use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Account;
 use crate::wallet::names::directory::Directory;
-use crate::wallet::text::bar;
+use crate::wallet::text::progress_bar;
 use crate::wallet::tokens::Token;
 
 impl Paying<'_> {
@@ -58,7 +60,7 @@ impl Paying<'_> {
         let due = list.entries.iter().filter(|entry| entry.payment.is_none());
         let Some(limit) = due.map(|entry| Gas(entry.gas)).max() else { return Ok(()) };
         if self.signer.signs_as_ethereum() && self.fees.valid_until.is_some() {
-            return Err(no_expiry());
+            return Err(expiry_unsupported_error());
         }
         let rules = match self.payment.session.node.rules(Some(account.address), None) {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => return Ok(()),
@@ -90,7 +92,11 @@ impl Paying<'_> {
                 .filter(|cap| limit > *cap)
                 .map(|cap| Rejection::GasAboveCap { limit, cap }),
         ];
-        rejections.iter().flatten().next().map_or(Ok(()), |rejection| Err(refused_locally(&rejection.into())))
+        rejections
+            .iter()
+            .flatten()
+            .next()
+            .map_or(Ok(()), |rejection| Err(local_refusal_failure(&rejection.into())))
     }
 
     fn simulate_coin_payments(&self, due: &mut [&mut Entry], faults: &mut Faults) -> Outcome<()> {
@@ -101,7 +107,7 @@ impl Paying<'_> {
             let to = Account { name: names.title(entry.transfer.to)?, address: entry.transfer.to };
             let fees = &self.command.options.fees;
             let force = self.command.force;
-            match payment_gas(&self.payment, from, &to, entry.transfer.amount, fees, force) {
+            match payment_gas_limit(&self.payment, from, &to, entry.transfer.amount, fees, force) {
                 Ok(gas) => entry.gas = gas,
                 Err(failure) if matches!(failure.code(), codes::WOULD_FAIL | codes::NO_CODE) => {
                     faults.add(entry.row, failure);
@@ -119,7 +125,10 @@ impl Paying<'_> {
         let progress = self.payment.context.output.progress("checking the recipients");
         let mut contracts = BTreeSet::new();
         for (done, group) in (0..).step_by(BATCH).zip(recipients.chunks(BATCH)) {
-            progress.say(format!("checking {}", bar(done, recipients.len() as u64, "recipient")));
+            progress.set_message(format!(
+                "checking {}",
+                progress_bar(done, recipients.len() as u64, "recipient")
+            ));
             for account in session.node.accounts(group)? {
                 let is_built_in = Fork::named(ForkName::NEWEST).precompile(&account.address).is_some();
                 if account.code_hash.is_some()
@@ -148,15 +157,20 @@ impl Paying<'_> {
         let progress = self.payment.context.output.progress("simulating the rows");
         let mut costliest = None;
         for (done, group) in (0..).step_by(BATCH).zip(due.chunks(BATCH)) {
-            progress.say(format!("simulating {}", bar(done, due.len() as u64, "row")));
+            progress.set_message(format!("simulating {}", progress_bar(done, due.len() as u64, "row")));
             let requests: Vec<CallRequest> =
-                group.iter().map(|entry| request_for(from, &entry.transfer)).collect();
-            let views = session.node.calls(&requests, BlockReference::Latest)?;
+                group.iter().map(|entry| call_request_for_transfer(from, &entry.transfer)).collect();
+            let views = session.node.call_contracts(&requests, BlockReference::Latest)?;
             for ((entry, request), view) in group.iter().zip(requests).zip(views) {
                 let tried = if view.succeeded || self.command.force {
-                    token_warning(token, &entry.transfer, &view, self.command.force)
+                    inexact_delivery_warning(token, &entry.transfer, &view, self.command.force)
                 } else {
-                    let reason = directory.reason(&view.output, view.reason.as_deref(), request.to, None);
+                    let reason = directory.decode_failure_reason(
+                        &view.output,
+                        view.reason.as_deref(),
+                        request.to,
+                        None,
+                    );
                     Err(Failure::new(Exit::Refused, codes::WOULD_FAIL, format!("this would fail: {reason}")))
                 };
                 let Ok(doubt) = tried.map_err(|failure| faults.add(entry.row, failure)) else { continue };
@@ -168,13 +182,14 @@ impl Paying<'_> {
         }
         drop(progress);
         let Some((_, request)) = costliest else { return Ok(None) };
-        let gas = token_gas(&self.payment, request, &self.command.options.fees, self.command.force)?;
+        let gas =
+            token_transfer_gas_limit(&self.payment, request, &self.command.options.fees, self.command.force)?;
         due.iter_mut().for_each(|entry| entry.gas = gas);
         Ok(doubts.split_first().map(|((row, doubt), others)| match others {
             [] => format!("row {row}: {doubt}"),
             _ => format!(
                 "row {row}: {doubt}; {} may not arrive in full, either",
-                ranges(others.iter().map(|(row, _)| *row))
+                format_row_ranges(others.iter().map(|(row, _)| *row))
             ),
         }))
     }

@@ -11,11 +11,11 @@ use synod_types::address::format_address;
 
 use super::Paying;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{briefly, count, in_quotes, quoted, shell_word};
+use crate::output::{count, escape_and_quote, escape_and_truncate, quote_if_ambiguous, shell_quote};
 use crate::paying::hints::Rerun;
-use crate::table::ranges;
+use crate::table::format_row_ranges;
 use crate::wallet::list::RunPayment;
-use crate::wallet::list::matching::{pending_twins, renamed_payments, twins};
+use crate::wallet::list::matching::{payments_with_changed_notes, pending_twins, twins};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::{Obligation, Status};
 use crate::wallet::recipients::Recipients;
@@ -55,9 +55,9 @@ impl Paying<'_> {
         let rows = Vec::from_iter(twins.iter().map(|(row, _)| *row));
         let message = format!(
             "{}: equal payments of {} are still pending, so the new run {} was not started",
-            ranges(rows.clone()),
+            format_row_ranges(rows.clone()),
             format_run_names(twins.iter().map(|(_, twin)| *twin)),
-            quoted(name)
+            quote_if_ambiguous(name)
         );
         // Suggest the other run's name only for the same file. With a different file, it would pay the new
         // rows in the wrong run.
@@ -70,7 +70,7 @@ impl Paying<'_> {
             format!(
                 "finish that run with its own file, and start this run only if it is a different \
                  list; `synod wallet runs {}` shows the pending run's rows",
-                shell_word(run)
+                shell_quote(run)
             )
         };
         if !twins.iter().any(|(_, twin)| is_held(twin)) {
@@ -100,13 +100,13 @@ impl Paying<'_> {
         let message = format!(
             "nothing was sent, because run {} has paid or pending rows in {}, and {} would pay such a row's \
              recipient in another asset",
-            quoted(run),
+            quote_if_ambiguous(run),
             names.join(" and "),
             format_row_numbers(&recurring)
         );
         let earlier_form = match Vec::from_iter(&assets)[..] {
             [None] => "without --token".to_owned(),
-            [Some(_)] => format!("with --token {}", shell_word(&names[0])),
+            [Some(_)] => format!("with --token {}", shell_quote(&names[0])),
             _ => "with the run's own file and --token".to_owned(),
         };
         let mut hint = format!(
@@ -117,7 +117,7 @@ impl Paying<'_> {
             hint += &format!(
                 "; if the pending rows were a mistake, give them up with `synod wallet cancel --run {}`, and run the \
                  same command again",
-                shell_word(run)
+                shell_quote(run)
             );
         }
         let tokens = Vec::from_iter(assets.iter().map(|asset| asset.as_ref().map(format_address)));
@@ -139,7 +139,7 @@ impl Paying<'_> {
         let session = self.payment.session;
         let is_unpaid = |status| status == Status::Unpaid;
         let wanted = Vec::from_iter(list.rows_with_status(is_unpaid).iter().map(|entry| entry.transfer.to));
-        let known = Recipients::ask(&session.node, account.address, &mut list.payer.store, &wanted)?;
+        let known = Recipients::collect(&session.node, account.address, &mut list.payer.store, &wanted)?;
         let due = list.rows_with_status(is_unpaid);
         let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for Entry { row, transfer, .. } in &due {
@@ -147,8 +147,9 @@ impl Paying<'_> {
                 rows.entry(warning).or_default().push(*row);
             }
         }
-        let mut warnings =
-            Vec::from_iter(rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", ranges(rows))));
+        let mut warnings = Vec::from_iter(
+            rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", format_row_ranges(rows))),
+        );
         warnings.extend(changed_amounts_warning(list, &due, self.command.run.is_some()));
         warnings.extend(changed_notes_warning(list));
         warnings.extend(self.duplicate_owed_rows_warning(list, &due));
@@ -168,7 +169,7 @@ impl Paying<'_> {
                 Rerun::ContinuesList.early_retry_advice(first.id)
             ));
         }
-        warnings.extend(session.lag());
+        warnings.extend(session.lag_warning());
         Ok(warnings)
     }
 
@@ -176,7 +177,7 @@ impl Paying<'_> {
     fn duplicate_owed_rows_warning(&self, list: &List<'_>, due: &[&Entry]) -> Option<String> {
         let run = self.command.run.as_ref()?;
         let journal = list.payer.journal();
-        let unpaid = journal.listed().filter(|payment| !journal.status_of(*payment).is_paid());
+        let unpaid = journal.needing_attention().filter(|payment| !journal.status_of(*payment).is_paid());
         let rows = unpaid
             .map(|payment| journal.record(payment))
             .filter(|record| record.is_row() && record.is_wanted() && !record.is_in_run(run));
@@ -202,7 +203,7 @@ impl Paying<'_> {
             self.payment.warn(format!(
                 "run {} has {} that this file lacks; if you have corrected or dropped such a row, cancel it, as \
                  `synod wallet payments` shows",
-                quoted(&list.origin.run),
+                quote_if_ambiguous(&list.origin.run),
                 count(left_out as u64, "unpaid row")
             ));
         }
@@ -258,7 +259,7 @@ pub(super) fn duplicates_in_other_runs(list: &List<'_>) -> BTreeMap<String, Vec<
 
 /// Formats the entries' row numbers as ranges, such as `rows 2-5, 9`.
 pub(super) fn format_row_numbers(entries: &[&Entry]) -> String {
-    ranges(entries.iter().map(|entry| entry.row))
+    format_row_ranges(entries.iter().map(|entry| entry.row))
 }
 
 /// Formats the names of the payment batches (runs) that paid the given rows, such as `run march` or `runs
@@ -269,7 +270,7 @@ pub(super) fn format_runs_that_paid(list: &List<'_>, entries: &[&Entry]) -> Stri
 
 fn format_run_names<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
     let all: BTreeSet<&str> = payments.map(|payment| payment.origin.run.as_str()).collect();
-    let named = Vec::from_iter(all.iter().copied().take(NAMED_RUNS).map(quoted)).join(", ");
+    let named = Vec::from_iter(all.iter().copied().take(NAMED_RUNS).map(quote_if_ambiguous)).join(", ");
     match all.len() {
         1 => format!("run {named}"),
         0..=NAMED_RUNS => format!("runs {named}"),
@@ -289,13 +290,16 @@ fn changed_amounts_warning(list: &List<'_>, due: &[&Entry], has_run_name: bool) 
     let is_listed = |payment: &RunPayment<'_>| {
         [None, Some(payment.key)].iter().any(|key| claimed.contains(&(payment.transfer, *key)))
     };
-    let last: HashMap<_, _> = list.bound().map(|payment| (payee(&payment), &payment.origin.run)).collect();
+    let last: HashMap<_, _> = list
+        .executed_or_executable_transfers()
+        .map(|payment| (payee(&payment), &payment.origin.run))
+        .collect();
     let is_recent = |payment: &RunPayment<'_>| {
         let is_of_last_run = !has_run_name && *last[&payee(payment)] == payment.origin.run;
         is_of_last_run || payment.origin.run == list.origin.run || payment.status == Status::Pending
     };
     let unlisted: HashMap<_, _> = list
-        .bound()
+        .executed_or_executable_transfers()
         .filter(|payment| !is_listed(payment) && is_recent(payment))
         .map(|payment| (payee(&payment), payment))
         .collect();
@@ -305,7 +309,7 @@ fn changed_amounts_warning(list: &List<'_>, due: &[&Entry], has_run_name: bool) 
     let (rows, earlier): (Vec<usize>, Vec<RunPayment<'_>>) = changed.unzip();
     let waits = earlier.iter().any(|payment| payment.status == Status::Pending);
     (!rows.is_empty()).then(|| {
-        let rows = ranges(rows);
+        let rows = format_row_ranges(rows);
         let runs = format_run_names(earlier.into_iter());
         let paid = if waits { "may still pay" } else { "paid" };
         format!(
@@ -318,7 +322,8 @@ fn changed_amounts_warning(list: &List<'_>, due: &[&Entry], has_run_name: bool) 
 /// Returns a warning about the rows that get the receipt of an equal payment with another note, such as an earlier
 /// invoice of the same supplier. The wallet cannot tell such a row from one whose note was only reworded.
 fn changed_notes_warning(list: &List<'_>) -> Option<String> {
-    let renamed: HashSet<_> = renamed_payments(list.payer.journal(), &list.entries).into_iter().collect();
+    let renamed: HashSet<_> =
+        payments_with_changed_notes(list.payer.journal(), &list.entries).into_iter().collect();
     let has_other_note = |entry: &&Entry| {
         let is_renamed = entry.payment.is_some_and(|key| renamed.contains(&key));
         is_renamed && !entry.note.is_empty() && list.other_run(entry).is_none()
@@ -330,8 +335,8 @@ fn changed_notes_warning(list: &List<'_>) -> Option<String> {
          such a row is owed in addition, put the earlier row back into the file, and run the same command again",
         format_row_numbers(&rows),
         first.row,
-        in_quotes(&briefly(&first.note)),
-        in_quotes(&briefly(list.earlier_note(first)?))
+        escape_and_quote(&escape_and_truncate(&first.note)),
+        escape_and_quote(&escape_and_truncate(list.earlier_note(first)?))
     ))
 }
 
@@ -355,5 +360,5 @@ fn this_command_with_run(run: &str) -> String {
         }
     }
     words.extend(["--run", run].map(str::to_owned));
-    Vec::from_iter(words.into_iter().chain(last).map(shell_word)).join(" ")
+    Vec::from_iter(words.into_iter().chain(last).map(shell_quote)).join(" ")
 }

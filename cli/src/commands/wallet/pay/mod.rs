@@ -28,14 +28,14 @@ use self::summary::Summary;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, in_quotes};
-use crate::paying::hints::{CONTINUE_LIST, Rerun, continue_list_after, explain, first_step};
+use crate::output::{count, escape_and_quote};
+use crate::paying::hints::{CONTINUE_LIST, Rerun, continue_list_hint, failure_with_hint, step_before_rerun};
 use crate::paying::intent::{SendOptions, require_funds};
 use crate::paying::payment::{Payment, unlock_key};
 use crate::table::{self, Mark, Reader, Row, Table, Tokens};
 use crate::wallet::asset::Transfer;
 use crate::wallet::asset::{Asset, Assets};
-use crate::wallet::fees::{Fees, TRANSFER_GAS, random_salt, suggested};
+use crate::wallet::fees::{Fees, TRANSFER_GAS, fetch_suggested_fees, random_salt};
 use crate::wallet::list::runs::{self, Scope};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::locks::{self, Claim};
@@ -111,7 +111,8 @@ struct Paying<'a> {
 impl Pay {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let text = table::read_text(&self.file, FILE_LIMIT)?;
-        let out = self.out.as_deref().map(|path| ResultsFile::at(path, &self.file)).transpose()?;
+        let out =
+            self.out.as_deref().map(|path| ResultsFile::at_checked_path(path, &self.file)).transpose()?;
         let session = context.session()?;
         session.node.ignore_hints();
         let signer = session.names.signer(&self.from)?;
@@ -123,9 +124,9 @@ impl Pay {
         }
         let first = table.rows.first().and_then(|row| row.token);
         let main = if table.rows.iter().all(|row| row.token == first) { first } else { None };
-        let seen = suggested(&session.node)?;
+        let seen = fetch_suggested_fees(&session.node)?;
         let fees = self.options.fees.decide(Some(&seen), TRANSFER_GAS)?;
-        let payment = self.options.payment(context, &session, signer.account().address)?;
+        let payment = self.options.prepare_payment(context, &session, signer.account().address)?;
         Paying { command: &self, payment, signer, assets, main, fees, base_fee: seen.next_base_fee, out }
             .run(table)
     }
@@ -142,10 +143,10 @@ impl Pay {
         let resolve = |name: &str| Ok(session.names.account(name)?.address);
         let find = |text: &str| Token::named(session, text);
         // Token contracts are untrusted code, so their failures must not block a list in another asset.
-        let known = Token::in_book(session).unwrap_or_default();
+        let known = Token::in_book_unchecked(session).unwrap_or_default();
         let tokens = Tokens::new(asset.token(), &known, &find);
-        let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve).with(&tokens).read(text);
-        let table = table.map_err(|failure| failure.at(&self.file.display().to_string()))?;
+        let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve).with_tokens(&tokens).read(text);
+        let table = table.map_err(|failure| failure.with_location(&self.file.display().to_string()))?;
         Ok((table, Assets::new(tokens.into_found().into_iter().chain(asset.token().cloned()))))
     }
 
@@ -167,17 +168,19 @@ impl Paying<'_> {
         // A dry run or an invalid list pays nothing, so it takes no lock and only reads the journal.
         let is_real = !command.dry_run && faults.is_empty();
         let _claim = is_real.then(|| self.lock_list(&origin.list)).transpose()?;
-        let payer = if is_real { self.payment.payer()? } else { self.payment.read_only_payer()? };
+        let payer =
+            if is_real { self.payment.lock_and_open_payer()? } else { self.payment.read_only_payer()? };
         let mut list = List::new(entries, payer, origin);
 
         let progress = context.output.progress("checking the rows");
         let account = session.node.account(from.address)?;
-        let repeated = list.recognise(command.scope(), &command.file).map_err(explain)?;
+        let repeated =
+            list.match_earlier_payments(command.scope(), &command.file).map_err(failure_with_hint)?;
         if command.options.retry_now {
             list.plan_early_retries();
         }
         if command.dry_run {
-            list.foresee_stops(self.matching_settings()).map_err(explain)?;
+            list.mark_predicted_stops(self.matching_settings()).map_err(failure_with_hint)?;
         }
         let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
         summary.warnings.extend(doubt.into_iter().chain(self.list_warnings(&mut list, &account)?));
@@ -199,7 +202,7 @@ impl Paying<'_> {
         }
         summary.print_as_notes(&list)?;
         summary.insufficient_funds_failure().map_or(Ok(()), Err)?;
-        require_funds(session, &from, summary.coins_needed(), &account)?;
+        require_funds(session, &from, summary.max_coin_cost(), &account)?;
         self.warn_before_consent(&mut list, &account)?;
         let key =
             self.has_unfinished_rows(&list).then(|| self.confirm_and_unlock_key(&summary)).transpose()?;
@@ -219,15 +222,15 @@ impl Paying<'_> {
         let run = command.run.as_deref().unwrap_or(digest).to_lowercase();
         let from = self.signer.account().address;
         let name = sha256(&[network.as_slice(), from.as_slice(), run.as_bytes()]).to_string();
-        let claim = Claim::take(&self.payment.context.wallet()?, &name)?;
+        let claim = Claim::try_acquire(&self.payment.context.wallet_directory()?, &name)?;
         if claim.is_some() || command.options.again {
             return Ok(claim);
         }
-        let what = command
-            .run
-            .as_ref()
-            .map_or_else(|| command.file.display().to_string(), |run| format!("run {}", in_quotes(run)));
-        Err(locks::in_progress(&format!("the payments of {what}"))
+        let what = command.run.as_ref().map_or_else(
+            || command.file.display().to_string(),
+            |run| format!("run {}", escape_and_quote(run)),
+        );
+        Err(locks::in_progress_error(&format!("the payments of {what}"))
             .hint("wait for that command to finish; `synod wallet runs` shows its progress"))
     }
 
@@ -259,14 +262,14 @@ impl Paying<'_> {
         let options = &self.command.options;
         context.confirm(
             &summary.confirmation_prompt(),
-            session.network.testnet || options.is_confirmed(context),
+            session.network.testnet || options.skips_confirmation(context),
         )?;
         unlock_key(context, &self.signer, &options.password)
     }
 
     fn pay(&self, list: &mut List<'_>, account: &AccountView, key: &AccountKey) -> Outcome<()> {
         let options = &self.command.options;
-        interrupt::arm();
+        interrupt::start_catching_signals();
         if options.again {
             list.payer.store.begin_repeat_of_file(&self.command.file, &list.entries)?;
         }
@@ -307,10 +310,10 @@ impl Paying<'_> {
                 .require_proof_if_checked(&results.check)
                 .map_err(|failure| failure.hint(hint))?;
         }
-        self.payment.context.output.result_and_stay(&results)?;
+        self.payment.context.output.result_ignoring_closed_pipe(&results)?;
         list.payer
             .store
-            .finish_list(&Vec::from_iter(list.entries.iter().filter_map(|entry| entry.payment)))?;
+            .mark_results_shown(&Vec::from_iter(list.entries.iter().filter_map(|entry| entry.payment)))?;
         let verdict = results::require_all_rows_succeeded(list);
         // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
         // every row again.
@@ -331,11 +334,14 @@ fn with_resume_hint(error: PaymentError, list: &List<'_>) -> Failure {
         0 => String::new(),
         rows => format!(", and {} already submitted may still be paid", count(rows as u64, "row")),
     };
-    let hint = match (Rerun::ContinuesList.whole_hint(&error), first_step(&error)) {
+    let hint = match (Rerun::ContinuesList.standalone_hint(&error), step_before_rerun(&error)) {
         (Some(hint), _) => hint,
-        (None, Some(step)) if error.failure.exit() != Exit::Failed => continue_list_after(&step),
+        (None, Some(step)) if error.failure.exit() != Exit::Failed => continue_list_hint(&step),
         (None, Some(step)) => step,
         (None, None) => CONTINUE_LIST.to_owned(),
     };
-    error.failure.at(&format!("{paid} of {} rows are paid{pending}", list.entries.len())).hint(hint)
+    error
+        .failure
+        .with_location(&format!("{paid} of {} rows are paid{pending}", list.entries.len()))
+        .hint(hint)
 }

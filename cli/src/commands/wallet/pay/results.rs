@@ -19,11 +19,11 @@ use super::summary::Summary;
 use crate::client::checks::verification_note;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::formats::describe_finality;
-use crate::output::{count, shell_word};
-use crate::paying::hints::{Rerun, finish_salvage_advice, first_step};
-use crate::table::ranges;
+use crate::output::{count, shell_quote};
+use crate::paying::hints::{Rerun, finish_salvage_advice, step_before_rerun};
+use crate::table::format_row_ranges;
 use crate::wallet::asset::Transfer;
-use crate::wallet::asset::{Total, sums};
+use crate::wallet::asset::{Total, sum_by_asset};
 use crate::wallet::draft::Wei;
 use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::error::PaymentError;
@@ -118,9 +118,9 @@ impl<'a> Line<'a> {
             name: name.map(|name| name.to_string()),
             amount: entry.transfer.amount.to_string(),
             note: &entry.note,
-            result: status.word(),
+            result: status.label(),
             token: entry.transfer.token.as_ref().map(format_address),
-            arrived: inclusion.and_then(Inclusion::arrived).map(|amount| amount.to_string()),
+            arrived: inclusion.and_then(Inclusion::tokens_received).map(|amount| amount.to_string()),
             run: &payment.map_or(&list.origin, |payment| payment.origin).run,
             skipped: entry.is_skipped,
             id: payment.map(|payment| payment.id.to_string()),
@@ -134,7 +134,7 @@ impl<'a> Line<'a> {
 
 impl<'a> Overview<'a> {
     pub(super) fn new(paying: &Paying<'_>, list: &'a List<'_>, summary: &'a Summary<'_>) -> Self {
-        let all = sums(list.entries.iter().map(|entry| entry.transfer));
+        let all = sum_by_asset(list.entries.iter().map(|entry| entry.transfer));
         let total = all.get(&paying.main).copied().unwrap_or_default();
         let rows = if paying.payment.context.output.is_json() {
             list.entries.iter().map(|entry| Line::new(paying, list, entry)).collect()
@@ -144,7 +144,7 @@ impl<'a> Overview<'a> {
         Self {
             from: format_address(&paying.signer.account().address),
             run: &list.origin.run,
-            token: paying.assets.of(paying.main).token().map(|token| token.amount(total)),
+            token: paying.assets.of(paying.main).token().map(|token| token.amount_with_metadata(total)),
             rows,
             total: total.to_string(),
             totals: paying.assets.totals(&all),
@@ -170,7 +170,7 @@ impl<'a> Results<'a> {
             fee: Wei(own().filter_map(Status::inclusion).map(|inclusion| inclusion.fee).sum()),
             pay_skipped: remedy.map(|(command, rows)| Remedy { command, rows }),
             headline: headline(paying, list, &sent),
-            arrivals: describe_differing_arrivals(paying, list),
+            arrivals: describe_received_amount_mismatches(paying, list),
             skipped_lines: lines,
         }
     }
@@ -195,7 +195,7 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
         ambiguous.first().and_then(|entry| PaymentError::of_status(list.payer.journal(), entry.payment?));
     let (exit, code, hint) = match [&unknown, &unclear, &unmoved, &failed].map(|rows| rows.first()) {
         _ if first_ambiguous.is_some() => {
-            let step = first_ambiguous.as_ref().and_then(first_step).unwrap_or_default();
+            let step = first_ambiguous.as_ref().and_then(step_before_rerun).unwrap_or_default();
             let mut hint = format!("{step}; then run the same command again");
             if list.payer.journal().compares_salvaged() {
                 hint += &format!("; {}", finish_salvage_advice(list.payer.sender()));
@@ -203,7 +203,7 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
             (Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, hint)
         }
         [Some(first), ..] if first.payment.is_some_and(|key| list.payer.journal().slot_of(key).is_carried_over) => {
-            let run = shell_word(list.other_run(first).unwrap_or(&list.origin.run));
+            let run = shell_quote(list.other_run(first).unwrap_or(&list.origin.run));
             let hint = format!(
                 "their nonces were used on the linked earlier network; check the recipients' balances, and run \
                  `synod wallet resolve --run {run} --paid` or `synod wallet resolve --run {run} --not-paid`; \
@@ -250,7 +250,7 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
         .filter(|(rows, _)| !rows.is_empty())
         .map(|(rows, what)| format!("{} {what}", format_row_numbers(rows)));
     let rows = |word| {
-        Vec::from_iter(list.rows_with_status(|status| status.word() == word).iter().map(|entry| entry.row))
+        Vec::from_iter(list.rows_with_status(|status| status.label() == word).iter().map(|entry| entry.row))
     };
     let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous")});
     let mut message = Vec::from_iter(parts).join("; ");
@@ -268,20 +268,21 @@ fn is_rejected(list: &List<'_>, entry: &Entry) -> bool {
 
 /// Describes the rows whose recipients received a different amount than was sent, such as `9 GLD of 10 GLD,
 /// in row 2`.
-fn describe_differing_arrivals(paying: &Paying<'_>, list: &List<'_>) -> Option<String> {
+fn describe_received_amount_mismatches(paying: &Paying<'_>, list: &List<'_>) -> Option<String> {
     let differing = list.entries.iter().filter_map(|entry| {
-        let amount = list.status(entry).inclusion()?.arrived()?;
+        let amount = list.status(entry).inclusion()?.tokens_received()?;
         (amount != entry.transfer.amount).then_some((entry, Transfer { amount, ..entry.transfer }))
     });
     let (entries, arrived): (Vec<&Entry>, Vec<Transfer>) = differing.unzip();
-    let [arrived, sent] = [sums(arrived.into_iter()), sums(entries.iter().map(|entry| entry.transfer))]
-        .map(|sums| paying.assets.format_sums(&sums));
+    let [arrived, sent] =
+        [sum_by_asset(arrived.into_iter()), sum_by_asset(entries.iter().map(|entry| entry.transfer))]
+            .map(|sums| paying.assets.format_sums(&sums));
     (!entries.is_empty()).then(|| format!("{arrived} of {sent}, in {}", format_row_numbers(&entries)))
 }
 
 /// Returns the first line of the results, such as `12.5 SYN in 3 rows, in blocks 4 to 5, final`.
 fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
-    let amount = paying.assets.format_sums(&sums(sent.iter().map(|entry| entry.transfer)));
+    let amount = paying.assets.format_sums(&sum_by_asset(sent.iter().map(|entry| entry.transfer)));
     let inclusion = |entry: &&Entry| {
         if let Status::Paid(inclusion) = list.status(entry) { Some(inclusion) } else { None }
     };
@@ -318,10 +319,10 @@ fn list_verification(paying: &Paying<'_>, list: &List<'_>) -> Check {
         .iter()
         .find(|entry| !list.status(entry).inclusion().is_some_and(|inclusion| inclusion.checked))
     {
-        Some(entry) if node.checks_answers() => {
+        Some(entry) if node.verifies_responses() => {
             Check::Unproven(format!("row {} has no outcome yet, or was paid without checks", entry.row))
         }
-        _ => node.proven_in(Epoch(u64::MAX)),
+        _ => node.check_relying_on_epochs_through(Epoch(u64::MAX)),
     }
 }
 
@@ -345,7 +346,7 @@ impl fmt::Display for Results<'_> {
         writeln!(
             formatter,
             "if the skipped payments are owed again, this command pays only {}:\n  {command}",
-            ranges(rows.iter().copied())
+            format_row_ranges(rows.iter().copied())
         )
     }
 }

@@ -12,7 +12,7 @@ use synod_types::amount::format_syn;
 use super::Paying;
 use crate::failure::{Failure, Outcome};
 use crate::table::Mark;
-use crate::table::write::{Cell, file, line};
+use crate::table::write::{Cell, add_bom_if_needed, format_csv_row};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::Inclusion;
 
@@ -29,7 +29,7 @@ pub(super) struct ResultsFile(PathBuf);
 impl ResultsFile {
     /// Checks that the results of `wallet pay` may be written to `path`. An existing file is accepted only if
     /// it is empty or holds earlier results, and is not the `input` list itself.
-    pub(super) fn at(path: &Path, input: &Path) -> Outcome<Self> {
+    pub(super) fn at_checked_path(path: &Path, input: &Path) -> Outcome<Self> {
         let Ok(existing) = path.canonicalize() else { return Ok(Self(path.to_owned())) };
         let mut first = String::new();
         let mut read = || BufReader::new(File::open(&existing)?.take(200)).read_line(&mut first);
@@ -60,13 +60,13 @@ impl ResultsFile {
     /// Writes every row of the list with its current status.
     pub(super) fn write(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<()> {
         let mut text = TITLES.concat() + "\n";
-        text.extend(list.entries.iter().map(|entry| format_csv_row(paying, list, entry)));
-        write_private(&self.0, file(text).as_bytes(), Existing::Replace)
+        text.extend(list.entries.iter().map(|entry| format_result_row(paying, list, entry)));
+        write_private(&self.0, add_bom_if_needed(text).as_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&self.0, &error))
     }
 }
 
-fn format_csv_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
+fn format_result_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
     let status = list.status(entry);
     let transfer = entry.transfer;
     let other_run = list.other_run(entry);
@@ -81,19 +81,22 @@ fn format_csv_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String
         Cell::Number(&entry.row.to_string()),
         Cell::Own(&format_address(&transfer.to)),
         Cell::Text(name.as_ref().map_or("", AsRef::as_ref)),
-        Cell::Number(&asset.number(transfer.amount)),
+        Cell::Number(&asset.format_without_unit(transfer.amount)),
         Cell::Text(&entry.note),
-        Cell::Own(if is_of_another { "skipped" } else { status.word() }),
+        Cell::Own(if is_of_another { "skipped" } else { status.label() }),
         Cell::Own(&id.map(|id| id.to_string()).unwrap_or_default()),
         Cell::Number(&inclusion.map(|inclusion| inclusion.height.to_string()).unwrap_or_default()),
         Cell::Number(&inclusion.map(|inclusion| format_syn(inclusion.fee)).unwrap_or_default()),
         Cell::Own(&transfer.token.as_ref().map_or_else(|| "SYN".to_owned(), format_address)),
         Cell::Number(
-            &inclusion.and_then(Inclusion::arrived).map(|amount| asset.number(amount)).unwrap_or_default(),
+            &inclusion
+                .and_then(Inclusion::tokens_received)
+                .map(|amount| asset.format_without_unit(amount))
+                .unwrap_or_default(),
         ),
         Cell::Text(other_run.unwrap_or(&list.origin.run)),
         Cell::Own(if entry.is_skipped { "yes" } else { "no" }),
         Cell::Text(list.earlier_note(entry).unwrap_or_default()),
     ];
-    line(cells, Mark::Point)
+    format_csv_row(cells, Mark::Point)
 }

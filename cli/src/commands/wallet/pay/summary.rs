@@ -14,10 +14,10 @@ use super::Paying;
 use super::earlier_payments::{duplicates_in_other_runs, format_row_numbers, format_runs_that_paid};
 use super::results::Overview;
 use crate::failure::{Failure, Outcome};
-use crate::output::{briefly, count, in_quotes, quoted};
+use crate::output::{count, escape_and_quote, escape_and_truncate, quote_if_ambiguous};
 use crate::paying::intent::insufficient_funds_failure;
-use crate::table::ranges;
-use crate::wallet::asset::{Sums, sums};
+use crate::table::format_row_ranges;
+use crate::wallet::asset::{Sums, sum_by_asset};
 use crate::wallet::draft::Wei;
 use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Account;
@@ -99,7 +99,7 @@ impl<'a> Summary<'a> {
                 token.balance(paying.payment.session, account.address, at)?,
             );
         }
-        let due = || list.entries.iter().filter(|entry| is_due(list, entry));
+        let due = || list.entries.iter().filter(|entry| is_unpaid_or_pending(list, entry));
         let due = (due().count(), sum(due()));
         Ok(Self {
             paying,
@@ -128,7 +128,7 @@ impl<'a> Summary<'a> {
             );
         }
         let free = account.balance.saturating_sub(account.pending_out);
-        let needed = self.coins_needed();
+        let needed = self.max_coin_cost();
         if free < needed
             && needed <= account.balance
             && unexecuted_rows(list, account).all(|entry| entry.payment.is_none())
@@ -139,7 +139,7 @@ impl<'a> Summary<'a> {
     }
 
     /// Returns the most that the list can cost in wei, including fees.
-    pub(super) fn coins_needed(&self) -> U256 {
+    pub(super) fn max_coin_cost(&self) -> U256 {
         self.highest_fee.saturating_add(self.needed.get(&None).copied().unwrap_or_default())
     }
 
@@ -148,7 +148,7 @@ impl<'a> Summary<'a> {
         let (token, needed) = self.needed.iter().find(|(token, needed)| **needed > self.held[*token])?;
         let asset = self.paying.assets.of(*token);
         let held = self.held[token];
-        let name = self.paying.signer.account().short();
+        let name = self.paying.signer.account().name_or_address();
         let message = format!(
             "{name} has {}, but the rows need {}",
             asset.format_amount(held),
@@ -179,7 +179,7 @@ impl<'a> Summary<'a> {
 
     /// Prints the summary as the result of a dry run.
     pub(super) fn print_as_result(mut self, list: &List<'_>) -> Outcome<()> {
-        let lacking = self.coins_needed().saturating_sub(self.held[&None]);
+        let lacking = self.max_coin_cost().saturating_sub(self.held[&None]);
         let for_fees = || format!("with the fees, the account lacks {} SYN", format_syn(lacking));
         let shortfall = self.insufficient_funds_failure().map(|failure| failure.to_string());
         let shortfall = shortfall.or_else(|| (!lacking.is_zero()).then(for_fees));
@@ -225,7 +225,7 @@ impl<'a> Summary<'a> {
         }
         let mut line = |title: &str, value: String| text += &format!("  {title:<8} {value}\n");
         let age = if list.is_new_run { "new" } else { "started earlier" };
-        line("run", format!("{}, {age}", quoted(&list.origin.run)));
+        line("run", format!("{}, {age}", quote_if_ambiguous(&list.origin.run)));
         line("rows", format!("{} to pay, of {}", self.due.0, list.entries.len()));
         let all = sum(list.entries.iter());
         for asset in all.keys() {
@@ -244,7 +244,7 @@ impl<'a> Summary<'a> {
         );
         let equal = duplicate_rows(list);
         if let Some((row, first)) = equal.first() {
-            let rows = ranges(equal.iter().map(|(row, _)| *row));
+            let rows = format_row_ranges(equal.iter().map(|(row, _)| *row));
             line(
                 "repeated",
                 format!(
@@ -255,7 +255,10 @@ impl<'a> Summary<'a> {
         if self.repeated > 0 {
             line(
                 "again",
-                format!("{} paid before, and will be paid once more", format_rows_were(self.repeated)),
+                format!(
+                    "{} paid before, and will be paid once more",
+                    format_row_count_with_verb(self.repeated)
+                ),
             );
         }
         let revived: Vec<_> = list.entries.iter().filter(|entry| entry.was_cancelled).collect();
@@ -274,8 +277,8 @@ impl<'a> Summary<'a> {
                 "equal",
                 format!(
                     "{}: the same payment as in run {}; paid in this run, too",
-                    ranges(rows),
-                    quoted(run)
+                    format_row_ranges(rows),
+                    quote_if_ambiguous(run)
                 ),
             );
         }
@@ -307,12 +310,16 @@ impl<'a> Summary<'a> {
         let Some(width) = amounts.iter().map(String::len).max() else { return Ok(text) };
         let _ = writeln!(text, "{} {title}:", count(entries.len() as u64, "row"));
         for (entry, amount) in first.iter().zip(amounts) {
-            let to = account(entry)?.with_address();
-            let line = format!("  row {:<4} {amount:>width$} to {to}  {}", entry.row, briefly(&entry.note));
+            let to = account(entry)?.name_and_address();
+            let line = format!(
+                "  row {:<4} {amount:>width$} to {to}  {}",
+                entry.row,
+                escape_and_truncate(&entry.note)
+            );
             let _ = writeln!(text, "{}{}", line.trim_end(), earlier_record_note(list, entry));
         }
         if !others.is_empty() {
-            let _ = writeln!(text, "  and {}", ranges(others.iter().map(|entry| entry.row)));
+            let _ = writeln!(text, "  and {}", format_row_ranges(others.iter().map(|entry| entry.row)));
         }
         let mut named = BTreeMap::new();
         for entry in others.iter().filter(|entry| !entry.is_skipped) {
@@ -329,7 +336,7 @@ impl<'a> Summary<'a> {
 fn earlier_record_note(list: &List<'_>, entry: &Entry) -> String {
     let mut remark = String::new();
     if let Some(note) = list.earlier_note(entry) {
-        remark += &format!("  (its payment has the note {})", in_quotes(&briefly(note)));
+        remark += &format!("  (its payment has the note {})", escape_and_quote(&escape_and_truncate(note)));
     }
     if entry.was_cancelled {
         remark += "  (cancelled earlier)";
@@ -337,23 +344,23 @@ fn earlier_record_note(list: &List<'_>, entry: &Entry) -> String {
     remark
 }
 
-fn is_due(list: &List<'_>, entry: &Entry) -> bool {
+fn is_unpaid_or_pending(list: &List<'_>, entry: &Entry) -> bool {
     matches!(list.status(entry), Status::Unpaid | Status::Pending)
 }
 
 /// Returns the rows of the payment list that the balance in `account` must still cover, because they had not
 /// been executed when that balance was read.
 fn unexecuted_rows<'a>(list: &'a List<'_>, account: &'a AccountView) -> impl Iterator<Item = &'a Entry> {
-    list.entries
-        .iter()
-        .filter(|entry| is_due(list, entry) || entry.payment.is_some_and(|key| key.nonce >= account.nonce))
+    list.entries.iter().filter(|entry| {
+        is_unpaid_or_pending(list, entry) || entry.payment.is_some_and(|key| key.nonce >= account.nonce)
+    })
 }
 
 fn sum<'a>(entries: impl Iterator<Item = &'a Entry>) -> Sums {
-    sums(entries.map(|entry| entry.transfer))
+    sum_by_asset(entries.map(|entry| entry.transfer))
 }
 
-fn format_rows_were(rows: usize) -> String {
+fn format_row_count_with_verb(rows: usize) -> String {
     format!("{} {}", count(rows as u64, "row"), if rows == 1 { "was" } else { "were" })
 }
 

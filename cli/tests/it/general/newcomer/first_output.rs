@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::net::{Net, up};
+use crate::support::net::{Net, testnet_up_arguments};
 use crate::support::{Home, port_flags, ran};
 
 /// Runs a command that must succeed, and returns its text.
@@ -36,7 +36,10 @@ fn the_help_is_printed_with_its_layout_and_with_plain_spaces() {
 #[test]
 fn up_status_and_reset_name_the_ordering_and_reset_prints_only_what_has_changed() {
     let net = Net::new();
-    let created = successful_output(&net, &up(&["--protocol", "multi-paxos", "--n", "1"], &port_flags()));
+    let created = successful_output(
+        &net,
+        &testnet_up_arguments(&["--protocol", "multi-paxos", "--n", "1"], &port_flags()),
+    );
     assert!(created.contains("(consensus protocol): paxos\n"), "{created}");
     net.json(&suggested_command(&created, "Try"));
     assert!(successful_output(&net, &["testnet", "status"]).contains("(consensus protocol): paxos"));
@@ -56,7 +59,10 @@ fn up_status_and_reset_name_the_ordering_and_reset_prints_only_what_has_changed(
 #[test]
 fn testnet_up_suggests_a_command_that_prints_the_private_keys_of_funded_accounts() {
     let net = Net::new();
-    let created = successful_output(&net, &up(&["--ordering", "paxos", "--nodes", "1"], &port_flags()));
+    let created = successful_output(
+        &net,
+        &testnet_up_arguments(&["--ordering", "paxos", "--nodes", "1"], &port_flags()),
+    );
     let command = suggested_command(&created, "private keys");
     net.assert_fails_with(&["wallet", "export", "dev0"], &command.join(" "));
     let listed = net.json(&command);
@@ -75,7 +81,7 @@ fn testnet_up_suggests_a_command_that_prints_the_private_keys_of_funded_accounts
 #[test]
 fn no_key_is_printed_without_a_test_network() {
     let node = crate::support::node::FakeNode::start();
-    let refused = Home::beside(&node).run(&["testnet", "status", "--keys", "--json"]);
+    let refused = Home::connected_to(&node).run(&["testnet", "status", "--keys", "--json"]);
     assert_eq!(refused.error_code(1), "no_network");
     assert_eq!(refused.stdout, "");
 }

@@ -34,7 +34,7 @@ fn decoded_arguments_are_shown_in_a_table_with_markup_escaped() {
     let Some(browser) = &mut fixture.browser else { return };
     browser.click("summary", "Add an ABI");
     browser.click("textarea", "");
-    browser.write("function post((uint24 fee, string note) order, bytes extra)");
+    browser.type_text("function post((uint24 fee, string note) order, bytes extra)");
     browser.click("button", "Save the ABI");
     browser.until_text("1 declaration");
 

@@ -6,7 +6,7 @@ use synod_types::ethereum::{Authorization, EthereumKey};
 use synod_types::{Address, U256};
 
 use super::fixture::{CHAIN_ID, Fixture, abbreviate_hex};
-use crate::support::ask;
+use crate::support::call_rpc;
 
 #[test]
 fn a_failure_names_its_innermost_cause() {
@@ -102,7 +102,7 @@ fn a_dry_run_names_an_inner_halt_but_eth_call_reports_a_revert() {
     let factory = fixture.deploy("0x6170005ff3 216 SHL 0 MSTORE  5 0 0 CREATE  0 0 REVERT");
     let error = fixture.net.error(&["contract", "send", &factory, "make()", "--from", "dev0"]).to_string();
     assert!(error.contains("code_bytes"), "{error}");
-    let response = format!("{:?}", ask(&fixture.net.rpc(0), "eth_call", json!([{ "to": factory }])));
+    let response = format!("{:?}", call_rpc(&fixture.net.rpc(0), "eth_call", json!([{ "to": factory }])));
     assert!(response.contains("execution reverted"), "{response}");
 }
 
@@ -185,7 +185,7 @@ fn a_proxy_shows_its_origin_and_uses_the_abi_of_its_implementation() {
     browser.click("[role=tab]", "Functions");
     browser.click("summary", "Add an ABI");
     browser.click("textarea", "");
-    browser.write("function answer() view returns (uint256 result)");
+    browser.type_text("function answer() view returns (uint256 result)");
     browser.click("button", "Save the ABI");
     browser.until_text("answer()");
 

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use synod_testnet::accounts::WELL_KNOWN;
 use synod_vm::bench::assembler::assemble;
 
-use crate::support::ask;
 use crate::support::browser::Browser;
+use crate::support::call_rpc;
 use crate::support::net::Net;
 
 pub(super) const CHAIN_ID: u64 = 31_337;
@@ -27,11 +27,11 @@ impl Fixture {
         let chain_id = CHAIN_ID.to_string();
         let basics = ["--ordering", "paxos", "--nodes", "1", "--no-sync", "--chain-id", &chain_id];
         let (net, _) = Net::up(&[&basics[..], flags].concat());
-        Self { browser: Browser::open(&super::web(&net, 0)), net }
+        Self { browser: Browser::open(&super::web_address(&net, 0)), net }
     }
 
     pub(super) fn rpc(&self, method: &str, parameters: Value) -> Value {
-        ask(&self.net.rpc(0), method, parameters).unwrap()
+        call_rpc(&self.net.rpc(0), method, parameters).unwrap()
     }
 
     /// Sends a transaction without a dry run, and returns its hash once it has a receipt.

@@ -18,7 +18,7 @@ use crate::support::socket::Socket;
 use crate::support::token;
 
 /// The web address of a node.
-pub(crate) fn web(net: &Net, node: usize) -> String {
+pub(crate) fn web_address(net: &Net, node: usize) -> String {
     let text = std::fs::read_to_string(net.0.path().join("testnet/endpoints.json")).unwrap();
     let endpoints: Value = serde_json::from_str(&text).unwrap();
     endpoints["nodes"][node]["web"].as_str().unwrap().to_owned()
@@ -37,7 +37,7 @@ fn the_explorers_account_list_matches_the_funded_test_accounts() {
 #[test]
 fn the_web_socket_rejects_foreign_origins_and_serves_only_the_explorers_methods() {
     let (net, _) = Net::up(&[]);
-    let url = web(&net, 0);
+    let url = web_address(&net, 0);
     let host = url.strip_prefix("http://").unwrap();
     for (host, origin) in [
         (host, "http://attacker.example"),
@@ -64,7 +64,7 @@ fn the_web_socket_rejects_foreign_origins_and_serves_only_the_explorers_methods(
 #[test]
 fn a_tab_beyond_the_limit_names_the_limit_and_connects_when_another_closes() {
     let (net, _) = Net::up(&[]);
-    let url = web(&net, 0);
+    let url = web_address(&net, 0);
     let host = url.strip_prefix("http://").unwrap();
     let tabs: Vec<_> = (0..16).map(|_| Socket::connect_to_explorer(&url, host, &url).unwrap()).collect();
     let rejected = Socket::connect_to_explorer(&url, host, &url).err().unwrap();
@@ -79,7 +79,7 @@ fn a_tab_beyond_the_limit_names_the_limit_and_connects_when_another_closes() {
 #[test]
 fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     let (net, _) = Net::up(&[]);
-    let Some(mut browser) = Browser::open(&web(&net, 0)) else {
+    let Some(mut browser) = Browser::open(&web_address(&net, 0)) else {
         return;
     };
     browser.until_text("No blocks yet");
@@ -92,7 +92,7 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     let amount = |browser: &mut Browser, text: &str| {
         browser.click("input[name=amount]", "");
         browser.evaluate("document.activeElement.select()");
-        browser.write(text);
+        browser.type_text(text);
     };
     amount(&mut browser, "0,001");
     browser.click("form.form button", "Send");
@@ -130,7 +130,7 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
 
     // By keyboard to an account, whose balance the page proves.
     browser.press("/", 191, "/");
-    browser.write("dev1");
+    browser.type_text("dev1");
     browser.press("Enter", 13, "\r");
     browser.click("button", "Prove the balance");
     browser.until("document.querySelectorAll('.proved li').length === 4");
@@ -145,7 +145,7 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     let history = browser.until(
         "document.querySelector('main').innerText.match(/The leader has not changed| in view [0-9]+, /)?.[0]",
     );
-    if net.fact(0, "view") == "0" {
+    if net.ordering_fact(0, "view") == "0" {
         assert_eq!([shown, history], ["leads view 0", "The leader has not changed"]);
     }
     browser.until("document.querySelectorAll('tbody .vote.signed').length >= 6");
@@ -214,12 +214,12 @@ fn assert_markup_is_escaped(net: &Net, browser: &mut Browser) {
     browser.click("[role=tab]", "Functions");
     browser.click("summary", "Add an ABI");
     browser.click("textarea", "");
-    browser.write("function balanceOf(address owner) view returns (uint256 balance)");
+    browser.type_text("function balanceOf(address owner) view returns (uint256 balance)");
     browser.click("button", "Save the ABI");
     browser.until_text("1 declaration");
     browser.click("summary", "balanceOf");
     browser.click(".function input", "");
-    browser.write("0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883");
+    browser.type_text("0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883");
     browser.click(".function button", "Read");
     browser.until("document.querySelector('.answer').innerText.startsWith('balance 1,000,000')");
     assert_eq!(browser.evaluate("document.querySelectorAll('main img').length"), 0);
@@ -229,7 +229,7 @@ fn assert_markup_is_escaped(net: &Net, browser: &mut Browser) {
 fn assert_names_tokens_and_statements_are_shown(net: &Net, browser: &mut Browser) {
     let search = |browser: &mut Browser, name: &str| {
         browser.click("input[type=search]", "");
-        browser.write(name);
+        browser.type_text(name);
         browser.press("Enter", 13, "\r");
         browser.until(&format!("document.querySelector('h1')?.innerText === {}", json!(name)));
     };
@@ -298,12 +298,12 @@ fn assert_names_tokens_and_statements_are_shown(net: &Net, browser: &mut Browser
 
     browser.click("summary", "Name this address");
     browser.click(".naming input", "");
-    browser.write("dev0");
+    browser.type_text("dev0");
     browser.click("button", "Save the name");
     browser.until_text("is already the name of 0x");
     browser.click(".naming input", "");
     browser.evaluate("document.activeElement.select()");
-    browser.write("=<b>Bob</b>");
+    browser.type_text("=<b>Bob</b>");
     browser.click("button", "Save the name");
     browser.until_text("payer → =<b>Bob</b>");
     search(browser, "gold");

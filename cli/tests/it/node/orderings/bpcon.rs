@@ -32,12 +32,12 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
         "{status_output}"
     );
 
-    let ballot = net.number(1, "ballot");
-    let primary = net.number(1, "primary") as usize;
+    let ballot = net.numeric_ordering_fact(1, "ballot");
+    let primary = net.numeric_ordering_fact(1, "primary") as usize;
     net.json(&["testnet", "stop", &primary.to_string(), "--kill"]);
     let other = (primary + 1) % 4;
     net.pay(other);
-    assert!(net.number(other, "ballot") > ballot);
+    assert!(net.numeric_ordering_fact(other, "ballot") > ballot);
     // The fifth member votes before the killed one is back, which then comes through an epoch that is over.
     net.json(&["testnet", "join"]);
     let added = net.json(&["validator", "add", "4", "--rpc", &net.rpc(other)]);

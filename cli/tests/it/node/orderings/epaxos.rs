@@ -12,7 +12,8 @@ fn every_member_proposes_and_payments_continue_across_member_and_protocol_change
     assert_eq!(started["endpoints"]["nodes"].as_array().unwrap().len(), 3, "{started}");
     for node in 0..3 {
         net.pay(node);
-        let own = net.number(node, "fast_commits") + net.number(node, "slow_commits");
+        let own =
+            net.numeric_ordering_fact(node, "fast_commits") + net.numeric_ordering_fact(node, "slow_commits");
         assert!(own > 0, "node{node} proposed its own client's payment");
     }
     let status_output = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);

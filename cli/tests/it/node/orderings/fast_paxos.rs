@@ -17,7 +17,7 @@ fn payments_commit_on_the_fast_path_and_continue_after_the_leader_is_killed() {
     }
     // On a busy machine, the leader may have settled every payment so far.
     net.until("a decision without the leader", || {
-        let has_fast_decision = net.number(0, "fast_decisions") > 0;
+        let has_fast_decision = net.numeric_ordering_fact(0, "fast_decisions") > 0;
         if !has_fast_decision {
             net.pay(1);
         }

@@ -25,11 +25,11 @@ fn an_offline_member_catches_up_across_a_finished_epoch() {
 fn the_node_alias_leader_resolves_to_the_current_leader_after_each_election() {
     let (net, _) = Net::up(&["--ordering", "paxos"]);
     net.pay(0);
-    let first = net.number(0, "leader") as usize;
+    let first = net.numeric_ordering_fact(0, "leader") as usize;
     assert_eq!(net.json(&["testnet", "stop", "leader", "--kill"])["nodes"][0], format!("node{first}"));
     let survivor = (first + 1) % 3;
     net.pay(survivor);
-    let second = net.number(survivor, "leader") as usize;
+    let second = net.numeric_ordering_fact(survivor, "leader") as usize;
     assert_eq!(net.json(&["testnet", "logs", "leader"])["nodes"][0]["name"], format!("node{second}"));
     net.json(&["testnet", "fault", "crash", "leader"]);
     net.until("the second leader to stop", || {

@@ -6,7 +6,7 @@ use crate::support::net::{Net, PAY};
 
 /// Zab's epoch and the counter in it, of the newest transaction of a node's log.
 fn zxid(net: &Net, node: usize) -> (u64, u64) {
-    let zxid = net.fact(node, "zxid");
+    let zxid = net.ordering_fact(node, "zxid");
     let (epoch, counter) = zxid.split_once(':').unwrap();
     (epoch.parse().unwrap(), counter.parse().unwrap())
 }
@@ -19,7 +19,7 @@ fn two_of_three_members_continue_in_a_later_zab_epoch_after_losing_their_leader(
     }
     // One leader died, and one was left without a quorum: two epochs ended. What the second had proposed by then keeps
     // its name.
-    let begun: u64 = net.fact(0, "zab_epoch").parse().unwrap();
+    let begun: u64 = net.ordering_fact(0, "zab_epoch").parse().unwrap();
     assert!(begun >= 3, "{begun}");
     net.until("one log", || (1..3).all(|node| zxid(&net, node) == zxid(&net, 0)));
 
@@ -29,7 +29,7 @@ fn two_of_three_members_continue_in_a_later_zab_epoch_after_losing_their_leader(
     // A leader that the machine was too slow for is followed by another.
     net.until("a leader that says so", || {
         let leader = majority::leader(&net, 0);
-        let epoch = net.fact(leader, "current_epoch");
+        let epoch = net.ordering_fact(leader, "current_epoch");
         let (began_in, counter) = zxid(&net, leader);
         let status_output = net.synod(&["chain", "status", "--rpc", &net.rpc(leader)]);
         String::from_utf8_lossy(&status_output.stdout).contains(&format!(

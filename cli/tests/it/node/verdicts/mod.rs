@@ -110,11 +110,11 @@ fn assert_health_signals(row: &Row) {
 
 /// Starts the members and both kinds of follower. Also returns the nodes to observe.
 fn start_consortium(row: &Row) -> (Consortium, Vec<(usize, Role)>) {
-    let mut net = Consortium::found(row.ordering, row.members);
+    let mut net = Consortium::create(row.ordering, row.members);
     let gateway = net.add_follower(0);
     let inner = net.add_follower(gateway);
     net.enable_faults();
-    net.block(inner, 0..=row.members - 1);
+    net.drop_peer_traffic(inner, 0..=row.members - 1);
     net.start_all();
     (net, vec![(0, Role::Member), (gateway, Role::Follower), (inner, Role::IndirectFollower)])
 }

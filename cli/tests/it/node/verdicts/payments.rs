@@ -59,9 +59,9 @@ impl Payer {
     }
 
     fn call(&self, method: &str, parameters: Value) -> Option<Value> {
-        let request = client::request(1, method, parameters);
+        let request = client::encode_request(1, method, parameters);
         let response = http::post(&self.url, &request, RequestTimeout::of(REQUEST_TIMEOUT)).ok()?;
-        client::answer(&response).unwrap().ok()
+        client::decode_response(&response).unwrap().ok()
     }
 }
 

@@ -440,8 +440,9 @@ fn limits_table() -> String {
             "",
         ),
     ];
-    let of_methods =
-        rpc::limits::of_methods().into_iter().map(|(what, limit)| (what, group_digits_in_text(&limit), ""));
+    let of_methods = rpc::limits::method_limit_descriptions()
+        .into_iter()
+        .map(|(what, limit)| (what, group_digits_in_text(&limit), ""));
     let rows = rows
         .into_iter()
         .chain(of_methods)

@@ -99,9 +99,9 @@ fn assert_hints_pay_once(is_mined: bool, forms: &[PaymentForm], failures: &[Paym
             let cause = || {
                 let fixture = WalletFixture::open(is_mined);
                 let line = match form {
-                    PaymentForm::Plain => fixture.send(0),
-                    PaymentForm::Reference => fixture.send(0) + " --reference rent",
-                    PaymentForm::List => fixture.pay("march", &[0]),
+                    PaymentForm::Plain => fixture.send_command(0),
+                    PaymentForm::Reference => fixture.send_command(0) + " --reference rent",
+                    PaymentForm::List => fixture.write_list_command("march", &[0]),
                 };
                 failure.provoke(fixture, &line)
             };
@@ -120,7 +120,7 @@ impl PaymentFailure {
             Self::Lost | Self::Cancelled | Self::Displaced => ProxyMode::Loses,
             _ => ProxyMode::Forwards,
         });
-        let first = StoppedCommand::of(fixture, line);
+        let first = StoppedCommand::run_until_stopped(fixture, line);
         if matches!(self, Self::Rejected | Self::Lost) {
             return first;
         }
@@ -131,8 +131,8 @@ impl PaymentFailure {
         let cancel = format!("wallet cancel {id}");
         let initiative = match self {
             Self::BumpedSlowly => {
-                let bumped = StoppedCommand::of(first.fixture, &bump);
-                bumped.fixture.received();
+                let bumped = StoppedCommand::run_until_stopped(first.fixture, &bump);
+                bumped.fixture.balances_once_executed();
                 return StoppedCommand { line: line.to_owned(), ..bumped };
             }
             Self::BumpedTooLate => vec![Step::Wait, Step::Run(bump)],
@@ -140,16 +140,18 @@ impl PaymentFailure {
             Self::SeenNextDay => {
                 vec![Step::Wait, Step::WaitADay, Step::Run("wallet history dev1".to_owned())]
             }
-            Self::PaidByHand => vec![Step::Run(fixture.send(0) + " --reference by-hand"), Step::Run(cancel)],
+            Self::PaidByHand => {
+                vec![Step::Run(fixture.send_command(0) + " --reference by-hand"), Step::Run(cancel)]
+            }
             Self::Cancelled if !fixture.is_mined => vec![Step::Run(cancel)],
             _ => {
                 let done = match self {
                     Self::Cancelled => fixture.run(&cancel),
-                    Self::Displaced => fixture.run_in(&Home::new(), &fixture.send(1)),
+                    Self::Displaced => fixture.run_in(&Home::new(), &fixture.send_command(1)),
                     _ => fixture.run_unmined(&Home::new(), &format!("{bump} --wait submitted")),
                 };
                 assert_eq!(done.code, 0);
-                return StoppedCommand::of(first.fixture, line);
+                return StoppedCommand::run_until_stopped(first.fixture, line);
             }
         };
         StoppedCommand { initiative, ..first }

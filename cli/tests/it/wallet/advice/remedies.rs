@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::payment_failures::PaymentFailure;
 use super::treasurer::{StoppedCommand, follow_each_offer};
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
-use crate::support::{Home, ask};
+use crate::support::{Home, call_rpc};
 
 const HINTS: &str = include_str!("../../../../src/paying/hints.rs");
 
@@ -21,7 +21,7 @@ macro_rules! remedies {
                 #[test]
                 $(#[$attribute])*
                 fn $cause() {
-                    super::check($words, super::$cause);
+                    super::assert_hint_can_be_followed($words, super::$cause);
                 }
             )*
         }
@@ -89,7 +89,7 @@ fn every_remedy_that_prints_a_wallet_command_is_followed() {
     assert!(arms.is_empty(), "no test follows the hints of {:?}", arms.keys());
 }
 
-fn check(words: &str, cause: fn() -> StoppedCommand) {
+fn assert_hint_can_be_followed(words: &str, cause: fn() -> StoppedCommand) {
     let verdict = follow_each_offer(|| {
         let stopped_command = cause();
         assert!(stopped_command.hint().contains(words), "{}", stopped_command.hint());
@@ -103,29 +103,29 @@ fn with_lost_payment(is_mined: bool, line: impl Fn(&WalletFixture) -> String) ->
     let fixture = WalletFixture::open(is_mined);
     fixture.set_proxy_mode(ProxyMode::Loses);
     let line = line(&fixture);
-    let StoppedCommand { fixture, stop, .. } = StoppedCommand::of(fixture, &line);
+    let StoppedCommand { fixture, stop, .. } = StoppedCommand::run_until_stopped(fixture, &line);
     fixture.set_proxy_mode(ProxyMode::Forwards);
     (fixture, stop.1["details"]["id"].as_str().unwrap().to_owned())
 }
 
 fn plain_send_command(fixture: &WalletFixture) -> String {
-    fixture.send(0)
+    fixture.send_command(0)
 }
 
 fn send_with_reference_command(fixture: &WalletFixture) -> String {
-    fixture.send(0) + " --reference rent"
+    fixture.send_command(0) + " --reference rent"
 }
 
 fn run_until_stopped(fixture: WalletFixture, line: fn(&WalletFixture) -> String) -> StoppedCommand {
     let line = line(&fixture);
-    StoppedCommand::of(fixture, &line)
+    StoppedCommand::run_until_stopped(fixture, &line)
 }
 
 /// Makes the proxy lose every transaction, and replace one field in the responses of `method`.
 fn falsify(fixture: &WalletFixture, method: &'static str, field: &'static str, value: Value) {
     fixture.proxy.respond_with(move |call| match call.method {
         "synod_submit" => Ok(json!({"id": synod_types::B256::ZERO, "outcome": "pending"})),
-        name if name == method => call.with(field, value.clone()),
+        name if name == method => call.forward_with_field(field, value.clone()),
         _ => call.forward(),
     });
 }
@@ -140,23 +140,27 @@ fn sign_offline(fixture: &WalletFixture, to: u8, nonce: u64) -> String {
 
 fn nonce_held() -> StoppedCommand {
     let fixture = WalletFixture::open(true);
-    let line = fixture.send(0);
+    let line = fixture.send_command(0);
     PaymentFailure::BumpedElsewhere.provoke(fixture, &line)
 }
 
 fn trimmed_list() -> StoppedCommand {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.pay("march", &[0]));
+    fixture.json(&fixture.write_list_command("march", &[0]));
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.pay("march", &[0, 0]), "insufficient_funds");
-    let line = fixture.pay("both", &[0, 0]).replace("--run both", "--run march");
-    StoppedCommand { line, due: 2, ..run_until_stopped(fixture, |fixture| fixture.pay("march", &[0])) }
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 0]), "insufficient_funds");
+    let line = fixture.write_list_command("both", &[0, 0]).replace("--run both", "--run march");
+    StoppedCommand {
+        line,
+        due: 2,
+        ..run_until_stopped(fixture, |fixture| fixture.write_list_command("march", &[0]))
+    }
 }
 
 fn displaced_second_payment() -> StoppedCommand {
-    let (fixture, id) = with_lost_payment(true, |fixture| fixture.send(0) + " --again");
-    fixture.run_in(&Home::new(), &fixture.send(1));
-    StoppedCommand::of(fixture, &format!("wallet resume {id}"))
+    let (fixture, id) = with_lost_payment(true, |fixture| fixture.send_command(0) + " --again");
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
+    StoppedCommand::run_until_stopped(fixture, &format!("wallet resume {id}"))
 }
 
 fn overtaken_second_payment() -> StoppedCommand {
@@ -164,17 +168,17 @@ fn overtaken_second_payment() -> StoppedCommand {
     let rival = sign_offline(&fixture, 1, 0);
     let rpc = fixture.rpc.clone();
     fixture.proxy.respond_with(move |call| match call.method {
-        "synod_submit" => ask(&rpc, call.method, json!([rival])),
+        "synod_submit" => call_rpc(&rpc, call.method, json!([rival])),
         _ => call.forward(),
     });
-    let line = fixture.send(0) + " --again";
+    let line = fixture.send_command(0) + " --again";
     let stop = (line.clone(), fixture.expect_error_code(&line, "nonce_too_low"));
     StoppedCommand { fixture, line, stop, due: 1, afterwards: ProxyMode::Forwards, initiative: Vec::new() }
 }
 
 fn equal_transaction_from_elsewhere() -> StoppedCommand {
     let (fixture, _) = with_lost_payment(false, plain_send_command);
-    fixture.run_in(&Home::new(), &fixture.send(0));
+    fixture.run_in(&Home::new(), &fixture.send_command(0));
     run_until_stopped(fixture, plain_send_command)
 }
 
@@ -186,33 +190,33 @@ fn salvaged_payment() -> StoppedCommand {
 }
 
 fn displaced_row_by_hand() -> StoppedCommand {
-    let (fixture, _) = with_lost_payment(false, |fixture| fixture.pay("march", &[0]));
-    fixture.run_in(&Home::new(), &fixture.send(1));
+    let (fixture, _) = with_lost_payment(false, |fixture| fixture.write_list_command("march", &[0]));
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
     run_until_stopped(fixture, plain_send_command)
 }
 
 fn corrected_reference() -> StoppedCommand {
-    let (fixture, _) = with_lost_payment(false, |fixture| fixture.send(1) + " --reference rent");
-    fixture.run_in(&Home::new(), &fixture.send(2));
+    let (fixture, _) = with_lost_payment(false, |fixture| fixture.send_command(1) + " --reference rent");
+    fixture.run_in(&Home::new(), &fixture.send_command(2));
     run_until_stopped(fixture, send_with_reference_command)
 }
 
 fn cancellation_that_releases() -> StoppedCommand {
     let fixture = WalletFixture::open(false);
-    let line = fixture.pay("march", &[0, 1]);
+    let line = fixture.write_list_command("march", &[0, 1]);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     fixture.expect_error_code(&line, "insufficient_funds");
     let cancel = format!("wallet cancel {}", fixture.listed_payments()[0]["id"].as_str().unwrap());
-    StoppedCommand { line, ..StoppedCommand::of(fixture, &cancel) }
+    StoppedCommand { line, ..StoppedCommand::run_until_stopped(fixture, &cancel) }
 }
 
 fn outdated_id() -> StoppedCommand {
     let (fixture, id) = with_lost_payment(false, send_with_reference_command);
-    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.json(&send_with_reference_command(&fixture));
     StoppedCommand {
         line: send_with_reference_command(&fixture),
-        ..StoppedCommand::of(fixture, &format!("wallet resume {id}"))
+        ..StoppedCommand::run_until_stopped(fixture, &format!("wallet resume {id}"))
     }
 }
 
@@ -227,7 +231,7 @@ fn rollback() -> StoppedCommand {
 
 fn incomplete_journal() -> StoppedCommand {
     let fixture = WalletFixture::open(false);
-    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
     StoppedCommand {
@@ -239,7 +243,7 @@ fn incomplete_journal() -> StoppedCommand {
 fn new_network() -> StoppedCommand {
     let (mut fixture, _) = with_lost_payment(true, send_with_reference_command);
     let sender = fixture.listed_payments()[0]["from"].as_str().unwrap().to_owned();
-    fixture.begin_network(|genesis| genesis["contracts"][sender] = json!({"nonce": 1, "code": "0x"}));
+    fixture.replace_network(|genesis| genesis["contracts"][sender] = json!({"nonce": 1, "code": "0x"}));
     let hash = fixture.json("chain status")["genesis_hash"].take();
     fixture.json(&format!("wallet network --accept {}", hash.as_str().unwrap()));
     run_until_stopped(fixture, send_with_reference_command)
@@ -247,19 +251,19 @@ fn new_network() -> StoppedCommand {
 
 fn linked_network() -> StoppedCommand {
     let StoppedCommand { fixture, stop, .. } = new_network();
-    fixture.follow(&stop.1, "--link");
+    fixture.run_hinted_command(&stop.1, "--link");
     run_until_stopped(fixture, send_with_reference_command)
 }
 
 fn hidden_transaction() -> StoppedCommand {
     let (fixture, _) = with_lost_payment(false, plain_send_command);
-    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     StoppedCommand { afterwards: ProxyMode::HidesHistory, ..run_until_stopped(fixture, plain_send_command) }
 }
 
 fn blocked_payment() -> StoppedCommand {
-    let (fixture, _) = with_lost_payment(false, |fixture| fixture.send(1));
+    let (fixture, _) = with_lost_payment(false, |fixture| fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::Rejects(person(1)));
     run_until_stopped(fixture, plain_send_command)
 }

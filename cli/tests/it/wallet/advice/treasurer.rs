@@ -87,7 +87,7 @@ type Verdict = Result<(), String>;
 impl StoppedCommand {
     /// Runs `line`, which must stop. Nothing is mined meanwhile.
     #[track_caller]
-    pub(super) fn of(fixture: WalletFixture, line: &str) -> Self {
+    pub(super) fn run_until_stopped(fixture: WalletFixture, line: &str) -> Self {
         let ended = fixture.run_unmined(&fixture.home, &format!("{line} --timeout 1 --json"));
         let error = serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take();
         Self {
@@ -154,7 +154,7 @@ impl Treasurer {
             self.repeat_until_paid()?;
         }
         self.pay_what_is_owed()?;
-        let [received, others @ ..] = self.fixture.received();
+        let [received, others @ ..] = self.fixture.balances_once_executed();
         if received > self.due || others.iter().any(|other| *other > 1) {
             return Err("a debt was paid twice".to_owned());
         }
@@ -165,7 +165,7 @@ impl Treasurer {
     }
 
     fn begin_next_debt(&mut self) {
-        self.line = self.fixture.send(0);
+        self.line = self.fixture.send_command(0);
         self.due += 1;
         self.has_seen_success = false;
         self.earlier_ids.clone_from(&self.known_ids);
@@ -222,7 +222,7 @@ impl Treasurer {
             return Err(format!("the advised command `{line}` is refused"));
         }
         // On a busy machine, a command can time out before its block is there.
-        self.fixture.received();
+        self.fixture.balances_once_executed();
         let had_seen_success = self.has_seen_success;
         let hint_count = self.hint_count;
         self.follow_warnings_and_notes(line, ended)?;
@@ -268,7 +268,7 @@ impl Treasurer {
         self.known_ids.extend(ids_in(&ended.stderr).chain(ids_in(&ended.stdout)).map(str::to_owned));
         // A signed transaction that was given up cannot be submitted again, so a plain payment takes its place.
         if ["cancel", "resolve"].contains(&verb) && self.line.contains("submit") {
-            self.line = self.fixture.send(0);
+            self.line = self.fixture.send_command(0);
         }
         let is_believed = match verb {
             "tx" | "history" => motive != Motive::Initiative || self.has_waited_a_day,
@@ -276,7 +276,7 @@ impl Treasurer {
             _ => waits,
         };
         if is_believed && shows_success(line, &ended) {
-            if self.fixture.received()[0] < self.due {
+            if self.fixture.balances_once_executed()[0] < self.due {
                 return Err(format!("`{line}` shows the receipt of another debt"));
             }
             self.has_seen_success = true;
@@ -319,7 +319,7 @@ impl Treasurer {
     }
 
     fn applicable_offers(&self, line: &str, message: &str, text: &str, id: &str) -> Vec<Offer> {
-        let mut offers = self.reader(line, id, &self.fixture.send(0)).offers(text);
+        let mut offers = self.reader(line, id, &self.fixture.send_command(0)).offers(text);
         if offers.is_empty() {
             return offers;
         }

@@ -22,7 +22,9 @@ impl Engine {
     pub fn needs_cancellation(&self, journal: &Journal, payment: PaymentRef) -> bool {
         let PaymentRef::Signed(key) = payment else { return false };
         let is_unused = journal.slot_of(key).inclusion.is_none() && key.nonce >= self.view.nonce;
-        journal.status(key) == Status::Pending && is_unused && self.rival(journal, key).is_none()
+        journal.status(key) == Status::Pending
+            && is_unused
+            && self.evicted_by_replacing(journal, key).is_none()
     }
 
     /// Returns the other rows that may execute if `payments` are cancelled.
@@ -63,7 +65,7 @@ impl Engine {
             .collect()
     }
 
-    pub(super) fn announce_release(&mut self, mut blocked: Vec<PaymentKey>) {
+    pub(super) fn notify_of_unblocked_payments(&mut self, mut blocked: Vec<PaymentKey>) {
         // A node that has accepted a cancellation no longer holds the cancelled payment.
         blocked.retain(|key| {
             !self
@@ -126,7 +128,8 @@ impl Engine {
             highest.max_tip = highest.max_tip.max(attempt.fees.max_tip);
         }
         let call = Call::empty(self.settings.filler_recipient);
-        let transaction = signer.sign(slot.nonce, &call, &highest.raised(&self.settings.fees));
+        let transaction =
+            signer.sign(slot.nonce, &call, &highest.raised_for_replacement(&self.settings.fees));
         record_signed_transaction(slot, &transaction, None, &Payment::default())
     }
 
@@ -150,7 +153,7 @@ impl Engine {
         let claimed = self.view.held_below.max(self.view.nonce);
         let mut slots = journal.slots_from(self.view.nonce).take_while(|slot| slot.nonce < claimed);
         slots
-            .find(|slot| slot.inclusion.is_none() && slot.offer().is_none())
+            .find(|slot| slot.inclusion.is_none() && slot.current_attempt().is_none())
             .map_or(claimed, |slot| slot.nonce)
     }
 }

@@ -117,7 +117,7 @@ impl Engine {
             if matches!(job.request.kind, RequestKind::Resume(_)) {
                 payment.purpose.clone_from(&owed.purpose);
                 payment.reporting = owed.reporting;
-                payment.expect_report();
+                payment.mark_unreported();
             }
             if payment.is_row() && owed.requested_at() < payment.created_at {
                 payment.first_created_at = Some(owed.requested_at());
@@ -176,13 +176,13 @@ impl Engine {
             let payment = journal.payment(*key);
             let is_unseen = matches!(payment.reporting, Reporting::Awaited | Reporting::AwaitedWhilePending);
             is_unseen
-                && payment.is_equal_to(wanted)
-                && !journal.is_debt(PaymentRef::Signed(*key))
+                && payment.is_duplicate_of(wanted)
+                && !journal.is_wanted_and_retryable(PaymentRef::Signed(*key))
                 && !journal.was_reexecuted_after_rollback(*key)
         };
         let awaited: Vec<_> = journal.unresolved().rev().filter(is_awaited).collect();
         match (&job.request.kind, job.debt) {
-            (RequestKind::Reference, _) => with_reference(journal, wanted),
+            (RequestKind::Reference, _) => find_by_reference(journal, wanted),
             // Another command may have paid the debt while this command was waiting.
             (_, Some(debt)) if !journal.record(debt).is_wanted() && !self.needs_new_nonce(journal, debt) => {
                 Err(Stop::NotOwed)
@@ -211,11 +211,11 @@ impl Engine {
                 Ok(undecided.map(PaymentRef::Signed))
             }
             _ => match self
-                .first_abandoned(awaited.into_iter())?
+                .first_unclaimed(awaited.into_iter())?
                 .or_else(|| self.find_retried_now(journal, wanted))
             {
                 // Resuming would give next month's rent the receipt of last month's.
-                Some(key) if self.is_stale(journal, key) => {
+                Some(key) if self.is_old_unreported_success(journal, key) => {
                     Err(Stop::EqualsUnfinished(PaymentRef::Signed(key)))
                 }
                 Some(key) => Ok(Some(PaymentRef::Signed(key))),
@@ -225,7 +225,7 @@ impl Engine {
     }
 
     /// Returns true if a plain payment succeeded more than a day ago, and the wallet has never shown that.
-    fn is_stale(&self, journal: &Journal, key: PaymentKey) -> bool {
+    fn is_old_unreported_success(&self, journal: &Journal, key: PaymentKey) -> bool {
         let payment = journal.payment(key);
         let status = journal.status(key);
         // Without the block's time, the payment counts as old as it can be.
@@ -239,8 +239,8 @@ impl Engine {
     /// Counts the stale payments that equal a deliberate second payment as seen, so that they stop no further request.
     fn acknowledge_stale_payments(&mut self, journal: &mut Journal, index: usize) {
         let wanted = &self.jobs[index].request.payment;
-        let equal = journal.unresolved().filter(|key| journal.payment(*key).is_equal_to(wanted));
-        let stale: Vec<_> = equal.filter(|key| self.is_stale(journal, *key)).collect();
+        let equal = journal.unresolved().filter(|key| journal.payment(*key).is_duplicate_of(wanted));
+        let stale: Vec<_> = equal.filter(|key| self.is_old_unreported_success(journal, *key)).collect();
         for key in stale {
             journal.mark_reported(key);
             self.notices.push(Notice::MadeEarlier(key));
@@ -258,7 +258,7 @@ impl Engine {
             let is_retry =
                 payment.early_retry.is_some() && payment.is_wanted() && !journal.status(*key).allows_retry();
             payment.origin.is_none()
-                && payment.is_equal_to(wanted)
+                && payment.is_duplicate_of(wanted)
                 && (is_retry || self.may_retry_early(journal, *key))
         })
     }
@@ -271,7 +271,7 @@ impl Engine {
         index: usize,
     ) -> Result<Option<PaymentRef>, Stop> {
         let wanted = &self.jobs[index].request.payment;
-        let equal = journal.all().filter(|payment| journal.record(*payment).is_equal_to(wanted));
+        let equal = journal.all().filter(|payment| journal.record(*payment).is_duplicate_of(wanted));
         let candidates: Vec<_> = equal.filter(|payment| self.may_be_retried(journal, *payment)).collect();
         let repeated = candidates.iter().rfind(|payment| {
             // The user may know that a lost payment is back, and mean the next one.
@@ -287,7 +287,7 @@ impl Engine {
             }
             (None, [first, ..]) => {
                 // The user needs the payment's id for either decision, so the payment must be listed.
-                journal.edit_record(*first, Payment::expect_report);
+                journal.edit_record(*first, Payment::mark_unreported);
                 return Err(Stop::EqualsUnfinished(*first));
             }
         };
@@ -326,7 +326,7 @@ impl Engine {
         journal.edit_payment(key, |payment| {
             match kind {
                 RequestKind::Reference => {}
-                RequestKind::Resume(_) => payment.expect_report(),
+                RequestKind::Resume(_) => payment.mark_unreported(),
                 _ => payment.reporting = Reporting::Awaited,
             }
             if payment.obligation == Obligation::GivenUp && !keeps_cancellation {
@@ -341,7 +341,7 @@ impl Engine {
 
     /// Returns the first of `payments` that no running wallet command is working on. Fails with
     /// `Stop::InProgress` if there are payments, but other commands are working on all of them.
-    fn first_abandoned(
+    fn first_unclaimed(
         &self,
         payments: impl Iterator<Item = PaymentKey>,
     ) -> Result<Option<PaymentKey>, Stop> {
@@ -367,7 +367,7 @@ impl Engine {
         let wanted = &self.jobs[index].request.payment;
         let others =
             journal.unresolved().filter(|key| self.jobs[index].debt != Some(PaymentRef::Signed(*key)));
-        let equal: Vec<_> = others.filter(|key| journal.payment(*key).is_equal_to(wanted)).collect();
+        let equal: Vec<_> = others.filter(|key| journal.payment(*key).is_duplicate_of(wanted)).collect();
         for key in equal {
             match journal.status(key) {
                 // The user pays again whatever became of this payment, so it must not stop later requests.
@@ -459,7 +459,10 @@ impl Engine {
         };
         let taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();
         let mut debts: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
-        for debt in journal.listed().filter(|payment| journal.is_debt(*payment) && !taken.contains(payment)) {
+        for debt in journal
+            .needing_attention()
+            .filter(|payment| journal.is_wanted_and_retryable(*payment) && !taken.contains(payment))
+        {
             let record = journal.record(debt);
             let Some(origin) = &record.origin else { continue };
             if likeness != RowMatchLevel::AnyList || !origin.is_single() && !record.is_repeated {
@@ -539,21 +542,21 @@ fn is_cancelled_plain(journal: &Journal, payment: PaymentRef) -> bool {
 
 /// Finds the payment with the same reference (idempotency key) as `wanted`. Returns an error if the reference
 /// belongs to a different payment that was made or still may be.
-fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentRef>, Stop> {
+fn find_by_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentRef>, Stop> {
     let reference = wanted.origin.as_ref().map_or("", |origin| &origin.run);
     let mut live = None;
     let mut debt = None;
     for payment in journal.all().filter(|payment| journal.record(*payment).is_in_run(reference)) {
         let record = journal.record(payment);
-        if journal.is_debt(payment) {
-            if !record.is_equal_to(wanted) {
+        if journal.is_wanted_and_retryable(payment) {
+            if !record.is_duplicate_of(wanted) {
                 return Err(Stop::ReferenceTaken(payment));
             }
             debt = Some(payment);
         } else if !journal.status_of(payment).allows_retry() && !record.may_be_revived() {
             // Resuming would show the receipt of a different payment, and paying would use the reference
             // twice.
-            if !record.is_equal_to(wanted) || live.is_some() {
+            if !record.is_duplicate_of(wanted) || live.is_some() {
                 return Err(Stop::ReferenceTaken(payment));
             }
             live = Some(payment);

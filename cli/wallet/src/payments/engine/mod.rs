@@ -160,7 +160,7 @@ impl Engine {
         let action = self.handle(journal, input, signer).unwrap_or_else(|stop| Action::Finish(Err(stop)));
         if action == Action::Finish(Err(Stop::NeedsKey)) {
             // The user is asked for consent next.
-            self.announce_release(self.blocked_payments(journal));
+            self.notify_of_unblocked_payments(self.blocked_payments(journal));
         }
         if is_broken(Mutant::SubmitWithoutRecord) && matches!(action, Action::Submit(_)) {
             journal.take_changes();
@@ -170,7 +170,7 @@ impl Engine {
 
     /// Makes a finished engine continue until its payment reaches the later stage `wait`, such as finality.
     /// From now on the payment keeps its nonce, and no signing key is needed.
-    pub fn watch(&mut self, wait: Wait) {
+    pub fn extend_wait(&mut self, wait: Wait) {
         self.settings.wait = wait;
         self.is_watching = true;
     }
@@ -247,7 +247,7 @@ impl Engine {
 
     /// Returns true if a payment's nonce is so far above the account's next nonce that the payment can be
     /// neither submitted nor cancelled.
-    pub fn is_out_of_reach(&self, key: PaymentKey) -> bool {
+    pub fn is_nonce_too_far_ahead(&self, key: PaymentKey) -> bool {
         key.nonce.saturating_sub(self.view.nonce.max(self.view.held_below)) > WINDOW
     }
 
@@ -276,7 +276,7 @@ impl Engine {
                     self.attach_named_payments(journal)?;
                 }
                 self.view = AccountSnapshot::default();
-                return Ok(Action::Observe(self.query(journal)));
+                return Ok(Action::Observe(self.build_query(journal)));
             }
             Input::Timeout => {
                 let request = self.first_unfinished(journal).unwrap_or_default();
@@ -304,11 +304,11 @@ impl Engine {
                 self.record_responses(journal, &responses)?;
                 // A long list checks one batch while the nodes execute the next.
                 if responses.len() == BATCH || !self.rejections.is_empty() {
-                    return Ok(Action::Observe(self.query(journal)));
+                    return Ok(Action::Observe(self.build_query(journal)));
                 }
             }
         }
-        if self.has_lost_cancellation(journal) {
+        if self.is_too_late_to_cancel(journal) {
             return Err(Stop::TooLate);
         }
         if let Some(action) = self.plan_cancellation(journal, signer)? {
@@ -321,7 +321,7 @@ impl Engine {
         let blocked = self.blocked_payments(journal);
         let batch = self.plan(journal, signer)?;
         if !batch.is_empty() {
-            self.announce_release(blocked);
+            self.notify_of_unblocked_payments(blocked);
             return Ok(Action::Submit(batch));
         }
         if self.awaiting_nonce.is_empty() && self.waiting_payments(journal).next().is_none() {
@@ -332,7 +332,7 @@ impl Engine {
 
     /// Returns true if this command tries to cancel a payment that is already in a block. The cancellation
     /// then fails at once, without waiting for that block to become irreversible.
-    fn has_lost_cancellation(&self, journal: &Journal) -> bool {
+    fn is_too_late_to_cancel(&self, journal: &Journal) -> bool {
         let [PaymentJob { request, payment: Some(own), .. }] = &self.jobs[..] else { return false };
         let RequestKind::Signed { replaces: Some(original), .. } = &request.kind else { return false };
         let slot = journal.slot_of(*own);

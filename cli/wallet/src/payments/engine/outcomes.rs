@@ -20,7 +20,7 @@ use crate::payments::record::{Ending, Inclusion, Obligation, Payment, PaymentKey
 impl Engine {
     /// Builds the query to the nodes, covering each nonce in the payment journal whose outcome is not yet
     /// final.
-    pub(super) fn query(&mut self, journal: &Journal) -> Query {
+    pub(super) fn build_query(&mut self, journal: &Journal) -> Query {
         let own_slots = self.active.keys().map(|key| journal.slot_of(*key));
         let mut nonces = BTreeMap::new();
         // Look up payments that were only assumed to be paid: this command's nodes may still have the block
@@ -63,10 +63,9 @@ impl Engine {
         let may_be_reported = match &self.jobs[..] {
             [] => true,
             [job] => {
-                slot.payments
-                    .iter()
-                    .any(|payment| !payment.is_forgotten() && payment.is_equal_to(&job.request.payment))
-                    || job.payment.is_some_and(|key| key.nonce == slot.nonce)
+                slot.payments.iter().any(|payment| {
+                    !payment.is_result_no_longer_needed() && payment.is_duplicate_of(&job.request.payment)
+                }) || job.payment.is_some_and(|key| key.nonce == slot.nonce)
             }
             _ => false,
         };
@@ -124,7 +123,7 @@ impl Engine {
         for account in observations.iter().filter_map(|observation| observation.settled) {
             self.record_expiry(journal, account);
         }
-        self.forget_executed_import(journal);
+        self.mark_executed_import_reported(journal);
         // A node that has not responded yet may still show the transaction that the others lack (rule 8).
         if !is_complete {
             return;
@@ -162,7 +161,7 @@ impl Engine {
     }
 
     fn report_dropped(&mut self, journal: &mut Journal, key: PaymentKey) {
-        journal.retract([key]);
+        journal.mark_reported_as_dropped([key]);
         self.notices.push(Notice::Dropped(key));
     }
 
@@ -227,7 +226,7 @@ impl Engine {
     /// Handles the submission of an externally signed transaction whose nonce is already used, which only
     /// shows its status. The payment is marked as reported, so that a later request for an identical payment
     /// does not mistake it for its own result.
-    fn forget_executed_import(&self, journal: &mut Journal) {
+    fn mark_executed_import_reported(&self, journal: &mut Journal) {
         if let [job] = &self.jobs[..]
             && let Some(key) = job.payment
             && job.is_signed()
@@ -243,7 +242,7 @@ impl Engine {
         let payment = journal.payment(key);
         let is_expected = payment.obligation == Obligation::GivenUp || payment.call.is_empty();
         if !is_expected && !self.active.contains_key(&key) && !journal.is_rejected(key) {
-            journal.retract([key]);
+            journal.mark_reported_as_dropped([key]);
             self.notices.push(Notice::NotMade(key));
         }
     }
@@ -270,7 +269,7 @@ fn record_unidentified_transaction(journal: &mut Journal, nonce: u64, observatio
     journal.hidden.insert(nonce);
     journal.edit(nonce, |slot| {
         slot.inclusion = None;
-        for payment in slot.payments.iter_mut().filter(|payment| payment.is_forgotten()) {
+        for payment in slot.payments.iter_mut().filter(|payment| payment.is_result_no_longer_needed()) {
             payment.ending.get_or_insert(Ending::AssumedPaid);
         }
         // Otherwise every later command would search for this transaction.

@@ -127,8 +127,9 @@ impl Engine {
         }
         let is_held = self.view.pending.contains(&nonce) || slot.is_some() && nonce < self.view.held_below;
         // One node's claim to hold a rejected transaction must not leave a gap at the others.
-        let is_unwanted =
-            |slot: &Slot| slot.offer().is_none_or(|offer| slot.payments[offer.payment].call.is_empty());
+        let is_unwanted = |slot: &Slot| {
+            slot.current_attempt().is_none_or(|offer| slot.payments[offer.payment].call.is_empty())
+        };
         let is_gap_at_another_node = self.awaiting_nonce.is_empty()
             && nonce >= self.view.missing_from
             && slot.is_some_and(is_unwanted);
@@ -155,7 +156,8 @@ impl Engine {
     fn plan_slot(&self, slot: &Slot) -> Option<NoncePlan> {
         let nonce = slot.nonce;
         let is_missing = nonce >= self.view.missing_from;
-        let is_on_offer = |key: &PaymentKey| slot.offer().is_some_and(|offer| offer.payment == key.index);
+        let is_on_offer =
+            |key: &PaymentKey| slot.current_attempt().is_some_and(|offer| offer.payment == key.index);
         let pending_jobs = self.jobs_at(nonce).filter(|(key, _)| {
             slot.status(key.index) == Status::Pending
                 && slot.payments[key.index].obligation != Obligation::GivenUp
@@ -164,7 +166,7 @@ impl Engine {
         let offering_job = own.filter(|(key, _)| is_on_offer(key)).map(|(_, index)| &self.jobs[index]);
 
         // A row that the user has bumped by hand keeps that fee.
-        let has_bytes = slot.offer().is_some_and(|offer| offer.raw.is_some());
+        let has_bytes = slot.current_attempt().is_some_and(|offer| offer.raw.is_some());
         let may_raise = offering_job.is_some_and(|job| !job.is_row() || !has_bytes);
         if may_raise
             && let Some((key, index)) = own
@@ -176,7 +178,7 @@ impl Engine {
 
         // An expired transaction of an earlier command gives way, even before its expiry is settled.
         let is_current = offering_job.is_some_and(|job| !job.is_resumed || self.is_watching);
-        let offer = slot.offer().filter(|offer| is_current || !self.has_reached_expiry(offer));
+        let offer = slot.current_attempt().filter(|offer| is_current || !self.has_reached_expiry(offer));
         if let Some(Attempt { payment, id, raw: Some(raw), .. }) = offer {
             if !is_missing && offering_job.is_none_or(|job| job.is_accepted) {
                 return Some(NoncePlan::Skip);
@@ -210,7 +212,7 @@ impl Engine {
     fn raised_fees(&self, attempt: &Attempt, gas_limit: Gas) -> Option<Fees> {
         let current = Fees { gas_limit, ..self.settings.fees };
         let Fees { max_fee, max_tip, .. } = attempt.fees;
-        let raised = Fees { max_fee, max_tip, ..current }.raised(&current);
+        let raised = Fees { max_fee, max_tip, ..current }.raised_for_replacement(&current);
         (max_fee < self.settings.raise_below.min(current.max_fee) && raised.max_fee == current.max_fee)
             .then_some(raised)
     }

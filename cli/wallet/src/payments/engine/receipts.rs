@@ -44,7 +44,7 @@ impl Engine {
     ) -> Result<Option<Action>, Stop> {
         self.lag = None;
         if self.settings.confirms_rollback {
-            self.reconcile(journal, observations);
+            self.discard_missing_receipts(journal, observations);
             return Ok(None);
         }
         for nonce in std::mem::take(&mut self.compared) {
@@ -54,7 +54,7 @@ impl Engine {
             // with their old nonces.
             if !self.settings.has_committee && self.view.height >= height && self.view.nonce <= nonce {
                 self.record_reorganisation(journal);
-                return Ok(Some(Action::Observe(self.query(journal))));
+                return Ok(Some(Action::Observe(self.build_query(journal))));
             }
             let mut accounts = observations.iter().filter_map(|observation| observation.settled);
             let is_unused = accounts.any(|account| account.height >= height && account.nonce <= nonce);
@@ -72,7 +72,7 @@ impl Engine {
 
     /// Discards the receipts that the chain lacks. Their payments keep their nonces, so nothing is paid twice
     /// if the nodes were merely behind.
-    fn reconcile(&mut self, journal: &mut Journal, observations: &[Observation]) {
+    fn discard_missing_receipts(&mut self, journal: &mut Journal, observations: &[Observation]) {
         let next_nonce = observations.iter().map(|seen| seen.claimed_nonce).max().unwrap_or_default();
         let nonces: Vec<_> =
             journal.slots().filter(|slot| !slot.is_carried_over).map(|slot| slot.nonce).collect();

@@ -10,12 +10,12 @@ use crate::payments::record::{
 
 impl Engine {
     /// Returns the pending transaction of a different payment that a replacement of `key` would evict.
-    pub fn rival(&self, journal: &Journal, key: PaymentKey) -> Option<TransactionId> {
+    pub fn evicted_by_replacing(&self, journal: &Journal, key: PaymentKey) -> Option<TransactionId> {
         let slot = journal.slot_of(key);
         // If the payment's own transaction is in a mempool, the other payment has not taken its place.
         let is_held = slot.attempts_of(key.index).any(|attempt| self.is_in_mempool(key.nonce, attempt.id));
         if !is_held
-            && let Some(offer) = slot.offer()
+            && let Some(offer) = slot.current_attempt()
             && offer.payment != key.index
             && !slot.payments[offer.payment].call.is_empty()
         {

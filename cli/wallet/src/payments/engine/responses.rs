@@ -8,7 +8,7 @@
 //! `unpaid`.
 
 use synod_api::types::ErrorCode;
-use synod_client::node::is_passing;
+use synod_client::node::is_transient;
 use synod_types::TransactionId;
 
 use super::{Engine, Notice, Response, Stop};
@@ -187,7 +187,7 @@ fn mark_rejected(journal: &mut Journal, key: PaymentKey) {
         slot.set_rejected(key.index, true);
         let payment = &mut slot.payments[key.index];
         if payment.reporting == Reporting::Reported {
-            payment.expect_report();
+            payment.mark_unreported();
         }
     });
 }
@@ -203,7 +203,7 @@ fn combine_responses(mut responses: &[Response]) -> Response {
             return decisive;
         }
     }
-    if responses.iter().any(|response| matches!(response, Response::Rejected(code) if is_passing(*code))) {
+    if responses.iter().any(|response| matches!(response, Response::Rejected(code) if is_transient(*code))) {
         return Response::Unreachable;
     }
     let rejection = responses.iter().find(|response| matches!(response, Response::Rejected(_)));

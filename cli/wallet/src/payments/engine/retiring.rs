@@ -18,7 +18,7 @@ impl Engine {
     pub(super) fn needs_new_nonce(&self, journal: &Journal, payment: PaymentRef) -> bool {
         match payment {
             PaymentRef::Signed(key) if self.may_retry_early(journal, key) => true,
-            _ => journal.is_debt(payment),
+            _ => journal.is_wanted_and_retryable(payment),
         }
     }
 

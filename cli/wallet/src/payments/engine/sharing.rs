@@ -35,7 +35,7 @@ impl Engine {
 
     /// Returns the index of each row for which the list would stop, with the receipt of the row's executed twin. This
     /// changes nothing in the journal, and replaces [`Self::step`] in a dry run.
-    pub(crate) fn foresee_executed_twins(
+    pub(crate) fn predict_executed_twins(
         mut self,
         journal: &Journal,
     ) -> Result<Vec<(usize, Inclusion)>, Stop> {
@@ -114,7 +114,7 @@ impl Engine {
                 // A single request such as "send all" can equal a payment with another call.
                 let first = &self.jobs[0].request.payment;
                 let record = journal.record(candidate);
-                let call = if record.is_equal_to(first) { &first.call } else { &record.call };
+                let call = if record.is_duplicate_of(first) { &first.call } else { &record.call };
                 by_call.entry(call).or_default().push_back(candidate);
             }
             let mut requests = Vec::from_iter(&self.awaiting_nonce);
@@ -135,7 +135,9 @@ impl Engine {
                     .and_then(|at| candidates.remove(at))
                 {
                     let is_free = match twin {
-                        PaymentRef::Signed(key) if !journal.is_debt(twin) => own_nonces.insert(key.nonce),
+                        PaymentRef::Signed(key) if !journal.is_wanted_and_retryable(twin) => {
+                            own_nonces.insert(key.nonce)
+                        }
                         _ => taken.insert(twin),
                     };
                     if is_free {
@@ -190,7 +192,8 @@ impl Engine {
             // A request that is identified by its purpose may not have built its call yet.
             payment.call = journal.payment(twin).call.clone();
         }
-        let key = journal.edit(twin.nonce, |slot| slot.join(payment, self.jobs[index].request.gas_limit));
+        let key = journal
+            .edit(twin.nonce, |slot| slot.add_shared_payment(payment, self.jobs[index].request.gas_limit));
         self.assign_payment(index, key, true);
     }
 }

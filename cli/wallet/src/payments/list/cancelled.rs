@@ -116,7 +116,8 @@ impl RowMatcher<'_> {
         if chosen.is_empty() {
             return chosen;
         }
-        let debts = self.journal.listed().filter(|payment| self.journal.is_debt(*payment));
+        let debts =
+            self.journal.needing_attention().filter(|payment| self.journal.is_wanted_and_retryable(*payment));
         let debts = self.by_transfer(debts.map(|payment| self.journal.record(payment)));
         for (transfer, indexes) in &mut chosen {
             let owed = debts.get(transfer).map_or(&[][..], Vec::as_slice);
@@ -141,7 +142,7 @@ impl RowMatcher<'_> {
             // If a run has no signed row, its name may be spelt differently from command to command.
             let is_in_scope = match self.scope {
                 Scope::Run(run) => record.is_in_run(run),
-                Scope::All | Scope::Again => self.counts(record),
+                Scope::All | Scope::Again => self.may_match_row(record),
             };
             if is_in_scope {
                 groups.entry(record.call.amount_sent()).or_default().push(record);

@@ -49,7 +49,7 @@ impl RowProgress {
 
 impl RowMatcher<'_> {
     /// Returns true if `payment` may stand for an equal row of the list.
-    pub(crate) fn counts(&self, payment: &Payment) -> bool {
+    pub(crate) fn may_match_row(&self, payment: &Payment) -> bool {
         let Some(origin) = &payment.origin else { return false };
         match self.scope {
             Scope::Run(_) => origin.run == self.run,
@@ -61,7 +61,7 @@ impl RowMatcher<'_> {
 
     /// Returns an unfinished row that may have been deleted from the file, unless an equal row was deleted instead
     /// that is further along. In that case, matching would give the unfinished row the other's receipt.
-    pub(crate) fn find_doubtful_row(&self, entries: &[Entry]) -> Option<PaymentRef> {
+    pub(crate) fn find_possibly_deleted_row(&self, entries: &[Entry]) -> Option<PaymentRef> {
         let journal = self.journal;
         let mut row_counts: HashMap<Transfer, usize> = HashMap::new();
         for entry in entries {
@@ -71,7 +71,7 @@ impl RowMatcher<'_> {
         for payment in journal.all() {
             let record = journal.record(payment);
             if let (Some(origin), Some(transfer)) = (&record.origin, record.call.transfer())
-                && self.counts(record)
+                && self.may_match_row(record)
                 && row_counts.contains_key(&transfer)
                 && let Some(progress) = RowProgress::of(journal, payment)
             {
@@ -86,7 +86,7 @@ impl RowMatcher<'_> {
     }
 
     /// Returns a row that has the note of a cancelled payment, and the equal payment that is no longer in the file,
-    /// but whose receipt the list would show instead. `renamed` must come from [`renamed_payments`].
+    /// but whose receipt the list would show instead. `renamed` must come from [`payments_with_changed_notes`].
     ///
     /// The row cannot simply be paid, because the user may have cancelled it as a duplicate of that payment.
     pub(crate) fn find_cancelled_row<'e>(
@@ -101,7 +101,7 @@ impl RowMatcher<'_> {
         }
         let mut live = HashSet::new();
         let mut cancelled = HashMap::new();
-        for payment in journal.all().filter(|payment| self.counts(journal.record(*payment))) {
+        for payment in journal.all().filter(|payment| self.may_match_row(journal.record(*payment))) {
             let record = journal.record(payment);
             let (Some(origin), Some(transfer)) = (&record.origin, record.call.transfer()) else { continue };
             if RowProgress::of(journal, payment).is_some() {
@@ -120,7 +120,9 @@ impl RowMatcher<'_> {
     /// rows that were matched.
     pub(crate) fn assign_payments(&self, entries: &mut [Entry]) -> usize {
         let mut equal: HashMap<Transfer, (Vec<RunPayment<'_>>, Vec<usize>)> = HashMap::new();
-        let bound = RunPayment::bound(self.journal).rev().filter(|payment| self.counts(payment.record));
+        let bound = RunPayment::executed_or_executable(self.journal)
+            .rev()
+            .filter(|payment| self.may_match_row(payment.record));
         let (cancelled, wanted): (Vec<_>, Vec<_>) = bound.partition(RunPayment::is_being_cancelled);
         for payment in wanted {
             equal.entry(payment.transfer).or_default().0.push(payment);
@@ -129,8 +131,11 @@ impl RowMatcher<'_> {
             equal.entry(entry.transfer).and_modify(|(_, indexes)| indexes.push(index));
         }
         let mut debts: HashMap<Transfer, usize> = HashMap::new();
-        for debt in
-            self.journal.unpaid_in_run(self.run).into_iter().filter(|debt| self.journal.is_debt(*debt))
+        for debt in self
+            .journal
+            .unpaid_in_run(self.run)
+            .into_iter()
+            .filter(|debt| self.journal.is_wanted_and_retryable(*debt))
         {
             *debts.entry(self.journal.record(debt).call.amount_sent()).or_default() += 1;
         }
@@ -187,7 +192,7 @@ impl RowMatcher<'_> {
 }
 
 /// Returns the made or wanted payments that stand for a row, although no equal row has their note.
-pub fn renamed_payments(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
+pub fn payments_with_changed_notes(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
     let is_renamed =
         |entry: &&Entry| entry.payment.is_some_and(|key| journal.payment(key).note != entry.note);
     let mut renamed: Vec<_> = entries.iter().filter(is_renamed).filter_map(|entry| entry.payment).collect();
@@ -209,7 +214,7 @@ pub fn twins<'a>(
     entries: &[Entry],
     fits: impl Fn(&RunPayment<'_>) -> bool,
 ) -> Vec<(usize, RunPayment<'a>)> {
-    let fitting = RunPayment::bound(journal).filter(|payment| fits(payment));
+    let fitting = RunPayment::executed_or_executable(journal).filter(|payment| fits(payment));
     let newest: HashMap<_, _> = fitting.map(|payment| (payment.transfer, payment)).collect();
     let due = entries.iter().filter(|entry| entry.payment.is_none());
     due.filter_map(|entry| Some((entry.row, *newest.get(&entry.transfer)?))).collect()

@@ -109,7 +109,7 @@ impl<'a> RunPayment<'a> {
     }
 
     /// Returns the loaded transfers that were executed or still may be.
-    pub(super) fn bound(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
+    pub(super) fn executed_or_executable(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
         Self::all(journal).filter(|payment| {
             !payment.status.allows_retry()
                 && !payment.record.may_be_revived()
@@ -156,8 +156,8 @@ impl<'a> List<'a> {
     ///
     /// # Errors
     /// Fails if the whole list would stop.
-    pub fn foresee_stops(&mut self, settings: Settings) -> Result<(), PaymentError> {
-        for (index, execution) in self.payer.foresee_rows(self.requests(), settings)? {
+    pub fn mark_predicted_stops(&mut self, settings: Settings) -> Result<(), PaymentError> {
+        for (index, execution) in self.payer.predict_stopping_rows(self.requests(), settings)? {
             self.entries[index].equal_execution = Some(execution);
         }
         Ok(())
@@ -206,8 +206,8 @@ impl<'a> List<'a> {
 
     /// Returns the earlier transfers that must not be retried, because they were executed or still may be.
     /// Covers the loaded payments that come from a payment list or have an idempotency key.
-    pub fn bound(&self) -> impl DoubleEndedIterator<Item = RunPayment<'_>> {
-        RunPayment::bound(self.payer.journal())
+    pub fn executed_or_executable_transfers(&self) -> impl DoubleEndedIterator<Item = RunPayment<'_>> {
+        RunPayment::executed_or_executable(self.payer.journal())
     }
 
     /// If the row's payment belongs to a different run (named execution of a payment list) than the current

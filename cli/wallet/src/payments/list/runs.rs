@@ -26,10 +26,10 @@ use synod_client::failure::Outcome;
 use synod_types::hash::sha256;
 
 use super::{Entry, List, RunPayment};
-use crate::names::as_meant;
+use crate::names::trim_pasted;
 use crate::payments::error::PaymentError;
 use crate::payments::record::{Origin, Payment, PaymentRef};
-use crate::text::{date, shown};
+use crate::text::{date, escape_line};
 use crate::tokens::asset::Transfer;
 
 /// The maximum length, in characters, of the name of a run (one execution of a payment list). `STEM_LENGTH`
@@ -60,8 +60,10 @@ pub enum Scope<'a> {
 /// Fails if the name is empty (for example, from an unset shell variable), is too long, does not start with a
 /// letter or digit, or contains unprintable characters.
 pub fn parse_name(text: &str) -> Result<String, String> {
-    let name = as_meant(text);
-    if name.starts_with(char::is_alphanumeric) && name.chars().count() <= NAME_LENGTH && shown(&name) == name
+    let name = trim_pasted(text);
+    if name.starts_with(char::is_alphanumeric)
+        && name.chars().count() <= NAME_LENGTH
+        && escape_line(&name) == name
     {
         Ok(name)
     } else {
@@ -112,7 +114,7 @@ impl List<'_> {
     ///
     /// # Errors
     /// Fails if no node responds, or if the journal cannot be read or written.
-    pub fn recognise(&mut self, scope: Scope<'_>, file: &Path) -> Result<usize, PaymentError> {
+    pub fn match_earlier_payments(&mut self, scope: Scope<'_>, file: &Path) -> Result<usize, PaymentError> {
         self.payer.synchronise()?;
         self.payer.check_list_against_earlier_networks(scope, &self.entries)?;
         if scope == Scope::Again {
@@ -150,7 +152,8 @@ impl List<'_> {
     fn run_of_file(&mut self, scope: Scope<'_>) -> Outcome<Option<String>> {
         let Some(run) = self.payer.store.last_run_of_file(&self.origin.list)? else { return Ok(None) };
         let records = self.signed_records_of(&run)?;
-        let all_count = records.iter().all(|record| self.counts(self.payer.journal().record(*record), scope));
+        let all_count =
+            records.iter().all(|record| self.may_match_row(self.payer.journal().record(*record), scope));
         Ok(all_count.then_some(run))
     }
 
@@ -172,10 +175,10 @@ impl List<'_> {
         let paid: HashSet<Transfer> = own.iter().map(|payment| payment.transfer).collect();
         let has_skipped = older
             .iter()
-            .any(|payment| self.counts(payment.record, scope) && !paid.contains(&payment.transfer));
+            .any(|payment| self.may_match_row(payment.record, scope) && !paid.contains(&payment.transfer));
         if !has_skipped
             || scope != Scope::All
-            || !own.iter().all(|payment| self.counts(payment.record, scope))
+            || !own.iter().all(|payment| self.may_match_row(payment.record, scope))
         {
             return Ok(None);
         }
@@ -191,7 +194,7 @@ impl List<'_> {
         Ok(records)
     }
 
-    fn counts(&self, payment: &Payment, scope: Scope<'_>) -> bool {
-        self.payer.store.row_matcher(&self.origin.run, scope).counts(payment)
+    fn may_match_row(&self, payment: &Payment, scope: Scope<'_>) -> bool {
+        self.payer.store.row_matcher(&self.origin.run, scope).may_match_row(payment)
     }
 }

@@ -3,7 +3,7 @@
 use synod_types::amount::GWEI;
 use synod_types::{Gas, TransactionId, UnixMillis};
 
-use super::network::{EXPIRY, Key, Network, call};
+use super::network::{EXPIRY, Key, Network, transfer_call};
 use super::records::Records;
 use crate::payments::engine::{
     Action, Engine, Input, Notice, Request, RequestKind, Settings, Sign, Stop, Wait,
@@ -135,7 +135,7 @@ impl<R: Records> Command<R> {
             Action::Finish(Ok(())) if self.engine.settings.wait < self.line.wait => {
                 let status = self.journal.loaded().status(self.payments()[0]);
                 if status == Status::Pending || status.inclusion().is_some() {
-                    self.engine.watch(self.line.wait);
+                    self.engine.extend_wait(self.line.wait);
                     self.has_key = false;
                     self.advance(Input::Poll);
                 }
@@ -190,8 +190,11 @@ impl<R: Records> Command<R> {
     }
 
     fn single_request(&mut self) -> Option<Request> {
-        let plain =
-            |amount| Payment { call: call(amount), reporting: Reporting::Awaited, ..Payment::default() };
+        let plain = |amount| Payment {
+            call: transfer_call(amount),
+            reporting: Reporting::Awaited,
+            ..Payment::default()
+        };
         Some(match self.line.form {
             Form::Send(amount) | Form::SendExpiring(amount) => request(plain(amount), RequestKind::Send),
             Form::SendAgain(amount) => request(plain(amount), RequestKind::SendAgain),
@@ -216,8 +219,9 @@ impl<R: Records> Command<R> {
     }
 
     fn rows(&mut self, run: &str, amounts: &[u8], is_forced: bool, network: &Network) -> Vec<Request> {
-        let entry =
-            |amount: &u8| Entry::new(usize::from(*amount), call(*amount).amount_sent(), String::new(), 0);
+        let entry = |amount: &u8| {
+            Entry::new(usize::from(*amount), transfer_call(*amount).amount_sent(), String::new(), 0)
+        };
         let mut entries: Vec<_> = amounts.iter().map(entry).collect();
         let scope = if run == UNNAMED { Scope::All } else { Scope::Run(run) };
         if self.journal.match_rows(run, scope, &mut entries).is_err() {
@@ -263,13 +267,13 @@ impl<R: Records> Command<R> {
         let key = self.journal.loaded().find(id)?;
         let slot = self.journal.loaded().slot_of(key);
         let cancels = self.line.form.cancels();
-        let is_displaced = slot.offer().is_some_and(|offer| offer.payment != key.index);
+        let is_displaced = slot.current_attempt().is_some_and(|offer| offer.payment != key.index);
         if slot.inclusion.is_some() || is_displaced && !cancels {
             return None;
         }
         let mut original = Key.sign(key.nonce, &slot.payments[key.index].call, &Fees::default());
         original.id = id;
-        let call = if cancels { call(0) } else { original.call.clone() };
+        let call = if cancels { transfer_call(0) } else { original.call.clone() };
         let max_fee =
             slot.attempts.iter().map(|attempt| attempt.fees.max_fee).max()?.next_multiple_of(GWEI) + GWEI;
         let transaction = Key.sign(key.nonce, &call, &Fees { max_fee, ..self.settings.fees });
@@ -285,12 +289,12 @@ fn request(payment: Payment, kind: RequestKind) -> Request {
 
 fn named(run: &str, list: &str, amount: u8) -> Payment {
     let origin = Origin { run: run.to_owned(), list: list.to_owned(), row: Some(amount.into()), time: None };
-    Payment { call: call(amount), origin: Some(origin), ..Payment::default() }
+    Payment { call: transfer_call(amount), origin: Some(origin), ..Payment::default() }
 }
 
 /// Returns the payments that `wallet payments` lists.
 pub(super) fn listing(journal: &Journal) -> Vec<(TransactionId, &Payment)> {
-    journal.listed().map(|listed| (journal.id_of(listed), journal.record(listed))).collect()
+    journal.needing_attention().map(|listed| (journal.id_of(listed), journal.record(listed))).collect()
 }
 
 /// Copies a command's changes to the simulated disk.

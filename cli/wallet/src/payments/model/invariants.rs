@@ -155,7 +155,7 @@ impl World {
     fn lists_every_debt(&mut self) -> bool {
         let listed = [0, 1].map(|home| {
             self.update_journal(home);
-            self.user.listed(home, &self.homes[home])
+            self.user.listed_intentions(home, &self.homes[home])
         });
         self.user.intentions.iter().enumerate().all(|(index, intention)| {
             // The wallet keeps a reported success if no node can show what has used its nonce.

@@ -86,7 +86,7 @@ fn start_on_store(world: &World, path: &std::path::Path) -> Option<Command<Store
     if journal.slots().count() == journal.open_slots().count() {
         return None;
     }
-    let store = Store::indexed(path, journal.clone()).expect("the journal can be written");
+    let store = Store::create_indexed(path, journal.clone()).expect("the journal can be written");
     Some(Command::start(line, store, &world.network, world.command_count - 1))
 }
 
@@ -110,7 +110,9 @@ fn compare(whole: &Command, partial: &Command<Store>) -> Result<(), String> {
             return Err(format!("a slot is {actual:?} instead of {expected:?}"));
         }
     }
-    if !loaded.listed().eq(whole.journal.listed()) || loaded.account != whole.journal.account {
+    if !loaded.needing_attention().eq(whole.journal.needing_attention())
+        || loaded.account != whole.journal.account
+    {
         return Err("the listed payments or the stopped runs differ".to_owned());
     }
     Ok(())

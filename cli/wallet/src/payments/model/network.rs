@@ -124,7 +124,7 @@ impl Sign for Key {
 }
 
 /// Builds a plain transfer of `amount` wei to the zero address.
-pub(super) fn call(amount: u8) -> Call {
+pub(super) fn transfer_call(amount: u8) -> Call {
     Call { value: U256::from(amount), ..Call::empty(Address::ZERO) }
 }
 
@@ -342,7 +342,7 @@ impl Network {
             let describe = |held: &Transaction| Held {
                 nonce: held.nonce.into(),
                 id: held.id(),
-                call: Some(call(held.amount).digest()),
+                call: Some(transfer_call(held.amount).digest()),
             };
             seen.mempool = Some(held.map(describe).collect());
         }
@@ -363,7 +363,7 @@ impl Network {
             }
             let inclusion = Inclusion {
                 id: block.transaction.id(),
-                call: call(block.transaction.amount).digest(),
+                call: transfer_call(block.transaction.amount).digest(),
                 height: block.height,
                 block_hash: Some(BlockHash(B256::with_last_byte(block.branch))),
                 succeeded: block.succeeded,

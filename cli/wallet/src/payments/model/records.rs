@@ -81,7 +81,7 @@ impl Records for Store {
     }
 
     fn report_list(&mut self, rows: &[PaymentKey]) {
-        self.finish_list(rows).expect(READABLE);
+        self.mark_results_shown(rows).expect(READABLE);
     }
 
     fn report_payment(&mut self, key: PaymentKey) {

@@ -78,7 +78,7 @@ impl User {
             }
         } else {
             for key in command.payments() {
-                let Some(wanted) = self.of_key(line.home, journal, key) else { continue };
+                let Some(wanted) = self.intention_of_key(line.home, journal, key) else { continue };
                 if !matches!(line.form, Form::Resume(_)) {
                     self.mark_wanted(wanted);
                 }
@@ -90,12 +90,12 @@ impl User {
         self.note_replacements(command, first_notice, known_count);
         for notice in &command.notices[first_notice..] {
             if let Notice::Dropped(key) | Notice::NotMade(key) = notice
-                && let Some(retracted) = self.of_key(line.home, journal, *key)
+                && let Some(retracted) = self.intention_of_key(line.home, journal, *key)
             {
                 self.intentions[retracted].has_succeeded = false;
             }
             if let Notice::MadeEarlier(key) = notice
-                && let Some(made) = self.of_key(line.home, journal, *key)
+                && let Some(made) = self.intention_of_key(line.home, journal, *key)
             {
                 self.intentions[made].has_succeeded = true;
             }
@@ -105,7 +105,7 @@ impl User {
     /// Believes that a payment has succeeded. Returns false if its transaction belongs to another intention.
     pub(super) fn record_reported_success(&mut self, command: &Command, key: PaymentKey) -> bool {
         let Command { journal, line, .. } = command;
-        let Some(paid) = self.of_key(line.home, journal, key) else { return true };
+        let Some(paid) = self.intention_of_key(line.home, journal, key) else { return true };
         self.intentions[paid].has_succeeded = true;
         let requested_name = match line.form {
             Form::Reference(name, _) | Form::List(name, _) | Form::ForcedList(name, _) => name,
@@ -123,7 +123,10 @@ impl User {
         let is_closed =
             |key: &PaymentKey| journal.status(*key).allows_retry() && !journal.payment(*key).may_be_revived();
         for key in journal.slots().flat_map(Slot::keys).filter(is_closed) {
-            if self.of_key(line.home, journal, key).is_some_and(|intention| cancelled.contains(&intention)) {
+            if self
+                .intention_of_key(line.home, journal, key)
+                .is_some_and(|intention| cancelled.contains(&intention))
+            {
                 self.cancelled.extend(journal.slot_of(key).attempts_of(key.index).map(|attempt| attempt.id));
             }
         }
@@ -132,7 +135,8 @@ impl User {
     /// Decides an ambiguous payment. The user knows for what purpose the other transaction was signed.
     pub(super) fn resolve(&mut self, home: usize, journal: &mut Journal, id: TransactionId) {
         let Some(key) = journal.find(id) else { return };
-        let (Status::Ambiguous(other), Some(own)) = (journal.status(key), self.of_key(home, journal, key))
+        let (Status::Ambiguous(other), Some(own)) =
+            (journal.status(key), self.intention_of_key(home, journal, key))
         else {
             return;
         };
@@ -156,19 +160,19 @@ impl User {
     }
 
     /// Returns the intentions that `wallet payments` lists.
-    pub(super) fn listed(&self, home: usize, journal: &Journal) -> Vec<usize> {
+    pub(super) fn listed_intentions(&self, home: usize, journal: &Journal) -> Vec<usize> {
         let listed = listing(journal).into_iter();
-        listed.filter_map(|(id, _)| self.of_id(home, journal, id)).collect()
+        listed.filter_map(|(id, _)| self.intention_of_id(home, journal, id)).collect()
     }
 
-    fn of_id(&self, home: usize, journal: &Journal, id: TransactionId) -> Option<usize> {
+    fn intention_of_id(&self, home: usize, journal: &Journal, id: TransactionId) -> Option<usize> {
         match journal.find(id) {
-            Some(key) => self.of_key(home, journal, key),
+            Some(key) => self.intention_of_key(home, journal, key),
             None => self.owners.get(&id).copied(),
         }
     }
 
-    fn of_key(&self, home: usize, journal: &Journal, key: PaymentKey) -> Option<usize> {
+    fn intention_of_key(&self, home: usize, journal: &Journal, key: PaymentKey) -> Option<usize> {
         let payment = journal.payment(key);
         match &payment.origin {
             Some(origin) => self.named(home, &origin.run, payment.call.value.to()),
@@ -187,7 +191,7 @@ impl User {
         let Command { journal, line, .. } = command;
         for notice in &command.notices[first_notice..] {
             let Notice::RetriedEarly(key) = notice else { continue };
-            let Some(retried) = self.of_key(line.home, journal, *key) else { continue };
+            let Some(retried) = self.intention_of_key(line.home, journal, *key) else { continue };
             self.intentions[retried].has_succeeded = false;
             if line.form.list().is_none() {
                 self.retried = vec![retried];
@@ -207,8 +211,9 @@ impl User {
             if payment.call.is_empty() {
                 continue;
             }
-            let intention =
-                self.of_key(line.home, journal, key).unwrap_or_else(|| self.label(command, payment));
+            let intention = self
+                .intention_of_key(line.home, journal, key)
+                .unwrap_or_else(|| self.find_or_create_intention(command, payment));
             if payment.origin.is_none() {
                 self.plain.insert((line.home, key), intention);
             }
@@ -219,7 +224,7 @@ impl User {
         // A list's rows are intended as soon as the wallet has recorded them, even without a transaction.
         if line.form.list().is_some() {
             for (id, payment) in listing(journal).into_iter().filter(|(id, _)| journal.find(*id).is_none()) {
-                let intention = self.label(command, payment);
+                let intention = self.find_or_create_intention(command, payment);
                 self.owners.insert(id, intention);
                 self.mark_wanted(intention);
             }
@@ -227,14 +232,14 @@ impl User {
     }
 
     /// Finds or creates the intention of a new payment.
-    fn label(&mut self, command: &Command, payment: &Payment) -> usize {
+    fn find_or_create_intention(&mut self, command: &Command, payment: &Payment) -> usize {
         let home = command.line.home;
         let amount = payment.call.value.to();
         let known = match &payment.origin {
             Some(origin) => self.named(home, &origin.run, amount),
             None => {
                 // Equal plain payments are interchangeable, so the wallet may choose which one it retries.
-                let listed = self.listed(home, &command.journal);
+                let listed = self.listed_intentions(home, &command.journal);
                 self.retried.iter().copied().min_by_key(|index| {
                     let intention = &self.intentions[*index];
                     (intention.is_row, listed.contains(index), intention.is_given_up)
@@ -283,7 +288,7 @@ impl User {
         let home = command.line.home;
         match command.line.form {
             _ if command.request_count == 0 => Vec::new(),
-            Form::Cancel(id) => Vec::from_iter(self.of_id(home, &command.journal, id)),
+            Form::Cancel(id) => Vec::from_iter(self.intention_of_id(home, &command.journal, id)),
             Form::CancelRuns(runs) => {
                 let rows = runs.iter().flat_map(|run| (1..=3).map(move |amount| (run, amount)));
                 rows.filter_map(|(run, amount)| self.named(home, run, amount)).collect()

@@ -114,7 +114,7 @@ impl World {
             Event::Deliver(delivery) => input = Some(self.deliver(delivery)),
             Event::Retry => input = Some(Input::Retry),
             Event::Timeout => input = Some(Input::Timeout),
-            Event::Report => self.report(),
+            Event::Report => self.finish_command(),
             Event::Crash => {
                 self.command = None;
                 self.advice = None;
@@ -173,12 +173,12 @@ impl World {
             persist(&mut command.journal, disk);
         } else {
             // A reading command stores only which successes it has retracted.
-            disk.retract(command.notices.iter().filter_map(Notice::retracted));
+            disk.mark_reported_as_dropped(command.notices.iter().filter_map(Notice::retracted));
             disk.take_changes();
         }
     }
 
-    fn report(&mut self) {
+    fn finish_command(&mut self) {
         let mut command = self.command.take().expect("a command is running");
         let CommandLine { home, form, .. } = command.line;
         let successes = command.print_results();

@@ -12,7 +12,7 @@ use crate::payments::engine::{Request, Settings, Wait};
 use crate::payments::error::{PaymentError, Remedy, amount_and_recipient};
 use crate::payments::record::{PaymentRef, Status};
 use crate::payments::unresolved::{UnresolvedPayment, describe};
-use crate::text::{briefly, count, in_quotes};
+use crate::text::{count, escape_and_quote, escape_and_truncate};
 
 /// The result of cancelling payments.
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ pub struct Cancellation {
 
 impl Payer<'_> {
     /// Fails if cancelling `payments` could let other rows execute. The journal must be synchronised.
-    pub fn demand_no_release(&self, payments: &[PaymentRef]) -> Result<(), PaymentError> {
+    pub fn require_no_unblocked_rows(&self, payments: &[PaymentRef]) -> Result<(), PaymentError> {
         let journal = self.journal();
         let released = self.engine.released_by_cancelling(journal, payments);
         if released.is_empty() {
@@ -47,7 +47,7 @@ impl Payer<'_> {
     }
 
     /// Warns that repeating a list would pay those of `payments` that are its rows.
-    pub fn warn_of_revival(&self, payments: &[PaymentRef]) {
+    pub fn warn_that_rerun_pays_rows(&self, payments: &[PaymentRef]) {
         let journal = self.journal();
         let is_cancellable_row = |payment: &&PaymentRef| {
             let record = journal.record(**payment);
@@ -63,7 +63,7 @@ impl Payer<'_> {
                 format!(
                     "the row of {} with the note {}",
                     amount_and_recipient(row),
-                    in_quotes(&briefly(&row.note))
+                    escape_and_quote(&escape_and_truncate(&row.note))
                 )
             }
             _ => format!("these {} rows", rows.len()),
@@ -132,7 +132,7 @@ impl Payer<'_> {
         }
         let journal = self.store.journal();
         let mut debts = BTreeSet::from_iter(payments.iter().copied());
-        debts.retain(|payment| journal.is_debt(*payment));
+        debts.retain(|payment| journal.is_wanted_and_retryable(*payment));
         let calls = debts.iter().map(|debt| journal.record(*debt).call.clone()).collect();
         let salvaged = self.store.salvaged_calls(calls)?;
         debts.retain(|debt| salvaged.contains(&self.journal().record(*debt).call));
@@ -142,7 +142,7 @@ impl Payer<'_> {
 
 impl Cancellation {
     /// Fails unless every payment is cancelled, as far as the command has waited.
-    pub fn verdict(&self) -> Outcome<()> {
+    pub fn require_all_cancelled(&self) -> Outcome<()> {
         let payments = |all: &[UnresolvedPayment]| count(all.len() as u64, "payment");
         if !self.executed.is_empty() {
             let message = format!(

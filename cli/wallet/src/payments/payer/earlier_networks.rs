@@ -35,7 +35,7 @@ impl Payer<'_> {
         if genesis_nonce == 0 || self.is_linked(network) {
             return Ok(genesis_nonce > 0);
         }
-        let earlier = Store::read_for_linking(&self.wallet, network, self.sender)?;
+        let earlier = Store::read_whole_of_other_network(&self.wallet, network, self.sender)?;
         self.store.whole_journal()?;
         self.store.update(|journal| {
             copy_earlier_journal(journal, earlier.journal(), genesis_nonce);
@@ -45,7 +45,7 @@ impl Payer<'_> {
     }
 
     /// Records that the names of an earlier network mean nothing on this one.
-    pub fn separate_network(&mut self, network: &str) -> Outcome<()> {
+    pub fn mark_network_unrelated(&mut self, network: &str) -> Outcome<()> {
         if self.is_linked(network) {
             let message =
                 format!("the payments of network {network} are already linked, which cannot be undone");
@@ -63,23 +63,25 @@ impl Payer<'_> {
         request: &Request,
     ) -> Result<(), PaymentError> {
         match (&request.kind, &request.payment.origin) {
-            (RequestKind::Reference, Some(origin)) => self.check_name(&origin.run),
-            (RequestKind::Send, _) => self.demand_decision(|earlier, genesis_nonce| {
+            (RequestKind::Reference, Some(origin)) => self.require_decision_for_name(&origin.run),
+            (RequestKind::Send, _) => self.require_link_decision(|earlier, genesis_nonce| {
                 let later = earlier.open_or_later_payments(genesis_nonce)?;
                 let journal = earlier.journal_for(request)?;
                 // A later link would list this payment as owed, although the request has made it.
                 let mut left_behind =
                     later.iter().filter(|key| key.nonce >= genesis_nonce).map(|key| journal.payment(*key));
-                if left_behind.any(|payment| payment.is_equal_to(&request.payment)) {
+                if left_behind.any(|payment| payment.is_duplicate_of(&request.payment)) {
                     return Ok(true);
                 }
                 let unseen =
                     journal.slots().flat_map(Slot::keys).filter(|key| journal.is_in_stopped_run(*key));
                 let mut open = journal
-                    .listed()
+                    .needing_attention()
                     .chain(unseen.map(PaymentRef::Signed))
                     .map(|payment| journal.record(payment));
-                Ok(open.any(|payment| payment.is_equal_to(&request.payment) && !payment.is_forgotten()))
+                Ok(open.any(|payment| {
+                    payment.is_duplicate_of(&request.payment) && !payment.is_result_no_longer_needed()
+                }))
             }),
             _ => Ok(()),
         }
@@ -91,9 +93,9 @@ impl Payer<'_> {
         entries: &[Entry],
     ) -> Result<(), PaymentError> {
         if let Scope::Run(name) = scope {
-            return self.check_name(name);
+            return self.require_decision_for_name(name);
         }
-        self.demand_decision(|earlier, _| {
+        self.require_link_decision(|earlier, _| {
             earlier.has_named_payment(&entries.iter().map(|entry| entry.transfer.into()).collect())
         })
     }
@@ -111,15 +113,15 @@ impl Payer<'_> {
         self.journal().account.earlier_networks.get(network) == Some(&true)
     }
 
-    fn check_name(&mut self, name: &str) -> Result<(), PaymentError> {
-        self.demand_decision(|earlier, _| {
+    fn require_decision_for_name(&mut self, name: &str) -> Result<(), PaymentError> {
+        self.require_link_decision(|earlier, _| {
             Ok(earlier.run_named(name)?.is_some() || !earlier.journal().unpaid_in_run(name).is_empty())
         })
     }
 
     /// Fails if the journal of an earlier network `knows` the request, and the user has not decided about it.
     /// `knows` also gets the account's genesis nonce.
-    fn demand_decision(
+    fn require_link_decision(
         &mut self,
         knows: impl Fn(&mut Store, u64) -> Outcome<bool>,
     ) -> Result<(), PaymentError> {
@@ -162,7 +164,7 @@ impl Payer<'_> {
                 .sort_by_cached_key(|directory| directory.metadata().and_then(|data| data.modified()).ok());
             for directory in directories.iter().rev() {
                 let network = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
-                let is_known = network == self.session.network.short()
+                let is_known = network == self.session.network.short_genesis_hash()
                     || self.journal().account.earlier_networks.contains_key(&network)
                     || networks.contains(&network);
                 if !is_known && Store::accounts_on(&self.wallet, &network)?.contains(&self.sender) {
@@ -227,7 +229,7 @@ fn copy_used_nonce(own: &mut Slot, earlier: &Slot) {
     own.is_carried_over = true;
     let first = own.payments.len();
     for mut payment in earlier.payments.iter().cloned() {
-        if receipt.is_none() && payment.is_forgotten() && !payment.is_wanted() {
+        if receipt.is_none() && payment.is_result_no_longer_needed() && !payment.is_wanted() {
             payment.ending.get_or_insert(Ending::AssumedPaid);
         }
         own.add_payment(payment);

@@ -16,10 +16,12 @@ use crate::payments::alerts::dropped_message;
 use crate::payments::diagnosis::DelayDiagnosis;
 use crate::payments::draft::Unsigned;
 use crate::payments::engine::{Notice, Stop};
-use crate::payments::error::{PaymentError, Remedy, describe_equal_payment, describe_origin, rejected};
+use crate::payments::error::{
+    PaymentError, Remedy, describe_equal_payment, describe_origin, rejection_failure,
+};
 use crate::payments::record::{Inclusion, Origin, PaymentKey, Status};
-use crate::tables::ranges;
-use crate::text::{bar, date, in_quotes, shown};
+use crate::tables::format_row_ranges;
+use crate::text::{date, escape_and_quote, escape_line, progress_bar};
 
 impl Payer<'_> {
     /// Prints the payment engine's notices. `will_restart` means that the engine will run again with a
@@ -33,7 +35,7 @@ impl Payer<'_> {
             match notice {
                 Notice::Resumed(_) if will_restart || !self.engine.is_resumed(0) => {}
                 Notice::Resumed(key) => {
-                    let time = date::brief(journal.payment(key).created_at);
+                    let time = date::format_to_minute(journal.payment(key).created_at);
                     self.output.note(&format_args!(
                         "resuming the payment of {time} UTC instead of making a new one: {}",
                         journal.id(key)
@@ -59,7 +61,7 @@ impl Payer<'_> {
                 Notice::EqualPending(key) => {
                     let origin = journal.payment(key).origin.as_ref();
                     let run = origin
-                        .map(|origin| format!(" of run {}", in_quotes(&origin.run)))
+                        .map(|origin| format!(" of run {}", escape_and_quote(&origin.run)))
                         .unwrap_or_default();
                     warn(format!(
                         "an equal payment{run} is unresolved, and may be made in addition to this one: {}",
@@ -121,8 +123,11 @@ impl Payer<'_> {
         }
         let expected = self.expected_seconds().map(duration);
         if self.is_list() {
-            let rows =
-                bar(self.engine.finished_count(self.journal()) as u64, self.request_count as u64, "row");
+            let rows = progress_bar(
+                self.engine.finished_count(self.journal()) as u64,
+                self.request_count as u64,
+                "row",
+            );
             return rows + &expected.map(|time| format!("; the next in about {time}")).unwrap_or_default();
         }
         if let Some(other) = self.displacing_inclusion() {
@@ -131,15 +136,19 @@ impl Payer<'_> {
         let left = expected.map(|time| format!("; about {time} to go")).unwrap_or_default();
         let target = self.target_depth();
         match self.engine.payment(0).and_then(|key| self.journal().status(key).inclusion()) {
-            Some(own) if !self.session.network_has_committee() && self.depth(own) > target => {
+            Some(own) if !self.session.network_has_committee() && self.confirmations(own) > target => {
                 format!(
                     "in block {}, {} deep, but not settled yet; `synod doctor` says why",
                     own.height,
-                    self.depth(own)
+                    self.confirmations(own)
                 )
             }
             Some(own) => {
-                format!("in block {}, {} of {target} confirmations{left}", own.height, self.depth(own))
+                format!(
+                    "in block {}, {} of {target} confirmations{left}",
+                    own.height,
+                    self.confirmations(own)
+                )
             }
             None => format!("waiting for a block ({} s){left}", waited.as_secs()),
         }
@@ -155,7 +164,7 @@ impl Payer<'_> {
             Stop::NeedsKey => return None,
             Stop::InProgress(key) => {
                 let id = self.journal().id(key);
-                let failure = locks::in_progress(&format!("the same payment, {id}"))
+                let failure = locks::in_progress_error(&format!("the same payment, {id}"))
                     .details(json!({"id": id.to_string()}));
                 PaymentError::new(failure, Remedy::AwaitCommand(id))
             }
@@ -177,7 +186,7 @@ impl Payer<'_> {
                     "nothing was sent, because of {}",
                     describe_equal_payment(self.journal().payment(key))
                 );
-                error.failure = error.failure.at(&place);
+                error.failure = error.failure.with_location(&place);
                 error
             }
             Stop::Replaced(key) => {
@@ -226,7 +235,7 @@ impl Payer<'_> {
     fn rejection_error(&self, key: PaymentKey, id: TransactionId, refusal: &Refusal) -> PaymentError {
         let journal = self.journal();
         let payment = journal.payment(key);
-        let mut failure = rejected(&Refusal { hint: None, ..refusal.clone() });
+        let mut failure = rejection_failure(&Refusal { hint: None, ..refusal.clone() });
         if journal.status(key) == Status::Pending {
             self.output.note(&format_args!(
                 "a node can keep a rejected transaction and execute it later, so a retry will use the same \
@@ -242,14 +251,14 @@ impl Payer<'_> {
         if self.is_list()
             && let Some(row) = payment.origin.as_ref().and_then(|origin| origin.row)
         {
-            return failure.at(&format!("row {row}")).into();
+            return failure.with_location(&format!("row {row}")).into();
         }
         let is_earlier =
             |earlier: &PaymentKey| earlier.nonce < key.nonce && journal.status(*earlier) == Status::Pending;
         let remedy = match (refusal.code, journal.unresolved().find(is_earlier)) {
             (ErrorCode::InsufficientFunds, Some(earlier)) => {
                 let earlier = journal.id(earlier);
-                failure = failure.at(&format!("the earlier payment {earlier} is still pending"));
+                failure = failure.with_location(&format!("the earlier payment {earlier} is still pending"));
                 Remedy::CancelEarlier(earlier)
             }
             (ErrorCode::NotPermitted, _) => {
@@ -258,7 +267,7 @@ impl Payer<'_> {
             (ErrorCode::NonceTooHigh, _)
                 if self.is_writer
                     && journal.status(key) == Status::Pending
-                    && self.engine.is_out_of_reach(key) =>
+                    && self.engine.is_nonce_too_far_ahead(key) =>
             {
                 Remedy::Withdraw(id)
             }
@@ -279,14 +288,14 @@ impl Payer<'_> {
             let problem = problem.unwrap_or_else(|| {
                 still_pending("the account's earlier transactions are still pending".to_owned())
             });
-            let Some(row) = row else { return problem.at("nothing was sent").into() };
+            let Some(row) = row else { return problem.with_location("nothing was sent").into() };
             let message = format!("row {row} is not sent yet (no progress for {seconds} s): {problem}");
             return still_pending(message).details(json!({"row": row, "reason": problem.code()})).into();
         };
         let id = journal.id(key);
-        let depth = journal.status(key).inclusion().map_or(0, |own| self.depth(own));
+        let depth = journal.status(key).inclusion().map_or(0, |own| self.confirmations(own));
         let DelayDiagnosis { code, reason, remedy } = self.diagnose(key, depth > 0);
-        let reason = shown(&reason);
+        let reason = escape_line(&reason);
         let mut details = json!({"id": id.to_string(), "depth": depth, "reason": code});
         let failure = match row {
             Some(row) => {
@@ -323,7 +332,7 @@ impl Payer<'_> {
             );
             return DelayDiagnosis::new(codes::NONCE_HELD, reason, Remedy::AwaitRival(rival.id));
         }
-        let attempt = slot.offer().unwrap_or(journal.latest_attempt(key));
+        let attempt = slot.current_attempt().unwrap_or(journal.latest_attempt(key));
         let transaction =
             Unsigned::new(self.sender, key.nonce, slot.payments[attempt.payment].call.clone(), &attempt.fees);
         let ids: Vec<_> = slot.attempts.iter().map(|attempt| attempt.id).collect();
@@ -335,7 +344,7 @@ impl Payer<'_> {
             is_included,
             has_grown,
         );
-        let refusal = self.latest.refusals.iter().flatten().next().map(rejected);
+        let refusal = self.latest.refusals.iter().flatten().next().map(rejection_failure);
         // A network that has stopped, or a fee that is too low, is the better explanation.
         if matches!(found.code.as_str(), codes::UNDECIDED | codes::NO_BLOCK | codes::PASSED_OVER)
             && !is_included
@@ -363,7 +372,7 @@ impl Payer<'_> {
         let (false, Ok(genesis)) = (self.session.network_has_committee(), self.session.genesis()) else {
             return DelayDiagnosis::new(codes::DISPLACED, unsettled, Remedy::Wait);
         };
-        let blocks = genesis.pow.settled_depth.saturating_sub(self.depth(other));
+        let blocks = genesis.pow.settled_depth.saturating_sub(self.confirmations(other));
         let reason = match blocks {
             0 => format!("{used}, which is deep enough, but lacks the work on top or a peer's confirmation"),
             _ => unsettled,
@@ -397,5 +406,7 @@ fn rows_by_run<'a>(origins: impl Iterator<Item = &'a Origin>) -> Vec<String> {
         runs.entry(&origin.run).or_default().extend(origin.row);
     }
     runs.values_mut().for_each(|rows| rows.sort_unstable());
-    runs.into_iter().map(|(run, rows)| format!("{} of run {}", ranges(rows), in_quotes(run))).collect()
+    runs.into_iter()
+        .map(|(run, rows)| format!("{} of run {}", format_row_ranges(rows), escape_and_quote(run)))
+        .collect()
 }

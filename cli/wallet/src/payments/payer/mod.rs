@@ -20,9 +20,9 @@ use synod_api::client::Answers;
 use synod_api::codes;
 use synod_api::types::{Refusal, SubmitView, TransactionStatusView};
 use synod_client::Checked;
-use synod_client::check::not_checked;
+use synod_client::check::missing_proof_failure;
 use synod_client::failure::{Failure, Outcome};
-use synod_client::node::{CallError, Node, is_passing, refused};
+use synod_client::node::{CallError, Node, is_transient, node_refusal_failure};
 use synod_client::observer::Observer;
 use synod_files::keyfile::AccountKey;
 use synod_types::{Address, Bytes, Height, TransactionId};
@@ -119,7 +119,7 @@ impl<'a> Payer<'a> {
         sender: Address,
         output: &'a dyn Observer,
     ) -> Outcome<Self> {
-        session.node.demand_genesis()?;
+        session.node.require_genesis_if_verifying()?;
         session.node.ignore_hints();
         let lock = locks::lock(wallet, &session.network, sender, &session.node, output)?;
         let store = Store::open(wallet, &session.network, sender, &lock)?;
@@ -127,7 +127,7 @@ impl<'a> Payer<'a> {
     }
 
     /// Creates a `Payer` that does not lock the account, and keeps its changes in memory.
-    pub fn reader(
+    pub fn open_read_only(
         session: &'a Session,
         wallet: &Path,
         sender: Address,
@@ -232,9 +232,9 @@ impl<'a> Payer<'a> {
 
     /// Waits until the payment started by [`Self::pay`] reaches the stage `wait`, such as inclusion in a
     /// block or finality.
-    pub fn watch(&mut self, wait: Wait) -> Result<PaymentKey, PaymentError> {
+    pub fn wait_for_stage(&mut self, wait: Wait) -> Result<PaymentKey, PaymentError> {
         if wait > self.engine.settings.wait {
-            self.engine.watch(wait);
+            self.engine.extend_wait(wait);
             self.run(None)?;
         }
         self.outcome()
@@ -254,13 +254,13 @@ impl<'a> Payer<'a> {
 
     /// Returns the index of each row for which [`Self::pay_rows`] would stop, with the equal transaction's receipt. The
     /// journal must be synchronised.
-    pub(super) fn foresee_rows(
+    pub(super) fn predict_stopping_rows(
         &mut self,
         rows: Vec<Request>,
         settings: Settings,
     ) -> Result<Vec<(usize, Inclusion)>, PaymentError> {
-        let engine = self.engine.with_rows(self.with_network(settings), rows);
-        let foreseen = self.store.foresee(engine)?;
+        let engine = self.engine.with_rows(self.with_network_settings(settings), rows);
+        let foreseen = self.store.predict_executed_twins(engine)?;
         foreseen.map_err(|stop| self.error_for_stop(stop).expect("a dry run needs no key"))
     }
 
@@ -294,7 +294,7 @@ impl<'a> Payer<'a> {
         let journal = self.store.journal();
         let is_candidate = |key: &PaymentKey| {
             let payment = journal.payment(*key);
-            payment.is_equal_to(&request.payment) && payment.reporting != Reporting::Reported
+            payment.is_duplicate_of(&request.payment) && payment.reporting != Reporting::Reported
         };
         let equal: Vec<_> = journal.unresolved().filter(is_candidate).collect();
         for key in &equal {
@@ -305,16 +305,18 @@ impl<'a> Payer<'a> {
         }
         let may_stop = journal.slots().flat_map(Slot::keys).any(|key| {
             let payment = journal.payment(key);
-            payment.is_equal_to(&request.payment) && (payment.is_salvaged || journal.is_in_stopped_run(key))
+            payment.is_duplicate_of(&request.payment)
+                && (payment.is_salvaged || journal.is_in_stopped_run(key))
         });
         // The user must learn before the confirmation which rows the request pays or releases.
         let may_release = journal.unresolved().any(|key| {
             journal.status(key) == Status::Pending
                 && (journal.payment(key).is_row() || journal.is_rejected(key))
         });
-        let may_pay_debt = journal
-            .listed()
-            .any(|payment| journal.is_debt(payment) && journal.record(payment).is_equal_to(&request.payment));
+        let may_pay_debt = journal.needing_attention().any(|payment| {
+            journal.is_wanted_and_retryable(payment)
+                && journal.record(payment).is_duplicate_of(&request.payment)
+        });
         Ok(is_known_reference
             || !equal.is_empty()
             || may_stop
@@ -325,19 +327,25 @@ impl<'a> Payer<'a> {
     }
 
     fn try_lock_payment(&self, key: PaymentKey) -> Outcome<Option<Claim>> {
-        Claim::take(
+        Claim::try_acquire(
             &self.wallet,
-            &format!("{}-{}-{}-{}", self.session.network.short(), self.sender, key.nonce, key.index),
+            &format!(
+                "{}-{}-{}-{}",
+                self.session.network.short_genesis_hash(),
+                self.sender,
+                key.nonce,
+                key.index
+            ),
         )
     }
 
     fn begin(&mut self, settings: Settings, requests: Vec<Request>) {
         self.request_count = requests.len();
-        self.engine = Engine::new(self.with_network(settings), requests);
+        self.engine = Engine::new(self.with_network_settings(settings), requests);
     }
 
     /// Completes `settings` with the facts about the network.
-    fn with_network(&self, settings: Settings) -> Settings {
+    fn with_network_settings(&self, settings: Settings) -> Settings {
         let clock = self.session.status.clock;
         // A node of an earlier release may not report its clock.
         let now = if clock.0 > 0 { clock } else { date::now() };
@@ -374,7 +382,7 @@ impl<'a> Payer<'a> {
 
     fn has_pending_equal_payment(&self) -> bool {
         let Some(request) = self.engine.request(0) else { return false };
-        self.journal().unresolved().any(|key| self.journal().payment(key).is_equal_to(&request.payment))
+        self.journal().unresolved().any(|key| self.journal().payment(key).is_duplicate_of(&request.payment))
     }
 
     fn drive(&mut self, signer: Option<&dyn Sign>) -> Outcome<Result<(), Stop>> {
@@ -439,7 +447,7 @@ impl<'a> Payer<'a> {
         if !self.is_writer {
             let retracted = notices.iter().filter_map(Notice::retracted);
             let dropped: Vec<_> = retracted.map(|key| (key.nonce, self.journal().id(key))).collect();
-            Store::retract(&self.wallet, &self.session.network, self.sender, &dropped)?;
+            Store::record_reported_drops(&self.wallet, &self.session.network, self.sender, &dropped)?;
         }
         self.print_notices(notices, action == Action::Finish(Err(Stop::NeedsKey)));
         Ok(action)
@@ -483,7 +491,7 @@ impl<'a> Payer<'a> {
                 }
                 self.latest.best_node = reply.node;
                 self.latest.height = observation.height;
-                self.latest.problem = unproven.as_deref().map(not_checked);
+                self.latest.problem = unproven.as_deref().map(missing_proof_failure);
             }
             self.latest.receipts.extend(receipts);
             observations.push(observation);
@@ -536,7 +544,7 @@ impl<'a> Payer<'a> {
         let has_payment = self.engine.payment(0).is_some();
         let may_pass = |error: &CallError| match error {
             CallError::Denied(_) | CallError::Interrupted => false,
-            CallError::Refused(refusal) => has_payment || is_passing(refusal.code),
+            CallError::Refused(refusal) => has_payment || is_transient(refusal.code),
             CallError::Unreachable(_) | CallError::Silent(_) => self.request_count > 0,
         };
         let is_hopeless = have_all_failed && !errors.iter().any(may_pass);
@@ -545,9 +553,9 @@ impl<'a> Payer<'a> {
                 error if is_hopeless || matches!(error, CallError::Interrupted) => return Err(error.into()),
                 CallError::Denied(failure) => self.session.node.warn(failure.to_string()),
                 _ if !have_all_failed => {}
-                CallError::Refused(refusal) => self.latest.problem = Some(refused(&refusal)),
-                error if error.is_unreadable() => {
-                    self.latest.problem = Some(not_checked("the node's responses cannot be read"));
+                CallError::Refused(refusal) => self.latest.problem = Some(node_refusal_failure(&refusal)),
+                error if error.is_unparsable_response() => {
+                    self.latest.problem = Some(missing_proof_failure("the node's responses cannot be read"));
                 }
                 error => self.latest.problem = Some(error.into()),
             }

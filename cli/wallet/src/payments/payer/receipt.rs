@@ -77,7 +77,7 @@ impl Payer<'_> {
             receipt: Some(receipt),
             block_hash: inclusion.block_hash,
             height: Some(inclusion.height),
-            depth: Some(self.depth(inclusion)),
+            depth: Some(self.confirmations(inclusion)),
             settled: self.engine.counts_as_settled(inclusion),
             ..pending
         };
@@ -88,7 +88,7 @@ impl Payer<'_> {
         }
         node.warn("no node shows the payment's block, so this receipt comes from the wallet's journal, without events".to_owned());
         let check = if inclusion.checked {
-            node.proven_in(Epoch(u64::MAX))
+            node.check_relying_on_epochs_through(Epoch(u64::MAX))
         } else {
             self.unproven("the payment was made without checks")
         };
@@ -96,11 +96,15 @@ impl Payer<'_> {
     }
 
     /// The number of confirmations of a transaction.
-    pub(super) fn depth(&self, inclusion: Inclusion) -> u64 {
+    pub(super) fn confirmations(&self, inclusion: Inclusion) -> u64 {
         self.latest.height.0.saturating_sub(inclusion.height.0).saturating_add(1)
     }
 
     fn unproven(&self, reason: &str) -> Check {
-        if self.session.node.checks_answers() { Check::Unproven(reason.to_owned()) } else { Check::Skipped }
+        if self.session.node.verifies_responses() {
+            Check::Unproven(reason.to_owned())
+        } else {
+            Check::Skipped
+        }
     }
 }

@@ -63,7 +63,7 @@ enum GapPolicy {
 
 impl<'a> Payer<'a> {
     /// Discards the receipts that the chain lacks after a rollback, and returns the lost payments.
-    pub fn reconcile(&mut self) -> Result<Vec<UnresolvedPayment>, PaymentError> {
+    pub fn discard_missing_receipts(&mut self) -> Result<Vec<UnresolvedPayment>, PaymentError> {
         // A lagging node would make final payments look lost.
         demand_no_lag(&self.session.node, &self.session.status)?;
         self.begin(Settings { confirms_rollback: true, ..Settings::default() }, Vec::new());
@@ -71,7 +71,7 @@ impl<'a> Payer<'a> {
         let journal = self.journal();
         let is_lost =
             |payment: &PaymentRef| journal.record(*payment).is_lost && !journal.status_of(*payment).is_paid();
-        Ok(journal.listed().filter(is_lost).map(|payment| describe(journal, payment)).collect())
+        Ok(journal.needing_attention().filter(is_lost).map(|payment| describe(journal, payment)).collect())
     }
 
     /// Opens a journal even if it is damaged, and adds the transactions that it does not account for.
@@ -111,7 +111,7 @@ impl<'a> Payer<'a> {
         let mut payer = Self::open(session, wallet, sender, output)?;
         payer.store.whole_journal()?;
         payer.synchronise()?;
-        payer.store.update(compare_nameless_payments)?;
+        payer.store.update(enable_checks_against_nameless_payments)?;
         let salvaged = payer.fetch_unaccounted(gaps)?;
         let journal = payer.journal();
         let undecided = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some()).count();
@@ -159,7 +159,8 @@ impl<'a> Payer<'a> {
                 needs_mempool: true,
                 ..Query::default()
             };
-            match peer.verified().map_err(Failure::from).and_then(|node| self.fetch_from(node, &query)) {
+            match peer.verified_client().map_err(Failure::from).and_then(|node| self.fetch_from(node, &query))
+            {
                 Ok(count) => salvaged.fetched += count,
                 Err(failure) => problem = Some(failure),
             }
@@ -242,7 +243,7 @@ fn add_salvaged(
 
 /// Makes new requests stop at the recorded transactions whose names are unknown: those of an earlier salvage, and those
 /// that this wallet has only bumped, cancelled or submitted.
-fn compare_nameless_payments(journal: &mut Journal) {
+fn enable_checks_against_nameless_payments(journal: &mut Journal) {
     let is_nameless = |key: &PaymentKey| {
         let payment = journal.payment(*key);
         let is_from_elsewhere = payment.obligation == Obligation::Untracked
@@ -257,7 +258,7 @@ fn compare_nameless_payments(journal: &mut Journal) {
         journal.edit_payment(key, |payment| {
             payment.is_salvaged = true;
             // With the guess, a request to send the whole balance would resume an awaited payment.
-            if payment.purpose.is_none() && payment.is_forgotten() {
+            if payment.purpose.is_none() && payment.is_result_no_longer_needed() {
                 payment.purpose = guess_purpose(&payment.call);
             }
         });

@@ -204,7 +204,8 @@ impl Payer<'_> {
             return None;
         }
         let key = self.engine.payment(self.engine.first_unfinished(self.journal())?)?;
-        let depth = self.journal().slot_of(key).inclusion.map_or(0, |inclusion| self.depth(inclusion));
+        let depth =
+            self.journal().slot_of(key).inclusion.map_or(0, |inclusion| self.confirmations(inclusion));
         let blocks = self.target_depth().checked_sub(depth).filter(|blocks| *blocks > 0)?;
         Some(self.pace?.seconds_for(blocks))
     }

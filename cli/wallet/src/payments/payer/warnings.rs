@@ -14,7 +14,7 @@ use crate::payments::error::describe_equal_payment;
 use crate::payments::list::List;
 use crate::payments::list::runs::Scope;
 use crate::payments::record::{Call, PaymentKey, PaymentRef, Status};
-use crate::tables::ranges;
+use crate::tables::format_row_ranges;
 
 /// The number of explained nonces that are worth a new record in the journal.
 const CHECKPOINT_NONCES: u64 = 256;
@@ -24,7 +24,7 @@ impl Payer<'_> {
     /// lack the names of payments, for example because the key was restored without it.
     pub fn unexplained_nonce_warning(&mut self, account: &AccountView) -> Outcome<Option<String>> {
         // Another command may have sent a payment since the journal was opened.
-        self.store.read_other_commands()?;
+        self.store.read_appended_records()?;
         let checkpoint = self.journal().account.explained_below;
         let end = account.pending_nonce.max(account.nonce);
         let mut nonce = self.store.first_unexplained_nonce(checkpoint..end)?;
@@ -59,7 +59,7 @@ impl Payer<'_> {
         let journal = self.journal();
         let is_equal = |key: &PaymentKey| {
             let other = journal.payment(*key);
-            other.is_equal_to(&retried)
+            other.is_duplicate_of(&retried)
                 && journal.status(*key).is_paid()
                 && !retried.origin.as_ref().is_some_and(|own| other.is_in_run(&own.run))
         };
@@ -104,7 +104,9 @@ impl List<'_> {
         // Release 0.7.0 kept no record of a row that was cancelled without a nonce, so all rows of the run give the time.
         let is_continued = |payment: &PaymentRef| {
             let record = journal.record(*payment);
-            let is_owed_row = record.is_row() && journal.is_debt(*payment) && due.contains_key(&record.call);
+            let is_owed_row = record.is_row()
+                && journal.is_wanted_and_retryable(*payment)
+                && due.contains_key(&record.call);
             record.is_in_run(&self.origin.run) || is_owed_row && scope == Scope::All
         };
         let times = journal.all().filter(is_continued).map(|payment| journal.record(payment).created_at);
@@ -124,7 +126,7 @@ impl List<'_> {
         }
         if let Some(key) = example {
             rows.sort_unstable();
-            self.payer.session.node.warn(self.payer.duplicate_payment_warning(&ranges(rows), key));
+            self.payer.session.node.warn(self.payer.duplicate_payment_warning(&format_row_ranges(rows), key));
         }
         Ok(())
     }

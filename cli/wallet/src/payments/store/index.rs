@@ -53,8 +53,8 @@ pub(super) struct IndexCheckpoint {
     /// The transfers that an unfinished `--again` command has started to pay again.
     pub(super) repeating: Vec<Transfer>,
     pub(super) entry_count: u64,
-    /// False if a release up to 0.7.0 has written the index, which then lacks entries for [`Key::plain`],
-    /// [`Key::cancelled`] and [`Key::nameless`].
+    /// False if a release up to 0.7.0 has written the index, which then lacks entries for [`Key::unnamed_call`],
+    /// [`Key::cancelled`] and [`Key::unknown_name`].
     #[serde(default)]
     pub(super) has_all_keys: bool,
 }
@@ -93,7 +93,7 @@ impl Key {
     }
 
     /// Returns the index key for finding the payments without a name that equal `call`.
-    pub(super) fn plain(call: &Call) -> Self {
+    pub(super) fn unnamed_call(call: &Call) -> Self {
         Self::hashed(&[b"plain", call.digest().as_slice()])
     }
 
@@ -108,7 +108,7 @@ impl Key {
     }
 
     /// Returns the index key for finding the nonces whose transactions have no known name.
-    pub(super) fn nameless() -> Self {
+    pub(super) fn unknown_name() -> Self {
         Self::hashed(&[b"nameless"])
     }
 
@@ -125,12 +125,12 @@ impl Key {
 
     /// Returns the index key for finding list payments whose recipient has the same first and last four hex
     /// digits as `address`.
-    pub(super) fn recipient(address: Address) -> Self {
+    pub(super) fn similar_recipient(address: Address) -> Self {
         Self::hashed(&[b"recipient", &address[..2], &address[18..]])
     }
 
     fn hashed(parts: &[&[u8]]) -> Self {
-        Self(number(&sha256(parts)[..8]) | !Self::LAST_NONCE.0)
+        Self(decode_u64(&sha256(parts)[..8]) | !Self::LAST_NONCE.0)
     }
 }
 
@@ -138,19 +138,19 @@ impl Key {
 pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u64) {
     entries.push((Key::nonce(slot.nonce), offset));
     if slot.has_foreign_transaction() || slot.has_nameless_payment() {
-        entries.push((Key::nameless(), slot.nonce));
+        entries.push((Key::unknown_name(), slot.nonce));
     }
     for payment in &slot.payments {
         if payment.is_salvaged {
             entries.push((Key::salvaged(&payment.call), slot.nonce));
         }
         let Some(origin) = &payment.origin else {
-            entries.push((Key::plain(&payment.call), slot.nonce));
+            entries.push((Key::unnamed_call(&payment.call), slot.nonce));
             continue;
         };
         let run = Key::run(&origin.run);
         let call = Key::call(&payment.call);
-        let recipient = Key::recipient(payment.call.amount_sent().to);
+        let recipient = Key::similar_recipient(payment.call.amount_sent().to);
         entries.extend(
             [run, call, Key::run_and_call(run, call), Key::list(&origin.list), recipient]
                 .map(|key| (key, slot.nonce)),
@@ -171,9 +171,9 @@ impl JournalIndex {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
         let footer_start = length.saturating_sub(FOOTER_BYTES);
-        let footer = read_part(&file, footer_start..footer_start + FOOTER_BYTES)?;
-        let summaries = number(&footer[..8])..number(&footer[8..]);
-        let checkpoint = serde_json::from_slice(&read_part(&file, summaries.end..footer_start)?)?;
+        let footer = read_section(&file, footer_start..footer_start + FOOTER_BYTES)?;
+        let summaries = decode_u64(&footer[..8])..decode_u64(&footer[8..]);
+        let checkpoint = serde_json::from_slice(&read_section(&file, summaries.end..footer_start)?)?;
         Ok(Self { file, checkpoint, summaries, pages: HashMap::new() })
     }
 
@@ -212,11 +212,11 @@ impl JournalIndex {
     }
 
     pub(super) fn summaries(&self) -> io::Result<RunSummaries> {
-        Ok(serde_json::from_slice(&read_part(&self.file, self.summaries.clone())?)?)
+        Ok(serde_json::from_slice(&read_section(&self.file, self.summaries.clone())?)?)
     }
 
     /// Returns the greatest index entry that sorts before `bound`, using a binary search over the pages.
-    pub(super) fn before(&mut self, bound: IndexEntry) -> io::Result<Option<IndexEntry>> {
+    pub(super) fn entry_before(&mut self, bound: IndexEntry) -> io::Result<Option<IndexEntry>> {
         let mut pages = 0..self.checkpoint.entry_count.div_ceil(PAGE_ENTRIES);
         let mut found = None;
         while !pages.is_empty() {
@@ -248,10 +248,11 @@ impl JournalIndex {
     fn read_page(&self, page: u64) -> io::Result<Vec<IndexEntry>> {
         let start = page.saturating_mul(PAGE_ENTRIES * ENTRY_BYTES + CHECKSUM_BYTES);
         let count = PAGE_ENTRIES.min(self.checkpoint.entry_count - page * PAGE_ENTRIES);
-        let bytes = read_part(&self.file, start..start.saturating_add(count * ENTRY_BYTES + CHECKSUM_BYTES))?;
+        let bytes =
+            read_section(&self.file, start..start.saturating_add(count * ENTRY_BYTES + CHECKSUM_BYTES))?;
         Ok(bytes
             .chunks(ENTRY_BYTES as usize)
-            .map(|entry| (Key(number(&entry[..8])), number(&entry[8..])))
+            .map(|entry| (Key(decode_u64(&entry[..8])), decode_u64(&entry[8..])))
             .collect())
     }
 }
@@ -278,20 +279,20 @@ impl IndexWriter<'_> {
 
     fn end_page(&mut self) -> io::Result<()> {
         let page = std::mem::take(&mut self.page);
-        self.write_part(&page).map(drop)
+        self.write_section(&page).map(drop)
     }
 
     fn finish(mut self, runs: &RunSummaries, checkpoint: IndexCheckpoint) -> io::Result<()> {
         self.end_page()?;
         let checkpoint = IndexCheckpoint { entry_count: self.entry_count, ..checkpoint };
-        let summaries_start = self.write_part(&serde_json::to_vec(runs)?)?;
-        let checkpoint_start = self.write_part(&serde_json::to_vec(&checkpoint)?)?;
-        self.write_part(&[summaries_start.to_be_bytes(), checkpoint_start.to_be_bytes()].concat())?;
+        let summaries_start = self.write_section(&serde_json::to_vec(runs)?)?;
+        let checkpoint_start = self.write_section(&serde_json::to_vec(&checkpoint)?)?;
+        self.write_section(&[summaries_start.to_be_bytes(), checkpoint_start.to_be_bytes()].concat())?;
         self.output.flush()
     }
 
     /// Writes one section of the index file, followed by its checksum, and returns the section's byte offset.
-    fn write_part(&mut self, bytes: &[u8]) -> io::Result<u64> {
+    fn write_section(&mut self, bytes: &[u8]) -> io::Result<u64> {
         let start = self.length;
         self.output.write_all(bytes)?;
         self.output.write_all(&crc32fast::hash(bytes).to_be_bytes())?;
@@ -302,7 +303,7 @@ impl IndexWriter<'_> {
 
 /// Reads one section of the index file, verifies its trailing checksum, and returns the bytes without the
 /// checksum.
-fn read_part(file: &File, range: std::ops::Range<u64>) -> io::Result<Vec<u8>> {
+fn read_section(file: &File, range: std::ops::Range<u64>) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; range.end.saturating_sub(range.start) as usize];
     file.read_exact_at(&mut bytes, range.start)?;
     let checksum = bytes.split_off(bytes.len().saturating_sub(CHECKSUM_BYTES as usize));
@@ -312,6 +313,6 @@ fn read_part(file: &File, range: std::ops::Range<u64>) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn number(bytes: &[u8]) -> u64 {
+fn decode_u64(bytes: &[u8]) -> u64 {
     u64::from_be_bytes(bytes.try_into().expect("eight bytes"))
 }

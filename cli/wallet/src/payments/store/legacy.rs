@@ -17,7 +17,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_bytes;
 use synod_types::{Bytes, Gas, Height, TransactionId, U256, UnixMillis};
 
-use super::log::damaged;
+use super::log::damaged_journal_error;
 use crate::home::directory_entries;
 use crate::home::network::Network;
 use crate::payments::engine::Signed;
@@ -106,7 +106,7 @@ struct OutboxRecord {
 
 impl LegacyRecords {
     /// Reads and converts the legacy file in which releases up to 0.4.0 recorded an account's list payments.
-    pub(super) fn of_list(path: &Path) -> Outcome<Self> {
+    pub(super) fn from_list_journal(path: &Path) -> Outcome<Self> {
         let mut records = Self::default();
         replay_list(path, |event| records.apply(event))?;
         // A row that was signed again under a later nonce is listed only there.
@@ -152,7 +152,7 @@ impl LegacyRecords {
         let own_ids: BTreeSet<_> = records.iter().map(|(_, signed)| signed.id).collect();
         for (record, Signed { id, nonce, call, fees, raw }) in records {
             let slot = self.slot(nonce);
-            let index = payment_with(slot, call);
+            let index = find_or_add_payment(slot, call);
             slot.add_attempt(Attempt { payment: index, id, fees, raw: Some(raw), is_rejected });
             // The list journal does not say whether an unknown transaction was equal to this payment.
             if slot.inclusion.is_some_and(|inclusion| slot.attempt_with_id(inclusion.id).is_none()) {
@@ -200,7 +200,7 @@ impl LegacyRecords {
 
     fn add_row(&mut self, row: SignedRow) {
         let slot = self.slot(row.nonce);
-        let index = payment_with(slot, row.transfer.into());
+        let index = find_or_add_payment(slot, row.transfer.into());
         let fees =
             Fees { max_fee: row.max_fee, max_tip: row.max_tip, gas_limit: Gas(row.gas), valid_until: None };
         slot.add_attempt(Attempt { payment: index, id: row.id, fees, raw: None, is_rejected: false });
@@ -278,7 +278,7 @@ pub(super) fn replay_list(path: &Path, mut apply: impl FnMut(LegacyListEvent)) -
             Err(_) if line == MIGRATING_LINE.as_bytes() || line == MIGRATED_LINE.as_bytes() => {}
             Err(_) if !has_end => break,
             Err(error) => {
-                return Err(damaged(path, &format!("event {number} is damaged: {error}")).hint(
+                return Err(damaged_journal_error(path, &format!("event {number} is damaged: {error}")).hint(
                     "restore the file from a backup; without it, the wallet does not know which payments it \
                      has made",
                 ));
@@ -291,7 +291,7 @@ pub(super) fn replay_list(path: &Path, mut apply: impl FnMut(LegacyListEvent)) -
 
 /// Returns the index of the payment in `slot` that makes `call`, adding such a payment if there is none. In
 /// legacy records, all transactions with the same nonce, recipient, value and data belong to one payment.
-fn payment_with(slot: &mut Slot, call: Call) -> usize {
+fn find_or_add_payment(slot: &mut Slot, call: Call) -> usize {
     let known = slot.payments.iter().position(|payment| payment.call == call);
     known.unwrap_or_else(|| slot.add_payment(Payment { call, ..Payment::default() }).index)
 }

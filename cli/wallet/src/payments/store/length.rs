@@ -12,7 +12,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_bytes;
 use synod_files::write::{Existing, write_private};
 
-use super::log::{JournalFile, checked_json, checksum, damaged};
+use super::log::{JournalFile, checked_json, checksum, damaged_journal_error};
 
 const FILE_LIMIT: usize = 64;
 
@@ -36,13 +36,15 @@ impl SyncedLength {
         if !matches!(read(journal), ExpectedLength::AtLeast(_)) {
             replace(journal, 0)?;
         }
-        let path = path_beside(journal);
+        let path = length_file_path(journal);
         let file = File::options().write(true).open(&path).map_err(|error| Failure::file(&path, &error))?;
         Ok(Self { file, path })
     }
 
     pub(super) fn record(&self, length: u64) -> Outcome<()> {
-        self.file.write_all_at(line(length).as_bytes(), 0).map_err(|error| Failure::file(&self.path, &error))
+        self.file
+            .write_all_at(format_length_line(length).as_bytes(), 0)
+            .map_err(|error| Failure::file(&self.path, &error))
     }
 }
 
@@ -51,18 +53,21 @@ impl ExpectedLength {
     pub(super) fn check(self, log: &JournalFile, path: &Path) -> Outcome<()> {
         let is_whole = match self {
             Self::AtLeast(length) => log.position >= length,
-            Self::Unrecorded => is_cut_line(&log.tail()?),
+            Self::Unrecorded => could_be_truncated_record(&log.tail()?),
             Self::Unreadable => log.position > 0 && log.tail()?.is_empty(),
         };
         if is_whole {
             return Ok(());
         }
-        Err(damaged(path, &format!("the records after byte {} are missing or unreadable", log.position)))
+        Err(damaged_journal_error(
+            path,
+            &format!("the records after byte {} are missing or unreadable", log.position),
+        ))
     }
 }
 
 pub(super) fn read(journal: &Path) -> ExpectedLength {
-    let path = path_beside(journal);
+    let path = length_file_path(journal);
     if path.metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
         return ExpectedLength::Unrecorded;
     }
@@ -73,22 +78,22 @@ pub(super) fn read(journal: &Path) -> ExpectedLength {
 
 /// Replaces the length file durably.
 pub(super) fn replace(journal: &Path, length: u64) -> Outcome<()> {
-    let path = path_beside(journal);
-    write_private(&path, line(length).as_bytes(), Existing::Replace)
+    let path = length_file_path(journal);
+    write_private(&path, format_length_line(length).as_bytes(), Existing::Replace)
         .map_err(|error| Failure::file(&path, &error))
 }
 
 /// Returns true if `tail` is empty, or could be the beginning of a record.
-fn is_cut_line(tail: &[u8]) -> bool {
+fn could_be_truncated_record(tail: &[u8]) -> bool {
     tail.iter().take(8).all(u8::is_ascii_hexdigit) && !tail.contains(&0) && !tail.contains(&0xff)
 }
 
-fn path_beside(journal: &Path) -> PathBuf {
+fn length_file_path(journal: &Path) -> PathBuf {
     journal.with_extension("length")
 }
 
 /// Every line has the same width, so that it can be overwritten in place.
-fn line(length: u64) -> String {
+fn format_length_line(length: u64) -> String {
     let number = format!("{length:>20}");
     format!("{}{number}\n", checksum(number.as_bytes()))
 }

@@ -96,7 +96,7 @@ impl JournalFile {
                 match serde_json::from_slice(json) {
                     Ok(JournalRecord::Slot(slot)) if !slot.is_consistent() => {}
                     Ok(record) => apply(record),
-                    Err(error) => return Err(self.unknown_record(&error)),
+                    Err(error) => return Err(self.unknown_record_error(&error)),
                 }
             }
         }
@@ -176,7 +176,9 @@ impl JournalFile {
         let mut line = Vec::new();
         reader.take(LINE_LIMIT).read_until(b'\n', &mut line).map_err(|error| self.failure(&error))?;
         let is_last = line.pop_if(|last| *last == b'\n').is_none() && (line.len() as u64) < LINE_LIMIT;
-        let damage = |problem: &str| damaged(&self.path, &format!("the record at byte {offset} {problem}"));
+        let damage = |problem: &str| {
+            damaged_journal_error(&self.path, &format!("the record at byte {offset} {problem}"))
+        };
         let Some(json) = checked_json(&line) else {
             let has_damaged_end = line.split_last().is_some_and(|(_, rest)| checked_json(rest).is_some());
             return if is_last && !has_damaged_end {
@@ -188,17 +190,17 @@ impl JournalFile {
         match serde_json::from_slice(json) {
             Ok(JournalRecord::Slot(slot)) if !slot.is_consistent() => Err(damage("contradicts itself")),
             Ok(record) => Ok(Some((record, line.len() as u64 + 1))),
-            Err(error) => Err(self.unknown_record(&error)),
+            Err(error) => Err(self.unknown_record_error(&error)),
         }
     }
 
-    fn unknown_record(&self, error: &serde_json::Error) -> Failure {
-        damaged(&self.path, &format!("a record may come from a later release: {error}"))
+    fn unknown_record_error(&self, error: &serde_json::Error) -> Failure {
+        damaged_journal_error(&self.path, &format!("a record may come from a later release: {error}"))
             .hint("use the release that wrote this journal")
     }
 
     fn missing_record_error(&self, offset: u64) -> Failure {
-        damaged(&self.path, &format!("the record at byte {offset} is missing"))
+        damaged_journal_error(&self.path, &format!("the record at byte {offset} is missing"))
     }
 
     fn failure(&self, error: &io::Error) -> Failure {
@@ -208,7 +210,7 @@ impl JournalFile {
 }
 
 /// Builds the error for a damaged payment journal.
-pub(super) fn damaged(path: &Path, problem: &str) -> Failure {
+pub(super) fn damaged_journal_error(path: &Path, problem: &str) -> Failure {
     let account = path.file_stem().unwrap_or_default().display();
     Failure::failed(codes::JOURNAL_DAMAGED, format!("{}: {problem}", path.display())).hint(format!(
         "without this journal, payments could be repeated; restore a backup if you have one, and in any case run \

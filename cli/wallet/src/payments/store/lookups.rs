@@ -75,7 +75,7 @@ impl Store {
     }
 
     /// Loads the newest finished payments, whose ids a hint may have named.
-    pub(super) fn load_recent(&mut self) -> Outcome<()> {
+    pub(super) fn load_recently_finished(&mut self) -> Outcome<()> {
         let mut count = 0;
         self.load_below(u64::MAX, |_| {
             count += 1;
@@ -92,11 +92,11 @@ impl Store {
     pub(super) fn load_equal_since(&mut self, call: &Call, time: UnixMillis) -> Outcome<()> {
         self.discard_outdated_index()?;
         self.load_matching(Key::call(call), is_before(time))?;
-        self.load_matching(Key::plain(call), is_before(time))
+        self.load_matching(Key::unnamed_call(call), is_before(time))
     }
 
     /// Loads all records of the payments that were retried early, and are not settled yet.
-    pub(super) fn load_families(&mut self) -> Outcome<()> {
+    pub(super) fn load_unsettled_retries(&mut self) -> Outcome<()> {
         let retries = self
             .journal
             .open_slots()
@@ -129,7 +129,7 @@ impl Store {
     }
 
     /// Loads the finished payments that equal `call`, and whose result the user may not know.
-    pub(super) fn load_unseen(&mut self, call: &Call) -> Outcome<()> {
+    pub(super) fn load_unreported_equal_payments(&mut self, call: &Call) -> Outcome<()> {
         for run in Vec::from_iter(self.journal.account.stopped_runs.keys().cloned()) {
             self.load_stopped_run(&run, Some(call))?;
         }

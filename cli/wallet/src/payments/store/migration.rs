@@ -17,9 +17,9 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, sync_folder, write_private};
 
 use super::legacy::{self, LegacyRecords, MARKER_FILE, MIGRATED_LINE, MIGRATING_LINE};
-use super::log::damaged;
+use super::log::damaged_journal_error;
+use crate::home::create_private_directory;
 use crate::home::network::Network;
-use crate::home::private_folder;
 
 const MARKER: &str = "{\"version\": 2, \"id\": \"\", \"created_at\": 0, \"raw\": \"0x\"}\n";
 
@@ -35,7 +35,7 @@ impl LegacyMigration {
     pub(super) fn is_finished(&self, journal: &Path) -> Outcome<bool> {
         let is_complete = self.list_ends_with(MIGRATED_LINE);
         if is_complete && !journal.exists() {
-            return Err(damaged(
+            return Err(damaged_journal_error(
                 journal,
                 "the account's payments were moved to this file, and it is missing",
             ));
@@ -45,8 +45,8 @@ impl LegacyMigration {
 
     /// Writes a marker into both legacy payment stores. Releases up to 0.4.0 cannot parse the markers, so
     /// they stop before signing anything for this account.
-    pub(super) fn stop_earlier_releases(&self) -> Outcome<()> {
-        private_folder(&self.outbox)?;
+    pub(super) fn lock_out_earlier_releases(&self) -> Outcome<()> {
+        create_private_directory(&self.outbox)?;
         let marker = self.outbox.join(MARKER_FILE);
         write_private(&marker, MARKER.as_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&marker, &error))?;
@@ -54,7 +54,7 @@ impl LegacyMigration {
             return Ok(());
         }
         let directory = self.list.parent().expect("the file is in a directory");
-        private_folder(directory)?;
+        create_private_directory(directory)?;
         let length = legacy::replay_list(&self.list, drop)?;
         let mark = || {
             // The last line is either cut short, or lacks only its line end.
@@ -70,7 +70,7 @@ impl LegacyMigration {
 
     /// Reads all of the account's legacy payment records, for both payment lists and single payments.
     pub(super) fn read(&self, network: &Network) -> Outcome<LegacyRecords> {
-        self.read_outbox(network, LegacyRecords::of_list(&self.list)?)
+        self.read_outbox(network, LegacyRecords::from_list_journal(&self.list)?)
     }
 
     /// Adds the single payments in the account's legacy `outbox/` directory to `records`, including rejected

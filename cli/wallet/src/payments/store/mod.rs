@@ -47,7 +47,7 @@ use super::journal::{CANCELLED_SERIAL, Journal, JournalRecord};
 use super::record::{Slot, Status};
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
-use crate::home::{directory_entries, private_folder};
+use crate::home::{create_private_directory, directory_entries};
 use crate::tokens::asset::Transfer;
 
 /// The number of unindexed bytes at the end of the payment journal above which the index is rewritten.
@@ -89,12 +89,12 @@ impl Store {
     /// Returns the wallet's directories of payment records for `network`: the current one under `payments/`,
     /// and the legacy ones under `outbox/` and `lists/`.
     pub fn directories(wallet: &Path, network: &Network) -> [PathBuf; 3] {
-        directories(wallet, &network.short())
+        directories(wallet, &network.short_genesis_hash())
     }
 
     /// Returns the accounts for which the wallet has payment records on `network`.
     pub fn accounts(wallet: &Path, network: &Network) -> Outcome<BTreeSet<Address>> {
-        Self::accounts_on(wallet, &network.short())
+        Self::accounts_on(wallet, &network.short_genesis_hash())
     }
 
     /// Returns the accounts with payment records on the network that has this [short name](Network::short).
@@ -110,7 +110,7 @@ impl Store {
     /// Opens an account's payment journal read-only. Changes to the returned store are kept in memory, and
     /// never written to disk.
     pub fn read(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
-        let (path, migration) = locate(wallet, network, sender);
+        let (path, migration) = journal_paths(wallet, network, sender);
         let is_migrated = migration.is_finished(&path)?;
         let mut store = if path.exists() { Self::load(&path, false)? } else { Self::default() };
         if !is_migrated {
@@ -158,8 +158,8 @@ impl Store {
 
     /// Opens an account's payment journal read-only, like [`Self::read`]. If the account still uses the
     /// legacy format, its list payments are skipped, because reading them can take seconds.
-    pub fn read_quickly(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
-        let (path, migration) = locate(wallet, network, sender);
+    pub fn read_without_legacy_lists(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
+        let (path, migration) = journal_paths(wallet, network, sender);
         if migration.is_finished(&path)? {
             return Self::load(&path, false);
         }
@@ -170,13 +170,13 @@ impl Store {
 
     /// Opens an account's journal for writing, and migrates the records of earlier releases at the first use.
     pub fn open(wallet: &Path, network: &Network, sender: Address, _lock: &NonceLock) -> Outcome<Self> {
-        let (path, migration) = locate(wallet, network, sender);
+        let (path, migration) = journal_paths(wallet, network, sender);
         if migration.is_finished(&path)? {
             return Self::load(&path, true);
         }
-        migration.stop_earlier_releases()?;
+        migration.lock_out_earlier_releases()?;
         let directory = path.parent().expect("the journal is in a directory");
-        private_folder(directory)?;
+        create_private_directory(directory)?;
         let mut store = Self::load(&path, true)?;
         synod_files::write::sync_folder(directory).map_err(|error| Failure::file(directory, &error))?;
         store.import(migration.read(network)?)?;
@@ -187,24 +187,24 @@ impl Store {
     /// Opens an account's journal of another network, read-only. Of releases up to 0.4.0, only the named
     /// payments are read.
     pub(super) fn read_other_network(wallet: &Path, network: &str, sender: Address) -> Outcome<Self> {
-        let (path, migration) = locate_on(wallet, network, sender);
+        let (path, migration) = journal_paths_on(wallet, network, sender);
         if migration.is_finished(&path)? {
             return Self::load(&path, false);
         }
         let mut store = Self::default();
-        store.import(legacy::LegacyRecords::of_list(&migration.list)?)?;
+        store.import(legacy::LegacyRecords::from_list_journal(&migration.list)?)?;
         Ok(store)
     }
 
     /// Records that the user is told that these transactions, given with their nonces, were dropped. This
     /// needs no account lock, so a reading command does not wait for a running list.
-    pub fn retract(
+    pub fn record_reported_drops(
         wallet: &Path,
         network: &Network,
         sender: Address,
         dropped: &[(u64, TransactionId)],
     ) -> Outcome<()> {
-        let (path, migration) = locate(wallet, network, sender);
+        let (path, migration) = journal_paths(wallet, network, sender);
         if dropped.is_empty() || !migration.is_finished(&path)? {
             return Ok(());
         }
@@ -215,7 +215,7 @@ impl Store {
         store.update(|journal| {
             let keys: Vec<_> =
                 dropped.iter().filter_map(|(nonce, id)| journal.find_at(*nonce, *id)).collect();
-            journal.retract(keys);
+            journal.mark_reported_as_dropped(keys);
         })
     }
 
@@ -232,7 +232,7 @@ impl Store {
     }
 
     /// Reads the records that other commands have appended since the journal was last read.
-    pub(super) fn read_other_commands(&mut self) -> Outcome<()> {
+    pub(super) fn read_appended_records(&mut self) -> Outcome<()> {
         self.update(|_| ())
     }
 
@@ -280,7 +280,7 @@ impl Store {
         if let Some(JournalIndex { checkpoint, .. }) = &store.index {
             // A journal that was truncated or replaced may lack payments, which would then be made again.
             if log.fingerprint(checkpoint.position) != checkpoint.fingerprint {
-                return Err(log::damaged(
+                return Err(log::damaged_journal_error(
                     path,
                     "the journal has lost or changed payments that its index knows",
                 ));
@@ -316,7 +316,7 @@ impl Store {
             for (nonce, old) in records.slots {
                 journal.edit(nonce, |slot| legacy::merge(slot, old));
             }
-            upgrade::track_open_payments(journal);
+            upgrade::mark_open_payments_owed(journal);
         };
         let repeating = Some(Vec::from_iter(records.repeating)).filter(|rows| !rows.is_empty());
         self.write(merge, repeating.map(JournalRecord::RepeatBegun))
@@ -339,7 +339,7 @@ impl Store {
             self.read_new_lines()?;
         }
         if self.journal.has_old_format() {
-            upgrade::track_open_payments(&mut self.journal);
+            upgrade::mark_open_payments_owed(&mut self.journal);
         }
         let result = change(&mut self.journal);
         if let Some(record) = &record {
@@ -424,7 +424,7 @@ impl Store {
     }
 
     fn entry_before(&mut self, bound: IndexEntry) -> Outcome<Option<IndexEntry>> {
-        match self.index.as_mut().map(|index| index.before(bound)) {
+        match self.index.as_mut().map(|index| index.entry_before(bound)) {
             Some(Ok(entry)) => Ok(entry),
             Some(Err(_)) => self.discard_index().map(|()| None),
             None => Ok(None),
@@ -495,7 +495,7 @@ impl Store {
     }
 
     /// Writes `journal` and its index to a new file, and opens that read-only. Only the open payments are loaded.
-    pub(super) fn indexed(path: &Path, mut journal: Journal) -> Outcome<Self> {
+    pub(super) fn create_indexed(path: &Path, mut journal: Journal) -> Outcome<Self> {
         JournalFile::open(path, true)?.append(&journal.all_records())?;
         Self::load(path, false)?.write_index()?;
         Self::load(path, false)
@@ -516,11 +516,11 @@ impl Drop for Store {
 }
 
 /// Returns the path of an account's payment journal, and the paths of its legacy payment records.
-fn locate(wallet: &Path, network: &Network, sender: Address) -> (PathBuf, LegacyMigration) {
-    locate_on(wallet, &network.short(), sender)
+fn journal_paths(wallet: &Path, network: &Network, sender: Address) -> (PathBuf, LegacyMigration) {
+    journal_paths_on(wallet, &network.short_genesis_hash(), sender)
 }
 
-fn locate_on(wallet: &Path, network: &str, sender: Address) -> (PathBuf, LegacyMigration) {
+fn journal_paths_on(wallet: &Path, network: &str, sender: Address) -> (PathBuf, LegacyMigration) {
     let [payments, outbox, lists] =
         directories(wallet, network).map(|directory| directory.join(format_address(&sender)));
     (payments.with_extension("journal"), LegacyMigration { outbox, list: lists.with_extension("jsonl") })

@@ -38,15 +38,15 @@ impl Store {
     /// Finds the current record of the payment `id`, which is open or has finished recently.
     pub fn locate_current(&mut self, id: TransactionId) -> Outcome<Option<PaymentRef>> {
         if self.journal.locate(id).is_none() {
-            self.load_recent()?;
+            self.load_recently_finished()?;
         }
-        self.load_families()?;
+        self.load_unsettled_retries()?;
         Ok(self.journal.locate_current(id))
     }
 
     /// Returns the transaction ids of the payments that are open or have finished recently.
     pub fn recent_ids(&mut self) -> Outcome<impl Iterator<Item = TransactionId>> {
-        self.load_recent()?;
+        self.load_recently_finished()?;
         Ok(self.journal.slots().flat_map(|slot| &slot.attempts).map(|attempt| attempt.id))
     }
 
@@ -104,8 +104,8 @@ impl Store {
     }
 
     /// Returns the records of each payment that was retried early and is not settled yet, in nonce order.
-    pub(crate) fn families(&mut self) -> Outcome<Vec<Vec<PaymentKey>>> {
-        self.load_families()?;
+    pub(crate) fn unsettled_retry_groups(&mut self) -> Outcome<Vec<Vec<PaymentKey>>> {
+        self.load_unsettled_retries()?;
         Ok(self.journal.families())
     }
 
@@ -129,9 +129,12 @@ impl Store {
     }
 
     /// Returns recipients of rows and references, including the newest ones that resemble an address in `wanted`.
-    pub(crate) fn recipients_like(&mut self, wanted: &[Address]) -> Outcome<impl Iterator<Item = Address>> {
+    pub(crate) fn recipients_including_lookalikes(
+        &mut self,
+        wanted: &[Address],
+    ) -> Outcome<impl Iterator<Item = Address>> {
         if self.index.is_some() {
-            for key in BTreeSet::from_iter(wanted.iter().map(|to| Key::recipient(*to))) {
+            for key in BTreeSet::from_iter(wanted.iter().map(|to| Key::similar_recipient(*to))) {
                 let mut loaded = 0;
                 self.load_matching(key, |_| {
                     loaded += 1;
@@ -144,7 +147,7 @@ impl Store {
 
     /// Records that this wallet has used `nonces` for empty transactions outside the journal, so that they cause no
     /// warning about a restored key.
-    pub fn explain_nonces(&mut self, nonces: Range<u64>) -> Outcome<()> {
+    pub fn record_filler_nonces(&mut self, nonces: Range<u64>) -> Outcome<()> {
         let checkpoint = self.journal.account.explained_below;
         if checkpoint < nonces.end && self.first_unexplained_nonce(checkpoint..nonces.start)? == nonces.start
         {
@@ -156,7 +159,7 @@ impl Store {
     /// Returns the first of `nonces` that a payment with an unknown name may have used, or else the range's end.
     pub(crate) fn first_unexplained_nonce(&mut self, nonces: Range<u64>) -> Outcome<u64> {
         for nonce in nonces.clone() {
-            if self.value_before(Key::nameless(), nonce + 1)? == Some(nonce) {
+            if self.value_before(Key::unknown_name(), nonce + 1)? == Some(nonce) {
                 self.load_nonce(nonce)?;
             }
             // The index is read first, because a damaged index loads all records.

@@ -11,10 +11,10 @@ use synod_files::write::{Existing, sync_folder, write_private};
 use synod_types::Address;
 
 use super::log::{JournalFile, push_line};
-use super::{Store, length, locate, locate_on, track_repeats, upgrade};
+use super::{Store, journal_paths, journal_paths_on, length, track_repeats, upgrade};
+use crate::home::create_private_directory;
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
-use crate::home::private_folder;
 use crate::payments::journal::{Journal, JournalRecord};
 use crate::payments::record::{Obligation, PaymentRef, Slot};
 
@@ -27,7 +27,7 @@ impl Store {
         sender: Address,
         _lock: &NonceLock,
     ) -> Outcome<Option<PathBuf>> {
-        let (path, _) = locate(wallet, network, sender);
+        let (path, _) = journal_paths(wallet, network, sender);
         match Self::load(&path, false).and_then(|mut store| store.discard_index()) {
             Ok(()) => return Ok(None),
             Err(failure) if failure.code() != codes::JOURNAL_DAMAGED && path.exists() => return Err(failure),
@@ -51,7 +51,7 @@ impl Store {
         {
             push_line(&mut bytes, record);
         }
-        private_folder(path.parent().expect("the journal is in a directory"))?;
+        create_private_directory(path.parent().expect("the journal is in a directory"))?;
         write_private(&path, &bytes, Existing::Replace).map_err(|error| Failure::file(&path, &error))?;
         let index = path.with_extension("index");
         if index.exists() {
@@ -62,12 +62,16 @@ impl Store {
     }
 
     /// Loads an account's whole journal of another network, or its intact records if it is damaged.
-    pub(crate) fn read_for_linking(wallet: &Path, network: &str, sender: Address) -> Outcome<Self> {
+    pub(crate) fn read_whole_of_other_network(
+        wallet: &Path,
+        network: &str,
+        sender: Address,
+    ) -> Outcome<Self> {
         let whole = Self::read_other_network(wallet, network, sender)
             .and_then(|mut store| store.load_from(0).map(|()| store));
         match whole {
             Err(failure) if failure.code() == codes::JOURNAL_DAMAGED => {
-                Self::of_intact_records(&locate_on(wallet, network, sender).0)
+                Self::of_intact_records(&journal_paths_on(wallet, network, sender).0)
             }
             whole => whole,
         }
@@ -84,9 +88,9 @@ impl Store {
             })?;
         }
         if journal.has_old_format() {
-            upgrade::track_open_payments(journal);
+            upgrade::mark_open_payments_owed(journal);
         }
-        close_continued_payments(journal);
+        close_superseded_payments(journal);
         journal.account.is_incomplete = true;
         journal.account.accepted_missing = 0;
         Ok(store)
@@ -104,7 +108,7 @@ fn keep_copy(path: &Path) -> io::Result<PathBuf> {
 
 /// Closes each unpaid record that has a later, equal record of the same name. The line that closed it may be
 /// lost, and the user would then be invited to pay it again.
-fn close_continued_payments(journal: &mut Journal) {
+fn close_superseded_payments(journal: &mut Journal) {
     let identity = |payment: PaymentRef| {
         let record = journal.record(payment);
         let name = record.origin.as_ref().map(|origin| (origin.run.to_lowercase(), origin.row));
@@ -122,7 +126,7 @@ fn close_continued_payments(journal: &mut Journal) {
             .is_some_and(|newest| newest > payment || matches!(payment, PaymentRef::Unsigned(_)));
         has_successor && !journal.status_of(*payment).is_paid()
     };
-    let continued: Vec<_> = journal.listed().filter(is_continued).collect();
+    let continued: Vec<_> = journal.needing_attention().filter(is_continued).collect();
     for payment in continued {
         journal.edit_record(payment, |record| record.obligation = Obligation::Untracked);
     }

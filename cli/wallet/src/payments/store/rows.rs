@@ -8,7 +8,7 @@ use super::Store;
 use super::index::Key;
 use crate::payments::error::PaymentError;
 use crate::payments::list::cancelled::find_replaced_rows;
-use crate::payments::list::matching::{RowMatcher, renamed_payments};
+use crate::payments::list::matching::{RowMatcher, payments_with_changed_notes};
 use crate::payments::list::runs::Scope;
 use crate::payments::list::{Entry, RunPayment};
 use crate::payments::record::{Call, Payment, PaymentKey, Slot, Status};
@@ -30,12 +30,12 @@ impl Store {
         if self.run_named(run)?.is_some() {
             self.load_equal_rows(entries, Some(run))?;
         }
-        self.demand_no_doubtful_row(run, scope, entries)?;
+        self.demand_unambiguous_deletion(run, scope, entries)?;
         let mut repeated_count = self.assign_payments(run, scope, entries);
         // An older payment of the same run may have the row's note.
-        if self.load_renamed_rows(entries)? {
+        if self.load_rows_with_changed_note(entries)? {
             repeated_count = self.assign_payments(run, scope, entries);
-            self.demand_no_foreign_receipt(run, scope, entries)?;
+            self.demand_no_receipt_of_deleted_row(run, scope, entries)?;
         }
         self.demand_no_replaced_row(run, scope, entries)?;
         Ok(repeated_count)
@@ -46,7 +46,8 @@ impl Store {
     pub(crate) fn payments_equal_to(&mut self, entries: &[Entry]) -> Outcome<Vec<PaymentKey>> {
         self.load_equal_rows(entries, None)?;
         let transfers: HashSet<_> = entries.iter().map(|entry| entry.transfer).collect();
-        let equal = RunPayment::bound(&self.journal).filter(|payment| transfers.contains(&payment.transfer));
+        let equal = RunPayment::executed_or_executable(&self.journal)
+            .filter(|payment| transfers.contains(&payment.transfer));
         Ok(equal.map(|payment| payment.key).collect())
     }
 
@@ -67,7 +68,7 @@ impl Store {
             slot.keys().any(|key| is_row_of_run(slot, key) && is_in_asset(&slot.payments[key.index]))
         })?;
         let journal = &self.journal;
-        let rows: Vec<_> = RunPayment::bound(journal)
+        let rows: Vec<_> = RunPayment::executed_or_executable(journal)
             .filter(|row| is_row_of_run(journal.slot_of(row.key), row.key))
             .collect();
         Ok(if rows.iter().any(|row| is_in_asset(row.record)) { Vec::new() } else { rows })
@@ -84,7 +85,7 @@ impl Store {
     }
 
     /// Records that a list has shown the results of these rows.
-    pub fn finish_list(&mut self, rows: &[PaymentKey]) -> Outcome<()> {
+    pub fn mark_results_shown(&mut self, rows: &[PaymentKey]) -> Outcome<()> {
         for run in self.journal.runs_of(rows) {
             self.load_stopped_run(&run, None)?;
         }
@@ -96,16 +97,16 @@ impl Store {
     }
 
     /// Fails if the wallet cannot tell which of several equal rows was deleted from the file.
-    fn demand_no_doubtful_row(
+    fn demand_unambiguous_deletion(
         &mut self,
         run: &str,
         scope: Scope<'_>,
         entries: &[Entry],
     ) -> Result<(), PaymentError> {
         let matcher = self.row_matcher(run, scope);
-        let listed = self.journal.listed().map(|payment| self.journal.record(payment));
+        let listed = self.journal.needing_attention().map(|payment| self.journal.record(payment));
         let origins = listed
-            .filter(|record| record.is_wanted() && matcher.counts(record))
+            .filter(|record| record.is_wanted() && matcher.may_match_row(record))
             .flat_map(|record| &record.origin);
         let unfinished: HashSet<_> = origins.map(|origin| origin.run.clone()).collect();
         if unfinished.is_empty() {
@@ -114,7 +115,7 @@ impl Store {
         for unfinished_run in &unfinished {
             self.load_equal_rows(entries, Some(unfinished_run))?;
         }
-        match self.row_matcher(run, scope).find_doubtful_row(entries) {
+        match self.row_matcher(run, scope).find_possibly_deleted_row(entries) {
             Some(payment) => Err(PaymentError::of_trimmed_list(&self.journal, payment)),
             None => Ok(()),
         }
@@ -130,8 +131,8 @@ impl Store {
     }
 
     /// Loads the equal rows of each run that has paid a row under another note. Returns false if there is no such row.
-    fn load_renamed_rows(&mut self, entries: &[Entry]) -> Outcome<bool> {
-        let renamed = renamed_payments(&self.journal, entries);
+    fn load_rows_with_changed_note(&mut self, entries: &[Entry]) -> Outcome<bool> {
+        let renamed = payments_with_changed_notes(&self.journal, entries);
         let payments = renamed.iter().filter_map(|key| RunPayment::new(&self.journal, *key));
         let keys: BTreeSet<_> = payments
             .map(|payment| Key::run_and_call(Key::run(&payment.origin.run), Key::call(&payment.record.call)))
@@ -143,13 +144,13 @@ impl Store {
     }
 
     /// Fails if a cancelled row would get the receipt of an equal row that was deleted from the file.
-    fn demand_no_foreign_receipt(
+    fn demand_no_receipt_of_deleted_row(
         &self,
         run: &str,
         scope: Scope<'_>,
         entries: &[Entry],
     ) -> Result<(), PaymentError> {
-        let renamed = renamed_payments(&self.journal, entries);
+        let renamed = payments_with_changed_notes(&self.journal, entries);
         match self.row_matcher(run, scope).find_cancelled_row(entries, &renamed) {
             Some((entry, other)) => Err(PaymentError::of_cancelled_row(&self.journal, entry.row, other)),
             None => Ok(()),

@@ -36,21 +36,24 @@ impl Store {
         Ok(action)
     }
 
-    /// Returns what [`Engine::foresee_executed_twins`] finds for the engine's rows.
-    pub(crate) fn foresee(&mut self, engine: Engine) -> Outcome<Result<Vec<(usize, Inclusion)>, Stop>> {
+    /// Returns what [`Engine::predict_executed_twins`] finds for the engine's rows.
+    pub(crate) fn predict_executed_twins(
+        &mut self,
+        engine: Engine,
+    ) -> Outcome<Result<Vec<(usize, Inclusion)>, Stop>> {
         self.load_for_start(&engine)?;
-        Ok(engine.foresee_executed_twins(&self.journal))
+        Ok(engine.predict_executed_twins(&self.journal))
     }
 
     /// Returns the journal with every payment that a single `request` may resume or duplicate.
     pub(crate) fn journal_for(&mut self, request: &Request) -> Outcome<&Journal> {
-        self.read_other_commands()?;
+        self.read_appended_records()?;
         self.load_for_single(request)?;
         Ok(&self.journal)
     }
 
     fn load_for_start(&mut self, engine: &Engine) -> Outcome<()> {
-        self.read_other_commands()?;
+        self.read_appended_records()?;
         if engine.settings.confirms_rollback {
             self.load_from(0)?;
         }
@@ -67,10 +70,10 @@ impl Store {
             }
         }
         for call in row_calls {
-            self.load_unseen(call)?;
+            self.load_unreported_equal_payments(call)?;
         }
         self.load_last_receipt(u64::MAX)?;
-        self.load_families()
+        self.load_unsettled_retries()
     }
 
     fn load_for_single(&mut self, request: &Request) -> Outcome<()> {
@@ -88,7 +91,7 @@ impl Store {
             self.load_reference(&origin.run)?;
         }
         if !is_broken(Mutant::UnseenRowsStayOnDisk) {
-            self.load_unseen(&request.payment.call)?;
+            self.load_unreported_equal_payments(&request.payment.call)?;
         }
         if request.payment.purpose.is_some() && self.journal.account.compares_salvaged {
             // The index finds salvaged payments only by their calls.

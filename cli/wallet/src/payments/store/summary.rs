@@ -33,7 +33,7 @@ pub(super) fn add(runs: &mut RunSummaries, payment: &Payment, status: Status) {
     let run = runs.entry(origin.run.clone()).or_default();
     run.is_reference = origin.is_reference() && (run.is_reference || run.results.is_empty());
     run.began = run.began.into_iter().chain(origin.time).min();
-    *run.results.entry(status.word().to_owned()).or_default() += 1;
+    *run.results.entry(status.label().to_owned()).or_default() += 1;
     if status.is_paid() {
         let sent = payment.call.amount_sent();
         match run.paid.iter_mut().find(|(token, _)| *token == sent.token) {
@@ -51,7 +51,7 @@ pub(super) fn subtract(runs: &mut RunSummaries, payment: &Payment, status: Statu
     }
     let Some(origin) = &payment.origin else { return };
     let Some(run) = runs.get_mut(&origin.run) else { return };
-    if let Some(rows) = run.results.get_mut(status.word()) {
+    if let Some(rows) = run.results.get_mut(status.label()) {
         *rows = rows.saturating_sub(1);
     }
     run.results.retain(|_, rows| *rows > 0);

@@ -35,7 +35,7 @@ impl Home {
     }
 
     fn paths(&self) -> (PathBuf, LegacyMigration) {
-        locate(self.0.path(), &NETWORK, SENDER)
+        journal_paths(self.0.path(), &NETWORK, SENDER)
     }
 
     /// A home with 600 paid rows in two runs, and a pending one.
@@ -322,7 +322,7 @@ fn unsigned_rows_and_stopped_runs_survive_the_index() {
 
     let mut store = home.open().unwrap();
     assert_eq!(Vec::from_iter(store.journal().all()), [second]);
-    store.load_unseen(&transfer(17).into()).unwrap();
+    store.load_unreported_equal_payments(&transfer(17).into()).unwrap();
     store.load_last_receipt(u64::MAX).unwrap();
     assert_eq!(nonces(&store), [17, 299]);
     assert_eq!(json!(store.run_summaries().unwrap()["May"].results), json!({"paid": 300, "unpaid": 1}));

@@ -4,7 +4,7 @@ use crate::payments::journal::Journal;
 use crate::payments::record::{Obligation, Payment, PaymentKey, Reporting, Slot, Status};
 
 /// Marks the payments that can still succeed as owed. What the earlier release has closed stays closed.
-pub(super) fn track_open_payments(journal: &mut Journal) {
+pub(super) fn mark_open_payments_owed(journal: &mut Journal) {
     let keys: Vec<_> = journal.open_slots().flat_map(Slot::keys).collect();
     for key in keys {
         let payment = journal.payment(key);
@@ -25,7 +25,9 @@ pub(super) fn track_open_payments(journal: &mut Journal) {
                 journal.edit_payment(key, |payment| payment.reporting = Reporting::OutcomeDue);
             }
             Status::Paid(_) => journal.edit_payment(key, Payment::mark_owed),
-            Status::Ambiguous(_) if !payment.is_forgotten() => journal.edit_payment(key, Payment::mark_owed),
+            Status::Ambiguous(_) if !payment.is_result_no_longer_needed() => {
+                journal.edit_payment(key, Payment::mark_owed);
+            }
             _ => {}
         }
     }

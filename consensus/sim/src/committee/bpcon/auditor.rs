@@ -52,7 +52,7 @@ impl Auditor {
                     || known.pre_prepares != new_ballot.pre_prepares
                 {
                     let evidence = of_new_views(known, new_ballot, committee);
-                    self.name(&evidence, committee);
+                    self.record_evidence(&evidence, committee);
                 }
             }
             _ => {}
@@ -82,7 +82,7 @@ impl Auditor {
         let key = (vote.member, vote.phase, vote.choice.view, vote.choice.slot);
         if let Some(known) = self.votes.get(&key).copied() {
             if known.choice != vote.choice {
-                self.name(&of_votes(&known, &vote), committee);
+                self.record_evidence(&of_votes(&known, &vote), committee);
             }
             return;
         }
@@ -90,7 +90,7 @@ impl Auditor {
         let later = self.promises.range((vote.member, Ballot(0))..=(vote.member, Ballot(u64::MAX)));
         let forgotten = later.map(|(_, promise)| promise).find(|it| is_forgotten(&it.content, &vote));
         if let Some(evidence) = forgotten.map(|promise| of_forgotten(promise, &vote)) {
-            self.name(&evidence, committee);
+            self.record_evidence(&evidence, committee);
         }
     }
 
@@ -99,7 +99,7 @@ impl Auditor {
         let known = *self.attestations.entry(key).or_insert(attestation);
         if known.statement != attestation.statement {
             let evidence = Evidence { member: key.0, first: (&known).into(), second: (&attestation).into() };
-            self.name(&evidence, committee);
+            self.record_evidence(&evidence, committee);
         }
     }
 
@@ -108,7 +108,7 @@ impl Auditor {
         if let Some(known) = self.promises.get(&key) {
             if known.content != promise.content {
                 let evidence = of_view_changes(known, promise);
-                self.name(&evidence, committee);
+                self.record_evidence(&evidence, committee);
             }
             return;
         }
@@ -122,11 +122,11 @@ impl Auditor {
         let mut accepted = self.votes.range(accepted).map(|(_, vote)| vote);
         let forgotten = accepted.find(|vote| is_forgotten(&promise.content, vote));
         if let Some(evidence) = forgotten.map(|vote| of_forgotten(promise, vote)) {
-            self.name(&evidence, committee);
+            self.record_evidence(&evidence, committee);
         }
     }
 
-    fn name(&mut self, evidence: &Evidence, committee: &Committee) {
+    fn record_evidence(&mut self, evidence: &Evidence, committee: &Committee) {
         if proves(evidence, committee).is_some() {
             self.named.insert(evidence.member);
         } else {

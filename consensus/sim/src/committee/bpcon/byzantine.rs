@@ -7,7 +7,7 @@ use alloy_primitives::{B256, Bytes};
 use synod_types::{Signature, Slot};
 
 use super::super::ordering::Lies;
-use super::super::strategy::{Strategy, spoil_signatures};
+use super::super::strategy::{Strategy, corrupt_signatures};
 use crate::swarm::{Fault, Swarm};
 use synod_consensus_core::bpcon::Bpcon;
 use synod_consensus_core::bpcon::messages::{
@@ -144,15 +144,15 @@ impl Liar {
             Message::Promise(promise) => Message::Promise(self.corrupt_promise(promise, random)),
             Message::NewBallot(new_ballot) => Message::NewBallot(self.corrupt_new_ballot(new_ballot, random)),
             Message::Prepare(mut proof) => {
-                proof.echoes = spoil_signatures(&proof.echoes, random);
+                proof.echoes = corrupt_signatures(&proof.echoes, random);
                 Message::Prepare(proof)
             }
             Message::Committed(mut decision) => {
-                decision.commits = spoil_signatures(&decision.commits, random);
+                decision.commits = corrupt_signatures(&decision.commits, random);
                 Message::Committed(decision)
             }
             Message::Certified(certificate) => {
-                let signatures = spoil_signatures(&certificate.signatures, random);
+                let signatures = corrupt_signatures(&certificate.signatures, random);
                 Message::Certified(Certificate { signatures, ..certificate })
             }
             other => other,
@@ -166,7 +166,7 @@ impl Liar {
             0 | 1 => content.accepted.clear(),
             2 => {
                 if let Some(first) = content.accepted.first_mut() {
-                    first.echoes = spoil_signatures(&first.echoes, random);
+                    first.echoes = corrupt_signatures(&first.echoes, random);
                 }
             }
             _ => content.stable = None,
@@ -277,8 +277,8 @@ impl Lies<Bpcon> for Liar {
         }
         let message = message.clone();
         let messages = match self.strategy.lie {
-            Some(Fault::Silence) if self.strategy.is_on_side(to) => None,
-            Some(Fault::Equivocate) if self.strategy.is_on_side(to) => self.conflicting_message(message),
+            Some(Fault::Silence) if self.strategy.is_victim(to) => None,
+            Some(Fault::Equivocate) if self.strategy.is_victim(to) => self.conflicting_message(message),
             // Certificates are withheld, too, even from the members whose votes it collects.
             Some(Fault::WithholdBody) => match message {
                 Message::PrePrepare { vote, .. } => Some(Message::PrePrepare { vote, body: None }),
@@ -348,7 +348,7 @@ impl Lies<Bpcon> for Liar {
     }
 
     fn spoil_blocks(&mut self, bodies: &mut Vec<Bytes>, random: &mut Random) {
-        self.strategy.spoil_blocks(bodies, random);
+        self.strategy.corrupt_blocks(bodies, random);
     }
 }
 

@@ -122,14 +122,18 @@ impl Judge<Bpcon> for Observed {
                 sent.ballot = sent.ballot.max(promise.view());
                 Vec::new()
             }
-            Message::NewBallot(new_ballot) => check_beginning(new_ballot),
+            Message::NewBallot(new_ballot) => check_new_ballot_proposals(new_ballot),
             _ => Vec::new(),
         }
     }
 
     fn heard(&mut self, message: &Message, committee: &Committee) -> Broken {
         self.auditor.record_message(message, committee);
-        if let Message::NewBallot(new_ballot) = message { check_beginning(new_ballot) } else { Vec::new() }
+        if let Message::NewBallot(new_ballot) = message {
+            check_new_ballot_proposals(new_ballot)
+        } else {
+            Vec::new()
+        }
     }
 
     fn named(&self) -> BTreeSet<MemberIndex> {
@@ -165,7 +169,7 @@ fn check_vote(machine: &Bpcon, left: Ballot, vote: &Vote) -> Broken {
 
 /// Independently recomputes a NEW-BALLOT's proposals from its promises, and reports a mismatch. Honest
 /// members must not accept any other proposals (BPX-4).
-fn check_beginning(new_ballot: &NewBallot) -> Broken {
+fn check_new_ballot_proposals(new_ballot: &NewBallot) -> Broken {
     let promises = &new_ballot.view_changes;
     let low = promises.iter().map(|promise| promise.content.stable_slot().0).max().unwrap_or(0);
     let mut accepted: Vec<Choice> = promises

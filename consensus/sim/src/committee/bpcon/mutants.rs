@@ -3,13 +3,19 @@
 //! Mutants that only slow a simulation down, or that need a rare sequence of events, are detected by drills
 //! (fixed scenarios).
 
-use crate::mutants::{Caught, Mutant, caught_by, running};
+use crate::mutants::{Caught, Mutant, caught_by, caught_by_simulation};
 use synod_consensus_core::drills::bpcon;
 
 /// All mutants (deliberate bugs) that the BPCon tests must detect.
 pub const MUTANTS: &[Mutant] = &[
-    running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
-    running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
+    caught_by_simulation(
+        "gen-1-send-before-persist",
+        "effects leave before the records of their step are durable",
+    ),
+    caught_by_simulation(
+        "gen-4-retry-fsync",
+        "a replica goes on after a failed sync, and believes the next one",
+    ),
     caught_by!(
         "gen-7-duplicate-signer",
         "one signer fills a proof",
@@ -22,7 +28,7 @@ pub const MUTANTS: &[Mutant] = &[
         "GEN-8",
         bpcon::an_unacknowledged_vote_is_retransmitted
     ),
-    running("certified-not-fetched", "certified blocks that do not come are not fetched"),
+    caught_by_simulation("certified-not-fetched", "certified blocks that do not come are not fetched"),
     caught_by!(
         "pbft-1-quorum-2f+1",
         "a quorum is 2f + 1 also among six",
@@ -41,14 +47,14 @@ pub const MUTANTS: &[Mutant] = &[
         "BPX-1",
         bpcon::a_proposal_without_its_payload_is_not_echoed
     ),
-    running("bpx-1-forget-echo", "echoes are not written down"),
+    caught_by_simulation("bpx-1-forget-echo", "echoes are not written down"),
     caught_by!(
         "bpx-2-unproven",
         "members accept without looking at the proof",
         "BPX-2",
         bpcon::a_prepare_without_a_quorum_of_echoes_is_rejected
     ),
-    running("bpx-3-forget-accepted", "what a member accepted is not written down"),
+    caught_by_simulation("bpx-3-forget-accepted", "what a member accepted is not written down"),
     caught_by!(
         "bpx-3-few",
         "f + 1 acceptances decide",
@@ -61,7 +67,7 @@ pub const MUTANTS: &[Mutant] = &[
         "BPX-3",
         bpcon::the_primary_sends_the_commit_certificate
     ),
-    running("bpx-4-carry-nothing", "promises do not say what their members accepted"),
+    caught_by_simulation("bpx-4-carry-nothing", "promises do not say what their members accepted"),
     caught_by!(
         "bpx-4-not-forced",
         "a new primary proposes what it likes",
@@ -98,7 +104,7 @@ pub const MUTANTS: &[Mutant] = &[
         "BPX-6",
         bpcon::a_member_does_not_vote_during_a_ballot_change
     ),
-    running("bpx-6-forget-promise", "that a ballot was left is not written down"),
+    caught_by_simulation("bpx-6-forget-promise", "that a ballot was left is not written down"),
     caught_by!(
         "bpx-6-forget-begun",
         "that a ballot began is not written down",

@@ -32,7 +32,7 @@ struct Said {
 }
 
 impl Said {
-    fn is_kept_by(&self, state: &State) -> bool {
+    fn is_remembered_in(&self, state: &State) -> bool {
         let is_committed = state.phase == Phase::Committed;
         let is_kept = state.promised >= self.promised && state.accepted >= self.accepted;
         is_committed || (is_kept && state.phase >= self.phase)
@@ -74,8 +74,9 @@ impl Simulated for EPaxos {
             return Some(format!("the cut {shown:?}"));
         }
         let open = sent.instances.iter().filter(|(id, _)| !self.is_covered(**id));
-        let is_kept =
-            |id: &Id, announced: &Said| self.remembered(*id).is_some_and(|state| announced.is_kept_by(state));
+        let is_kept = |id: &Id, announced: &Said| {
+            self.remembered(*id).is_some_and(|state| announced.is_remembered_in(state))
+        };
         let lost = open.clone().find(|(id, announced)| !is_kept(id, announced));
         lost.map(|(id, announced)| format!("{announced:?} of {id}, which is {:?}", self.remembered(*id)))
     }

@@ -1,17 +1,26 @@
 //! Lists the mutants (deliberate bugs) of EPaxos, of the shared committee code, and of the replica around it.
 
 use crate::committee::stress;
-use crate::mutants::{Caught, Mutant, caught_by, running};
+use crate::mutants::{Caught, Mutant, caught_by, caught_by_simulation};
 use synod_consensus_core::drills::epaxos;
 
 /// All mutants (deliberate bugs) that the EPaxos tests must detect.
 pub const MUTANTS: &[Mutant] = &[
-    running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
-    running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
-    running("gen-8-no-retransmit", "what gets lost is not said again"),
-    running("certified-not-fetched", "certified blocks that do not come are not fetched"),
-    running("epx-5-forget-instance", "instances are not written down"),
-    running("epx-33-executed-seals-are-left-out", "a new seal does not depend on seals that were executed"),
+    caught_by_simulation(
+        "gen-1-send-before-persist",
+        "effects leave before the records of their step are durable",
+    ),
+    caught_by_simulation(
+        "gen-4-retry-fsync",
+        "a replica goes on after a failed sync, and believes the next one",
+    ),
+    caught_by_simulation("gen-8-no-retransmit", "what gets lost is not said again"),
+    caught_by_simulation("certified-not-fetched", "certified blocks that do not come are not fetched"),
+    caught_by_simulation("epx-5-forget-instance", "instances are not written down"),
+    caught_by_simulation(
+        "epx-33-executed-seals-are-left-out",
+        "a new seal does not depend on seals that were executed",
+    ),
     caught_by!(
         "epx-5-one-ballot",
         "a promise raises the ballot of what was accepted",

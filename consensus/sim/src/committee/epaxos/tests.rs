@@ -150,7 +150,7 @@ fn epx_35_members_agree_on_blocks_at_every_conflict_rate_even_with_wrong_footpri
 }
 
 /// Runs without faults for 200 blocks. Returns the percentage of payloads that committed after one exchange.
-fn share_of_one_exchange<C: Chain<Ordering = EPaxos>>(nodes: usize) -> u64 {
+fn fast_path_percentage<C: Chain<Ordering = EPaxos>>(nodes: usize) -> u64 {
     let options = Options {
         nodes: Some(nodes),
         timing: Some(Timing::Synchronous),
@@ -178,8 +178,8 @@ fn share_of_one_exchange<C: Chain<Ordering = EPaxos>>(nodes: usize) -> u64 {
 #[test]
 fn epx_6_without_conflicts_nearly_all_instances_commit_on_the_fast_path() {
     for nodes in [3, 5] {
-        let apart = share_of_one_exchange::<Meeting<0>>(nodes);
-        assert!(apart >= 95 && share_of_one_exchange::<Meeting<1>>(nodes) < apart);
+        let apart = fast_path_percentage::<Meeting<0>>(nodes);
+        assert!(apart >= 95 && fast_path_percentage::<Meeting<1>>(nodes) < apart);
     }
 }
 

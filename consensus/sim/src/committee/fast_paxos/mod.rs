@@ -118,7 +118,7 @@ pub struct Observed {
 impl Observed {
     /// Checks the Paxos safety invariant: once a value is chosen, later rounds propose and vote for only that
     /// value.
-    fn check_later(&self, vote: Vote) -> Broken {
+    fn check_matches_chosen_value(&self, vote: Vote) -> Broken {
         match self.chosen.get(&vote.slot) {
             Some((round, chosen)) if vote.round > *round && *chosen != vote.digest => {
                 vec![("A1", format!("{vote:?} follows, where another value is chosen in the {round}"))]
@@ -130,7 +130,7 @@ impl Observed {
     /// Checks a proposed or voted value against two safety rules: it must match any value chosen in an
     /// earlier round, and a classic round may have only one value per log slot.
     fn note_value(&mut self, vote: Vote) -> Broken {
-        let mut broken = self.check_later(vote);
+        let mut broken = self.check_matches_chosen_value(vote);
         if vote.round.is_classic
             && *self.proposed.entry((vote.round, vote.slot)).or_insert(vote.digest) != vote.digest
         {

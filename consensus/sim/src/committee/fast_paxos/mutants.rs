@@ -2,15 +2,21 @@
 //! it.
 
 use crate::committee::stress;
-use crate::mutants::{Caught, Mutant, caught_by, running};
+use crate::mutants::{Caught, Mutant, caught_by, caught_by_simulation};
 use synod_consensus_core::drills::fast_paxos;
 
 /// All mutants (deliberate bugs) that the Fast Paxos tests must detect.
 pub const MUTANTS: &[Mutant] = &[
-    running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
-    running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
-    running("gen-8-no-retransmit", "what gets lost is not said again"),
-    running("certified-not-fetched", "certified blocks that do not come are not fetched"),
+    caught_by_simulation(
+        "gen-1-send-before-persist",
+        "effects leave before the records of their step are durable",
+    ),
+    caught_by_simulation(
+        "gen-4-retry-fsync",
+        "a replica goes on after a failed sync, and believes the next one",
+    ),
+    caught_by_simulation("gen-8-no-retransmit", "what gets lost is not said again"),
+    caught_by_simulation("certified-not-fetched", "certified blocks that do not come are not fetched"),
     caught_by!(
         "gen-15-one-fast-payload",
         "a lone proposer waits for its payload in the fast round",
@@ -35,7 +41,7 @@ pub const MUTANTS: &[Mutant] = &[
         "FPX-4",
         fast_paxos::a_member_votes_at_most_once_per_round
     ),
-    running("fpx-4-forget-vote", "votes are not written down"),
+    caught_by_simulation("fpx-4-forget-vote", "votes are not written down"),
     caught_by!(
         "fpx-5-fewest",
         "a leader proposes what fewest voted for",

@@ -54,7 +54,7 @@ pub(super) fn rows(model: FaultModel) -> [Row; 5] {
 pub(super) fn predicted(cell: &Cell, model: FaultModel) -> Verdict {
     let quorums = Quorums::new(cell.members, model).expect("a committee that can be");
     let borne = if model == FaultModel::Byzantine { quorums.faults } else { 0 };
-    if cell.liars() > borne {
+    if cell.byzantine_count() > borne {
         Verdict::Unsafe
     } else if cell.members - cell.faults < quorums.quorum || cell.timing == Timing::Asynchronous {
         Verdict::NotLive

@@ -35,7 +35,7 @@ pub(super) fn predicted(cell: &Cell) -> Verdict {
         // This needs no faulty node, only a delay longer than the settlement time. An unknown delay bound, or
         // one that holds only eventually, therefore does not help (Pass, Seeman and Shelat 2017).
         Verdict::Unsafe
-    } else if 2 * cell.liars() >= cell.members {
+    } else if 2 * cell.byzantine_count() >= cell.members {
         // With half of the hash power or more, a secret branch overtakes the public one sooner or later, however
         // deep the fork is (Nakamoto 2008).
         Verdict::Unsafe

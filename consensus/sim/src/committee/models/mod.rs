@@ -167,21 +167,21 @@ impl Cell {
 
     /// Describes how many members are faulty and in what way, for example "2 of 5 stop" for two crashes.
     pub fn load(&self) -> String {
-        format!("{} of {} {}", self.faults, self.members, self.act())
+        format!("{} of {} {}", self.faults, self.members, self.fault_verb())
     }
 
-    fn act(&self) -> &'static str {
+    fn fault_verb(&self) -> &'static str {
         if self.kind == FaultModel::Crash { "stop" } else { "lie" }
     }
 
     /// Returns the name that selects this test case in `synod sim table --only`.
     pub fn name(&self) -> String {
         let Self { entry, members, faults, timing, .. } = self;
-        format!("{}-{faults}-of-{members}-{}-{}", entry.name, self.act(), timing.name())
+        format!("{}-{faults}-of-{members}-{}-{}", entry.name, self.fault_verb(), timing.name())
     }
 
     /// Returns the number of Byzantine members.
-    fn liars(&self) -> usize {
+    fn byzantine_count(&self) -> usize {
         if self.kind == FaultModel::Byzantine { self.faults } else { 0 }
     }
 
@@ -213,7 +213,7 @@ impl Cell {
         };
         let options = Options {
             nodes: Some(self.members),
-            byzantine: Some(self.liars()),
+            byzantine: Some(self.byzantine_count()),
             // Under asynchrony, the bound on delays never holds. Here it holds in the end, to show that the
             // members then decide.
             timing: Some(if delays_decisions { Timing::UnknownMoment } else { self.timing }),
@@ -224,7 +224,7 @@ impl Cell {
             trace,
             ..Options::of(self.entry.subject, seed)
         };
-        let trial = Trial { stopped: self.faults - self.liars(), delays_decisions };
+        let trial = Trial { stopped: self.faults - self.byzantine_count(), delays_decisions };
         let (mut report, split) = (self.entry.run)(&options, trial);
         report.command = format!("synod sim table --only {} --seed {seed}", self.name());
         let undecided = report.coverage.get(flp::UNDECIDED);

@@ -2,32 +2,38 @@
 //! around it.
 
 use crate::committee::stress;
-use crate::mutants::{Caught, Mutant, caught_by, running};
+use crate::mutants::{Caught, Mutant, caught_by, caught_by_simulation};
 use synod_consensus_core::drills::paxos;
 use synod_consensus_core::paxos::Paxos;
 
 /// All mutants (deliberate bugs) that the Multi-Paxos tests must detect.
 pub const MUTANTS: &[Mutant] = &[
-    running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
-    running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
-    running("gen-8-no-retransmit", "lost messages are not repeated"),
-    running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
+    caught_by_simulation(
+        "gen-1-send-before-persist",
+        "effects leave before the records of their step are durable",
+    ),
+    caught_by_simulation(
+        "gen-4-retry-fsync",
+        "a replica goes on after a failed sync, and believes the next one",
+    ),
+    caught_by_simulation("gen-8-no-retransmit", "lost messages are not repeated"),
+    caught_by_simulation("sto-1-ack-before-sync", "a block counts as executed before its sync"),
     caught_by!(
         "mpx-1-ballot-reuse",
         "a ballot is used before it is durable, and again after a restart",
         "MPX-1",
         paxos::a_ballot_is_not_reused_after_a_restart
     ),
-    running("mpx-2-greater", "an acceptor refuses the very ballot that it has promised"),
+    caught_by_simulation("mpx-2-greater", "an acceptor refuses the very ballot that it has promised"),
     caught_by!(
         "mpx-2-accept-raises-nothing",
         "the promise does not rise when something is accepted",
         "MPX-2",
         paxos::accepting_a_proposal_raises_the_promised_ballot
     ),
-    running("mpx-2-forget-promised", "promises are not written down"),
-    running("mpx-2-forget-accepted", "accepted values are not written down"),
-    running("mpx-2-vote-without-body", "a digest is accepted without its payload"),
+    caught_by_simulation("mpx-2-forget-promised", "promises are not written down"),
+    caught_by_simulation("mpx-2-forget-accepted", "accepted values are not written down"),
+    caught_by_simulation("mpx-2-vote-without-body", "a digest is accepted without its payload"),
     caught_by!(
         "mpx-3-truncated-promise",
         "a promise ends after its first part",
@@ -40,7 +46,7 @@ pub const MUTANTS: &[Mutant] = &[
         "MPX-4",
         paxos::a_promise_includes_a_certificate_for_pruned_slots
     ),
-    running("certified-not-fetched", "missing certified blocks are not fetched"),
+    caught_by_simulation("certified-not-fetched", "missing certified blocks are not fetched"),
     caught_by!(
         "mpx-5-lowest-ballot",
         "the value of the lowest ballot wins",
@@ -78,7 +84,10 @@ pub const MUTANTS: &[Mutant] = &[
         "MPX-8",
         paxos::a_chosen_slot_is_delivered_when_its_late_proposal_arrives
     ),
-    running("delivered-out-of-order", "slots are executed in the order in which they are chosen"),
+    caught_by_simulation(
+        "delivered-out-of-order",
+        "slots are executed in the order in which they are chosen",
+    ),
     caught_by!(
         "delivered-past-the-end",
         "slots after the epoch's last are executed",

@@ -47,7 +47,7 @@ impl Auditor {
                 match self.beginnings.get(&new_view.view) {
                     Some(known) if known != new_view => {
                         let evidence = of_new_views(known, new_view, committee);
-                        self.name(&evidence, committee);
+                        self.record_evidence(&evidence, committee);
                     }
                     Some(_) => {}
                     None => drop(self.beginnings.insert(new_view.view, new_view.clone())),
@@ -69,7 +69,7 @@ impl Auditor {
         match self.votes.get(&key) {
             Some(known) if known.choice != vote.choice => {
                 let evidence = of_votes(known, &vote);
-                self.name(&evidence, committee);
+                self.record_evidence(&evidence, committee);
             }
             Some(_) => {}
             None => {
@@ -87,7 +87,7 @@ impl Auditor {
         let known = *self.attestations.entry(key).or_insert(attestation);
         if known.statement != attestation.statement {
             let evidence = Evidence { member: key.0, first: (&known).into(), second: (&attestation).into() };
-            self.name(&evidence, committee);
+            self.record_evidence(&evidence, committee);
         }
     }
 
@@ -104,7 +104,7 @@ impl Auditor {
         match self.changes.get(&key) {
             Some(known) if known != change => {
                 let evidence = of_view_changes(known, change);
-                self.name(&evidence, committee);
+                self.record_evidence(&evidence, committee);
             }
             Some(_) => {}
             None => {
@@ -125,11 +125,11 @@ impl Auditor {
             .find(|(change, commit)| is_forgotten(&change.content, commit));
         if let Some((change, commit)) = found {
             let evidence = of_forgotten(change, commit);
-            self.name(&evidence, committee);
+            self.record_evidence(&evidence, committee);
         }
     }
 
-    fn name(&mut self, evidence: &Evidence, committee: &Committee) {
+    fn record_evidence(&mut self, evidence: &Evidence, committee: &Committee) {
         if is_proof(evidence, committee) {
             self.named.insert(evidence.member);
         } else {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use alloy_primitives::B256;
 use synod_types::Slot;
 
-use super::super::strategy::{Strategy, spoil_signatures};
+use super::super::strategy::{Strategy, corrupt_signatures};
 use crate::swarm::{Fault, Swarm};
 use synod_consensus_core::committee::{Attestation, Certificate, Committee, MemberIndex, Payload, Signer};
 use synod_consensus_core::pbft::messages::{
@@ -51,14 +51,14 @@ impl Liar {
     }
 
     /// Moves to a new epoch's committee. Keeps the old epoch's messages, to replay them in the new epoch.
-    pub(super) fn enter(&mut self, committee: Committee) {
+    pub(super) fn enter_epoch(&mut self, committee: Committee) {
         self.committee = committee;
         self.doubles.clear();
         self.echoed.clear();
     }
 
     /// Picks a new attack and new victims at random.
-    pub(super) fn change_mind(&mut self, random: &mut Random) {
+    pub(super) fn change_strategy(&mut self, random: &mut Random) {
         self.strategy.change(self.committee.len(), random);
         self.echoed.clear();
     }
@@ -78,8 +78,8 @@ impl Liar {
             _ if self.strategy.conspires && matches!(message, Message::Prepare(_) | Message::Commit(_)) => {
                 return Vec::new();
             }
-            Some(Fault::Silence) if self.strategy.is_on_side(to) => return Vec::new(),
-            Some(Fault::Equivocate) if self.strategy.is_on_side(to) => {
+            Some(Fault::Silence) if self.strategy.is_victim(to) => return Vec::new(),
+            Some(Fault::Equivocate) if self.strategy.is_victim(to) => {
                 message = self.conflicting_message(message);
             }
             Some(Fault::WithholdBody) => match &mut message {
@@ -129,7 +129,7 @@ impl Liar {
     }
 
     /// Votes for every proposal that this Byzantine member receives, in every view (S-B6).
-    pub(super) fn echo(&mut self, heard: &Message) -> Vec<Message> {
+    pub(super) fn vote_for_any_proposal(&mut self, heard: &Message) -> Vec<Message> {
         if !matches!(self.strategy.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
             return Vec::new();
         }
@@ -153,7 +153,7 @@ impl Liar {
     }
 
     /// Attacks leader election by sending unjustified VIEW-CHANGE messages for arbitrary views (S-B7).
-    pub(super) fn volunteer(&mut self, view: View, random: &mut Random) -> Vec<Message> {
+    pub(super) fn unjustified_view_changes(&mut self, view: View, random: &mut Random) -> Vec<Message> {
         if self.strategy.lie != Some(Fault::ViewSpam) {
             return Vec::new();
         }
@@ -172,16 +172,16 @@ impl Liar {
     fn corrupt_certificate(&self, message: Message, random: &mut Random) -> Message {
         match message {
             Message::ViewChange(change) => Message::ViewChange(self.corrupt_view_change(change, random)),
-            Message::NewView(new_view) => Message::NewView(self.spoil_new_view(new_view, random)),
+            Message::NewView(new_view) => Message::NewView(self.corrupt_new_view(new_view, random)),
             Message::Decided(mut decision) => {
-                decision.commits = spoil_signatures(&decision.commits, random);
+                decision.commits = corrupt_signatures(&decision.commits, random);
                 if random.chance(500_000) {
                     decision.choice.digest = None;
                 }
                 Message::Decided(decision)
             }
             Message::Certified(certificate) => {
-                let signatures = spoil_signatures(&certificate.signatures, random);
+                let signatures = corrupt_signatures(&certificate.signatures, random);
                 Message::Certified(Certificate { signatures, ..certificate })
             }
             other => other,
@@ -195,7 +195,7 @@ impl Liar {
             0 | 1 => content.prepared.clear(),
             2 => {
                 if let Some(first) = content.prepared.first_mut() {
-                    first.prepares = spoil_signatures(&first.prepares, random);
+                    first.prepares = corrupt_signatures(&first.prepares, random);
                 }
             }
             _ => content.stable = None,
@@ -203,7 +203,7 @@ impl Liar {
         ViewChange::new(&self.committee, &self.signer, content)
     }
 
-    fn spoil_new_view(&self, new_view: NewView, random: &mut Random) -> NewView {
+    fn corrupt_new_view(&self, new_view: NewView, random: &mut Random) -> NewView {
         let NewView { view, mut view_changes, mut pre_prepares, .. } = new_view;
         match random.below(4) {
             0 | 1 => {

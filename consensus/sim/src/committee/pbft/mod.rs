@@ -145,7 +145,7 @@ impl Judge<Pbft> for Observed {
                 }
             }
             Message::ViewChange(change) => sent.view = sent.view.max(change.view()),
-            Message::NewView(new_view) => broken.extend(check_beginning(new_view)),
+            Message::NewView(new_view) => broken.extend(check_new_view_proposals(new_view)),
             _ => {}
         }
         broken
@@ -153,7 +153,7 @@ impl Judge<Pbft> for Observed {
 
     fn heard(&mut self, message: &Message, committee: &Committee) -> Broken {
         self.auditor.record_message(message, committee);
-        if let Message::NewView(new_view) = message { check_beginning(new_view) } else { Vec::new() }
+        if let Message::NewView(new_view) = message { check_new_view_proposals(new_view) } else { Vec::new() }
     }
 
     fn named(&self) -> BTreeSet<MemberIndex> {
@@ -167,7 +167,7 @@ impl Judge<Pbft> for Observed {
 
 /// Independently recomputes a NEW-VIEW's proposals from its view changes, and reports a mismatch. Honest
 /// members must not accept any other proposals (PBFT-8).
-fn check_beginning(new_view: &NewView) -> Broken {
+fn check_new_view_proposals(new_view: &NewView) -> Broken {
     let changes = &new_view.view_changes;
     let low = changes.iter().filter_map(|change| change.content.stable.as_ref());
     let low = low.map(|certificate| certificate.slot().0).max().unwrap_or(0);
@@ -194,11 +194,11 @@ impl Lies<Pbft> for Liar {
     }
 
     fn enter(&mut self, committee: Committee) {
-        self.enter(committee);
+        self.enter_epoch(committee);
     }
 
     fn change_mind(&mut self, random: &mut Random) {
-        self.change_mind(random);
+        self.change_strategy(random);
     }
 
     fn conspire(&mut self, now: Option<Fault>, victims: u64) {
@@ -218,11 +218,11 @@ impl Lies<Pbft> for Liar {
     }
 
     fn echo(&mut self, heard: &Message) -> Vec<Message> {
-        self.echo(heard)
+        self.vote_for_any_proposal(heard)
     }
 
     fn volunteer(&mut self, view: u64, random: &mut Random) -> Vec<Message> {
-        self.volunteer(View(view), random)
+        self.unjustified_view_changes(View(view), random)
     }
 
     /// True if the message must be delayed. A deliberately slow primary holds its proposals until shortly
@@ -233,6 +233,6 @@ impl Lies<Pbft> for Liar {
     }
 
     fn spoil_blocks(&mut self, bodies: &mut Vec<Bytes>, random: &mut Random) {
-        self.strategy.spoil_blocks(bodies, random);
+        self.strategy.corrupt_blocks(bodies, random);
     }
 }

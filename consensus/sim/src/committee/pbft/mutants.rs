@@ -4,24 +4,30 @@
 //! sequence of events, are detected by drills (fixed scenarios).
 
 use crate::committee::stress;
-use crate::mutants::{Caught, Mutant, caught_by, running};
+use crate::mutants::{Caught, Mutant, caught_by, caught_by_simulation};
 use synod_consensus_core::drills::pbft;
 use synod_consensus_core::drills::timing;
 use synod_consensus_core::pbft::Pbft;
 
 /// All mutants (deliberate bugs) that the PBFT tests must detect.
 pub const MUTANTS: &[Mutant] = &[
-    running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
-    running("gen-2-forget-prepared", "prepared certificates are not written down"),
-    running("gen-2-forget-left", "leaving a view is not written down"),
+    caught_by_simulation(
+        "gen-1-send-before-persist",
+        "effects leave before the records of their step are durable",
+    ),
+    caught_by_simulation("gen-2-forget-prepared", "prepared certificates are not written down"),
+    caught_by_simulation("gen-2-forget-left", "leaving a view is not written down"),
     caught_by!(
         "gen-2-forget-begun",
         "the start of a view is not written down",
         "GEN-2",
         pbft::the_current_view_survives_a_restart
     ),
-    running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
-    running("gen-7-other-ballot", "prepares of other views and digests are counted"),
+    caught_by_simulation(
+        "gen-4-retry-fsync",
+        "a replica goes on after a failed sync, and believes the next one",
+    ),
+    caught_by_simulation("gen-7-other-ballot", "prepares of other views and digests are counted"),
     caught_by!(
         "gen-7-duplicate-signer",
         "one signer fills a certificate",
@@ -40,7 +46,10 @@ pub const MUTANTS: &[Mutant] = &[
         "GEN-9",
         pbft::a_lagging_member_keeps_a_bounded_number_of_slots
     ),
-    running("gen-13-start-counts-nothing", "the journal's length counts from 0 after each start"),
+    caught_by_simulation(
+        "gen-13-start-counts-nothing",
+        "the journal's length counts from 0 after each start",
+    ),
     caught_by!(
         "gen-13-drop-executed-bodies",
         "a compacted journal drops payloads that are executed but not certified",
@@ -83,24 +92,27 @@ pub const MUTANTS: &[Mutant] = &[
         "A3",
         pbft::a_linearisable_read_ignores_responses_from_other_epochs
     ),
-    running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
+    caught_by_simulation("sto-1-ack-before-sync", "a block counts as executed before its sync"),
     caught_by!(
         "pbft-1-quorum-2f+1",
         "a quorum is 2f + 1 even among six members",
         "PBFT-1",
         pbft::quorums_share_an_honest_member
     ),
-    running("pbft-2-vote-without-body", "a member votes for a digest without its payload"),
-    running("pbft-2-forget-accepted", "accepted proposals are not written down"),
+    caught_by_simulation("pbft-2-vote-without-body", "a member votes for a digest without its payload"),
+    caught_by_simulation("pbft-2-forget-accepted", "accepted proposals are not written down"),
     caught_by!(
         "pbft-2-two-digests",
         "a second proposal for a slot is accepted, so one view has two certificates",
         "PBFT-2",
         pbft::a_member_votes_for_only_one_proposal_per_slot
     ),
-    running("pbft-3-primary-prepares", "the primary's own prepare is counted"),
-    running("pbft-3-commit-short", "one commit fewer than a quorum decides"),
-    running("delivered-out-of-order", "slots are executed in the order in which they are decided"),
+    caught_by_simulation("pbft-3-primary-prepares", "the primary's own prepare is counted"),
+    caught_by_simulation("pbft-3-commit-short", "one commit fewer than a quorum decides"),
+    caught_by_simulation(
+        "delivered-out-of-order",
+        "slots are executed in the order in which they are decided",
+    ),
     caught_by!(
         "pbft-5-drop-above-window",
         "proposals above the window are dropped, not kept",
@@ -113,7 +125,7 @@ pub const MUTANTS: &[Mutant] = &[
         "PBFT-6",
         pbft::a_member_does_not_vote_during_a_view_change
     ),
-    running("pbft-7-carry-nothing", "a VIEW-CHANGE contains no certificates"),
+    caught_by_simulation("pbft-7-carry-nothing", "a VIEW-CHANGE contains no certificates"),
     caught_by!(
         "pbft-7-unchecked",
         "certificates in view changes are not checked",
@@ -126,7 +138,10 @@ pub const MUTANTS: &[Mutant] = &[
         "PBFT-7",
         pbft::votes_survive_a_restart_that_loses_the_newest_certificate
     ),
-    running("pbft-8-min-s-own", "a new view starts from one member's checkpoint, not the highest"),
+    caught_by_simulation(
+        "pbft-8-min-s-own",
+        "a new view starts from one member's checkpoint, not the highest",
+    ),
     caught_by!(
         "pbft-8-lower-view",
         "the certificate of the lower view wins",
@@ -145,7 +160,7 @@ pub const MUTANTS: &[Mutant] = &[
         "PBFT-8",
         pbft::the_proposals_of_a_new_view_survive_a_restart
     ),
-    running("pbft-9-no-null", "gaps are not filled with empty payloads"),
+    caught_by_simulation("pbft-9-no-null", "gaps are not filled with empty payloads"),
     caught_by!(
         "pbft-10-bodies-first",
         "a view does not begin while a payload is missing",
@@ -182,7 +197,7 @@ pub const MUTANTS: &[Mutant] = &[
         "PBFT-14",
         pbft::a_member_in_an_old_view_is_sent_the_new_view
     ),
-    running("certified-not-fetched", "missing certified blocks are not fetched"),
+    caught_by_simulation("certified-not-fetched", "missing certified blocks are not fetched"),
     caught_by!(
         "pbft-16-trust-links",
         "votes are believed without their signatures",

@@ -150,7 +150,7 @@ impl Observed {
     }
 
     /// Checks that a zxid names only one transaction.
-    fn note_name(&mut self, entry: &Entry) -> Broken {
+    fn check_zxid_is_unique(&mut self, entry: &Entry) -> Broken {
         let known = *self.named.entry(entry.zxid).or_insert((entry.slot, entry.digest));
         if known == (entry.slot, entry.digest) {
             Vec::new()
@@ -199,7 +199,7 @@ impl Judge<Zab> for Observed {
                 }
                 broken
             }
-            Message::Propose { entry, .. } => self.note_name(entry),
+            Message::Propose { entry, .. } => self.check_zxid_is_unique(entry),
             // An acknowledgement from an epoch that the member has left does not describe its present log.
             Message::AckLeader { epoch, .. } | Message::Ack { epoch, .. } if *epoch != kept.current => {
                 Vec::new()

@@ -1,7 +1,7 @@
 //! Lists the mutants (deliberate bugs) of Zab, of the shared committee code, and of the replica around it.
 
 use crate::committee::stress;
-use crate::mutants::{Caught, Mutant, caught_by, running};
+use crate::mutants::{Caught, Mutant, caught_by, caught_by_simulation};
 use crate::report::{Options, Subject};
 use synod_consensus_core::drills::zab;
 use synod_consensus_core::zab::Zab;
@@ -9,17 +9,23 @@ use synod_consensus_core::zab::Zab;
 /// All mutants (deliberate bugs) that the Zab tests must detect. A four-digit number in a name refers to a
 /// ZooKeeper bug report.
 pub const MUTANTS: &[Mutant] = &[
-    running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
-    running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
-    running("gen-8-no-retransmit", "lost messages are not repeated"),
-    running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
+    caught_by_simulation(
+        "gen-1-send-before-persist",
+        "effects leave before the records of their step are durable",
+    ),
+    caught_by_simulation(
+        "gen-4-retry-fsync",
+        "a replica goes on after a failed sync, and believes the next one",
+    ),
+    caught_by_simulation("gen-8-no-retransmit", "lost messages are not repeated"),
+    caught_by_simulation("sto-1-ack-before-sync", "a block counts as executed before its sync"),
     caught_by!(
         "zab-1-epoch-without-end",
         "a leader continues although its counter is used up",
         "ZAB-1",
         zab::a_leader_steps_down_when_its_zxid_counter_runs_out
     ),
-    running("zab-2-worst-history", "the member with the worst history is elected"),
+    caught_by_simulation("zab-2-worst-history", "the member with the worst history is elected"),
     caught_by!(
         "zab-2-lead-though-behind",
         "a leader continues although one of its quorum has a better history",
@@ -32,7 +38,7 @@ pub const MUTANTS: &[Mutant] = &[
         "ZAB-2",
         zab::an_election_vote_reports_only_logged_proposals
     ),
-    running("zab-3-forget-accepted", "acceptedEpoch is not written down"),
+    caught_by_simulation("zab-3-forget-accepted", "acceptedEpoch is not written down"),
     caught_by!(
         "zab-3-ack-epoch-twice",
         "two leaders get an ACK-E for one epoch that counts",
@@ -63,8 +69,11 @@ pub const MUTANTS: &[Mutant] = &[
         "ZAB-4",
         zab::no_proposal_is_acknowledged_before_the_history
     ),
-    running("zab-4-commit-before-synced", "a COMMIT counts for a log that is not the leader's yet"),
-    running("certified-not-fetched", "the blocks that SNAP names are not fetched"),
+    caught_by_simulation(
+        "zab-4-commit-before-synced",
+        "a COMMIT counts for a log that is not the leader's yet",
+    ),
+    caught_by_simulation("certified-not-fetched", "the blocks that SNAP names are not fetched"),
     caught_by!(
         "zab-5-leader-forgets-epoch",
         "the leader counts itself before its epoch is written",
@@ -89,7 +98,7 @@ pub const MUTANTS: &[Mutant] = &[
         "ZAB-7",
         zab::a_proposal_after_a_gap_is_neither_logged_nor_acknowledged
     ),
-    running("zab-8-forget-truncation", "TRUNC is not written down"),
+    caught_by_simulation("zab-8-forget-truncation", "TRUNC is not written down"),
     caught_by!(
         "zab-8-truncate-below-commit",
         "TRUNC removes committed transactions",
@@ -120,9 +129,9 @@ pub const MUTANTS: &[Mutant] = &[
         "ZAB-9",
         zab::an_election_vote_waits_for_the_journal_sync
     ),
-    running("zab-10-forget-logged", "the log is not written down"),
-    running("zab-10-ack-without-body", "a digest is acknowledged without its payload"),
-    running("zab-10-one-fewer", "one acknowledgement fewer than a quorum commits"),
+    caught_by_simulation("zab-10-forget-logged", "the log is not written down"),
+    caught_by_simulation("zab-10-ack-without-body", "a digest is acknowledged without its payload"),
+    caught_by_simulation("zab-10-one-fewer", "one acknowledgement fewer than a quorum commits"),
     caught_by!(
         "zab-10-no-step-down",
         "a leader that no quorum follows continues",

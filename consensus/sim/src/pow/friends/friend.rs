@@ -77,7 +77,7 @@ impl Friend {
     }
 
     /// Returns the node's next deadline if that is before the scheduled wake-up, and records it as scheduled.
-    pub(super) fn earlier_wake(&mut self, now: Time) -> Option<Time> {
+    pub(super) fn schedule_earlier_wake(&mut self, now: Time) -> Option<Time> {
         let at = self.replica.as_ref()?.wake_at()?.max(now);
         if self.wake_at.is_some_and(|scheduled| scheduled <= at) {
             return None;

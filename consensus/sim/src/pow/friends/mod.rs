@@ -249,7 +249,7 @@ impl World {
                 inputs.extend(self.carry_out(friend, effect));
             }
         }
-        if let Some(at) = self.friends[friend].earlier_wake(now) {
+        if let Some(at) = self.friends[friend].schedule_earlier_wake(now) {
             self.scheduler.schedule(at, Event::Wake { friend });
         }
     }

@@ -227,13 +227,13 @@ impl<H: Host> Network<H> {
         let proof = Durable::proven_by(&member.journal);
         let replica = Replica::recover(config.clone(), records, history, &proof, at as u64, now, wall);
         member.running = Some((replica, config));
-        self.carry_out(at, log);
+        self.perform_effects(at, log);
         for other in self.peers(at) {
-            self.link(at, other, Input::Connected);
+            self.notify_both_ends(at, other, Input::Connected);
         }
     }
 
-    fn link(&mut self, one: usize, other: usize, input: fn(Peer) -> Input<H::Ordering>) {
+    fn notify_both_ends(&mut self, one: usize, other: usize, input: fn(Peer) -> Input<H::Ordering>) {
         self.feed(one, input(Peer(other as u64)));
         self.feed(other, input(Peer(one as u64)));
     }
@@ -251,11 +251,11 @@ impl<H: Host> Network<H> {
         if is_active_leader(&before) != is_active_leader(&after) {
             log.note(Kind::Know, at, if is_active_leader(&after) { "leads now" } else { "leads no more" });
         }
-        self.carry_out(at, log);
+        self.perform_effects(at, log);
         H::TELLS_WAITS && before.waits_for != after.waits_for
     }
 
-    fn carry_out(&mut self, at: usize, log: &mut Log) {
+    fn perform_effects(&mut self, at: usize, log: &mut Log) {
         let Member { running: Some((replica, _)), journal, facts } = &mut self.members[at] else { return };
         if let Some(frame) = replica.take_frame() {
             for fact in frame.records.iter().filter_map(|record| record.fact(&mut self.names)) {
@@ -289,7 +289,7 @@ impl<H: Host> Network<H> {
         self.host.overhear(&message);
         if !self.host.lies(from) {
             let words = message.words(&mut self.names);
-            self.reasons[from].note_made(&words, self.members.len());
+            self.reasons[from].record_explanation(&words, self.members.len());
             let is_repeating = self.lost_repeats == Lost::None;
             if is_repeating && calls_for_new_leader(words.name) && !log.has_noted(from, TIMED_OUT) {
                 log.note(Kind::Know, from, TIMED_OUT);
@@ -316,10 +316,11 @@ impl<H: Host> Network<H> {
             self.has_news |= !is_lost;
             return;
         }
-        let ticket = (log.is_all() || !(is_chore || is_lost)).then(|| log.send(from, to, text.clone()));
+        let ticket =
+            (log.includes_housekeeping() || !(is_chore || is_lost)).then(|| log.send(from, to, text.clone()));
         if ticket.is_some() && !self.host.lies(from) {
             let is_repeat = self.sent.contains_key(&(from, to, text.clone()));
-            log.because(self.reasons[from].for_message(&text, is_repeat));
+            log.explain_last_event(self.reasons[from].for_message(&text, is_repeat));
         }
         let flight = InFlight { from, to, message, text, ticket, is_delayed: false };
         if is_lost {
@@ -360,7 +361,7 @@ impl<H: Host> Network<H> {
             self.post(to, from, echo, log);
         }
         if ticket.is_none() && (has_new_status || log.events().len() > before) {
-            log.reveal(before, from, to, text, why);
+            log.record_housekeeping_receipt(before, from, to, text, why);
         }
     }
 }
@@ -377,7 +378,7 @@ fn is_active_leader(status: &Status) -> bool {
 impl<M> InFlight<M> {
     fn mark(&self, kind: Kind, log: &mut Log) {
         if let Some(ticket) = &self.ticket {
-            log.mark(kind, ticket);
+            log.record_message_event(kind, ticket);
         }
     }
 }

@@ -24,9 +24,9 @@ impl Reasons {
         self.received.insert((text.to_owned(), from));
     }
 
-    pub(super) fn note_made(&mut self, words: &Words, members: usize) {
+    pub(super) fn record_explanation(&mut self, words: &Words, members: usize) {
         if !words.why.is_empty() {
-            let why = self.rule(words, members);
+            let why = self.choose_explanation(words, members);
             self.made.entry(words.to_string()).or_insert(why);
         }
     }
@@ -45,7 +45,7 @@ impl Reasons {
     /// explanation.
     pub(in crate::scene) fn for_decision(&self, protocol: &str, slot: Slot, members: usize) -> &'static str {
         let slot = format!("slot {slot},");
-        let senders = |start: &str| self.senders(start, &slot);
+        let senders = |start: &str| self.count_senders(start, &slot);
         match protocol {
             _ if senders("DECIDED(") + senders("CHOSEN(") > 0 => "another member has passed the decision on",
             "pbft" => "a quorum has sent COMMIT: unless too many lie, every later view will hear of it",
@@ -59,11 +59,11 @@ impl Reasons {
         }
     }
 
-    fn rule(&self, words: &Words, members: usize) -> &'static str {
+    fn choose_explanation(&self, words: &Words, members: usize) -> &'static str {
         let subject = words.detail.split_inclusive(',').next().unwrap_or_default();
-        let has_got = |start: &str| subject.starts_with("instance") && self.senders(start, subject) > 0;
+        let has_got = |start: &str| subject.starts_with("instance") && self.count_senders(start, subject) > 0;
         match words.name {
-            "COMPLAINT" if self.senders(&words.to_string(), "") > (members - 1) / 3 => {
+            "COMPLAINT" if self.count_senders(&words.to_string(), "") > (members - 1) / 3 => {
                 "more members complain than can lie, so it joins them"
             }
             "COMMIT" if has_got("COMMIT(") => words.why,
@@ -79,7 +79,7 @@ impl Reasons {
     }
 
     /// Returns how many members have sent this member a message that begins with `start` and contains `part`.
-    fn senders(&self, start: &str, part: &str) -> usize {
+    fn count_senders(&self, start: &str, part: &str) -> usize {
         let fitting = self.received.iter().filter(|(text, _)| text.starts_with(start) && text.contains(part));
         fitting.map(|(_, from)| *from).collect::<BTreeSet<usize>>().len()
     }

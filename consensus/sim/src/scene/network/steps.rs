@@ -108,7 +108,7 @@ impl<H: Host> Network<H> {
         Ok(())
     }
 
-    fn lose(&mut self, is_lost: impl Fn(usize, usize) -> bool, log: &mut Log) {
+    fn drop_in_flight_messages(&mut self, is_lost: impl Fn(usize, usize) -> bool, log: &mut Log) {
         for flight in self.flights.extract_if(.., |flight| is_lost(flight.from, flight.to)) {
             flight.mark(Kind::Lose, log);
         }
@@ -118,9 +118,9 @@ impl<H: Host> Network<H> {
         log.note(Kind::Act, at, "crashes");
         self.members[at].running = None;
         self.sent.retain(|(from, to, _), _| *from != at && *to != at);
-        self.lose(|_, to| to == at, log);
+        self.drop_in_flight_messages(|_, to| to == at, log);
         for other in self.peers(at) {
-            self.link(at, other, Input::Disconnected);
+            self.notify_both_ends(at, other, Input::Disconnected);
         }
     }
 
@@ -154,15 +154,16 @@ impl<H: Host> Network<H> {
             log.note(Kind::Act, *at, format!("is cut off from {}", list(others)));
             for other in others {
                 self.cuts.extend([(*at, *other), (*other, *at)]);
-                self.link(*at, *other, Input::Disconnected);
+                self.notify_both_ends(*at, *other, Input::Disconnected);
             }
         }
         let cuts = self.cuts.clone();
-        self.lose(|from, to| cuts.contains(&(from, to)), log);
+        self.drop_in_flight_messages(|from, to| cuts.contains(&(from, to)), log);
     }
 
     fn heal(&mut self, links: Option<&Links>, log: &mut Log) -> Result<(), String> {
-        let is_named = |(from, to): &(usize, usize)| links.is_none_or(|links| links.connect(*from, *to));
+        let is_named =
+            |(from, to): &(usize, usize)| links.is_none_or(|links| links.contains_link(*from, *to));
         let healed: Vec<(usize, usize)> = self.cuts.iter().copied().filter(is_named).collect();
         if healed.is_empty() {
             return Err("no such link is cut".to_owned());

@@ -45,7 +45,7 @@ pub(super) struct Vocabulary {
 
 impl Vocabulary {
     /// True if the members are miners, whose decisions are blocks that a heavier branch can replace.
-    pub(super) fn is_mined(&self) -> bool {
+    pub(super) fn is_proof_of_work(&self) -> bool {
         self.forms.decision == "<block>"
     }
 
@@ -91,7 +91,7 @@ impl Vocabulary {
             return Err("`nothing` cannot be combined with other decisions".to_owned());
         }
         let height = index + 1;
-        if self.is_mined() && is_block_name(name) && !name.starts_with(&height.to_string()) {
+        if self.is_proof_of_work() && is_block_name(name) && !name.starts_with(&height.to_string()) {
             return Err(format!("{name} cannot be block {height} of a chain; list the chain from height 1"));
         }
         if self.fits(&form.to_lowercase(), name) {
@@ -110,7 +110,7 @@ impl Vocabulary {
 
     /// Checks the lower-case name of a payment in a mined block.
     pub(super) fn check_payment(&self, name: &str) -> Result<(), String> {
-        if !self.is_mined() {
+        if !self.is_proof_of_work() {
             return Err(format!("only the blocks of pow contain payments, and this is {}", self.protocol));
         }
         if value_letter(name).is_none() {
@@ -128,7 +128,7 @@ impl Vocabulary {
             let form_words = script::words(&lowered);
             let fits = |form_word: &str, word: &str| self.fits(form_word, word);
             let Some(index) = first_unmatched_word(&form_words, words, &fits) else {
-                if let Some(rivals) = self.find_rivals(&form_words, words) {
+                if let Some(rivals) = self.find_conflicting_words(&form_words, words) {
                     let rivals = list(rivals.iter().map(|word| word.to_uppercase()));
                     return Err(format!(
                         "no {noun} has {rivals} at once; one looks like `{}`",
@@ -154,7 +154,7 @@ impl Vocabulary {
     }
 
     /// Returns different words that compete for one place of a form, as in `COMMIT A B` or `view 0 view 1`.
-    fn find_rivals<'a>(&self, form: &[&str], words: &[&'a str]) -> Option<BTreeSet<&'a str>> {
+    fn find_conflicting_words<'a>(&self, form: &[&str], words: &[&'a str]) -> Option<BTreeSet<&'a str>> {
         for (index, place) in form.iter().enumerate() {
             let fitting: BTreeSet<&str> =
                 words.iter().copied().filter(|word| self.fits(place, word)).collect();

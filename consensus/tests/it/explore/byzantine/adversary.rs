@@ -29,13 +29,13 @@ impl Adversary {
         let mut adversary = Self::default();
         for &me in &setting.byzantine {
             let mut builder = Builder { setting, messages, adversary: &mut adversary, me };
-            builder.view_changes(&Report::Nothing, Variant::Plain, MessageSet::ZERO);
+            builder.offer_view_changes(&Report::Nothing, Variant::Plain, MessageSet::ZERO);
             for value in Value::ALL {
-                builder.blocks(value);
+                builder.offer_attestations(value);
                 for view in setting.views() {
-                    builder.votes(view, value);
-                    builder.proofs(view, value);
-                    builder.decisions(value.choice(view));
+                    builder.offer_votes(view, value);
+                    builder.offer_proofs(view, value);
+                    builder.offer_decisions(value.choice(view));
                 }
             }
         }
@@ -76,7 +76,7 @@ const INVALID_SIGNATURE: Signature = Signature([0xff; 64]);
 
 impl<P: ViewBased> Builder<'_, P> {
     /// Offers a vote of every phase, whatever this member's role is, and forgeries in every member's name.
-    fn votes(&mut self, view: View, value: Value) {
+    fn offer_votes(&mut self, view: View, value: Value) {
         for phase in P::Phase::ALL {
             let vote = self.vote(self.me, phase, value.choice(view));
             self.offer(Content::Vote(vote, None), Variant::Plain, MessageSet::ZERO);
@@ -92,7 +92,7 @@ impl<P: ViewBased> Builder<'_, P> {
     }
 
     /// Offers proofs (prepared certificates), alone and inside VIEW-CHANGEs.
-    fn proofs(&mut self, view: View, value: Value) {
+    fn offer_proofs(&mut self, view: View, value: Value) {
         let [propose, first_vote, _] = P::Phase::ALL;
         let choice = value.choice(view);
         let primary = view.primary(&self.setting.committee);
@@ -103,23 +103,27 @@ impl<P: ViewBased> Builder<'_, P> {
         ];
         let sets = self.vote_sets(first_vote, choice);
         for (proposal, for_proposal) in proposals {
-            self.view_changes(&Report::Echoed(proposal), Variant::Echoed(view, value), for_proposal);
+            self.offer_view_changes(&Report::Echoed(proposal), Variant::Echoed(view, value), for_proposal);
             for (signatures, for_votes) in &sets {
                 let needed = for_proposal | *for_votes;
                 self.offer(Content::Proof(proposal, signatures.clone()), Variant::Plain, needed);
-                self.view_changes(&Report::Proven(proposal, signatures.clone()), Variant::Plain, needed);
+                self.offer_view_changes(
+                    &Report::Proven(proposal, signatures.clone()),
+                    Variant::Plain,
+                    needed,
+                );
             }
         }
     }
 
-    fn decisions(&mut self, choice: Choice) {
+    fn offer_decisions(&mut self, choice: Choice) {
         for (commits, needed) in self.vote_sets(P::Phase::ALL[2], choice) {
             self.offer(Content::Decision(Decision { choice, commits }), Variant::Plain, needed);
         }
     }
 
     /// Offers an attestation and forgeries, and block certificates alone and inside VIEW-CHANGEs.
-    fn blocks(&mut self, value: Value) {
+    fn offer_attestations(&mut self, value: Value) {
         let statement = value.block();
         let attestation = Attestation::new(&self.setting.committee, self.setting.signer(self.me), statement);
         self.offer(Content::Attestation(attestation), Variant::Plain, MessageSet::ZERO);
@@ -132,11 +136,11 @@ impl<P: ViewBased> Builder<'_, P> {
         {
             let certificate = Certificate { statement, signatures };
             self.offer(Content::Certificate(certificate.clone()), Variant::Plain, needed);
-            self.view_changes(&Report::Certified(certificate), Variant::Plain, needed);
+            self.offer_view_changes(&Report::Certified(certificate), Variant::Plain, needed);
         }
     }
 
-    fn view_changes(&mut self, report: &Report<P>, variant: Variant, needed: MessageSet) {
+    fn offer_view_changes(&mut self, report: &Report<P>, variant: Variant, needed: MessageSet) {
         for view in self.setting.views().skip(1) {
             let Some(content) = P::carried(view, report.clone()) else { return };
             let change = ViewChange::new(&self.setting.committee, self.setting.signer(self.me), content);
@@ -287,7 +291,7 @@ impl<P: ViewBased> Builder<'_, P> {
         if self.setting.byzantine.contains(&member) {
             return MessageSet::ZERO;
         }
-        only(self.messages.statement(member, meaning))
+        only(self.messages.statement_id(member, meaning))
     }
 
     fn vote(&self, member: MemberIndex, phase: P::Phase, choice: Choice) -> Vote<P::Phase> {

@@ -167,7 +167,7 @@ impl<P: ViewBased> Honest<P> {
         }
         self.summary.restarts.push(self.summary.clone());
         self.replica = Self::recover(&shared.setting, self.me, self.journal.to_vec(), history);
-        self.settle(shared)
+        self.sync_and_perform_effects(shared)
     }
 
     fn receive(&mut self, id: MessageId, shared: &mut Shared<P>) -> Result<(), Violation> {
@@ -192,11 +192,11 @@ impl<P: ViewBased> Honest<P> {
 
     fn input(&mut self, input: Input<P>, shared: &mut Shared<P>) -> Result<(), Violation> {
         self.replica.step(input, Time(0), WALL);
-        self.settle(shared)
+        self.sync_and_perform_effects(shared)
     }
 
     /// Syncs the journal, and performs the effects that the replica releases before and after the sync.
-    fn settle(&mut self, shared: &mut Shared<P>) -> Result<(), Violation> {
+    fn sync_and_perform_effects(&mut self, shared: &mut Shared<P>) -> Result<(), Violation> {
         if let Some(frame) = self.replica.take_frame() {
             let signed = self.summary.signed;
             self.perform_effects(shared)?;
@@ -268,7 +268,7 @@ impl<P: ViewBased> Honest<P> {
     }
 
     fn has_signed(&self, meaning: Meaning, shared: &mut Shared<P>) -> bool {
-        self.summary.signed.bit(shared.messages.statement(self.me, meaning).into())
+        self.summary.signed.bit(shared.messages.statement_id(self.me, meaning).into())
     }
 
     /// Makes a statement of this member available to all members. Ignores forwarded statements.
@@ -295,16 +295,16 @@ impl<P: ViewBased> Honest<P> {
             Content::Attestation(attestation) => attestation.into(),
             _ => return Ok(()),
         };
-        let id = shared.messages.statement(self.me, Meaning::of(&content));
+        let id = shared.messages.statement_id(self.me, Meaning::of(&content));
         if shared.messages.verified(id).is_none() {
             shared.messages.add(&shared.setting, self.me, content, Variant::Plain);
         }
         self.summary.signed |= only(id);
-        self.remember(statement, id, shared)
+        self.store_and_check_statement(statement, id, shared)
     }
 
     /// Stores a statement, and checks that it forms no evidence with any statement of this member.
-    fn remember(
+    fn store_and_check_statement(
         &mut self,
         new: SignedStatement,
         id: MessageId,

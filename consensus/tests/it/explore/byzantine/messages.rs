@@ -174,14 +174,14 @@ impl<P: ViewBased> Messages<P> {
         let meaning = Meaning::of(&content);
         let config = setting.config(setting.honest[0]);
         let verified = P::check(config, sender.peer(), P::message(content)?).ok()?;
-        let id = self.number(Label { sender, meaning, variant });
+        let id = self.intern_label(Label { sender, meaning, variant });
         self.verified.entry(id).or_insert(verified);
         Some(id)
     }
 
     /// Returns the number of an honest member's statement, which need not have been signed yet.
-    pub(super) fn statement(&mut self, sender: MemberIndex, meaning: Meaning) -> MessageId {
-        self.number(Label { sender, meaning, variant: Variant::Plain })
+    pub(super) fn statement_id(&mut self, sender: MemberIndex, meaning: Meaning) -> MessageId {
+        self.intern_label(Label { sender, meaning, variant: Variant::Plain })
     }
 
     pub(super) fn label(&self, id: MessageId) -> Label {
@@ -197,7 +197,7 @@ impl<P: ViewBased> Messages<P> {
         !(set & self.about[value as usize]).is_zero()
     }
 
-    fn number(&mut self, label: Label) -> MessageId {
+    fn intern_label(&mut self, label: Label) -> MessageId {
         if let Some(id) = self.numbers.get(&label) {
             return *id;
         }

@@ -53,7 +53,7 @@ impl<P: ViewBased> Moves<P> {
     }
 
     /// Returns the number of a member's summary, and keeps the member if the summary is new.
-    pub(super) fn number(&mut self, member: Honest<P>) -> LocalId {
+    pub(super) fn intern_member(&mut self, member: Honest<P>) -> LocalId {
         *self.numbers.entry((member.me, member.summary.clone())).or_insert_with(|| {
             self.locals.push(Local {
                 member,
@@ -168,7 +168,7 @@ impl<P: ViewBased> Moves<P> {
         let mut moves = Vec::new();
         while !batches.is_empty() {
             for batch in std::mem::take(&mut batches) {
-                let to = self.run(from, &batch)?;
+                let to = self.execute_cached(from, &batch)?;
                 if to != from {
                     moves.push((to, batch));
                     continue;
@@ -200,7 +200,7 @@ impl<P: ViewBased> Moves<P> {
         }
         for (to, batch) in self.moves(from, group)? {
             // A batch whose first step changes nothing already has its one buffered message.
-            if self.run(from, &batch[1..])? != to {
+            if self.execute_cached(from, &batch[1..])? != to {
                 batches.push(batch);
             }
         }
@@ -231,10 +231,10 @@ impl<P: ViewBased> Moves<P> {
         incoming: MessageSet,
     ) -> Result<&Detours, Violation> {
         let mut detours = self.locals[from as usize].batch_detours.remove(&batch).unwrap_or_default();
-        let direct = self.run(from, &batch)?;
+        let direct = self.execute_cached(from, &batch)?;
         for buffered in ids(incoming & !detours.tried) {
             let first = [Step::Receive(buffered)];
-            if self.run(from, &first)? != from {
+            if self.execute_cached(from, &first)? != from {
                 continue;
             }
             let to = self.execute(from, &[&first, &batch[..]].concat())?;
@@ -260,7 +260,7 @@ impl<P: ViewBased> Moves<P> {
         }
     }
 
-    fn run(&mut self, from: LocalId, batch: &[Step]) -> Result<LocalId, Violation> {
+    fn execute_cached(&mut self, from: LocalId, batch: &[Step]) -> Result<LocalId, Violation> {
         if let Some(to) = self.locals[from as usize].after_batch.get(batch) {
             return Ok(*to);
         }
@@ -278,6 +278,6 @@ impl<P: ViewBased> Moves<P> {
                 return Err(Violation { rule, description });
             }
         }
-        Ok(self.number(member))
+        Ok(self.intern_member(member))
     }
 }

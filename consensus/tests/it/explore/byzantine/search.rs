@@ -38,7 +38,7 @@ impl<P: ViewBased, const HONEST: usize> Search<P, HONEST> {
         let adversary = Adversary::new(&shared.setting, &mut shared.messages);
         let members = std::array::from_fn(|index| Honest::new(&shared.setting, shared.setting.honest[index]));
         let mut moves = Moves::new(shared);
-        let initial = members.map(|member| moves.number(member));
+        let initial = members.map(|member| moves.intern_member(member));
         Self { moves, adversary, initial, reached: Map::new(), ever_available: MessageSet::ZERO }
     }
 
@@ -84,7 +84,7 @@ impl<P: ViewBased, const HONEST: usize> Search<P, HONEST> {
             assert!(outcome.is_ok(), "seed {seed}: {outcome:?} after {log:#?}");
             let mut next = state;
             if member.summary != members[index].summary {
-                next[index] = self.moves.number(member.clone());
+                next[index] = self.moves.intern_member(member.clone());
             }
             if !self.is_in_bounds(next) {
                 log.pop();

@@ -31,14 +31,14 @@ pub fn payload(number: u64, length: usize) -> Vec<u8> {
     (0..length).map(|_| choices.bits() as u8 | 1).collect()
 }
 
-pub fn whole(opened: Opened<SimDisk>) -> (FrameLog<SimDisk>, Report) {
+pub fn expect_intact(opened: Opened<SimDisk>) -> (FrameLog<SimDisk>, Report) {
     match opened {
         Opened::Whole(log, report) => (log, report),
         Opened::Damaged(log) => panic!("damaged: {:?}", log.damage()),
     }
 }
 
-pub fn damaged(opened: Opened<SimDisk>) -> DamagedLog<SimDisk> {
+pub fn expect_damaged(opened: Opened<SimDisk>) -> DamagedLog<SimDisk> {
     match opened {
         Opened::Damaged(log) => log,
         Opened::Whole(_, report) => panic!("taken for whole: {report:?}"),
@@ -46,7 +46,7 @@ pub fn damaged(opened: Opened<SimDisk>) -> DamagedLog<SimDisk> {
 }
 
 pub fn reopen(disk: &SimDisk) -> (FrameLog<SimDisk>, Report) {
-    whole(open(disk.clone(), options(9)).unwrap())
+    expect_intact(open(disk.clone(), options(9)).unwrap())
 }
 
 /// A new log with one committed frame for each length.

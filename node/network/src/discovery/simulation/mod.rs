@@ -38,29 +38,30 @@ fn p2p_11_random_networks_reconnect_within_a_minute() {
 
 #[test]
 fn p2p_11_the_inviter_is_found_at_its_new_address() {
-    holds_except_under(&["peers-configured-only"], || {
-        let mut world = network_of([Uplink::open(0), Uplink::open(1), Uplink::behind_nat(2)]);
+    assert_fails_only_with_mutants(&["peers-configured-only"], || {
+        let mut world =
+            network_of([Uplink::accepting_inbound(0), Uplink::accepting_inbound(1), Uplink::behind_nat(2)]);
         world.hosts[FOUNDER].uplink.lease += 1;
         world.run(60);
         world.hosts[1].is_asleep = true;
-        world.reconnects().is_ok()
+        world.run_and_check_reconnection().is_ok()
     });
 }
 
 #[test]
 fn p2p_11_nodes_in_one_subnet_do_not_depend_on_the_founder() {
-    holds_except_under(&["peers-strict-quotas"], || {
-        let mut world = network_of([Uplink::open(0); 5]);
+    assert_fails_only_with_mutants(&["peers-strict-quotas"], || {
+        let mut world = network_of([Uplink::accepting_inbound(0); 5]);
         world.hosts[FOUNDER].is_asleep = true;
-        let networks = world.networks();
+        let networks = world.component_labels();
         networks[1..].iter().all(|network| *network == networks[1])
     });
 }
 
 #[test]
 fn p2p_11_an_address_that_was_never_reached_survives_hours_offline() {
-    holds_except_under(&["peers-forget-early", "peers-long-backoff"], || {
-        let mut world = network_of([Uplink::open(0), Uplink::open(1)]);
+    assert_fails_only_with_mutants(&["peers-forget-early", "peers-long-backoff"], || {
+        let mut world = network_of([Uplink::accepting_inbound(0), Uplink::accepting_inbound(1)]);
         world.hosts[1].is_asleep = true;
         let laptop = world.join(Uplink::behind_nat(2), Some(FOUNDER));
         world.run(5);
@@ -69,16 +70,16 @@ fn p2p_11_an_address_that_was_never_reached_survives_hours_offline() {
         world.run(7_200);
         world.hosts[1].is_asleep = false;
         world.hosts[laptop].uplink.is_online = true;
-        world.reconnects().is_ok()
+        world.run_and_check_reconnection().is_ok()
     });
 }
 
 #[test]
 fn p2p_11_a_partitioned_network_reconnects_although_both_halves_have_full_slots() {
-    holds_except_under(&["peers-no-visits"], || {
+    assert_fails_only_with_mutants(&["peers-no-visits"], || {
         // Only the host behind NAT has both families, and either half can fill its slots.
-        let both_families = Uplink { has_ipv6: true, ..Uplink::open(0) };
-        let mut world = network_of([both_families].into_iter().chain((1..11).map(Uplink::open)));
+        let both_families = Uplink { has_ipv6: true, ..Uplink::accepting_inbound(0) };
+        let mut world = network_of([both_families].into_iter().chain((1..11).map(Uplink::accepting_inbound)));
         let bridge = world.join(Uplink { is_behind_nat: true, group: 11, ..both_families }, Some(FOUNDER));
         world.run(10);
         for group in 12..22 {
@@ -93,69 +94,72 @@ fn p2p_11_a_partitioned_network_reconnects_although_both_halves_have_full_slots(
         for host in &mut world.hosts {
             host.uplink.side = 0;
         }
-        world.reconnects().is_ok()
+        world.run_and_check_reconnection().is_ok()
     });
 }
 
 #[test]
 fn p2p_11_an_attacker_who_fills_the_slots_during_an_outage_loses_them_afterwards() {
-    holds_except_under(&["peers-provisional-stays", "peers-provisional-anchor"], || {
-        let mut world = network_of((0..10).map(Uplink::open).chain([Uplink::behind_nat(10)]));
+    assert_fails_only_with_mutants(&["peers-provisional-stays", "peers-provisional-anchor"], || {
+        let mut world = network_of((0..10).map(Uplink::accepting_inbound).chain([Uplink::behind_nat(10)]));
         let victim = 10;
         for _ in 0..10 {
-            let attacker = world.join(Uplink::open(99), Some(FOUNDER));
+            let attacker = world.join(Uplink::accepting_inbound(99), Some(FOUNDER));
             world.hosts[attacker].is_attacker = true;
         }
         world.run(20);
         world.hosts[FOUNDER].is_asleep = true;
         world.hosts[victim].uplink.side = 1;
         world.run(45);
-        let captured = world.captured_slots(victim);
+        let captured = world.outbound_attacker_addresses(victim);
         assert!(captured.len() >= OUTBOUND, "{captured:?}");
         let anchors =
             captured.iter().filter(|address| world.hosts[victim].selector.book.is_anchor(address)).count();
 
         world.hosts[victim].uplink.side = 0;
         // The attacker keeps the one slot of its group, and may be having a visit.
-        anchors <= 1 && world.reconnects().is_ok() && world.captured_slots(victim).len() <= 2
+        anchors <= 1
+            && world.run_and_check_reconnection().is_ok()
+            && world.outbound_attacker_addresses(victim).len() <= 2
     });
 }
 
 #[test]
 fn p2p_11_hosts_that_get_each_others_addresses_reconnect() {
-    holds_except_under(&["peers-ignore-other-peer"], || {
-        let mut world = network_of([Uplink::open(0); 3]);
+    assert_fails_only_with_mutants(&["peers-ignore-other-peer"], || {
+        let mut world = network_of([Uplink::accepting_inbound(0); 3]);
         world.swap_addresses(0, 1);
         world.swap_addresses(1, 2);
         (0..3).for_each(|index| world.restart(index));
-        world.reconnects().is_ok()
+        world.run_and_check_reconnection().is_ok()
     });
 }
 
 #[test]
 fn p2p_11_a_host_is_found_at_the_former_address_of_a_connected_peer() {
-    holds_except_under(&["peers-skip-former-addresses"], || {
-        let mut world = network_of([Uplink::open(0), Uplink::open(1)]);
-        let newcomer = world.join(Uplink::open(2), None);
+    assert_fails_only_with_mutants(&["peers-skip-former-addresses"], || {
+        let mut world = network_of([Uplink::accepting_inbound(0), Uplink::accepting_inbound(1)]);
+        let newcomer = world.join(Uplink::accepting_inbound(2), None);
         world.swap_addresses(1, newcomer);
         world.restart(1);
         world.hosts[newcomer].is_asleep = true;
         world.run(30);
         world.hosts[newcomer].is_asleep = false;
-        world.reconnects().is_ok()
+        world.run_and_check_reconnection().is_ok()
     });
 }
 
 #[test]
 fn p2p_11_a_peer_is_followed_through_its_host_name_after_a_restart() {
-    holds_except_under(&["peers-forget-host-names"], || {
-        let mut world = network_of([Uplink::open(0), Uplink::open(1), Uplink::behind_nat(2)]);
+    assert_fails_only_with_mutants(&["peers-forget-host-names"], || {
+        let mut world =
+            network_of([Uplink::accepting_inbound(0), Uplink::accepting_inbound(1), Uplink::behind_nat(2)]);
         world.hosts[1].has_host_name = true;
         world.run(20);
         world.hosts[FOUNDER].is_asleep = true;
         world.hosts[1].uplink.lease += 1;
         world.restart(2);
-        world.reconnects().is_ok()
+        world.run_and_check_reconnection().is_ok()
     });
 }
 
@@ -169,7 +173,7 @@ fn random_networks_catch_the_mutants_that_forget_host_names_or_ignore_peers() {
     }
 }
 
-fn holds_except_under(mutants: &[&str], scenario: impl Fn() -> bool) {
+fn assert_fails_only_with_mutants(mutants: &[&str], scenario: impl Fn() -> bool) {
     assert!(scenario());
     for id in mutants {
         assert!(!mutant::with(id, &scenario), "the mutant {id} survives");
@@ -195,12 +199,13 @@ fn random_network(seed: u64) -> Result<(), String> {
     let nat_percent = [0, 40, 80][below(3)];
 
     let mut world = World::new(seed);
-    world.join(Uplink { has_ipv6: true, ..Uplink::open(0) }, None);
+    world.join(Uplink { has_ipv6: true, ..Uplink::accepting_inbound(0) }, None);
     for index in 1..size {
         let (has_ipv4, has_ipv6) = [(true, false), (true, false), (true, true), (false, true)][below(4)];
         let is_behind_nat = below(100) < nat_percent;
         let inviter = Some(below(index)).filter(|inviter| !world.hosts[*inviter].uplink.is_behind_nat);
-        let uplink = Uplink { has_ipv4, has_ipv6, is_behind_nat, ..Uplink::open(below(groups) as u8) };
+        let uplink =
+            Uplink { has_ipv4, has_ipv6, is_behind_nat, ..Uplink::accepting_inbound(below(groups) as u8) };
         world.join(uplink, inviter.or(Some(FOUNDER)));
         world.hosts[index].has_host_name = below(4) == 0;
     }
@@ -228,7 +233,7 @@ fn random_network(seed: u64) -> Result<(), String> {
             host.uplink.is_online = true;
             host.uplink.side = 0;
         }
-        world.reconnects()?;
+        world.run_and_check_reconnection()?;
     }
     Ok(())
 }

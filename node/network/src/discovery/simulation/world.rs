@@ -74,7 +74,7 @@ pub(super) struct World {
 impl Uplink {
     /// Creates a simulated IPv4 internet connection that accepts inbound peers. `group` selects its /16
     /// address range.
-    pub(super) fn open(group: u8) -> Self {
+    pub(super) fn accepting_inbound(group: u8) -> Self {
         Self {
             group,
             lease: 0,
@@ -87,7 +87,7 @@ impl Uplink {
     }
 
     pub(super) fn behind_nat(group: u8) -> Self {
-        Self { is_behind_nat: true, ..Self::open(group) }
+        Self { is_behind_nat: true, ..Self::accepting_inbound(group) }
     }
 }
 
@@ -142,7 +142,8 @@ impl World {
     pub(super) fn run(&mut self, seconds: u64) {
         for _ in 0..Duration::from_secs(seconds).as_millis() / TICK.as_millis() {
             for (ends, link) in self.links.clone() {
-                let silent_for = if self.carries(&link) { Duration::ZERO } else { link.silent_for + TICK };
+                let silent_for =
+                    if self.is_link_routable(&link) { Duration::ZERO } else { link.silent_for + TICK };
                 self.links.insert(ends, Link { silent_for, ..link });
             }
             self.close_links(|_, link| link.silent_for >= CLOCKS.dead);
@@ -157,7 +158,7 @@ impl World {
     /// Runs the simulation for a minute, and checks that the network has reconnected. If a host knew an
     /// address or a name that led to another host at the start, the two must end up connected, directly or through other
     /// hosts.
-    pub(super) fn reconnects(&mut self) -> Result<(), String> {
+    pub(super) fn run_and_check_reconnection(&mut self) -> Result<(), String> {
         let mut possible = Vec::new();
         for (index, host) in self.hosts.iter().enumerate().filter(|(_, host)| !host.is_attacker) {
             let named = host.heard_names.iter().flat_map(|named| self.addresses(*named));
@@ -167,7 +168,7 @@ impl World {
         }
         possible.retain(|(_, to)| !self.hosts[*to].is_attacker);
         self.run(60);
-        let networks = self.networks();
+        let networks = self.component_labels();
         match possible.into_iter().find(|(from, to)| networks[*from] != networks[*to]) {
             Some((from, to)) => {
                 Err(format!("host {from} could reach host {to}, but the networks are {networks:?}"))
@@ -177,10 +178,10 @@ impl World {
     }
 
     /// Returns the label of each host's connected component. Links through attackers do not count.
-    pub(super) fn networks(&self) -> Vec<usize> {
+    pub(super) fn component_labels(&self) -> Vec<usize> {
         let mut labels: Vec<_> = (0..self.hosts.len()).collect();
         for (&(from, to), link) in &self.links {
-            if self.carries(link) && !self.hosts[from].is_attacker && !self.hosts[to].is_attacker {
+            if self.is_link_routable(link) && !self.hosts[from].is_attacker && !self.hosts[to].is_attacker {
                 let kept = labels[from];
                 let merged = labels[to];
                 for label in labels.iter_mut().filter(|label| **label == merged) {
@@ -192,7 +193,7 @@ impl World {
     }
 
     /// Returns the addresses of the attackers to which the host `index` has outbound connections.
-    pub(super) fn captured_slots(&self, index: usize) -> Vec<Address> {
+    pub(super) fn outbound_attacker_addresses(&self, index: usize) -> Vec<Address> {
         let captured =
             self.links.iter().filter(|((from, to), _)| *from == index && self.hosts[*to].is_attacker);
         captured.map(|(_, link)| link.to).collect()
@@ -246,13 +247,13 @@ impl World {
     }
 
     /// Tells host `index` if its dial to `dialled` reaches another host.
-    fn report_other_peer(&mut self, index: usize, dialled: Address) {
+    fn report_unexpected_peer(&mut self, index: usize, dialled: Address) {
         if let Some(found) = self.peer_at(index, dialled.socket).filter(|found| found.name != dialled.name) {
             self.hosts[index].pending.push((Duration::ZERO, Event::OtherPeer { dialled, found: found.name }));
         }
     }
 
-    fn carries(&self, link: &Link) -> bool {
+    fn is_link_routable(&self, link: &Link) -> bool {
         self.route(index_of(link.from), link.to) == Some(link.from)
     }
 
@@ -264,7 +265,7 @@ impl World {
         if self.link_between(index, index_of(to)).is_some() {
             return false;
         }
-        self.report_other_peer(index, to);
+        self.report_unexpected_peer(index, to);
         let Some(from) = self.route(index, to) else { return false };
         self.links.insert((index, index_of(to)), Link { from, to, is_learnt, silent_for: Duration::ZERO });
         true
@@ -333,7 +334,7 @@ impl World {
                 None
             }
             Action::Probe(address) => {
-                self.report_other_peer(index, address);
+                self.report_unexpected_peer(index, address);
                 let is_reached = self.route(index, address).is_some();
                 Some((if is_reached { TICK } else { CLOCKS.connect }, Event::Probed { address, is_reached }))
             }
@@ -347,7 +348,7 @@ impl World {
             }
             Action::RequestAddresses(connection) => {
                 let peer = index_of(connection.address);
-                if !self.link_between(index, peer).is_some_and(|link| self.carries(link)) {
+                if !self.link_between(index, peer).is_some_and(|link| self.is_link_routable(link)) {
                     return Some((CLOCKS.connect, Event::RequestFailed(connection.address.name)));
                 }
                 Some((TICK, Event::Responded(connection, self.response_of(peer))))

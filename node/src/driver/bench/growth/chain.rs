@@ -56,12 +56,12 @@ fn member_key(number: u8) -> SecretKey {
     SecretKey::from_seed(&[number; 32])
 }
 
-fn public(account: u64) -> PublicKey {
+fn public_key(account: u64) -> PublicKey {
     PublicKey(sha256(&[&account.to_be_bytes()]).0)
 }
 
 pub(super) fn address(account: u64) -> Address {
-    address_of(&public(account))
+    address_of(&public_key(account))
 }
 
 pub(super) struct GrowingChain {
@@ -99,13 +99,16 @@ impl GrowingChain {
     }
 
     /// Enables real signatures from now on, using the first `accounts` test keys from [`key`].
-    pub(super) fn sign_as(&mut self, accounts: u64) {
+    pub(super) fn enable_signing(&mut self, accounts: u64) {
         self.keys = (0..accounts).map(key).map(|key| (key.public(), key)).collect();
     }
 
     /// Appends a block of payments, each given as (sender, recipient, amount).
-    pub(super) fn pay(&mut self, payments: impl Iterator<Item = (u64, u64, u128)>) -> Result<(), NodeError> {
-        self.add(self.transfers(payments, &mut BTreeMap::new()))
+    pub(super) fn append_payments(
+        &mut self,
+        payments: impl Iterator<Item = (u64, u64, u128)>,
+    ) -> Result<(), NodeError> {
+        self.append_block(self.transfers(payments, &mut BTreeMap::new()))
     }
 
     /// Returns `count` payments between random accounts among the first `accounts`.
@@ -124,7 +127,8 @@ impl GrowingChain {
         let rules = self.ledger.rules();
         let view = self.ledger.view();
         let signers: Vec<PublicKey> = self.keys.keys().copied().collect();
-        let public = |account: u64| signers.get(account as usize).copied().unwrap_or_else(|| public(account));
+        let public =
+            |account: u64| signers.get(account as usize).copied().unwrap_or_else(|| public_key(account));
         let address = |account: u64| address_of(&public(account));
         let transactions = payments.map(|(from, to, value)| {
             let nonce = nonces
@@ -137,17 +141,21 @@ impl GrowingChain {
     }
 
     /// Returns a contract call from account 0 whose gas limit is the block gas limit.
-    pub(super) fn call(&self, contract: Address) -> NativeTransaction {
+    pub(super) fn call_transaction(&self, contract: Address) -> NativeTransaction {
         let rules = self.ledger.rules();
         let nonce = self.ledger.view().account(&address(0)).nonce;
         NativeTransaction {
             gas_limit: rules.limits.block_gas,
-            ..unsigned(rules, public(0), nonce, contract, 0)
+            ..unsigned(rules, public_key(0), nonce, contract, 0)
         }
     }
 
     pub(super) fn deploy(&mut self, code: &[u8]) -> Result<(), NodeError> {
-        self.add(vec![NativeTransaction { to: None, data: deploying(code), ..self.call(Address::ZERO) }])
+        self.append_block(vec![NativeTransaction {
+            to: None,
+            data: deploying(code),
+            ..self.call_transaction(Address::ZERO)
+        }])
     }
 
     pub(super) fn signed(&self, transactions: Vec<NativeTransaction>) -> Vec<VerifiedTransaction> {
@@ -173,7 +181,7 @@ impl GrowingChain {
         Proposal { time, proposer, fee_recipient: proposer, transactions }
     }
 
-    pub(super) fn add(&mut self, transactions: Vec<NativeTransaction>) -> Result<(), NodeError> {
+    pub(super) fn append_block(&mut self, transactions: Vec<NativeTransaction>) -> Result<(), NodeError> {
         self.execute(self.proposal(self.signed(transactions)))?;
         self.certify(false)
     }
@@ -229,7 +237,7 @@ impl GrowingChain {
 
     /// Gives the data directory `folder` a validator key and a vote journal of the largest size that a
     /// journal reaches before it is trimmed. The journal holds PBFT votes for blocks with one payment each.
-    pub(super) fn fill_votes(&self, folder: &Path) -> Result<(), NodeError> {
+    pub(super) fn create_full_vote_journal(&self, folder: &Path) -> Result<(), NodeError> {
         identity::write_plain(&folder.join(identity::VALIDATOR_KEY_FILE), &[1; 32])?;
         begin_seat(folder, &member_key(1).public())?;
         let seat = OwnSeat::new(folder.to_owned(), false, OwnKeys::of(member_key(1)));

@@ -43,21 +43,22 @@ pub struct SlotCost {
 ///
 /// # Errors
 /// Fails on an I/O error.
-pub fn token_transfers(
+pub fn measure_token_transfers(
     config: &Config,
     holders: u64,
     token: &Token,
     reached: &dyn Fn(&str, u64, u64),
 ) -> Result<TransferCost, NodeError> {
     let mut chain = open_chain(config, "tokens")?;
-    let creation = NativeTransaction { to: None, data: token.creation.clone(), ..chain.call(Address::ZERO) };
-    chain.add(vec![creation])?;
+    let creation =
+        NativeTransaction { to: None, data: token.creation.clone(), ..chain.call_transaction(Address::ZERO) };
+    chain.append_block(vec![creation])?;
     let asset = Asset::Token { contract: first_contract(), transfer: token.transfer };
     chain.create_accounts(holders, reached)?;
-    for first in (1..holders).step_by(asset.per_block()) {
-        let recipients = (first..holders).take(asset.per_block());
+    for first in (1..holders).step_by(asset.transfers_per_block()) {
+        let recipients = (first..holders).take(asset.transfers_per_block());
         let payments = recipients.map(|holder| (0, holder, FIRST_TOKENS));
-        chain.add(asset.convert(chain.transfers(payments, &mut BTreeMap::new())))?;
+        chain.append_block(asset.convert(chain.transfers(payments, &mut BTreeMap::new())))?;
         reached("distributing tokens", first - 1, holders);
     }
     // Like native transfers, token transfers are measured on a ledger that has filled its cache after a start.
@@ -69,7 +70,7 @@ pub fn token_transfers(
 ///
 /// # Errors
 /// Fails on an I/O error.
-pub fn new_slots(config: &Config, slots: u64) -> Result<SlotCost, NodeError> {
+pub fn measure_new_slots(config: &Config, slots: u64) -> Result<SlotCost, NodeError> {
     let mut chain = open_chain(config, "slots")?;
     chain.deploy(&SLOTS)?;
     let mut growing = GrowingStorage { chain, slots: 0 };

@@ -20,7 +20,7 @@ use synod_types::{Address, Genesis, Height, NativeTransaction, U256};
 pub use self::chain::genesis;
 use self::chain::{GrowingChain, address};
 #[doc(hidden)]
-pub use self::contracts::{SlotCost, new_slots, token_transfers};
+pub use self::contracts::{SlotCost, measure_new_slots, measure_token_transfers};
 use self::transfers::Asset;
 #[doc(hidden)]
 pub use self::transfers::TransferCost;
@@ -157,19 +157,20 @@ pub fn write(
 /// Fails on an I/O error.
 pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
     let open = || GrowingChain::open(config, &genesis(), |options| options);
-    let reading_filled_block_ms = open()?.reading_block(config, 1);
+    let reading_filled_block_ms = open()?.measure_contract_block_ms(config, 1);
     let mut chain = open()?;
-    let old_balance_uncached_us = chain.old_balances(accounts, &|| drop_cached(&config.folder.join(INDEX)));
+    let old_balance_uncached_us =
+        chain.measure_historical_balance_us(accounts, &|| drop_page_cache(&config.folder.join(INDEX)));
     chain.choices = Choices::new(1);
-    chain.old_balances(accounts, &|| {});
+    chain.measure_historical_balance_us(accounts, &|| {});
     chain.choices = Choices::new(1);
-    let old_balance_us = chain.old_balances(accounts, &|| {});
-    let reading_block_ms = chain.reading_block(config, 0);
+    let old_balance_us = chain.measure_historical_balance_us(accounts, &|| {});
+    let reading_block_ms = chain.measure_contract_block_ms(config, 0);
     let warm = transfers::measure(&mut chain, REGULARS.min(accounts), Asset::Native)?;
     let any = transfers::measure(&mut chain, accounts, Asset::Native)?;
-    transfers::reach_longest_replay(&mut chain, accounts)?;
+    transfers::grow_to_longest_replay(&mut chain, accounts)?;
     chain.certify(true)?;
-    chain.fill_votes(&config.folder)?;
+    chain.create_full_vote_journal(&config.folder)?;
     std::mem::forget(chain);
     Ok(Loaded {
         warm_transfer_us: warm.total_us,
@@ -194,7 +195,7 @@ pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
 ///
 /// # Errors
 /// Fails on an I/O error.
-pub fn catch_up(folder: &Path, lone: usize) -> Result<CatchUp, ArchiveError> {
+pub fn measure_catch_up(folder: &Path, lone: usize) -> Result<CatchUp, ArchiveError> {
     Ok(CatchUp {
         in_full_blocks: import_rate(&folder.join("full"), (20 * lone).div_ceil(FULL), FULL)?,
         alone: import_rate(&folder.join("lone"), lone, 1)?,
@@ -213,7 +214,7 @@ fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, Ar
     }
     let config = Config::read(&source.join("node.toml")).map_err(NodeError::from)?;
     let mut chain = GrowingChain::open(&config, &genesis, |options| options)?;
-    chain.sign_as(REGULARS);
+    chain.enable_signing(REGULARS);
     (0..blocks).try_for_each(|_| chain.pay_among(REGULARS, transfers))?;
     chain.close_and_measure(&config)?;
     export_chain(&source, &archive, &Selection::default(), &|_, _, _| {})?;
@@ -232,7 +233,7 @@ impl GrowingChain {
             u64::from_be_bytes(leaves::account_key(&address(*account))[..8].try_into().expect("eight"))
         });
         for (done, some) in order.chunks(FULL).enumerate() {
-            self.pay(some.iter().map(|account| (0, *account, 1_000 * SYN)))?;
+            self.append_payments(some.iter().map(|account| (0, *account, 1_000 * SYN)))?;
             reached("making accounts", (done * FULL) as u64, accounts);
         }
         Ok(())
@@ -241,7 +242,7 @@ impl GrowingChain {
     /// Appends a block in which `contract`, whose code is [`SLOTS`], fills the slots just below `end`.
     fn fill_slots_below(&mut self, contract: Address, end: u64) -> Result<(), NodeError> {
         let data = U256::from(end).to_be_bytes::<32>().into();
-        self.add(vec![NativeTransaction { data, ..self.call(contract) }])?;
+        self.append_block(vec![NativeTransaction { data, ..self.call_transaction(contract) }])?;
         let filled = self.ledger.head().diff.as_ref().map(|diff| diff.records.len() as u64);
         assert_eq!(filled, Some(SLOTS_PER_CALL));
         Ok(())
@@ -250,7 +251,7 @@ impl GrowingChain {
     /// Appends a block of random transfers among the first `accounts` accounts.
     fn pay_among(&mut self, accounts: u64, transfers: usize) -> Result<(), NodeError> {
         let payments = self.random_payments(accounts, transfers);
-        self.pay(payments.into_iter())
+        self.append_payments(payments.into_iter())
     }
 
     /// Closes the ledger. Returns the disk usage of its blocks, certificates and index tables, and the chain
@@ -271,9 +272,9 @@ impl GrowingChain {
     }
 
     /// Measures the time to build a block that calls test contract number `contract` (0 or 1), in ms.
-    fn reading_block(&mut self, config: &Config, contract: u64) -> f64 {
-        drop_cached(&config.folder.join(INDEX));
-        let call = self.call(synod_vm::create_address(&address(0), contract));
+    fn measure_contract_block_ms(&mut self, config: &Config, contract: u64) -> f64 {
+        drop_page_cache(&config.folder.join(INDEX));
+        let call = self.call_transaction(synod_vm::create_address(&address(0), contract));
         let proposal = self.proposal(self.signed(vec![call]));
         let begun = Instant::now();
         let built = self.ledger.build(proposal, 0);
@@ -282,7 +283,7 @@ impl GrowingChain {
     }
 
     /// Measures the median time to read a random account's balance at a random height, in µs.
-    fn old_balances(&mut self, accounts: u64, before_each: &dyn Fn()) -> f64 {
+    fn measure_historical_balance_us(&mut self, accounts: u64, before_each: &dyn Fn()) -> f64 {
         let reader = self.ledger.reader();
         let mut read = || {
             let height = self.choices.below(reader.head().height().0 + 1);
@@ -311,7 +312,7 @@ pub fn disk_bytes(folder: &Path) -> u64 {
     entries.filter_map(size).sum()
 }
 
-fn drop_cached(index: &Path) {
+fn drop_page_cache(index: &Path) {
     for disk in ["accounts", "past"].iter().filter_map(|name| RealDisk::open_to_read(&index.join(name)).ok())
     {
         for file in disk.list().unwrap_or_default().iter().filter_map(|name| disk.open(name).ok()) {

@@ -34,7 +34,7 @@ pub(super) enum Asset {
 
 impl Asset {
     /// Returns the number of transfers in a full block.
-    pub(super) fn per_block(self) -> usize {
+    pub(super) fn transfers_per_block(self) -> usize {
         match self {
             Self::Native => FULL,
             Self::Token { .. } => FULL / 2,
@@ -95,9 +95,9 @@ pub(super) fn measure(
 
 /// Appends random transfers among the first `accounts` accounts, until a restart has as much to replay as it ever
 /// can: the recent blocks, and those of two unwritten checkpoints.
-pub(super) fn reach_longest_replay(chain: &mut GrowingChain, accounts: u64) -> Result<(), NodeError> {
+pub(super) fn grow_to_longest_replay(chain: &mut GrowingChain, accounts: u64) -> Result<(), NodeError> {
     chain.ledger.suspend_checkpoints();
-    while !chain.ledger.has_longest_replay() {
+    while !chain.ledger.has_reached_max_replay_cost() {
         chain.pay_among(accounts, FULL)?;
     }
     Ok(())
@@ -122,7 +122,7 @@ impl<'a> RandomTransfers<'a> {
 
     /// Announces a new payload, and returns the previous one.
     fn announce(&mut self) -> Vec<VerifiedTransaction> {
-        let payments = self.chain.random_payments(self.accounts, self.asset.per_block());
+        let payments = self.chain.random_payments(self.accounts, self.asset.transfers_per_block());
         let transfers = self.chain.transfers(payments.into_iter(), &mut self.nonces);
         let payload = self.chain.signed(self.asset.convert(transfers));
         self.chain.ledger.reader().prefetcher().hint(&payload);
@@ -147,7 +147,7 @@ impl<'a> RandomTransfers<'a> {
             execution_us += now_us(ClockId::ThreadCPUTime) - execution_start_us;
             elapsed_us += now_us(ClockId::Monotonic) - elapsed_start_us;
             self.chain.certify(false)?;
-            transfers += self.asset.per_block() as u64;
+            transfers += self.asset.transfers_per_block() as u64;
 
             let previous = std::mem::replace(&mut last, reader.cache_status());
             let has_enough =

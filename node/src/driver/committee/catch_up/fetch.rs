@@ -34,7 +34,7 @@ use tokio::runtime::Handle;
 
 use super::queries::{ANSWER_LIMIT, HEADERS, SyncRequest, SyncResponse, responses};
 use super::snapshot_sync::{SnapshotPeers, fetch_snapshot};
-use super::unverified::{FalseBlock, UnverifiedBlocks, is_block};
+use super::unverified::{FalseBlock, UnverifiedBlocks, matches_hash};
 use crate::config::SyncConfig;
 use crate::driver::chain::SharedChain;
 use crate::driver::committee::epoch::SharedEpoch;
@@ -149,7 +149,9 @@ impl BlockFetcher {
     ) {
         let height = goal.statement.height;
         let from = self.chain.reader().head().height();
-        if self.is_far_behind(from, height) && self.restart_from_snapshot(from, self.sync.snapshot_beyond) {
+        if self.should_sync_from_snapshot(from, height)
+            && self.restart_from_snapshot(from, self.sync.snapshot_beyond)
+        {
             return;
         }
         let is_retry = last_from.replace(from) == Some(from);
@@ -174,7 +176,7 @@ impl BlockFetcher {
             Err(BlockFetchError::NobodyLeft) if is_retry => {}
             Err(BlockFetchError::NobodyLeft) => tracing::warn!(%height, "no peer sent all blocks up to the \
                                                                certificate"),
-            Err(BlockFetchError::Diverged(reason)) => return self.stop.forked(reason),
+            Err(BlockFetchError::Diverged(reason)) => return self.stop.fail_on_fork(reason),
             Err(BlockFetchError::Failed(reason)) => return self.stop.fail(reason),
             Err(BlockFetchError::Stopping) => return,
         }
@@ -185,7 +187,7 @@ impl BlockFetcher {
     /// Returns true if this node has no chain data yet, and is far enough behind to sync from a snapshot. The
     /// distance relies on the heights that peers announce. A false height is harmless, because it can only
     /// cause an unnecessary snapshot request.
-    fn is_far_behind(&self, from: Height, goal: Height) -> bool {
+    fn should_sync_from_snapshot(&self, from: Height, goal: Height) -> bool {
         let highest_reported =
             self.network.peers().into_iter().filter_map(|peer| self.heights.height(peer.name)).max();
         let ahead = highest_reported.unwrap_or(goal).max(goal).0.saturating_sub(from.0);
@@ -273,8 +275,11 @@ impl BlockFetcher {
         }
         let mut linked = None;
         if unverified.next_height() > goal.height {
-            linked =
-                self.penalise_if_false(unverified.link_to(goal.height, goal.block_hash), sources, unverified);
+            linked = self.penalise_if_false(
+                unverified.verify_chain_down_from(goal.height, goal.block_hash),
+                sources,
+                unverified,
+            );
         }
         let (hashes, base) = match linked {
             Some(linked) => linked,
@@ -297,8 +302,9 @@ impl BlockFetcher {
                 head.hash
             )));
         }
-        let mut blocks =
-            self.penalise_if_false(unverified.take(&hashes), sources, unverified).unwrap_or_default();
+        let mut blocks = self
+            .penalise_if_false(unverified.take_certified(&hashes), sources, unverified)
+            .unwrap_or_default();
         let mut fetch_after = |done: usize| {
             let first = Height(head.height().0 + 1 + done as u64);
             let expected = &hashes[done..];
@@ -317,7 +323,7 @@ impl BlockFetcher {
         while !blocks.is_empty() {
             done += blocks.len();
             // Download the next batch while the ledger executes this batch.
-            blocks = install(blocks, &self.commands, &self.stop, || fetch_after(done))?;
+            blocks = execute_blocks_while(blocks, &self.commands, &self.stop, || fetch_after(done))?;
         }
         Ok(())
     }
@@ -441,7 +447,7 @@ fn is_near(tip: Height, goal: Height) -> bool {
 }
 
 /// Sends the blocks to the ledger's thread for execution, runs `meanwhile` concurrently, and waits for both.
-fn install<T>(
+fn execute_blocks_while<T>(
     blocks: Vec<Block>,
     commands: &Sender<LedgerCommand<CommitteeTask>>,
     stop: &StopHandle,
@@ -495,7 +501,7 @@ pub(in crate::driver) fn read_headers(answer: &[u8], count: u32, expected: Block
 pub(in crate::driver::committee) fn read_blocks(answer: &[u8], expected: &[BlockHash]) -> Option<Vec<Block>> {
     let mut blocks = decode_blocks(answer)?;
     blocks.truncate(expected.len());
-    blocks.iter().zip(expected).all(|(block, hash)| is_block(block, *hash)).then_some(blocks)
+    blocks.iter().zip(expected).all(|(block, hash)| matches_hash(block, *hash)).then_some(blocks)
 }
 
 /// Decodes the blocks in a response without verifying them. Returns `None` if there are no blocks.
@@ -522,7 +528,9 @@ mod tests {
         let (result_sender, ended) = bounded(1);
         let stop = StopHandle::new();
         let seen = stop.clone();
-        std::thread::spawn(move || result_sender.send(install(chain(1), &commands, &seen, || Ok(()))));
+        std::thread::spawn(move || {
+            result_sender.send(execute_blocks_while(chain(1), &commands, &seen, || Ok(())))
+        });
         let mut arrival = crossbeam_channel::Select::new();
         arrival.recv(&queue);
         arrival.ready();

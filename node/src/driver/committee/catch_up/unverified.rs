@@ -45,7 +45,7 @@ impl UnverifiedBlocks {
 
     /// Follows the parent hashes down from the certified block, which must be below [`Self::next_height`]. Returns
     /// the hashes above the tip in ascending order, and the hash that the certified chain has at the tip's height.
-    pub(super) fn link_to(
+    pub(super) fn verify_chain_down_from(
         &self,
         height: Height,
         hash: BlockHash,
@@ -64,9 +64,9 @@ impl UnverifiedBlocks {
     }
 
     /// Removes and returns the blocks that `certified`, the verified hashes above the tip, covers.
-    pub(super) fn take(&mut self, certified: &[BlockHash]) -> Result<Vec<Block>, FalseBlock> {
+    pub(super) fn take_certified(&mut self, certified: &[BlockHash]) -> Result<Vec<Block>, FalseBlock> {
         for ((peer, block), hash) in self.blocks.iter().zip(certified) {
-            if !is_block(block, *hash) {
+            if !matches_hash(block, *hash) {
                 return Err(FalseBlock(*peer));
             }
         }
@@ -77,7 +77,7 @@ impl UnverifiedBlocks {
 }
 
 /// Returns true if `block` is the block with this hash.
-pub(super) fn is_block(block: &Block, hash: BlockHash) -> bool {
+pub(super) fn matches_hash(block: &Block, hash: BlockHash) -> bool {
     // The hash covers only the header. The ledger would reject a false body, which would stop this node.
     block.hash() == hash && block.check_body().is_ok()
 }
@@ -105,16 +105,16 @@ mod tests {
     fn blocks_beyond_a_certificate_wait_for_the_next_one() {
         let blocks = chain(5);
         let mut unverified = buffer(&blocks);
-        let (hashes, base) = unverified.link_to(Height(2), blocks[1].hash()).unwrap();
+        let (hashes, base) = unverified.verify_chain_down_from(Height(2), blocks[1].hash()).unwrap();
         assert_eq!(base, blocks[0].header.parent);
-        assert_eq!(unverified.take(&hashes).unwrap(), blocks[..2]);
+        assert_eq!(unverified.take_certified(&hashes).unwrap(), blocks[..2]);
 
         // Block 3 arrives through consensus.
         unverified.advance_to(Height(3));
         assert_eq!(unverified.next_height(), Height(6));
-        let (hashes, base) = unverified.link_to(Height(5), blocks[4].hash()).unwrap();
+        let (hashes, base) = unverified.verify_chain_down_from(Height(5), blocks[4].hash()).unwrap();
         assert_eq!(base, blocks[2].hash());
-        assert_eq!(unverified.take(&hashes).unwrap(), blocks[3..]);
+        assert_eq!(unverified.take_certified(&hashes).unwrap(), blocks[3..]);
     }
 
     #[test]
@@ -125,12 +125,12 @@ mod tests {
             let blamed = Some(FalseBlock(peer(number)));
             let mut other_parent = blocks.clone();
             other_parent[usize::from(number)].header.parent = BlockHash::default();
-            assert_eq!(buffer(&other_parent).link_to(Height(3), hashes[2]).err(), blamed);
-            assert_eq!(buffer(&other_parent).take(&hashes).err(), blamed);
+            assert_eq!(buffer(&other_parent).verify_chain_down_from(Height(3), hashes[2]).err(), blamed);
+            assert_eq!(buffer(&other_parent).take_certified(&hashes).err(), blamed);
 
             let mut other_body = blocks.clone();
             other_body[usize::from(number)].commitment.gas_used = synod_types::Gas(1);
-            assert_eq!(buffer(&other_body).take(&hashes).err(), blamed);
+            assert_eq!(buffer(&other_body).take_certified(&hashes).err(), blamed);
         }
     }
 }

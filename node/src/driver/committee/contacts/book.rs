@@ -200,7 +200,7 @@ impl Contacts {
     }
 
     /// Returns the members that this node should stay connected to.
-    pub(super) fn peers(&self) -> Vec<LearntPeer> {
+    pub(super) fn peers_to_connect(&self) -> Vec<LearntPeer> {
         if !self.0.learns {
             return Vec::new();
         }

@@ -55,7 +55,7 @@ impl ContactExchange {
                 },
                 _ = self.stop.stopped() => return,
             }
-            self.connect(&mut dialled);
+            self.update_dial_targets(&mut dialled);
             self.save(&mut saving);
         }
     }
@@ -117,11 +117,11 @@ impl ContactExchange {
     }
 
     /// Updates the set of members that the network stays connected to.
-    fn connect(&self, dialled: &mut Vec<LearntPeer>) {
+    fn update_dial_targets(&self, dialled: &mut Vec<LearntPeer>) {
         let current = self.shared_epoch.current();
         let record = current.committee().record();
         self.network.allow_discovery(!self.contacts.is_member(record));
-        let peers = self.contacts.peers();
+        let peers = self.contacts.peers_to_connect();
         if peers != *dialled {
             for peer in peers.iter().filter(|peer| !dialled.iter().any(|known| known.name == peer.name)) {
                 let addresses: Vec<String> = peer.endpoints.iter().map(ToString::to_string).collect();

@@ -66,7 +66,7 @@ impl Node {
 
     /// The members to dial, by the first byte of their names, and whether they are on this machine.
     fn dial_targets(&self) -> Vec<(u8, bool)> {
-        let peers = self.contacts.peers();
+        let peers = self.contacts.peers_to_connect();
         let mut dials: Vec<_> = peers.iter().map(|peer| (peer.name.as_bytes()[0], peer.is_near)).collect();
         dials.sort_unstable();
         dials
@@ -188,7 +188,7 @@ fn a_follower_dials_all_members_unless_it_is_behind_proxies() {
             let answer = member.contacts.answer(&contacts.query(), false).unwrap();
             contacts.merge_response(&answer, false, &record()).unwrap();
         }
-        contacts.peers().len()
+        contacts.peers_to_connect().len()
     };
     assert_eq!(hear(&Contacts::open(folder.path(), GENESIS, None, true, &record())), 4);
     assert_eq!(hear(&book(folder.path(), 9, "")), 4, "its key belongs to no member");

@@ -106,7 +106,7 @@ mod tests {
 
     /// Inserts `count` numbered payloads of `bytes` bytes each into a new cache, and returns the sequence
     /// numbers of those still cached.
-    fn kept(count: u8, bytes: usize) -> Vec<u64> {
+    fn cached_after_inserting(count: u8, bytes: usize) -> Vec<u64> {
         let checked = CheckedPayloads::default();
         let mut digests = Vec::new();
         for number in 0..count {
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn the_cache_keeps_the_newest_payloads_within_its_count_and_byte_limits() {
-        assert_eq!(kept(40, 8), (8..40).rev().collect::<Vec<_>>());
-        assert_eq!(kept(4, 3 << 20), [3, 2]);
+        assert_eq!(cached_after_inserting(40, 8), (8..40).rev().collect::<Vec<_>>());
+        assert_eq!(cached_after_inserting(4, 3 << 20), [3, 2]);
     }
 }

@@ -42,7 +42,7 @@ pub fn check_payload(
     limits: &Limits,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
 ) -> Result<Proposal, String> {
-    checked_content(payload, limits, verify).map_err(|error| error.to_string())
+    validate_payload(payload, limits, verify).map_err(|error| error.to_string())
 }
 
 /// Replaces the verification result of each transaction whose type the chain does not accept with an error.
@@ -51,7 +51,7 @@ pub(super) fn reject_disabled_types(chain: &Chain, verdicts: Verdicts) -> Verdic
     verdicts.into_iter().map(|verdict| verdict.and_then(taken)).collect()
 }
 
-fn checked_content(
+fn validate_payload(
     payload: &Payload,
     limits: &Limits,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
@@ -65,10 +65,10 @@ fn checked_content(
     if count > limits.block_transactions as usize {
         return Err(InvalidPayload::TooManyTransactions(count));
     }
-    content_of(decoded, verify)
+    verify_into_proposal(decoded, verify)
 }
 
-fn content_of(
+fn verify_into_proposal(
     Decoded { time, proposer, fee_recipient, transactions }: Decoded,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
 ) -> Result<Proposal, InvalidPayload> {
@@ -79,7 +79,7 @@ fn content_of(
 }
 
 /// Raises a block proposal's timestamp to its parent's timestamp, if it is earlier.
-pub(super) fn not_earlier_than(parent: UnixMillis, content: Proposal) -> Proposal {
+pub(super) fn clamp_time_to_parent(parent: UnixMillis, content: Proposal) -> Proposal {
     Proposal { time: content.time.max(parent), ..content }
 }
 
@@ -110,7 +110,7 @@ pub(super) fn read_decided(
         return Ok(Proposal { time: parent, proposer, fee_recipient, transactions: Vec::new() });
     }
     let payload = Decoded::from_bytes(body).map_err(InvalidPayload::Unreadable)?;
-    Ok(not_earlier_than(parent, content_of(payload, verify)?))
+    Ok(clamp_time_to_parent(parent, verify_into_proposal(payload, verify)?))
 }
 
 /// Returns the capacity for transactions in a payload with these limits. `whole` is the capacity of an empty

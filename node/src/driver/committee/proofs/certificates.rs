@@ -120,7 +120,7 @@ where
                     saved.extend(
                         later.filter_map(|frame| log.read(frame).ok()).flat_map(|good| decode(&good)),
                     );
-                    log.cut()?;
+                    log.truncate_at_damage()?;
                 }
                 Err(_) => {
                     // The log is unusable. Start a new log, since certificates can be obtained again.
@@ -133,7 +133,7 @@ where
         };
         let mut store = IndexedLog { log, frames: BTreeMap::new() };
         let mut latest = LatestCertificates::default();
-        read_signers(&disk).into_iter().for_each(|certificate| latest.note(certificate));
+        read_latest_by_signer(&disk).into_iter().for_each(|certificate| latest.note(certificate));
         let mut number = store.log.floor();
         while number < store.log.next_frame() {
             for certificate in read(&store.log, number).unwrap_or_default() {
@@ -212,7 +212,7 @@ where
         if !self.sealed.is_due()? {
             return Ok(false);
         }
-        write_signers(&*self.disk, &self.newest_of_each_signer())?;
+        write_latest_by_signer(&*self.disk, &self.newest_of_each_signer())?;
         self.sealed.seal_next()?;
         let boundary = self.sealed.boundary();
         let mut store = self.lock();
@@ -318,7 +318,7 @@ fn read<D: Disk>(log: &FrameLog<D>, number: FrameNumber) -> Option<Vec<Certifica
 /// Reads the checksummed file that stores the latest certificate signed by each member. Returns an empty list
 /// if the file is missing or damaged. The node then knows only the signatures in the newest segments of the
 /// certificate log.
-fn read_signers<D: Disk>(disk: &D) -> Vec<Certificate> {
+fn read_latest_by_signer<D: Disk>(disk: &D) -> Vec<Certificate> {
     let read = || {
         let file = disk.open(SIGNERS).ok()?;
         let mut bytes =
@@ -330,7 +330,7 @@ fn read_signers<D: Disk>(disk: &D) -> Vec<Certificate> {
     read().unwrap_or_default()
 }
 
-fn write_signers<D: Disk>(disk: &D, certificates: &[Certificate]) -> Result<(), DiskError> {
+fn write_latest_by_signer<D: Disk>(disk: &D, certificates: &[Certificate]) -> Result<(), DiskError> {
     let draft = format!("{SIGNERS}.draft");
     let bytes = codec::encode(certificates);
     match disk.remove(&draft) {
@@ -361,7 +361,7 @@ fn run_writer<D: Disk>(
         }
         let gathered: Vec<Certificate> = first.into_iter().chain(waiting.try_iter()).collect();
         for group in gathered.chunks(GROUP) {
-            if let Err(error) = stall::during(Activity::Step, || append(shared, writing, group)) {
+            if let Err(error) = stall::run_as_activity(Activity::Step, || append(shared, writing, group)) {
                 return stop.fail(format!("certificates/: {error}"));
             }
         }
@@ -430,7 +430,7 @@ mod tests {
         Four::new(1).certificate(height, BlockHash(B256::with_last_byte(height as u8)))
     }
 
-    fn heights(store: &CertificateStore<SimDisk>, asked: u64) -> Option<u64> {
+    fn covering_height(store: &CertificateStore<SimDisk>, asked: u64) -> Option<u64> {
         store.covering(Height(asked)).map(|certificate| certificate.statement.height.0)
     }
 
@@ -454,14 +454,14 @@ mod tests {
         store_and_wait(&disk, &[9]);
         let (store, _waiting) = CertificateStore::open(disk, options()).unwrap();
         assert_eq!(store.newest(), Some(certificate_at(9)));
-        let covered: Vec<_> = (0..=10).map(|asked| heights(&store, asked)).collect();
+        let covered: Vec<_> = (0..=10).map(|asked| covering_height(&store, asked)).collect();
         let one = Some(1);
         let two = Some(2);
         let five = Some(5);
         let nine = Some(9);
         assert_eq!(covered, [one, one, two, five, five, five, nine, nine, nine, nine, None]);
         store.store_in_background(&certificate_at(10));
-        assert_eq!(heights(&store, 10), Some(10), "readers do not wait for the disk");
+        assert_eq!(covering_height(&store, 10), Some(10), "readers do not wait for the disk");
     }
 
     /// Each frame is synced before the next one is written, whichever thread writes it.
@@ -493,7 +493,7 @@ mod tests {
         store_and_wait(&disk, &[1]);
         store_and_wait(&disk, &[3]);
         assert!(disk.flip("0000000000.seg", 8_192 + 150, 1) && disk.flip("marker", 20, 1));
-        assert_eq!(heights(&CertificateStore::open(disk.clone(), options()).unwrap().0, 1), Some(3));
+        assert_eq!(covering_height(&CertificateStore::open(disk.clone(), options()).unwrap().0, 1), Some(3));
         store_and_wait(&disk, &[4]);
         let (store, _waiting) = CertificateStore::open(disk, options()).unwrap();
         assert_eq!(store.newest(), Some(certificate_at(4)));

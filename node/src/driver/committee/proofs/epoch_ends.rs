@@ -90,7 +90,7 @@ pub(in crate::driver) fn successions_from_snapshot(
     if base == Height(0) {
         return Ok(Vec::new());
     }
-    let is_usable = |manifest: &&Manifest| chain.is_best(manifest.height(), manifest.hash());
+    let is_usable = |manifest: &&Manifest| chain.is_on_best_chain(manifest.height(), manifest.hash());
     let read = |manifest: &Manifest| {
         let proof = SnapshotProof::from_bytes(&snapshots.proof(manifest.height()).ok()?)?;
         proof.proves(chain.reader().genesis(), manifest.height(), manifest.hash()).then_some(proof)

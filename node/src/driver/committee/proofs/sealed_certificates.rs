@@ -11,7 +11,11 @@ pub(in crate::driver) fn open_sealed<D: Disk>(
     disk: D,
     options: LogOptions,
 ) -> Result<SealedSegments<D>, LogError> {
-    SealedSegments::open(disk, options, Tables { extra_bytes: 0, contents, outlive_segments: false })
+    SealedSegments::open(
+        disk,
+        options,
+        Tables { extra_bytes: 0, contents: index_frames, outlive_segments: false },
+    )
 }
 
 /// Decodes the certificates in a log frame. Returns an empty list if the frame is malformed.
@@ -19,7 +23,7 @@ pub(in crate::driver) fn decode(payload: &[u8]) -> Vec<Certificate> {
     codec::decode::<_, FRAME_LIMIT>(payload).unwrap_or_default()
 }
 
-fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
+fn index_frames(frames: &[Frame<'_>]) -> Option<Contents> {
     let mut rows = Vec::new();
     for Frame { number, sector, payload } in frames {
         rows.extend((0..).zip(decode(payload)).map(|(at, certificate)| Row {
@@ -53,7 +57,7 @@ pub(in crate::driver) fn lowest<D: Disk>(
             .copied()
     }) {
         if let Some(found) =
-            lowest_in(sealed, &summary, height).filter(|found| found.statement.height.0 < end)
+            first_at_or_above(sealed, &summary, height).filter(|found| found.statement.height.0 < end)
         {
             end = found.statement.height.0;
             best = Some(found);
@@ -63,7 +67,11 @@ pub(in crate::driver) fn lowest<D: Disk>(
     best
 }
 
-fn lowest_in<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary, height: Height) -> Option<Certificate> {
+fn first_at_or_above<D: Disk>(
+    sealed: &SealedSegments<D>,
+    summary: &Summary,
+    height: Height,
+) -> Option<Certificate> {
     let row = |at| sealed.rows(summary, at..at + 1).ok()?.pop();
     let mut low = 0;
     let mut high = summary.rows;

@@ -49,13 +49,17 @@ impl From<NodeError> for RejoinError {
 /// Creates an empty vote journal for a newly generated key that has never signed anything. No other key can
 /// vote with this journal.
 pub fn begin_seat(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
-    begin_seat_in(folder, key, Epoch(0))
+    create_journal_for_new_key(folder, key, Epoch(0))
 }
 
 /// Creates an empty vote journal for a validator key that is not in the current committee. The journal can be
 /// used from `first_epoch` on. The caller must have confirmed with a quorum that this epoch has not begun, so
 /// that the key cannot have voted in it already.
-pub fn begin_seat_in(folder: &Path, key: &PublicKey, first_epoch: Epoch) -> Result<(), NodeError> {
+pub fn create_journal_for_new_key(
+    folder: &Path,
+    key: &PublicKey,
+    first_epoch: Epoch,
+) -> Result<(), NodeError> {
     files::create_journal(
         folder,
         JournalBinding { seat: VotingIdentity { key: address_of(key), incarnation: 0 }, first_epoch },
@@ -74,12 +78,12 @@ pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
 /// Prepares a key rotation by recording that the newly generated `key` may take over the existing vote
 /// journal. Does nothing if the data directory has no journal.
 pub fn note_next_key(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
-    if has_votes(folder) { files::write_next_key_note(folder, address_of(key)) } else { Ok(()) }
+    if has_vote_journal(folder) { files::write_next_key_note(folder, address_of(key)) } else { Ok(()) }
 }
 
 /// Returns true if the data directory has a vote journal with readable metadata. The journal's records are
 /// not checked.
-pub fn has_votes(folder: &Path) -> bool {
+pub fn has_vote_journal(folder: &Path) -> bool {
     files::read_notes(folder).is_ok()
 }
 
@@ -90,7 +94,7 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     if !votes.is_dir() {
         return Ok(MemberMemory::Missing);
     }
-    if is_in_use(&votes) {
+    if is_journal_locked(&votes) {
         return Ok(MemberMemory::InUse);
     }
     let header = StoredJournal::open_if_intact(&votes, true)?.and_then(|stored| stored.header());
@@ -141,7 +145,7 @@ pub fn prepare_rejoin(
         first_epoch: Epoch(epoch.0.saturating_add(1)),
     };
     // Replacing the journal of a running node would move its votes aside while it is still signing.
-    if is_in_use(&votes) {
+    if is_journal_locked(&votes) {
         return Err(RejoinError::HasMemory);
     }
     if let Ok(notes) = files::read_notes(folder)
@@ -169,7 +173,7 @@ pub fn prepare_rejoin(
     Ok(incarnation)
 }
 
-fn is_in_use(votes: &Path) -> bool {
+fn is_journal_locked(votes: &Path) -> bool {
     votes.is_dir() && matches!(NodeDisk::open(votes, true), Err(DiskError::Locked { .. }))
 }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::hash::sha256;
 use synod_types::{Address, B256};
 
-use super::before_write;
+use super::inject_write_fault;
 use super::quarantine::has_lied;
 use super::rule::{JournalBinding, JournalNotes};
 use super::vote_journal::{JournalHeader, StoredJournal, VOTES};
@@ -86,7 +86,7 @@ pub(super) fn create_journal(folder: &Path, binding: JournalBinding) -> Result<(
     if votes.exists() {
         move_journal_aside(folder)?;
     }
-    before_write()?;
+    inject_write_fault()?;
     rename_durably(&draft, &votes)
 }
 
@@ -99,7 +99,7 @@ pub(super) fn move_journal_aside(folder: &Path) -> Result<(), NodeError> {
         }
         aside = folder.join(format!("{OUTDATED}.{number}"));
     }
-    before_write()?;
+    inject_write_fault()?;
     rename_durably(&folder.join(VOTES), &aside)
 }
 
@@ -120,7 +120,7 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, NoVote> {
 
 fn write(path: &Path, note: &impl Serialize) -> Result<(), NodeError> {
     let text = serde_json::to_string(note).expect("a note always serializes") + "\n";
-    before_write()?;
+    inject_write_fault()?;
     synod_files::write::replace(path, text.as_bytes()).map_err(io_error_at(path))
 }
 

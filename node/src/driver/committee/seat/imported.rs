@@ -71,7 +71,7 @@ impl LatestSignatures {
         }
         let mut baseline = StartupBaseline::of(header);
         if header.epoch == Some(end.committee.epoch()) && !may_lack_signed(folder, end.time, true)? {
-            baseline.height = Some(end.height.max(highest_voted(stored, header, &end.committee)?));
+            baseline.height = Some(end.height.max(highest_voted_height(stored, header, &end.committee)?));
         }
         let mut keys = KeyPaths::of_folder(folder).validator_files()?;
         if let Some(error) = keys.unreadable.pop() {
@@ -100,7 +100,7 @@ impl LatestSignatures {
 /// Returns the greatest block height that appears in a vote journal. The journal must belong to the epoch of
 /// `committee`. Its records are specific to the consensus protocol, so they are read by replaying them into a
 /// temporary protocol instance that cannot sign.
-fn highest_voted(
+fn highest_voted_height(
     stored: StoredJournal,
     header: JournalHeader,
     committee: &Committee,

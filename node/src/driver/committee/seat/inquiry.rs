@@ -89,7 +89,7 @@ impl BackupInquiry {
         if !self.stop.is_stopping() {
             // Other threads hold the seat's lock while they read its files.
             let seat = self.seat.clone();
-            blocking::run(move || seat.end_inquiry()).await;
+            blocking::run(move || seat.end_backup_check()).await;
         }
         self.note_responses(&queries.answered);
         // The node may sign from here on. Keep querying, because a peer that connects later can still reveal
@@ -145,7 +145,7 @@ impl BackupInquiry {
         let current = self.shared_epoch.current();
         if current.config.signer().is_some() {
             let base = current.committee().record().base;
-            self.seat.will_attest(position.epoch, Height(base.0.saturating_add(position.slot.0)));
+            self.seat.record_attestation(position.epoch, Height(base.0.saturating_add(position.slot.0)));
         }
     }
 

@@ -15,7 +15,7 @@ use synod_types::address::address_of;
 use synod_types::committee::EpochRecord;
 use synod_types::{Address, Epoch, PublicKey, SecretKey};
 
-use super::before_write;
+use super::inject_write_fault;
 use crate::driver::error::NodeError;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::rename_durably;
@@ -74,7 +74,7 @@ impl OwnKeys {
             keys,
             read_at,
         }));
-        own.load_others(&files);
+        own.load_pending_and_retired(&files);
         Ok(own)
     }
 
@@ -126,13 +126,13 @@ impl OwnKeys {
         }
         *read_at = written_at;
         match paths.validator_files() {
-            Ok(files) => self.load_others(&files),
+            Ok(files) => self.load_pending_and_retired(&files),
             Err(error) => tracing::error!(%error, "the next key cannot be used"),
         }
     }
 
     /// Loads the pending and retired keys, decrypting only those that are new.
-    fn load_others(&self, files: &ValidatorFiles) {
+    fn load_pending_and_retired(&self, files: &ValidatorFiles) {
         let known = self.loaded_keys();
         let [present, _] = self.addresses();
         let open = |file: &ValidatorFile| match known.iter().find(|key| address(key) == file.address) {
@@ -217,13 +217,13 @@ impl OwnKeys {
         if let Some(old) = self.public()
             && present.exists()
         {
-            before_write()?;
+            inject_write_fault()?;
             let kept = present.with_file_name(format!("validator.{}.key", &old.to_string()[2..10]));
             if rename_durably(&present, &kept).is_err() {
                 return Ok(false);
             }
         }
-        before_write()?;
+        inject_write_fault()?;
         Ok(rename_durably(&next, &present).is_ok())
     }
 
@@ -236,7 +236,7 @@ impl OwnKeys {
         retired.extend(self.current());
         retired.extend(self.keys().retired.clone());
         retired.retain(is_other);
-        before_write()?;
+        inject_write_fault()?;
         paths.record_rotation(address(key), &retired.iter().map(address).collect::<Vec<_>>(), epoch)?;
         *self.keys() = LoadedKeys { current: Some(key.clone()), pending, retired, rotated_in: Some(epoch) };
         Ok(())

@@ -147,21 +147,21 @@ impl OwnSeat {
 
     /// Ends the startup check for a restored backup, because enough peers have responded or the timeout has
     /// passed. The node may sign from now on.
-    pub(super) fn end_inquiry(&self) {
+    pub(super) fn end_backup_check(&self) {
         lock(&self.0.state).is_inquiring = false;
     }
 
     /// Records a block that this process is about to attest.
-    pub(super) fn will_attest(&self, epoch: Epoch, height: Height) {
+    pub(super) fn record_attestation(&self, epoch: Epoch, height: Height) {
         lock(&self.0.attested).record((epoch, height));
     }
 
     /// Records that this process will sign the stored blocks that have no finality certificate yet, as
     /// consensus does on startup. The check for a restored backup then ignores those signatures.
-    pub(super) fn will_attest_again(&self, committee: &Committee, history: &History) {
+    pub(super) fn record_startup_attestations(&self, committee: &Committee, history: &History) {
         let tip = committee.record().base.0.saturating_add(history.executed.0);
         for depth in (0..history.uncertified.len() as u64).rev() {
-            self.will_attest(committee.epoch(), Height(tip.saturating_sub(depth)));
+            self.record_attestation(committee.epoch(), Height(tip.saturating_sub(depth)));
         }
     }
 
@@ -229,7 +229,7 @@ impl OwnSeat {
             Some(facts) => facts
                 .usable_incarnation(address_of(&key.public()), Epoch(u64::MAX))
                 .map_or(SeatOffer::None, SeatOffer::Incarnation),
-            None if state.unusable_binding.is_none() && commands::has_votes(&self.0.folder) => {
+            None if state.unusable_binding.is_none() && commands::has_vote_journal(&self.0.folder) => {
                 SeatOffer::Unknown
             }
             None => SeatOffer::None,
@@ -238,12 +238,12 @@ impl OwnSeat {
     }
 
     /// Returns true if the node has both a member's key and a vote journal.
-    pub(super) fn might_vote(&self, committee: &Committee) -> bool {
-        self.0.keys.member_key(committee.record()).is_some() && commands::has_votes(&self.0.folder)
+    pub(super) fn has_key_and_journal(&self, committee: &Committee) -> bool {
+        self.0.keys.member_key(committee.record()).is_some() && commands::has_vote_journal(&self.0.folder)
     }
 
     /// Returns the reason why the node does not vote in the current epoch.
-    pub(super) fn no_vote(&self) -> Option<NoVote> {
+    pub(super) fn reason_not_voting(&self) -> Option<NoVote> {
         *lock(&self.0.no_vote)
     }
 
@@ -353,7 +353,7 @@ impl OwnSeat {
     /// before a key rotation replaces that key.
     fn bind_journal_to_key(&self, state: &mut SeatState, facts: &VotingFacts) -> Result<(), NodeError> {
         let JournalMetadata { header, mut notes } = facts.journal;
-        if notes.binding.is_some() || facts.journal.is_of_unknown_rejoin() {
+        if notes.binding.is_some() || facts.journal.is_from_legacy_rejoin() {
             return Ok(());
         }
         if let Some(next) = facts.next_key
@@ -424,8 +424,8 @@ fn is_mutant(name: &str) -> bool {
 
 /// A fault injection point, called before each write to key files and vote journals. The model test simulates
 /// crashes here.
-pub(super) fn before_write() -> Result<(), NodeError> {
+pub(super) fn inject_write_fault() -> Result<(), NodeError> {
     #[cfg(test)]
-    model::may_write()?;
+    model::consume_write_budget()?;
     Ok(())
 }

@@ -129,7 +129,7 @@ impl JournalMetadata {
 
     /// Returns true if the journal is unused and was created by an older release's `rejoin`. Its key and
     /// first epoch are then unknown.
-    pub(super) fn is_of_unknown_rejoin(&self) -> bool {
+    pub(super) fn is_from_legacy_rejoin(&self) -> bool {
         self.notes.binding.is_none() && self.header.epoch.is_none() && self.header.incarnation > 0
     }
 
@@ -200,7 +200,7 @@ impl VotingFacts {
             Some(binding) => Some(binding.seat.key),
             // Prefer the next key: it may be the member's key by now, and the current key may have used this
             // incarnation long ago.
-            None if self.journal.is_of_unknown_rejoin() => self.next_key.or(self.current_key),
+            None if self.journal.is_from_legacy_rejoin() => self.next_key.or(self.current_key),
             None => self.current_key,
         }
     }
@@ -246,7 +246,7 @@ impl VotingFacts {
         match self.baseline.epoch {
             Some(named) if epoch == named => self.baseline.height.is_some_and(|held| height > held),
             Some(named) => epoch > named,
-            None if self.journal.is_of_unknown_rejoin() => {
+            None if self.journal.is_from_legacy_rejoin() => {
                 voting_epoch.is_some_and(|voting_epoch| epoch >= voting_epoch)
             }
             None => epoch >= self.journal.first_epoch(),

@@ -11,7 +11,7 @@ use super::commands::{
     MemberMemory, RejoinError, begin_member, journal_fits_genesis, member_memory, prepare_rejoin,
 };
 use super::files::{NETWORK_NOTE, NEXT_NOTE, OUTDATED, SEAT_NOTE};
-use super::model::{GENESIS, Machine, attestation, committee, members, others};
+use super::model::{GENESIS, Machine, attestation, committee, members, other_member_keys};
 use super::{NoVote, VOTES};
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE};
 
@@ -45,8 +45,8 @@ fn as_of_release_3(machine: &mut Machine) {
 fn gen_3_an_own_signature_newer_than_the_data_directory_stops_voting_even_if_it_arrives_late() {
     for (epoch, height) in [(2, 11), (3, 1)] {
         let (mut machine, key) = member();
-        machine.hear(&committee_with(key, 0, 2), &[signed(&machine, epoch, height)]).unwrap();
-        assert_eq!(machine.no_vote(), Some(NoVote::Outdated));
+        machine.receive_certificates(&committee_with(key, 0, 2), &[signed(&machine, epoch, height)]).unwrap();
+        assert_eq!(machine.reason_not_voting(), Some(NoVote::Outdated));
         assert_eq!(member_memory(machine.folder()).unwrap(), MemberMemory::Missing);
     }
 }
@@ -59,21 +59,22 @@ fn gen_3_replayed_or_forged_signatures_do_not_stop_a_member_from_voting() {
     let later = committee_with(key, 0, 3);
     raised.statement.height = Height(11);
     moved.statement.position.epoch = Epoch(3);
-    let foreign = attestation(&later, &Signer::new(&later, others()[0].clone()).unwrap(), Height(11));
+    let foreign =
+        attestation(&later, &Signer::new(&later, other_member_keys()[0].clone()).unwrap(), Height(11));
     let shown = [signed(&machine, 2, 10), signed(&machine, 1, 11), foreign, raised, moved];
     machine.start(&committee_with(key, 0, 2), &shown).unwrap();
-    assert_eq!(machine.remembered(), Some(1));
+    assert_eq!(machine.journal_vote_count(), Some(1));
 }
 
 #[test]
 fn a_member_that_lost_only_its_blocks_votes_again_on_reaching_its_journals_epoch() {
     let (mut machine, key) = member();
     machine.start(&committee_with(key, 0, 1), &[signed(&machine, 2, 11)]).unwrap();
-    assert_eq!(machine.no_vote(), Some(NoVote::Behind));
-    machine.enter(&committee_with(key, 0, 2)).unwrap();
-    assert_eq!(machine.remembered(), Some(1));
-    machine.enter(&committee_with(key, 0, 3)).unwrap();
-    assert_eq!(machine.remembered(), Some(0), "promises end with their epoch");
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::Behind));
+    machine.enter_epoch(&committee_with(key, 0, 2)).unwrap();
+    assert_eq!(machine.journal_vote_count(), Some(1));
+    machine.enter_epoch(&committee_with(key, 0, 3)).unwrap();
+    assert_eq!(machine.journal_vote_count(), Some(0), "promises end with their epoch");
 }
 
 #[test]
@@ -84,7 +85,7 @@ fn a_next_key_of_release_3_works_only_beside_a_journal_from_before_its_first_epo
         as_of_release_3(&mut machine);
         for _restart in 0..2 {
             machine.start(&committee_with(next, 0, first_epoch), &[]).unwrap();
-            assert_eq!((machine.key(), machine.remembered()), (Some(next), remembered));
+            assert_eq!((machine.key(), machine.journal_vote_count()), (Some(next), remembered));
         }
     }
 }
@@ -96,11 +97,11 @@ fn gen_3_a_rejoin_journal_of_release_3_is_not_used_for_an_earlier_key_or_incarna
     machine.lose_votes();
     begin_member(machine.folder(), 1).unwrap();
     machine.start(&committee_with(key, 1, 3), &[]).unwrap();
-    assert_eq!(machine.no_vote(), Some(NoVote::OtherKey));
-    machine.enter(&committee_with(next, 0, 4)).unwrap();
-    assert_eq!(machine.no_vote(), Some(NoVote::OtherIncarnation));
-    machine.enter(&committee_with(next, 1, 5)).unwrap();
-    assert_eq!(machine.remembered(), Some(0));
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::OtherKey));
+    machine.enter_epoch(&committee_with(next, 0, 4)).unwrap();
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::OtherIncarnation));
+    machine.enter_epoch(&committee_with(next, 1, 5)).unwrap();
+    assert_eq!(machine.journal_vote_count(), Some(0));
 }
 
 #[test]
@@ -110,8 +111,8 @@ fn gen_3_peer_responses_are_checked_again_when_the_epoch_of_a_rejoin_begins() {
         machine.stop();
         begin_member(machine.folder(), 1).unwrap();
         machine.start(&committee_with(key, 0, 2), &[signed(&machine, signed_in, 12)]).unwrap();
-        machine.enter(&committee_with(key, 1, 3)).unwrap();
-        assert_eq!(machine.no_vote(), no_vote);
+        machine.enter_epoch(&committee_with(key, 1, 3)).unwrap();
+        assert_eq!(machine.reason_not_voting(), no_vote);
     }
 }
 
@@ -143,9 +144,12 @@ fn gen_3_a_missing_journal_or_damaged_seat_note_prevents_voting_until_a_rejoin()
         }
         fs::write(&path, note).unwrap();
         machine.start(&committee_with(key, 0, 2), &[]).unwrap();
-        assert_eq!((machine.no_vote(), machine.offer(&key)), (Some(NoVote::Missing), None));
+        assert_eq!(
+            (machine.reason_not_voting(), machine.offered_incarnation(&key)),
+            (Some(NoVote::Missing), None)
+        );
         assert_eq!(machine.rejoin(&members(Some((key, 0)))[2], &committee_with(key, 0, 2)).unwrap(), Some(1));
-        assert_eq!(machine.offer(&key), Some(1));
+        assert_eq!(machine.offered_incarnation(&key), Some(1));
     }
 }
 
@@ -157,7 +161,7 @@ fn gen_3_a_key_copied_beside_a_followers_journal_of_release_3_does_not_vote() {
     machine.start(&without, &[]).unwrap();
     fs::write(machine.folder().join(identity::VALIDATOR_KEY_FILE), "ff".repeat(32)).unwrap();
     machine.start(&without, &[]).unwrap();
-    assert_eq!(machine.no_vote(), Some(NoVote::OtherKey));
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::OtherKey));
 }
 
 #[test]
@@ -170,9 +174,9 @@ fn an_intact_journal_that_returns_while_the_node_runs_is_not_put_aside() {
     fs::rename(&votes, &away).unwrap();
     machine.start(&committee, &shown).unwrap();
     fs::rename(&away, &votes).unwrap();
-    machine.hear(&committee, &shown).unwrap();
+    machine.receive_certificates(&committee, &shown).unwrap();
     machine.start(&committee, &shown).unwrap();
-    assert_eq!(machine.remembered(), Some(1));
+    assert_eq!(machine.journal_vote_count(), Some(1));
 }
 
 #[test]
@@ -180,10 +184,10 @@ fn gen_3_an_own_signature_on_a_fetched_block_stops_voting_even_in_a_later_epoch(
     let (mut machine, key) = member();
     machine.start(&committee_with(key, 0, 2), &[]).unwrap();
     machine.fetch(Height(12));
-    machine.enter(&committee_with(key, 0, 3)).unwrap();
-    machine.enter(&committee_with(key, 0, 4)).unwrap();
-    machine.hear(&committee_with(key, 0, 4), &[signed(&machine, 2, 11)]).unwrap();
-    assert_eq!(machine.no_vote(), Some(NoVote::Outdated));
+    machine.enter_epoch(&committee_with(key, 0, 3)).unwrap();
+    machine.enter_epoch(&committee_with(key, 0, 4)).unwrap();
+    machine.receive_certificates(&committee_with(key, 0, 4), &[signed(&machine, 2, 11)]).unwrap();
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::Outdated));
 }
 
 #[test]
@@ -194,7 +198,7 @@ fn a_journal_of_release_4_names_its_genesis_after_the_first_start() {
     assert!(!journal_fits_genesis(machine.folder(), GENESIS).unwrap());
 
     machine.start(&committee_with(key, 0, 2), &[]).unwrap();
-    assert_eq!(machine.remembered(), Some(1));
+    assert_eq!(machine.journal_vote_count(), Some(1));
     machine.stop();
     assert!(journal_fits_genesis(machine.folder(), GENESIS).unwrap());
     assert!(!journal_fits_genesis(machine.folder(), B256::ZERO).unwrap());
@@ -206,10 +210,10 @@ fn attesting_stored_blocks_in_a_new_epoch_does_not_mark_the_journal_outdated() {
     let committee = committee_with(key, 0, 3);
     machine.start(&committee, &[]).unwrap();
     machine.attest_stored(&committee, 2);
-    machine.hear(&committee, &[signed(&machine, 3, 1), signed(&machine, 3, 2)]).unwrap();
-    assert_eq!(machine.no_vote(), None);
-    machine.hear(&committee, &[signed(&machine, 3, 3)]).unwrap();
-    assert_eq!(machine.no_vote(), Some(NoVote::Outdated));
+    machine.receive_certificates(&committee, &[signed(&machine, 3, 1), signed(&machine, 3, 2)]).unwrap();
+    assert_eq!(machine.reason_not_voting(), None);
+    machine.receive_certificates(&committee, &[signed(&machine, 3, 3)]).unwrap();
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::Outdated));
 }
 
 #[test]
@@ -220,7 +224,7 @@ fn a_damaged_genesis_note_is_written_again() {
     for damaged in [String::new(), note.replacen("0101", "0103", 1)] {
         fs::write(&path, damaged).unwrap();
         machine.start(&committee_with(key, 0, 2), &[]).unwrap();
-        assert_eq!(machine.remembered(), Some(1));
+        assert_eq!(machine.journal_vote_count(), Some(1));
         assert_eq!(fs::read_to_string(&path).unwrap(), note);
     }
 }
@@ -235,7 +239,7 @@ fn rotated_twice() -> (Machine, Vec<PublicKey>) {
         let next = machine.next_key().unwrap();
         assert!(!keys.contains(&next));
         keys.push(next);
-        machine.enter(&committee_with(next, 0, epoch)).unwrap();
+        machine.enter_epoch(&committee_with(next, 0, epoch)).unwrap();
         machine.vote(&committee_with(next, 0, epoch), Height(10)).unwrap();
     }
     (machine, keys)
@@ -247,7 +251,7 @@ fn the_committee_selects_the_key_if_the_record_of_rotations_is_lost() {
     let pending = machine.next_key().unwrap();
     fs::remove_file(machine.folder().join("validator.json")).unwrap();
     machine.start(&committee_with(keys[2], 0, 4), &[]).unwrap();
-    assert_eq!((machine.key(), machine.remembered()), (Some(keys[2]), Some(1)));
+    assert_eq!((machine.key(), machine.journal_vote_count()), (Some(keys[2]), Some(1)));
     assert_eq!(machine.next_key().unwrap(), pending);
 }
 
@@ -256,7 +260,7 @@ fn gen_3_a_retired_key_does_not_vote_when_its_epoch_is_fetched_again() {
     let (mut machine, keys) = rotated_twice();
     for (key, epoch, remembered) in [(keys[0], 2, None), (keys[1], 3, None), (keys[2], 4, Some(1))] {
         machine.start(&committee_with(key, 0, epoch), &[]).unwrap();
-        assert_eq!((machine.key(), machine.remembered()), (Some(keys[2]), remembered));
+        assert_eq!((machine.key(), machine.journal_vote_count()), (Some(keys[2]), remembered));
     }
 }
 
@@ -271,7 +275,7 @@ fn gen_3_a_restored_journal_does_not_pass_to_a_mounted_key_that_has_voted() {
             fs::copy(&path, restored.folder().join(path.file_name().unwrap())).unwrap();
         }
         restored.start(&committee_with(key, 0, 2), &shown).unwrap();
-        restored.enter(&committee_with(keys[2], 0, 4)).unwrap();
-        assert_eq!(restored.no_vote(), no_vote);
+        restored.enter_epoch(&committee_with(keys[2], 0, 4)).unwrap();
+        assert_eq!(restored.reason_not_voting(), no_vote);
     }
 }

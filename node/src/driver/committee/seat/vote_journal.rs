@@ -22,7 +22,7 @@ use synod_consensus_core::{Frame, FrameNumber, Journal};
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::Epoch;
 
-use super::before_write;
+use super::inject_write_fault;
 use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::ordering::RecordJournal;
 use crate::driver::storage::disk::{NodeDisk, failed, open_disk};
@@ -111,7 +111,7 @@ impl StoredJournal {
 
     /// Resets the journal by writing a new `JournalHeader`, which discards all earlier records.
     pub(in crate::driver) fn reset(mut self, header: JournalHeader) -> Result<VoteJournal, NodeError> {
-        before_write()?;
+        inject_write_fault()?;
         let number = self.log.durable_through().next();
         let frame = Frame { number, records: vec![JournalEntry::Owner(header)], restates: true };
         self.log.write(&frame).map_err(NodeError::Memory)?;

@@ -147,15 +147,15 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         match event {
             NetworkEvent::Connected { peer, address, outbound } => {
                 tracing::info!(%peer, %address, outbound, "peer connected");
-                self.heights.connected(peer);
+                self.heights.add_connection(peer);
                 self.introduce_to(peer);
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");
                 self.catch_up_sent_at.remove(&peer);
-                self.heights.disconnected(peer);
+                self.heights.remove_connection(peer);
                 let current = self.shared_epoch.current();
-                if let Some(member) = current.members.disconnected(peer) {
+                if let Some(member) = current.members.remove_peer(peer) {
                     current.ordering.send(Input::Disconnected(member.peer()));
                 }
             }
@@ -307,7 +307,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             Ok(DirectMessage::Waiting(batch)) => self.transactions.on_direct_batch(from, batch),
             Ok(DirectMessage::Claims(claims)) => current.members.record_claims(from, claims),
             Ok(DirectMessage::Urge(transaction)) => {
-                if let Some(member) = current.members.may_urge(from, Instant::now()) {
+                if let Some(member) = current.members.take_priority_permit(from, Instant::now()) {
                     self.transactions.on_urge(from, member.0, &transaction);
                 }
             }
@@ -507,7 +507,7 @@ impl CommitteeWriter {
 
     /// Asks the leader to prioritise a transaction. A leader with an older release only adds the transaction
     /// to its mempool.
-    pub(super) fn urge(&self, leader: MemberIndex, transaction: Bytes) {
+    pub(super) fn request_priority(&self, leader: MemberIndex, transaction: Bytes) {
         let Some(peer) = self.shared_epoch.current().members.peer(leader) else { return };
         if !self.network.send_new(peer, codec::encode(&DirectMessage::Urge(transaction.clone())).into()) {
             self.network.send(peer, Class::Transaction, encode_transaction_batch(vec![transaction]));

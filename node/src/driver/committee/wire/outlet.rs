@@ -166,7 +166,7 @@ impl CommitteeOutlet {
             Event::Urge { leader } => {
                 let first = self.pool.lock().urge_with();
                 if let Some(first) = first {
-                    self.writer.urge(leader, first.transaction().to_bytes().into());
+                    self.writer.request_priority(leader, first.transaction().to_bytes().into());
                 }
             }
             Event::Caught(evidence) => self.store_evidence(&evidence),
@@ -189,7 +189,7 @@ impl CommitteeOutlet {
                     Ok(name) => format!("the evidence is in evidence/{name}"),
                     Err(error) => format!("the evidence could not be written to evidence/: {error}"),
                 };
-                self.stop.forked(format!("{reason}; {kept}"));
+                self.stop.fail_on_fork(format!("{reason}; {kept}"));
             }
         }
     }

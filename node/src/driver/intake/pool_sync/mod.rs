@@ -40,7 +40,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use self::messages::{IdPage, PIECE_BYTES};
 use self::schedule::{PeerSync, finish_step, track_connected_peers};
 pub(super) use self::serving::answer;
-use self::serving::batches;
+use self::serving::legacy_push_batches;
 use self::step::{RequestedIds, SyncStep, SyncStepResult};
 use super::Intake;
 use super::batches::BATCH_BYTES;
@@ -86,7 +86,7 @@ impl PoolSync {
         loop {
             tokio::select! {
                 _ = ticks.tick() => {}
-                () = self.intake.pool.resends_due() => self.resend(),
+                () = self.intake.pool.wait_for_resends() => self.resend(),
                 Some(Ok((peer, turn))) = turns.join_next() => {
                     if let Some(sync) = syncs.get_mut(&peer) {
                         finish_step(sync, turn);
@@ -118,7 +118,7 @@ impl PoolSync {
             if sync.is_of_first_release {
                 let is_idle = peers.iter().any(|info| info.name == *peer && info.queued == 0);
                 if is_idle {
-                    sync.advance(&self.send_piece(*peer, sync.cursor), now);
+                    sync.advance(&self.push_to_legacy_peer(*peer, sync.cursor), now);
                     sync.next = sync.next.min(now + TICK);
                 }
             } else if has_room && quick_turns < TURNS && turns.len() < ALL_TURNS {
@@ -162,9 +162,9 @@ impl PoolSync {
 
     /// Pushes the next locally submitted transactions to a peer that runs Synod's first release, which cannot
     /// request them itself.
-    fn send_piece(&self, peer: PeerName, after: u64) -> SyncStepResult {
+    fn push_to_legacy_peer(&self, peer: PeerName, after: u64) -> SyncStepResult {
         let pool = &self.intake.pool;
-        let batches = batches(&pool.lock(), after, pool.clock.wall(), BATCH_BYTES);
+        let batches = legacy_push_batches(&pool.lock(), after, pool.clock.wall(), BATCH_BYTES);
         let mut cursor = after;
         let mut sent = 0;
         for (last, batch) in &batches {

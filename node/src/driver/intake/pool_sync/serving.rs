@@ -29,13 +29,13 @@ pub(in crate::driver::intake) fn answer(
 }
 
 pub(super) fn list(pool: &Pool, after: u64, now: UnixMillis, page_size: usize) -> IdPage {
-    let mut old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
+    let mut old = pool.arrivals(after).take_while(|(_, listed)| is_past_grace_period(listed, now));
     let entries: Vec<_> =
         old.by_ref().take(page_size).map(|(place, listed)| (place, listed.transaction.id())).collect();
     IdPage { entries, more: old.next().is_some() }
 }
 
-fn has_waited(listed: &Listed<'_>, now: UnixMillis) -> bool {
+fn is_past_grace_period(listed: &Listed<'_>, now: UnixMillis) -> bool {
     listed.received.0.saturating_add(GRACE_MS) <= now.0
 }
 
@@ -57,7 +57,7 @@ fn requested_transactions(pool: &Pool, ids: &[TransactionId]) -> TransactionPiec
 /// Builds batches of locally submitted transactions for a peer that runs Synod's first release, which cannot
 /// request them itself. Takes up to `PIECE_BYTES` of the transactions whose arrival sequence number is above
 /// `after`. Each batch is paired with its last sequence number.
-pub(super) fn batches(
+pub(super) fn legacy_push_batches(
     pool: &Pool,
     after: u64,
     now: UnixMillis,
@@ -66,7 +66,7 @@ pub(super) fn batches(
     let mut batches = Vec::<(u64, Vec<Bytes>)>::new();
     let mut total = 0;
     let mut room = 0;
-    let old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
+    let old = pool.arrivals(after).take_while(|(_, listed)| is_past_grace_period(listed, now));
     for (place, listed) in old.filter(|(_, listed)| listed.origin == Origin::Local) {
         total += listed.bytes;
         if total > PIECE_BYTES {

@@ -73,7 +73,9 @@ impl SyncStep {
     /// Verifies the transactions from `sender`, and returns the number that the mempool has admitted.
     async fn admit(&self, sender: PeerName, piece: TransactionPiece) -> Result<usize, RequestError> {
         let signatures = Arc::clone(&self.intake.signatures);
-        let taken = tokio::task::spawn_blocking(move || signatures.take_fetched(&piece.transactions)).await;
+        let taken =
+            tokio::task::spawn_blocking(move || signatures.verify_and_insert_fetched(&piece.transactions))
+                .await;
         taken.ok().flatten().ok_or_else(|| penalise_invalid_response(&self.network, sender))
     }
 

@@ -9,7 +9,7 @@ use synod_types::{Gas, Transaction, UnixMillis, codec};
 
 use super::messages::{ANSWER_LIMIT, ASKED, IdPage, LISTED, MempoolRequest, PIECE_BYTES, TransactionPiece};
 use super::schedule::{LONGEST_ROUND, PAUSE, PeerSync, ROUND, finish_step};
-use super::serving::{GRACE_MS, LISTED_WHILE_DOWNLOADING, answer, batches, list};
+use super::serving::{GRACE_MS, LISTED_WHILE_DOWNLOADING, answer, legacy_push_batches, list};
 use super::step::{RequestedIds, SyncStepResult};
 use crate::mempool::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
 use crate::mempool::{Origin, Pool, PoolLimits};
@@ -17,34 +17,34 @@ use crate::mempool::{Origin, Pool, PoolLimits};
 const LATER: UnixMillis = UnixMillis(NOW.0 + GRACE_MS);
 
 /// Returns a mempool with `count` transactions of `data` bytes each, from 30 senders.
-fn full(count: u64, data: usize) -> Pool {
+fn pool_with(count: u64, data: usize) -> Pool {
     let mut pool = pool(PoolLimits::default());
     for number in 0..count {
         let terms = Terms { sender: (number % 30) as u8, nonce: number / 30, data, ..Terms::default() };
-        pool.insert(verified(&terms), Origin::Local, NOW, &Accounts::rich()).unwrap();
+        pool.insert(verified(&terms), Origin::Local, NOW, &Accounts::funded()).unwrap();
     }
     pool
 }
 
-fn asked<T: Serialize + DeserializeOwned>(there: &Pool, query: &MempoolRequest) -> T {
+fn response_to<T: Serialize + DeserializeOwned>(there: &Pool, query: &MempoolRequest) -> T {
     let answer = answer(there, &codec::encode(query), LATER, false).unwrap();
     codec::decode::<T, ANSWER_LIMIT>(&answer).unwrap()
 }
 
 /// Runs one list-and-fetch exchange like `SyncStep::run`, but without a network.
 fn fetch(here: &mut Pool, there: &Pool, after: u64) -> SyncStepResult {
-    let listing: IdPage = asked(there, &MempoolRequest::List { after });
+    let listing: IdPage = response_to(there, &MempoolRequest::List { after });
     let lacking: Vec<_> =
         listing.entries.iter().filter(|(_, id)| here.find(*id).is_none()).copied().collect();
     if lacking.is_empty() {
         return SyncStepResult::all_known(&listing, after);
     }
     let ids = lacking.iter().take(ASKED).map(|(_, id)| *id).collect();
-    let piece: TransactionPiece = asked(there, &MempoolRequest::Give(ids));
+    let piece: TransactionPiece = response_to(there, &MempoolRequest::Give(ids));
     assert!(piece.transactions.iter().map(|encoded| encoded.len()).sum::<usize>() <= PIECE_BYTES);
     for bytes in &piece.transactions {
         let verified = Transaction::from_bytes(bytes).unwrap().verify(&CHAIN).unwrap();
-        here.insert(verified, Origin::Network, LATER, &Accounts::rich()).unwrap();
+        here.insert(verified, Origin::Network, LATER, &Accounts::funded()).unwrap();
     }
     let turn = SyncStepResult::from_response(&listing, &lacking, ASKED, &piece).unwrap();
     SyncStepResult { admitted: turn.fetched, ..turn }
@@ -54,8 +54,8 @@ fn fetch(here: &mut Pool, there: &Pool, after: u64) -> SyncStepResult {
 fn sync_fetches_all_missing_transactions_in_pieces_and_skips_known_ones() {
     // 9 MB of large transactions, then more small ones than one listing holds.
     for (count, data) in [(100, 90_000), (LISTED as u64 / 3 + 300, 0)] {
-        let there = full(count, data);
-        let mut here = full(count / 3, data);
+        let there = pool_with(count, data);
+        let mut here = pool_with(count / 3, data);
         let mut after = 0;
         let mut turns = 0;
         let mut fetched = 0;
@@ -77,7 +77,7 @@ fn sync_fetches_all_missing_transactions_in_pieces_and_skips_known_ones() {
 
 #[test]
 fn a_transaction_is_requested_from_one_peer_at_a_time() {
-    let there = full(5, 0);
+    let there = pool_with(5, 0);
     let under_way = RequestedIds::default();
     let lacking = list(&there, 0, LATER, LISTED).entries;
     let first = under_way.claim(&lacking[2..4]);
@@ -92,7 +92,7 @@ fn a_transaction_is_requested_from_one_peer_at_a_time() {
 
 #[test]
 fn a_page_of_ids_is_kept_until_it_is_used_up() {
-    let there = full(5, 0);
+    let there = pool_with(5, 0);
     let places: Vec<u64> = list(&there, 0, LATER, LISTED).entries.iter().map(|(cursor, _)| *cursor).collect();
     let unread_after = |cursor, reached_end| {
         let mut sync = PeerSync::new(Duration::ZERO, Instant::now());
@@ -113,7 +113,7 @@ fn a_page_of_ids_is_kept_until_it_is_used_up() {
 
 #[test]
 fn a_node_with_a_long_download_lists_its_mempool_in_short_pages() {
-    let there = full(100, 0);
+    let there = pool_with(100, 0);
     let query = codec::encode(&MempoolRequest::List { after: 0 });
     for (is_downloading, length, more) in [(false, 100, false), (true, LISTED_WHILE_DOWNLOADING, true)] {
         let response = answer(&there, &query, LATER, is_downloading).unwrap();
@@ -124,16 +124,16 @@ fn a_node_with_a_long_download_lists_its_mempool_in_short_pages() {
 
 #[test]
 fn a_new_transaction_is_listed_only_after_the_gossip_delay() {
-    let there = full(1, 0);
+    let there = pool_with(1, 0);
     assert_eq!(list(&there, 0, NOW, LISTED).entries, []);
     assert_eq!(list(&there, 0, LATER, LISTED).entries.len(), 1);
-    assert!(batches(&there, 0, NOW, 60_000).is_empty());
+    assert!(legacy_push_batches(&there, 0, NOW, 60_000).is_empty());
     assert!(answer(&there, b"no question", LATER, false).is_none());
 }
 
 #[test]
 fn a_response_that_does_not_match_the_request_is_rejected() {
-    let there = full(3, 0);
+    let there = pool_with(3, 0);
     let listing = list(&there, 0, LATER, LISTED);
     let lacking = &listing.entries[1..];
     let of_piece = |transactions: usize, done| {
@@ -152,11 +152,11 @@ fn a_response_that_does_not_match_the_request_is_rejected() {
 /// therefore pushed to it in arrival order, at most `PIECE_BYTES` at a time.
 #[test]
 fn local_transactions_are_pushed_in_pieces_to_peers_of_the_first_release() {
-    let here = full(60, 50_000);
+    let here = pool_with(60, 50_000);
     let mut after = 0;
     let mut sent = 0;
     loop {
-        let batches = batches(&here, after, LATER, 120_000);
+        let batches = legacy_push_batches(&here, after, LATER, 120_000);
         let Some((last, _)) = batches.last() else { break };
         let bytes: Vec<usize> =
             batches.iter().map(|(_, batch)| batch.iter().map(|encoded| encoded.len()).sum()).collect();
@@ -168,9 +168,9 @@ fn local_transactions_are_pushed_in_pieces_to_peers_of_the_first_release() {
     assert_eq!(sent, 60);
     let foreign = Terms { gas: Gas(21_000).0, ..Terms::default() };
     let mut pool = pool(PoolLimits::default());
-    pool.insert(verified(&foreign), Origin::Network, NOW, &Accounts::rich()).unwrap();
+    pool.insert(verified(&foreign), Origin::Network, NOW, &Accounts::funded()).unwrap();
     assert!(
-        super::batches(&pool, 0, LATER, 60_000).is_empty(),
+        super::legacy_push_batches(&pool, 0, LATER, 60_000).is_empty(),
         "the nodes where they were submitted send them"
     );
 }

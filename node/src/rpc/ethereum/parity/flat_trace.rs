@@ -97,7 +97,7 @@ impl FlatTrace {
     pub(super) fn finish(&mut self, address: Address, end: &CallEnd<'_>, subtraces: u32) {
         self.subtraces = subtraces;
         if let Status::Halt(halt) = end.status {
-            self.error = Some(halt_name(halt));
+            self.error = Some(halt_error_text(halt));
             return;
         }
         if end.status == Status::Revert {
@@ -114,7 +114,7 @@ impl FlatTrace {
 }
 
 /// Returns the error text that anvil reports for a halt.
-fn halt_name(halt: Halt) -> &'static str {
+fn halt_error_text(halt: Halt) -> &'static str {
     match halt {
         Halt::OutOfGas => "Out of gas",
         Halt::StackUnderflow => "StackUnderflow",

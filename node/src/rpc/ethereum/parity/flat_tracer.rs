@@ -119,7 +119,7 @@ impl<'a> FlatTracer<'a> {
         }
     }
 
-    fn is_hidden(&self, call: &CallStart<'_>) -> bool {
+    fn is_hidden_precompile_call(&self, call: &CallStart<'_>) -> bool {
         let is_precompile = |fork| Fork::named(fork).precompile(&call.code_address).is_some();
         call.depth > 0 && call.value.is_zero() && self.selection.hidden_precompiles.is_some_and(is_precompile)
     }
@@ -131,7 +131,7 @@ impl Tracer for FlatTracer<'_> {
     fn enter(&mut self, start: &CallStart<'_>) {
         let mut call =
             OpenCall { address: start.address, position: self.stored.len(), ..OpenCall::default() };
-        if !self.is_hidden(start) {
+        if !self.is_hidden_precompile_call(start) {
             self.count_child();
             let filter = self.selection.filter;
             if filter.matches(sender(start), Some(start.code_address)) {

@@ -41,7 +41,7 @@ use self::state_diff::StateDiff;
 use super::reference::Reference;
 use super::{logs, none_if_not_found, with_geth_state_wording};
 use crate::rpc::backend::{Backend, Traced};
-use crate::rpc::changes::chain_changed;
+use crate::rpc::changes::chain_changed_error;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
@@ -144,10 +144,10 @@ fn trace_transaction<B: Backend>(
     let selection = TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: None, max_bytes };
     let (_, tracer) = backend.watch(&Traced::Transaction(id), FlatTracer::new(selection, 0))?;
     let (Some(block_hash), Some(height), Some(index)) = (view.block_hash, view.height, view.index) else {
-        return Err(chain_changed());
+        return Err(chain_changed_error());
     };
     if backend.transaction(id)?.block_hash != Some(block_hash) {
-        return Err(chain_changed());
+        return Err(chain_changed_error());
     }
     let location = Location {
         block_hash: block_hash.0,
@@ -199,7 +199,7 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Re
         let block = backend.whole_block(BlockReference::Height(Height(height)))?;
         // Blocks are read by height, so a reorganisation could otherwise mix two branches into one result.
         if previous_hash.is_some_and(|hash| hash != block.header.parent) {
-            return Err(chain_changed());
+            return Err(chain_changed_error());
         }
         previous_hash = Some(block.hash());
         match_count =

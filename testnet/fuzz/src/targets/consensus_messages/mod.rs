@@ -40,14 +40,14 @@ const SIGNED_TAGS: [&[u8]; 11] = [
 /// Builds the target.
 pub fn decoders() -> Vec<Decoder> {
     vec![
-        direct("PBFT message", Ordering::Pbft, samples::pbft),
-        direct("BPCon message", Ordering::Bpcon, samples::bpcon),
-        direct("Multi-Paxos message", Ordering::Paxos, samples::paxos),
-        direct("Fast Paxos message", Ordering::FastPaxos, samples::fast_paxos),
-        direct("EPaxos message", Ordering::EPaxos, samples::epaxos),
-        direct("Zab message", Ordering::Zab, samples::zab),
-        byzantine("signed PBFT message", Ordering::Pbft, samples::pbft),
-        byzantine("signed BPCon message", Ordering::Bpcon, samples::bpcon),
+        direct_message_decoder("PBFT message", Ordering::Pbft, samples::pbft),
+        direct_message_decoder("BPCon message", Ordering::Bpcon, samples::bpcon),
+        direct_message_decoder("Multi-Paxos message", Ordering::Paxos, samples::paxos),
+        direct_message_decoder("Fast Paxos message", Ordering::FastPaxos, samples::fast_paxos),
+        direct_message_decoder("EPaxos message", Ordering::EPaxos, samples::epaxos),
+        direct_message_decoder("Zab message", Ordering::Zab, samples::zab),
+        byzantine_message_decoder("signed PBFT message", Ordering::Pbft, samples::pbft),
+        byzantine_message_decoder("signed BPCon message", Ordering::Bpcon, samples::bpcon),
         announcements(),
         evidence(),
         proof_of_work(),
@@ -57,7 +57,7 @@ pub fn decoders() -> Vec<Decoder> {
 /// A function that returns valid messages of one protocol.
 type Samples = fn(&Consortium) -> Vec<Message>;
 
-fn direct(name: &'static str, ordering: Ordering, samples: Samples) -> Decoder {
+fn direct_message_decoder(name: &'static str, ordering: Ordering, samples: Samples) -> Decoder {
     let network = Consortium::new(ordering);
     // The envelope is private, so it is written as its variant's index and its fields.
     let enveloped = |message: Message| codec::encode(&(1_u32, Epoch(0), message));
@@ -83,7 +83,7 @@ fn announcements() -> Decoder {
 }
 
 /// A Byzantine member signs whatever the fuzzer writes, so that the checks behind its signature run.
-fn byzantine(name: &'static str, ordering: Ordering, samples: Samples) -> Decoder {
+fn byzantine_message_decoder(name: &'static str, ordering: Ordering, samples: Samples) -> Decoder {
     let network = Consortium::new(ordering);
     let config = config(&network);
     parser(name, encode_each(&samples(&network)), move |bytes| {

@@ -94,7 +94,7 @@ impl OtherSystems {
             let Some(first) = addresses.first() else { continue };
             let mut steps = Vec::new();
             for number in in_flight {
-                progress.say(format!("{name}: {number} payloads in flight"));
+                progress.set_message(format!("{name}: {number} payloads in flight"));
                 steps.push(run_step(*first, *number, steady, drive)?);
             }
             results.push(OtherSystemResult { name, members: addresses.len(), steps });

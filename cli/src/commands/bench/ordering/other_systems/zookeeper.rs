@@ -81,7 +81,7 @@ impl Session {
         self.stream.read_exact(&mut bytes).map(|()| bytes)
     }
 
-    fn request(&mut self, operation: i32) -> Packet {
+    fn next_request_header(&mut self, operation: i32) -> Packet {
         self.number = self.number.wrapping_add(1);
         Packet::default().int(self.number).int(operation)
     }
@@ -95,7 +95,7 @@ impl Session {
     }
 
     fn create(&mut self, path: &str) -> io::Result<()> {
-        let packet = self.request(CREATE).buffer(path.as_bytes()).buffer(&written_value());
+        let packet = self.next_request_header(CREATE).buffer(path.as_bytes()).buffer(&written_value());
         // One ACL entry that gives everybody all permissions, and then flags 0 for a persistent znode.
         self.write(packet.int(1).int(ALL).buffer(b"world").buffer(b"anyone").int(0))?;
         match self.read_error_code()? {
@@ -105,7 +105,8 @@ impl Session {
     }
 
     fn set(&mut self, path: &str) -> io::Result<()> {
-        let packet = self.request(SET_DATA).buffer(path.as_bytes()).buffer(&written_value()).int(-1);
+        let packet =
+            self.next_request_header(SET_DATA).buffer(path.as_bytes()).buffer(&written_value()).int(-1);
         self.write(packet)
     }
 }

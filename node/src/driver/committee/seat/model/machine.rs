@@ -13,7 +13,7 @@ use synod_consensus_core::{Frame, Journal, pbft};
 use synod_types::{B256, BlockHash, Epoch, Height, Position, PublicKey, SecretKey, Slot, UnixMillis};
 use tempfile::TempDir;
 
-use super::may_write;
+use super::consume_write_budget;
 use crate::driver::committee::seat::commands::{
     RejoinError, begin_seat, journal_fits_genesis, note_next_key, prepare_rejoin,
 };
@@ -122,7 +122,7 @@ impl Machine {
         self.reached
     }
 
-    pub(super) fn runs(&self) -> bool {
+    pub(super) fn is_running(&self) -> bool {
         self.node.is_some()
     }
 
@@ -162,7 +162,7 @@ impl Machine {
     }
 
     /// Returns the number of votes in the node's journal, or `None` if the node does not vote.
-    pub(crate) fn remembered(&self) -> Option<usize> {
+    pub(crate) fn journal_vote_count(&self) -> Option<usize> {
         let opened = &self.node.as_ref()?.opened;
         opened.signer.as_ref().map(|_| opened.records.len())
     }
@@ -172,7 +172,7 @@ impl Machine {
         self.reached.1 = height;
         let Node { seat, opened: OpenedSeat { journal, records, signer, .. } } = self.node.as_mut()?;
         let attestation = attestation(committee, signer.as_ref()?, height);
-        seat.will_attest(committee.epoch(), height);
+        seat.record_attestation(committee.epoch(), height);
         records.push(Record::Pbft(pbft::Record::Stable(attestation.clone())));
         let number = journal.durable_through().next();
         let restates = height.0.is_multiple_of(3);
@@ -193,7 +193,7 @@ impl Machine {
             uncertified: vec![BlockHash::default(); blocks],
             ..History::default()
         };
-        self.node.as_ref().unwrap().seat.will_attest_again(committee, &history);
+        self.node.as_ref().unwrap().seat.record_startup_attestations(committee, &history);
     }
 
     /// Simulates `synod chain import` of an archive with these certificates, which ends at `tip` in the last
@@ -241,8 +241,8 @@ impl Machine {
         }
         let (seed, key) = self.new_key();
         note_next_key(self.folder(), &key)?;
-        may_write()?;
-        identity::write_plain(&KeyPaths::of_folder(self.folder()).new_replacement(), &seed)?;
+        consume_write_budget()?;
+        identity::write_plain(&KeyPaths::of_folder(self.folder()).next_replacement_path(), &seed)?;
         self.node.iter().for_each(|node| node.seat.0.keys.reload_replacements());
         Ok(key)
     }
@@ -262,10 +262,14 @@ impl Machine {
         let opened = seat.enter_epoch(committee)?;
         seat.begin_inquiry(opened.previous_header.map(|_| self.reached.1));
         self.node = Some(Node { seat: seat.clone(), opened });
-        self.hear(committee, shown).map(|()| seat.end_inquiry())
+        self.receive_certificates(committee, shown).map(|()| seat.end_backup_check())
     }
 
-    pub(crate) fn hear(&mut self, committee: &Committee, shown: &[Certificate]) -> Result<(), NodeError> {
+    pub(crate) fn receive_certificates(
+        &mut self,
+        committee: &Committee,
+        shown: &[Certificate],
+    ) -> Result<(), NodeError> {
         let node = self.node.take().unwrap();
         let starts_again = node.seat.detect_outdated_journal(shown, committee.genesis())?;
         self.node = Some(node);
@@ -273,7 +277,7 @@ impl Machine {
     }
 
     /// Simulates the running node receiving its epoch's last block and starting the next epoch.
-    pub(crate) fn enter(&mut self, committee: &Committee) -> Result<(), NodeError> {
+    pub(crate) fn enter_epoch(&mut self, committee: &Committee) -> Result<(), NodeError> {
         let seat = self.node.take().unwrap().seat;
         self.reached = (committee.epoch(), committee.record().base);
         self.node = Some(Node { opened: seat.enter_epoch(committee)?, seat });
@@ -282,18 +286,18 @@ impl Machine {
 
     /// Returns the incarnation (rejoin count) under which the simulated node says that it could vote with
     /// `key`, or `None` if it could not.
-    pub(crate) fn offer(&self, key: &PublicKey) -> Option<u32> {
+    pub(crate) fn offered_incarnation(&self, key: &PublicKey) -> Option<u32> {
         self.node.as_ref()?.seat.offers().into_iter().find_map(|(own, offer)| match offer {
             SeatOffer::Incarnation(incarnation) if own.public() == *key => Some(incarnation),
             _ => None,
         })
     }
 
-    pub(crate) fn no_vote(&self) -> Option<NoVote> {
-        self.node.as_ref().unwrap().seat.no_vote()
+    pub(crate) fn reason_not_voting(&self) -> Option<NoVote> {
+        self.node.as_ref().unwrap().seat.reason_not_voting()
     }
 
     pub(super) fn advice(&self) -> Option<Remedy> {
-        self.no_vote().map(NoVote::remedy)
+        self.reason_not_voting().map(NoVote::remedy)
     }
 }

@@ -39,7 +39,7 @@ thread_local! {
     static WRITES_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
 }
 
-pub(super) fn may_write() -> Result<(), NodeError> {
+pub(super) fn consume_write_budget() -> Result<(), NodeError> {
     let left = WRITES_LEFT.get().checked_sub(1).ok_or_else(|| NodeError::Memory("killed".to_owned()))?;
     WRITES_LEFT.set(left);
     Ok(())
@@ -142,13 +142,14 @@ struct World {
     owed: Option<Epoch>,
 }
 
-pub(super) fn others() -> [SecretKey; 2] {
+pub(super) fn other_member_keys() -> [SecretKey; 2] {
     [254, 255].map(|seed| SecretKey::from_seed(&[seed; 32]))
 }
 
 /// Returns the two fixed members, plus the member under test if `ours` is given.
 pub(super) fn members(ours: Option<(PublicKey, u32)>) -> Vec<Member> {
-    let others = others().into_iter().zip(["a", "b"]).map(|(key, name)| Member::new(name, key.public()));
+    let others =
+        other_member_keys().into_iter().zip(["a", "b"]).map(|(key, name)| Member::new(name, key.public()));
     others.chain(ours.map(|(key, incarnation)| Member { name: NAME.to_owned(), key, incarnation })).collect()
 }
 
@@ -188,19 +189,19 @@ impl World {
         self.epochs[0].genesis()
     }
 
-    fn ours(&self) -> Option<Member> {
+    fn member_under_test(&self) -> Option<Member> {
         self.record().members.get(2).cloned()
     }
 
     fn apply_step(&mut self, step: Step) -> Result<(), Failed> {
-        let ours = self.ours();
+        let ours = self.member_under_test();
         match step {
             Step::Start => return self.start(),
             Step::StartBeforePeers => return self.start_before_peers(),
             Step::Import => self.machine.import(&self.epochs, &self.attestations, self.tip)?,
             Step::NewNetwork(how) => return self.move_to_new_network(how),
             Step::Stop => self.machine.stop(),
-            Step::Vote => return self.follow(),
+            Step::Vote => return self.catch_up_and_vote(),
             Step::BackUp => self.backups.push(self.machine.back_up()),
             Step::Restore(how) => {
                 let newest = &self.backups[self.backups.len().saturating_sub(2)..];
@@ -218,7 +219,7 @@ impl World {
             Step::NextKey => self.next_key = Some(self.machine.next_key()?),
             Step::Replace => {
                 let key = self.next_key.take().filter(|key| ours.is_some_and(|ours| ours.key != *key));
-                key.into_iter().for_each(|key| self.seat(key));
+                key.into_iter().for_each(|key| self.submit_member_key(key));
             }
             Step::Rejoin => {
                 let Some(ours) = ours else { return Ok(()) };
@@ -233,11 +234,11 @@ impl World {
                 if let Some(key) = self.machine.key()
                     && ours.is_none()
                 {
-                    self.seat(key);
+                    self.submit_member_key(key);
                 }
             }
             Step::OtherChange => self.submit(self.change(ours.map(|ours| (ours.key, ours.incarnation)))),
-            Step::Doctor => return self.ask_doctor(),
+            Step::Doctor => return self.follow_doctor_advice(),
         }
         Ok(())
     }
@@ -248,20 +249,20 @@ impl World {
 
     /// Submits a committee change that makes `key` a member, as `synod validator add` and `replace` do. The
     /// change uses the incarnation (rejoin count) that the node reports for the key.
-    fn seat(&mut self, key: PublicKey) {
-        self.submit(self.change(Some((key, self.machine.offer(&key).unwrap_or(0)))));
+    fn submit_member_key(&mut self, key: PublicKey) {
+        self.submit(self.change(Some((key, self.machine.offered_incarnation(&key).unwrap_or(0)))));
     }
 
     fn submit(&mut self, change: CommitteeChange) {
         let mut signed = SignedChange::new(change);
-        assert!(others().iter().all(|key| signed.approve(self.record(), self.genesis(), key)));
+        assert!(other_member_keys().iter().all(|key| signed.approve(self.record(), self.genesis(), key)));
         // A change that was written in an earlier epoch is void.
         let Ok(next) = signed.apply(self.record(), self.genesis(), Height(self.tip.0 + 1)) else { return };
         let is_ready = self.machine.reached().0 == self.record().epoch
             && next
                 .members
                 .get(2)
-                .is_some_and(|ours| self.machine.offer(&ours.key) == Some(ours.incarnation));
+                .is_some_and(|ours| self.machine.offered_incarnation(&ours.key) == Some(ours.incarnation));
         self.tip = next.base;
         self.owed = is_ready.then_some(next.epoch);
         self.epochs.push(Committee::new(self.genesis(), next).unwrap());
@@ -278,14 +279,14 @@ impl World {
         WRITES_LEFT.set(u64::MAX);
         self.machine.start(&self.epochs[self.machine.reached().0.0 as usize], &[])?;
         while let Some(next) = self.epochs.get(self.machine.reached().0.0 as usize + 1) {
-            self.machine.enter(next)?;
+            self.machine.enter_epoch(next)?;
         }
         self.machine.fetch(self.tip);
         self.vote();
         if self.is_restored {
             self.owed = None;
         }
-        self.hear_replay()
+        self.replay_attestations()
     }
 
     fn move_to_new_network(&mut self, how: CarryOver) -> Result<(), Failed> {
@@ -305,16 +306,16 @@ impl World {
         Ok(())
     }
 
-    fn follow(&mut self) -> Result<(), Failed> {
-        if !self.machine.runs() {
+    fn catch_up_and_vote(&mut self) -> Result<(), Failed> {
+        if !self.machine.is_running() {
             return Ok(());
         }
         while let Some(next) = self.epochs.get(self.machine.reached().0.0 as usize + 1) {
-            self.machine.enter(next)?;
+            self.machine.enter_epoch(next)?;
             self.check()?;
         }
         self.vote();
-        self.hear_replay()
+        self.replay_attestations()
     }
 
     fn vote(&mut self) {
@@ -328,14 +329,14 @@ impl World {
     }
 
     /// Simulates a peer that connects and replays all of the member's attestations.
-    fn hear_replay(&mut self) -> Result<(), Failed> {
-        self.machine.hear(self.epochs.last().unwrap(), &self.attestations)?;
+    fn replay_attestations(&mut self) -> Result<(), Failed> {
+        self.machine.receive_certificates(self.epochs.last().unwrap(), &self.attestations)?;
         self.check()
     }
 
     fn check(&self) -> Result<(), Failed> {
         let epoch = self.machine.reached().0;
-        match self.machine.remembered() {
+        match self.machine.journal_vote_count() {
             Some(remembered) => ensure(
                 remembered == self.promises.get(&epoch).copied().unwrap_or(0),
                 "the node votes, and has forgotten promises: the chain can fork",
@@ -344,13 +345,13 @@ impl World {
         }
     }
 
-    fn ask_doctor(&mut self) -> Result<(), Failed> {
+    fn follow_doctor_advice(&mut self) -> Result<(), Failed> {
         self.start()?;
-        self.follow()?;
+        self.catch_up_and_vote()?;
         self.apply_step(Step::Add)?;
         // A member that has lost its key and its journal gets two pieces of advice.
         for _ in 0..2 {
-            self.follow()?;
+            self.catch_up_and_vote()?;
             let advice: &[Step] = match self.machine.advice() {
                 Some(Remedy::Replace) => &[Step::NextKey, Step::Replace],
                 Some(Remedy::Rejoin) => &[Step::Rejoin, Step::Submit],
@@ -358,8 +359,8 @@ impl World {
             };
             advice.iter().try_for_each(|step| self.apply_step(*step))?;
         }
-        self.follow()?;
-        ensure(self.machine.remembered().is_some(), "the doctor's advice did not bring the vote back")
+        self.catch_up_and_vote()?;
+        ensure(self.machine.journal_vote_count().is_some(), "the doctor's advice did not bring the vote back")
     }
 }
 
