@@ -94,7 +94,7 @@ fn check_committee_size(members: usize, ordering: Ordering, model: FaultModel) -
     let quorums = Quorums::new(members, model).map_err(|error| refused(error.to_string()))?;
     match (model, members) {
         (FaultModel::Crash, ..3) => Err(refused(format!(
-            "{members} members tolerate f = ⌊({members} − 1) / 2⌋ = 0 failures: add {} more, since one failure needs 2·1 + 1 = 3 members",
+            "tolerating one crashed member needs at least 3 members, but the committee has {members}: add {} more",
             3 - members
         ))),
         (FaultModel::Crash, _) if ordering == Ordering::FastPaxos => {
@@ -150,19 +150,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unsuitable_committee_size_is_rejected_with_the_fault_tolerance_calculation() {
+    fn an_unsuitable_committee_size_is_rejected_with_the_reason() {
         let rejection = |members, ordering| {
             let model = fault_model(ordering).unwrap();
             check_committee_size(members, ordering, model).err().map(|failure| failure.to_string())
         };
         for (members, ordering, part) in [
-            (3, Ordering::Pbft, "3·1 + 1 = 4"),
+            (3, Ordering::Pbft, "needs at least 4 members"),
             (1, Ordering::Paxos, "add 2 more"),
-            (2, Ordering::FastPaxos, "2·1 + 1 = 3"),
+            (2, Ordering::FastPaxos, "needs at least 3 members"),
             (4, Ordering::Zab, "= 1 failures, as 3 do, but a majority is 3 instead of 2: use 3 or 5"),
             (3, Ordering::FastPaxos, "while all of them answer: use 4"),
             (6, Ordering::FastPaxos, "as 5 do: use 5 or 7"),
-            (2, Ordering::EPaxos, "2·1 + 1 = 3"),
+            (2, Ordering::EPaxos, "needs at least 3 members"),
             (8, Ordering::EPaxos, "8 − 1 = 7 members must give the same answer"),
         ] {
             assert!(rejection(members, ordering).unwrap().contains(part), "{members}");
