@@ -197,14 +197,15 @@ impl SortedTables {
     /// Reopens an index table's file by name, and marks the table as damaged if that fails. This detects a
     /// deleted file, which would still be readable through the open handle.
     pub(crate) fn check_file(&self, part: &Part) {
-        if self.find_current(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err()) {
+        if self.find_if_still_listed(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err())
+        {
             part.mark_damaged();
         }
     }
 
     /// Looks up `part`, a possibly outdated table handle, in the current list of tables. Returns the table
     /// with its current height range, or `None` if it has since been merged or removed.
-    fn find_current(&self, part: &Part) -> Option<Part> {
+    fn find_if_still_listed(&self, part: &Part) -> Option<Part> {
         self.parts().iter().find(|now| Arc::ptr_eq(&now.is_damaged, &part.is_damaged)).cloned()
     }
 
@@ -252,7 +253,7 @@ impl SortedTables {
     /// Replaces the `damaged` table with the rebuilt file `draft`, keeping the table's current height range.
     /// Does nothing if the table has since been removed.
     pub(crate) fn install(&self, damaged: &Part, draft: TableWriter) -> Result<(), StoreError> {
-        let Some(old) = self.find_current(damaged) else { return Ok(()) };
+        let Some(old) = self.find_if_still_listed(damaged) else { return Ok(()) };
         self.cancel_merges()?;
         let new =
             self.finish_table_file(draft, &self.rebuilt_draft_name(), (old.first, old.last, old.level))?;

@@ -175,7 +175,7 @@ impl PaymentError {
                     Remedy::UseArchiveNode(id),
                 )
             }
-            Status::AssumedPaid if journal.payment(key).is_result_no_longer_needed() => {
+            Status::AssumedPaid if journal.payment(key).is_reported_one_off_payment() => {
                 let message = format!("the payment's nonce is used, but no node has its receipt: {id}");
                 let failure = failure(Exit::Indeterminate, codes::OUTCOME_UNKNOWN, message);
                 failure.hint("a node that has all blocks can show the receipt").into()

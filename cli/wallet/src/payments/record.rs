@@ -366,7 +366,7 @@ impl Slot {
             Status::Failed(own) if own.settled && self.is_rejected(index) => false,
             Status::AssumedPaid => payment.reporting == Reporting::Awaited,
             Status::Pending | Status::Unknown => true,
-            Status::Ambiguous(_) => payment.is_wanted() || !payment.is_result_no_longer_needed(),
+            Status::Ambiguous(_) => payment.is_wanted() || !payment.is_reported_one_off_payment(),
             _ => {
                 matches!(payment.reporting, Reporting::Awaited | Reporting::OutcomeDue)
                     || self.is_rejected(index)
@@ -497,7 +497,7 @@ impl Slot {
 impl Payment {
     /// Returns true if no later command will ask for this payment's result. That is the case once the user
     /// has seen the result, unless the payment comes from a list or has an idempotency key.
-    pub fn is_result_no_longer_needed(&self) -> bool {
+    pub fn is_reported_one_off_payment(&self) -> bool {
         self.origin.is_none() && !matches!(self.reporting, Reporting::Awaited | Reporting::OutcomeDue)
     }
 
@@ -518,7 +518,7 @@ impl Payment {
 
     /// Returns true for an empty transaction that only uses up a nonce, such as a cancellation.
     pub fn is_filler(&self) -> bool {
-        self.call.is_empty() && self.is_result_no_longer_needed() && !self.is_wanted()
+        self.call.is_empty() && self.is_reported_one_off_payment() && !self.is_wanted()
     }
 
     /// Returns true for a superseded record whose transaction could still succeed when the payment was retried.

@@ -162,7 +162,7 @@ impl Bpcon {
         let Some(signer) = self.common.config.signer.as_ref() else { return };
         // A ballot begins only once. This matters for the highest one: a member can leave it, but it has no
         // successor.
-        if self.has_entered(ballot) || self.primary() != signer.index() {
+        if self.is_last_entered_ballot(ballot) || self.primary() != signer.index() {
             return;
         }
         let requesting = self.promises.values().filter(|promise| promise.view() == ballot);
@@ -178,13 +178,13 @@ impl Bpcon {
         self.enter_ballot(new_ballot, cx);
     }
 
-    fn has_entered(&self, ballot: Ballot) -> bool {
+    fn is_last_entered_ballot(&self, ballot: Ballot) -> bool {
         self.begun.as_ref().is_some_and(|known| known.view == ballot)
     }
 
     pub(super) fn on_new_ballot(&mut self, new_ballot: NewBallot, cx: &mut Cx<'_>) {
         let ballot = new_ballot.view;
-        let is_awaited = ballot == self.ballot && !self.is_active && !self.has_entered(ballot);
+        let is_awaited = ballot == self.ballot && !self.is_active && !self.is_last_entered_ballot(ballot);
         // Entering a lower ballot would break this member's promise. Entering the same ballot twice would let
         // a Byzantine primary replace the proposals of its first NEW-BALLOT.
         if ballot > self.ballot || is_awaited {

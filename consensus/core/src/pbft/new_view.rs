@@ -19,7 +19,7 @@ impl Pbft {
         let Some(signer) = self.common.config.signer.clone() else { return };
         // A second NEW-VIEW could rest on other VIEW-CHANGEs and propose other values, which would be
         // equivocation.
-        if self.is_active || self.has_entered(view) || view.primary(&committee) != signer.index() {
+        if self.is_active || self.is_last_entered_view(view) || view.primary(&committee) != signer.index() {
             return;
         }
         let wanting = self.view_changes.values().filter(|change| change.view() == view);
@@ -37,12 +37,13 @@ impl Pbft {
 
     /// True if `view` is the last view that this member entered. A member enters a view only once, and never
     /// returns after leaving it.
-    fn has_entered(&self, view: View) -> bool {
+    fn is_last_entered_view(&self, view: View) -> bool {
         self.new_view.as_ref().is_some_and(|known| known.view == view)
     }
 
     pub(super) fn on_new_view(&mut self, new_view: NewView, cx: &mut Cx<'_>) {
-        let is_awaited = new_view.view == self.view && !self.is_active && !self.has_entered(new_view.view);
+        let is_awaited =
+            new_view.view == self.view && !self.is_active && !self.is_last_entered_view(new_view.view);
         let is_news = new_view.view > self.view || is_awaited;
         let lacks_body = |vote: &Vote| !self.has_body(vote.choice);
         if mutant!("pbft-10-bodies-first") && new_view.pre_prepares.iter().any(lacks_body) {

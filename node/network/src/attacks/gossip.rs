@@ -124,7 +124,7 @@ async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
 }
 
 #[tokio::test]
-async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
+async fn p2p_1_a_flood_of_grafts_leaves_memory_bounded_and_honest_peers_served() {
     let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
     let mut raw = RawGossiper::joined(&mut victim).await;

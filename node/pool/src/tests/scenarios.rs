@@ -210,7 +210,7 @@ fn cry_5_only_the_next_1024_nonces_of_an_account_are_accepted() {
 }
 
 #[test]
-fn a_transaction_that_fits_no_block_is_refused_at_once() {
+fn a_transaction_that_can_never_be_included_is_rejected_on_submission() {
     let mut pool = pool(PoolLimits::default());
     let accounts = Accounts::funded();
     let mut refused = |terms| insert(&mut pool, &accounts, terms).unwrap_err();

@@ -64,7 +64,7 @@ impl Engine {
             [] => true,
             [job] => {
                 slot.payments.iter().any(|payment| {
-                    !payment.is_result_no_longer_needed() && payment.is_duplicate_of(&job.request.payment)
+                    !payment.is_reported_one_off_payment() && payment.is_duplicate_of(&job.request.payment)
                 }) || job.payment.is_some_and(|key| key.nonce == slot.nonce)
             }
             _ => false,
@@ -269,7 +269,7 @@ fn record_unidentified_transaction(journal: &mut Journal, nonce: u64, observatio
     journal.hidden.insert(nonce);
     journal.edit(nonce, |slot| {
         slot.inclusion = None;
-        for payment in slot.payments.iter_mut().filter(|payment| payment.is_result_no_longer_needed()) {
+        for payment in slot.payments.iter_mut().filter(|payment| payment.is_reported_one_off_payment()) {
             payment.ending.get_or_insert(Ending::AssumedPaid);
         }
         // Otherwise every later command would search for this transaction.

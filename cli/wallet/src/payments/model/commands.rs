@@ -200,7 +200,7 @@ impl<R: Records> Command<R> {
             Form::SendAgain(amount) => request(plain(amount), RequestKind::SendAgain),
             Form::Reference(name, amount) => request(named(name, "", amount), RequestKind::Reference),
             Form::Resume(id) => {
-                let current = self.journal.find_current(id)?;
+                let current = self.journal.find_if_still_listed(id)?;
                 let call = self.journal.loaded().record(current).call.clone();
                 request(Payment { call, ..Payment::default() }, RequestKind::Resume(id))
             }

@@ -16,7 +16,7 @@ const READABLE: &str = "the journal is readable";
 pub(super) trait Records {
     fn loaded(&self) -> &Journal;
     fn step(&mut self, engine: &mut Engine, input: Input, signer: Option<&dyn Sign>) -> Action;
-    fn find_current(&mut self, id: TransactionId) -> Option<PaymentRef>;
+    fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef>;
     fn match_rows(
         &mut self,
         run: &str,
@@ -36,7 +36,7 @@ impl Records for Journal {
         engine.step(self, input, signer)
     }
 
-    fn find_current(&mut self, id: TransactionId) -> Option<PaymentRef> {
+    fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef> {
         self.locate_current(id)
     }
 
@@ -67,7 +67,7 @@ impl Records for Store {
         Self::step(self, engine, input, signer).expect(READABLE)
     }
 
-    fn find_current(&mut self, id: TransactionId) -> Option<PaymentRef> {
+    fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef> {
         self.locate_current(id).expect(READABLE)
     }
 

@@ -80,7 +80,7 @@ impl Payer<'_> {
                     .chain(unseen.map(PaymentRef::Signed))
                     .map(|payment| journal.record(payment));
                 Ok(open.any(|payment| {
-                    payment.is_duplicate_of(&request.payment) && !payment.is_result_no_longer_needed()
+                    payment.is_duplicate_of(&request.payment) && !payment.is_reported_one_off_payment()
                 }))
             }),
             _ => Ok(()),
@@ -229,7 +229,7 @@ fn copy_used_nonce(own: &mut Slot, earlier: &Slot) {
     own.is_carried_over = true;
     let first = own.payments.len();
     for mut payment in earlier.payments.iter().cloned() {
-        if receipt.is_none() && payment.is_result_no_longer_needed() && !payment.is_wanted() {
+        if receipt.is_none() && payment.is_reported_one_off_payment() && !payment.is_wanted() {
             payment.ending.get_or_insert(Ending::AssumedPaid);
         }
         own.add_payment(payment);

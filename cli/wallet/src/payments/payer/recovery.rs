@@ -258,7 +258,7 @@ fn enable_checks_against_nameless_payments(journal: &mut Journal) {
         journal.edit_payment(key, |payment| {
             payment.is_salvaged = true;
             // With the guess, a request to send the whole balance would resume an awaited payment.
-            if payment.purpose.is_none() && payment.is_result_no_longer_needed() {
+            if payment.purpose.is_none() && payment.is_reported_one_off_payment() {
                 payment.purpose = guess_purpose(&payment.call);
             }
         });

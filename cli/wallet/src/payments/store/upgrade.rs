@@ -25,7 +25,7 @@ pub(super) fn mark_open_payments_owed(journal: &mut Journal) {
                 journal.edit_payment(key, |payment| payment.reporting = Reporting::OutcomeDue);
             }
             Status::Paid(_) => journal.edit_payment(key, Payment::mark_owed),
-            Status::Ambiguous(_) if !payment.is_result_no_longer_needed() => {
+            Status::Ambiguous(_) if !payment.is_reported_one_off_payment() => {
                 journal.edit_payment(key, Payment::mark_owed);
             }
             _ => {}
