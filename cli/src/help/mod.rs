@@ -57,7 +57,7 @@ pub(crate) fn apply_layout(root: Command, width: usize) -> Command {
     arrange_command(root, "", &globals, width)
 }
 
-/// Prints the help text that clap has made from an [arranged](arrange) command. A closed pipe is not an error.
+/// Prints the help text that clap has made from an [arranged](apply_layout) command. A closed pipe is not an error.
 pub(crate) fn print(help: &clap::Error) {
     let text = |is_terminal: bool| {
         let styled = help.render();

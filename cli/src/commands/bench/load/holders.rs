@@ -65,7 +65,7 @@ impl Holders {
     }
 
     /// Signs and schedules `count` token transfers, as
-    /// [`Payers::sign_and_schedule_transfers`](super::payers::Payers::transfers) does for coin transfers.
+    /// [`Payers::sign_and_schedule_transfers`](super::payers::Payers::sign_and_schedule_transfers) does for coin transfers.
     pub(crate) fn sign_and_schedule_transfers(
         &mut self,
         terms: &Terms,
