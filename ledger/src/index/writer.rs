@@ -18,7 +18,7 @@ const BACKLOG_LIMIT: usize = 4;
 const POSTPONED_LIMIT: usize = 3;
 /// The disk space that a checkpoint may need for each unit of its blocks' weight, in bytes. New storage slots need
 /// the most.
-const DISK_BYTES_PER_WEIGHT: u64 = 4;
+const DISK_BYTES_PER_WEIGHT: u64 = 8;
 /// The interval at which an idle checkpoint writer checks for tables to prune or merge.
 const PAUSE: Duration = Duration::from_millis(500);
 
