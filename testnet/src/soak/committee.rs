@@ -6,7 +6,7 @@
 //! 4. Enough members are stopped to lose the quorum, and are then restarted.
 //! 5. One member loses its disk, follows without voting until the committee readmits it, and votes again.
 //!
-//! Throughout, clients read from every node, and no read may miss a final transaction ([`super::linear`]).
+//! Throughout, clients read from every node, and no read may miss a final transaction ([`super::linearizability`]).
 //!
 //! The failover gap is measured as a client sees it: from killing the primary until a live node has the first
 //! certified block of a later term, with transfers pending throughout. Proposals that the old primary had in

@@ -24,7 +24,7 @@ pub fn count(number: impl Into<u64>, thing: &str) -> String {
     }
 }
 
-/// Escapes untrusted text like [`shown`], and truncates it to fit on one terminal line. Text padded with
+/// Escapes untrusted text like [`escape_line`], and truncates it to fit on one terminal line. Text padded with
 /// spaces could otherwise wrap and forge the next line of output.
 pub fn escape_and_truncate(text: &str) -> Cow<'_, str> {
     let shown = escape_line(text);

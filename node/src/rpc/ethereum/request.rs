@@ -150,7 +150,7 @@ impl Unsigned {
     /// 0, unless it overrides the base fee.
     ///
     /// # Errors
-    /// Fails in the same cases as [`Self::`].
+    /// Fails in the same cases as [`Self::into_call_request`].
     pub(super) fn into_simulation(
         mut self,
         at: Option<BlockReference>,
@@ -167,7 +167,7 @@ impl Unsigned {
     /// Converts the request into a simulated call at the block `at`.
     ///
     /// # Errors
-    /// Fails if the chain id is wrong, or in the same cases as [`Self::`].
+    /// Fails if the chain id is wrong, or in the same cases as [`Self::into_call_request`].
     pub(super) fn into_simulation_at(
         self,
         at: Reference,

@@ -97,7 +97,7 @@ impl Store {
         Self::accounts_on(wallet, &network.short_genesis_hash())
     }
 
-    /// Returns the accounts with payment records on the network that has this [short name](Network::short).
+    /// Returns the accounts with payment records on the network that has this [short name](Network::short_genesis_hash).
     pub fn accounts_on(wallet: &Path, network: &str) -> Outcome<BTreeSet<Address>> {
         let mut accounts = BTreeSet::new();
         for directory in directories(wallet, network) {
