@@ -22,7 +22,7 @@ const KNOWN_CYCLES: [(&str, &str); 13] = [
     ("node/pool", "eviction queue turns"),
     ("node", "attack config logging"),
     ("cli/client", "check node"),
-    ("testnet", "exchange folder listen plan ports process proxy"),
+    ("testnet", "atomic_replace folder listen plan ports process proxy"),
 ];
 
 /// The modules of `node/src/driver`, from the lowest layer up. No module imports from a higher layer.
