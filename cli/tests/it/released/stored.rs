@@ -63,7 +63,7 @@ fn the_committee_and_wallet_of_each_format_open_and_pay_nothing_twice() {
         let was_kept = poll(|| is_paid_once().then_some(())).is_some();
         assert!(was_kept, "format {format}: a payment was lost{}", logs(home.folder()));
         for command in &recording.repeatable {
-            run(&home, url, command);
+            repeat_payment(&home, url, command);
         }
         run(&home, url, &["wallet", "send", "--from", "alice", "--to", "bob", "1", "--yes"]);
         assert!(is_paid_once(), "format {format}: the wallet has repeated a payment");
@@ -221,6 +221,21 @@ fn ask_for_status(home: &Home, url: &str) -> Option<Value> {
 fn run(home: &Home, url: &str, command: &[impl AsRef<str>]) -> Value {
     let words = command.iter().map(AsRef::as_ref).chain(["--json", "--rpc", url]);
     home.run(&words.collect::<Vec<_>>()).json()
+}
+
+/// Repeats a recorded payment command. A payment without a reference stops once the recording is more than a day old,
+/// and is then finished as the error's hint says.
+fn repeat_payment(home: &Home, url: &str, command: &[String]) {
+    let words: Vec<_> = command.iter().map(String::as_str).chain(["--json", "--rpc", url]).collect();
+    let repeated = home.run(&words);
+    let is_plain_payment = words.contains(&"send") && !words.contains(&"--reference");
+    if !is_plain_payment || repeated.code == 0 {
+        repeated.json();
+        return;
+    }
+    let error = repeated.error(5);
+    assert_eq!(error["code"], "equal_payment", "{error}");
+    run(home, url, &["wallet", "resume", error["details"]["id"].as_str().unwrap()]);
 }
 
 struct StopsTestnet<'a>(&'a Home);
