@@ -285,7 +285,7 @@ mod tests {
     #[test]
     fn a_starved_miner_is_blamed_for_a_stuck_chain() {
         for hash_rate in [0, 10] {
-            let concerns = vec![synod_api::diagnosis::starved_miner_warning("the miner", 0, "")];
+            let concerns = vec![synod_api::diagnosis::of_starved_miner("the miner", 0, "")];
             let starved = StatusView { concerns, mining: mining(hash_rate), ..status(21) };
             assert_eq!(check_health(&starved, 1000, 2, None).unwrap_err().code(), "miner_starved");
         }

@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use synod_api::codes;
-use synod_api::diagnosis::starved_miner_warning;
+use synod_api::diagnosis::of_starved_miner;
 use synod_api::types::{Concern, ErrorCode, SolveOutcome, StatusView, TemplateView};
 use synod_consensus::pow::Target;
 use synod_node::miner::{HashRate, JobId, Miner, Report, Snapshot, Solution, StarvationMeter};
@@ -282,7 +282,7 @@ impl<'a> MiningLoop<'a> {
         let going = self.current_progress(&now);
         self.ticked = now;
         self.starvation = self.starvation_meter.sample(self.miner.activity()).map(|percent| {
-            starved_miner_warning(
+            of_starved_miner(
                 "this miner",
                 percent,
                 "add --priority normal, or set SYNOD_MINE_PRIORITY=normal",

@@ -29,7 +29,7 @@ pub enum PeersOnClock {
 
 /// Returns a warning if a node cannot mine before the Unix time `due`, because of the timestamps of its blocks.
 /// `now` is the node's clock.
-pub fn diagnose_future_blocks(now: u64, due: u64, peers: PeersOnClock) -> Option<Concern> {
+pub fn of_future_blocks(now: u64, due: u64, peers: PeersOnClock) -> Option<Concern> {
     let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
     let consequence = describe_mining_delay(due, wait);
     let way_out = format!(
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     fn hint(peers: PeersOnClock) -> String {
-        diagnose_future_blocks(1_000, 87_400, peers).expect("the blocks are a day ahead").hint
+        of_future_blocks(1_000, 87_400, peers).expect("the blocks are a day ahead").hint
     }
 
     #[test]

@@ -81,13 +81,13 @@ pub fn of_branch(facts: &BTreeMap<String, String>) -> Option<Concern> {
 }
 
 /// Returns a warning if any `blocks` have the settled depth, but too little work on top.
-#[deprecated(note = "use `lasting_low_work_warning`, which also says how long the warning will last")]
+#[deprecated(note = "use `of_lasting_low_work`, which also says how long the warning will last")]
 pub fn of_low_work(blocks: u64) -> Option<Concern> {
     (blocks > 0).then(|| Concern::new(LOW_WORK, false, LOW_WORK_SENTENCE.to_owned(), LOW_WORK_HINT))
 }
 
 /// Returns the warning that deep blocks have too little work on top, which will last for `seconds` of mining.
-pub fn lasting_low_work_warning(seconds: u64) -> Concern {
+pub fn of_lasting_low_work(seconds: u64) -> Concern {
     let lasts = duration(seconds);
     let sentence =
         format!("{LOW_WORK_SENTENCE}; at the current hash rate, this lasts for about {lasts} of mining");
@@ -96,7 +96,7 @@ pub fn lasting_low_work_warning(seconds: u64) -> Concern {
 
 /// Returns the warning that `miner` reaches only `percent` of its possible hash rate at idle priority. `remedy`
 /// says how to give that miner the normal priority.
-pub fn starved_miner_warning(miner: &str, percent: u64, remedy: &str) -> Concern {
+pub fn of_starved_miner(miner: &str, percent: u64, remedy: &str) -> Concern {
     let share = if percent == 0 { "less than 1".to_owned() } else { format!("only {percent}") };
     let sentence = format!(
         "{miner} reaches {share} % of its hash rate, because it runs at idle priority and other programs keep the \

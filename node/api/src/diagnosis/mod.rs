@@ -19,16 +19,16 @@ use self::follower::diagnose_no_reachable_member;
 #[doc(hidden)]
 pub use self::follower::{isolated_follower_warning, unreachable_quorum_error};
 #[doc(hidden)]
-pub use self::future_blocks::{PeersOnClock, diagnose_future_blocks, with_data_directory};
+pub use self::future_blocks::{PeersOnClock, of_future_blocks, with_data_directory};
 pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
 use self::member_clocks::diagnose_member_clocks;
 #[allow(deprecated)]
 pub use self::mining::of_low_work;
 #[doc(hidden)]
-pub use self::mining::starved_miner_warning;
+pub use self::mining::of_starved_miner;
 pub use self::mining::{
-    CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, lasting_low_work_warning, of_branch,
+    CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_lasting_low_work,
     of_peer_clocks,
 };
 pub use self::network::{Answer, Witness, not_listed, of_fork, of_network, of_wall_clock};
@@ -202,7 +202,7 @@ const FREE_SPACE: &str = "free some space (or inodes: `df -i`), and the node con
 
 /// Returns the health warning for the node `name`, whose `thread` has made no progress for `seconds`.
 /// `is_on_disk` is true if the thread is known to wait for the disk.
-pub fn stalled_thread_warning(name: &str, thread: &str, is_on_disk: bool, seconds: u64) -> Concern {
+pub fn of_stall(name: &str, thread: &str, is_on_disk: bool, seconds: u64) -> Concern {
     let lasted = duration(seconds);
     let sentence = if is_on_disk {
         format!("the disk of {name} does not respond: the thread `{thread}` has waited {lasted} for it")

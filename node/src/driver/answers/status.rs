@@ -71,8 +71,7 @@ impl NodeBackend {
         let mut reason = syncing.as_ref().map(|sync| self.sync_reason(sync)).or(stops);
         // A stall comes first, because everything that the stalled thread has published is out of date.
         if let Some(Stall { thread, is_on_disk, lasted }) = self.stalls.current() {
-            let stall =
-                diagnosis::stalled_thread_warning(&self.config.name, &thread, is_on_disk, lasted.as_secs());
+            let stall = diagnosis::of_stall(&self.config.name, &thread, is_on_disk, lasted.as_secs());
             reason = Some(stall.sentence.clone());
             concerns.insert(0, stall);
         }
@@ -230,7 +229,7 @@ impl NodeBackend {
             }
             concerns.push(branch);
         }
-        concerns.extend(self.chain.low_work_seconds().map(diagnosis::lasting_low_work_warning));
+        concerns.extend(self.chain.low_work_seconds().map(diagnosis::of_lasting_low_work));
         concerns.extend(mining.starvation_warning());
     }
 

@@ -171,7 +171,7 @@ impl MiningBackend {
         let percent = self.miner.as_ref()?.hash_rate_percent_if_starved()?;
         let remedy = "set mining.priority (`priority = \"normal\"` under [mining] in node.toml) or \
                       SYNOD_MINE_PRIORITY=normal, and restart the node with that setting";
-        Some(diagnosis::starved_miner_warning("this node's miner", percent, remedy))
+        Some(diagnosis::of_starved_miner("this node's miner", percent, remedy))
     }
 
     /// Returns true if an external miner is requesting templates.

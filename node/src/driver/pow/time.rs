@@ -35,11 +35,7 @@ pub(in crate::driver) fn chain_ahead_warning(
     if genesis.testnet || genesis.time.seconds() > now.seconds() + u64::from(future_limit_seconds) {
         return diagnosis::of_early_clock(now.seconds(), resumes_at, genesis.testnet);
     }
-    diagnosis::diagnose_future_blocks(
-        now.seconds(),
-        resumes_at,
-        peers.assess_local_clock(future_limit_seconds),
-    )
+    diagnosis::of_future_blocks(now.seconds(), resumes_at, peers.assess_local_clock(future_limit_seconds))
 }
 
 /// Returns the Unix time from which a block on the tip is valid, if that time has not come yet.
