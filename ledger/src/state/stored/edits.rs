@@ -27,6 +27,8 @@ pub(super) struct Edit {
 pub(super) struct Edits<'a> {
     store: &'a Store,
     top: Link,
+    /// The branch above the last bucket that was found. The next bucket is usually under the same branch.
+    last_branch: Link,
     /// The changes that no batch has covered yet.
     changes: &'a [ItemChange],
     batch: VecDeque<Edit>,
@@ -35,7 +37,7 @@ pub(super) struct Edits<'a> {
 impl<'a> Edits<'a> {
     /// Prepares to apply the sorted `changes` to the tree under `top`.
     pub(super) fn new(store: &'a Store, top: Link, changes: &'a [ItemChange]) -> Self {
-        Self { store, top, changes, batch: VecDeque::new() }
+        Self { store, top, last_branch: top, changes, batch: VecDeque::new() }
     }
 
     /// Returns the next changed bucket.
@@ -54,7 +56,7 @@ impl<'a> Edits<'a> {
         while buckets.len() < BUCKETS_PER_BATCH
             && let Some((key, _)) = self.changes.first()
         {
-            let link = self.store.bucket_of(self.top, *key)?;
+            let link = self.find_bucket(*key)?;
             let changes = take_while(&mut self.changes, |(key, _)| link.prefix.covers(key));
             // With more changes, the bucket is probably split, so editing it would be wasted work.
             let changes_to_edit = if changes.len() <= BUCKET_LEAVES { changes } else { &[] };
@@ -68,5 +70,15 @@ impl<'a> Edits<'a> {
             self.batch.push_back(Edit { old, new });
         }
         Ok(())
+    }
+
+    /// Returns the bucket whose key range contains `key`.
+    fn find_bucket(&mut self, key: B256) -> Result<Link, StoreError> {
+        let mut link = if self.last_branch.prefix.covers(&key) { self.last_branch } else { self.top };
+        while link.is_branch {
+            self.last_branch = link;
+            link = self.store.child(&link, key)?;
+        }
+        Ok(link)
     }
 }
