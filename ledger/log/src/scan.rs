@@ -372,7 +372,23 @@ pub(super) fn read_segment_file<D: Disk>(disk: &D, segment: u32) -> Result<Optio
     if length > u64::from(*SEGMENT_BYTES.end()) {
         return Err(LogError::Unreadable { file: name, what: "it is larger than any segment" });
     }
-    let mut bytes = vec![0; length as usize];
+    let mut bytes = segment_buffer(length as usize);
     file.read_at(0, &mut bytes)?;
     Ok(Some(bytes))
+}
+
+/// Returns `length` zero bytes, whose memory returns to the operating system when they are dropped.
+///
+/// When a buffer of up to 32 MiB is freed, glibc begins to keep twice that size at the end of each thread's arena,
+/// where `malloc_trim` does not release it. Each restart inside a node's process would then leave a segment's size
+/// behind. glibc always maps a larger buffer separately, and the part that is never touched takes no memory.
+fn segment_buffer(length: usize) -> Vec<u8> {
+    const NEGLIGIBLE_BYTES: usize = 1 << 20;
+    const SEPARATELY_MAPPED_BYTES: usize = 33 << 20;
+    if length <= NEGLIGIBLE_BYTES {
+        return vec![0; length];
+    }
+    let mut bytes = vec![0; length.max(SEPARATELY_MAPPED_BYTES)];
+    bytes.truncate(length);
+    bytes
 }
