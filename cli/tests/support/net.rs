@@ -145,6 +145,18 @@ impl Net {
         paid
     }
 
+    /// Adds `count` blocks. Each is a payment, so on a busy machine a single command could exceed its deadline.
+    #[track_caller]
+    pub fn add_blocks(&self, count: u64) {
+        const BLOCKS_PER_COMMAND: u64 = 20;
+        let mut remaining = count;
+        while remaining > 0 {
+            let blocks = remaining.min(BLOCKS_PER_COMMAND);
+            self.json(&["testnet", "mine", &blocks.to_string()]);
+            remaining -= blocks;
+        }
+    }
+
     /// One of the facts that a node reports about its ordering.
     pub fn ordering_fact(&self, node: usize, name: &str) -> String {
         self.status(node)["facts"][name].as_str().unwrap_or_default().to_owned()

@@ -1,6 +1,7 @@
 //! A JSON WebSocket client for tests, and a subscriber built on it.
 
-use std::sync::mpsc::{Receiver, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use synod_api::client::{HttpError, Url, WebSocket};
@@ -55,6 +56,8 @@ impl Subscriber {
     }
 }
 
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
+
 pub struct Socket(WebSocket);
 
 impl Socket {
@@ -70,6 +73,21 @@ impl Socket {
             Err(HttpError::Answer(status)) => Err(status),
             opened => Ok(Self(opened.unwrap())),
         }
+    }
+
+    /// Keeps `sockets` open until the returned handle is dropped. A node closes a socket that stays silent for 40
+    /// seconds, and on a busy machine a browser can take longer to start.
+    pub fn keep_open(mut sockets: Vec<Self>) -> SyncSender<()> {
+        let (handle, closed) = sync_channel(0);
+        std::thread::spawn(move || {
+            let request = json!({ "jsonrpc": "2.0", "id": 1, "method": "synod_status" });
+            while closed.recv_timeout(KEEP_ALIVE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                // The node may stop before the handle is dropped, so a broken socket is no failure here.
+                sockets
+                    .retain_mut(|socket| socket.send_request(&request).is_ok() && socket.message().is_ok());
+            }
+        });
+        handle
     }
 
     pub fn send_request(&mut self, call: &Value) -> Result<(), HttpError> {

@@ -30,7 +30,7 @@ fn archive_entries(archive: &[u8]) -> Vec<&[u8]> {
 }
 
 #[test]
-fn a_node_prunes_says_so_and_restores_old_blocks_from_archives() {
+fn a_pruning_node_reports_what_it_lacks_and_restores_old_blocks_from_archives() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
     let settings = net.folder(2).join("node.toml");
     let usual = std::fs::read_to_string(&settings).unwrap();
@@ -47,7 +47,7 @@ fn a_node_prunes_says_so_and_restores_old_blocks_from_archives() {
         let output = net.synod(&["chain", "export", "node0", text(&first), "--json"]);
         serde_json::from_slice::<Value>(&output.stdout).is_ok_and(|result| result["last"] == 2)
     });
-    net.json(&["testnet", "mine", "560"]);
+    net.add_blocks(560);
     let whole = net.rpc(0);
     let pruned = net.rpc(2);
     let payee = &paid["to"];

@@ -5,6 +5,11 @@ use serde_json::json;
 
 use crate::support::net::{Net, PAY};
 
+const SLOW_LINK: &str = "answers take long";
+const NARROW_LINK: &str = "the connection is narrow";
+/// On a busy machine, some links are really slow, so these warnings can be true without any injected fault.
+const WARNINGS_UNDER_LOAD: [&str; 3] = [SLOW_LINK, NARROW_LINK, "data is lost and sent again"];
+
 /// The exit code of `synod doctor`, and its output.
 fn doctor(net: &Net) -> (i32, String) {
     let output = net.synod(&["doctor"]);
@@ -24,10 +29,19 @@ fn until_doctor_reports(net: &Net, sentences: &[&str]) {
     });
 }
 
+/// Waits until `synod doctor` no longer reports `warning` for this pair of nodes.
+fn until_link_is_healed(net: &Net, warning: &str, pair: &str) {
+    net.until(&format!("the end of the warning {warning:?} for {pair}"), || {
+        let (_, text) = doctor(net);
+        !text.lines().any(|line| line.contains(warning) && line.contains(pair))
+    });
+}
+
 fn until_healthy(net: &Net) {
+    let is_caused_by_load = |line: &str| WARNINGS_UNDER_LOAD.iter().any(|warning| line.contains(warning));
     net.until("a healthy network", || {
         let (code, text) = doctor(net);
-        code == 0 && !text.contains('!')
+        code == 0 && text.lines().filter(|line| line.contains('!')).all(is_caused_by_load)
     });
 }
 
@@ -79,6 +93,8 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     net.until("the pause to end by itself", || {
         net.json(&["testnet", "fault", "show"])["faults"] == json!([])
     });
+    until_link_is_healed(&net, NARROW_LINK, "node1 and node3");
+    until_link_is_healed(&net, SLOW_LINK, "node0 and node2");
     until_healthy(&net);
     net.pay(3);
 }

@@ -118,7 +118,7 @@ pub(super) fn committee_network() -> Net {
     let grow = |ordering: Option<&str>, height: u64| {
         ordering.map(|ordering| net.json(&["validator", "order", ordering, "--rpc", &net.rpc(0)]));
         let paid = net.pay(0)["height"].as_u64().unwrap();
-        net.json(&["testnet", "mine", &(height - paid).to_string()]);
+        net.add_blocks(height - paid);
     };
     run_to_height(&net, 3, 60, || grow(Some("zab"), 60));
     run_to_height(&net, 4, OLDER, || grow(None, OLDER));

@@ -66,7 +66,8 @@ fn a_tab_beyond_the_limit_names_the_limit_and_connects_when_another_closes() {
     let (net, _) = Net::up(&[]);
     let url = web_address(&net, 0);
     let host = url.strip_prefix("http://").unwrap();
-    let tabs: Vec<_> = (0..16).map(|_| Socket::connect_to_explorer(&url, host, &url).unwrap()).collect();
+    let sockets = (0..16).map(|_| Socket::connect_to_explorer(&url, host, &url).unwrap()).collect();
+    let tabs = Socket::keep_open(sockets);
     let rejected = Socket::connect_to_explorer(&url, host, &url).err().unwrap();
     assert!(rejected.starts_with("HTTP/1.1 429"), "{rejected}");
     if let Some(mut browser) = Browser::open(&url) {
