@@ -14,5 +14,5 @@ set -- --ordering pow --mine 0 --nodes 3 --no-sync
 
 cp "$root/testnet/clients/deep_reorganisations.mjs" "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund --prefix . "$viem_package"
+npm install --loglevel error --no-audit --no-fund --prefix . "$viem_package"
 node deep_reorganisations.mjs

@@ -13,7 +13,8 @@ set -- --free "$@"
 
 cp -R "$root"/testnet/clients/suites/. "$root/testnet/clients/free.cjs" "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund "$ethers_package" "$viem_package"
+# Safe's contracts, which this script does not use, declare an older ethers as their peer.
+npm install --loglevel error --no-audit --no-fund --legacy-peer-deps "$ethers_package" "$viem_package"
 PATH="$folder/node_modules/.bin:$PATH"
 KEY="$(cast keccak "an account without money")"
 me="$(cast wallet address "$KEY")"

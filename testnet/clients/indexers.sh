@@ -14,7 +14,7 @@ require_venv
 
 cp -R "$root"/testnet/clients/indexers/. "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund --ignore-scripts --prefix . \
+npm install --loglevel error --no-audit --no-fund --ignore-scripts --prefix . \
   "$anvil_package" "$subsquid_package" "$viem_package"
 python3 -m venv python
 # ethereum-etl's dependencies import pkg_resources, which newer versions of setuptools lack.

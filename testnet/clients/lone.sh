@@ -12,7 +12,7 @@ require node npm python3
 
 cp "$root/testnet/clients/lone.cjs" "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund "$ethers_package" "$anvil_package"
+npm install --loglevel error --no-audit --no-fund "$ethers_package" "$anvil_package"
 port="${ANVIL_PORT:-23745}"
 # The binary itself: npm's wrapper would leave it running at the end.
 "$(find node_modules/@foundry-rs -path '*/anvil-*/bin/anvil' | head -n 1)" --silent --port "$port" &

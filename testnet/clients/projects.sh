@@ -18,9 +18,9 @@ cd "$root/testnet/clients"
 cp -R projects/. suites/foundry.toml suites/hardhat.config.js suites/package.json suites/solc "$folder"
 cd "$folder"
 # Hardhat needs a newer Node.js than many systems have.
-npm install --silent --no-audit --no-fund --prefix newer "$node_package"
+npm install --loglevel error --no-audit --no-fund --prefix newer "$node_package"
 PATH="$folder/node_modules/.bin:$folder/newer/node_modules/.bin:$PATH"
-npm install --silent --no-audit --no-fund "$playwright_package" forge-std@1.1.2 solady@0.1.26
+npm install --loglevel error --no-audit --no-fund "$playwright_package" forge-std@1.1.2 solady@0.1.26
 # Hardhat expects the layout of forge-std's repository, which the npm package lacks.
 mkdir node_modules/forge-std/src
 cp node_modules/forge-std/console2.sol node_modules/forge-std/src

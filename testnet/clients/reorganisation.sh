@@ -13,6 +13,6 @@ set -- --ordering pow --faults
 
 cp "$root"/testnet/clients/*.* "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund "$ethers_package" "$solc_package"
+npm install --loglevel error --no-audit --no-fund "$ethers_package" "$solc_package"
 node compile.js
 node reorganisation.js

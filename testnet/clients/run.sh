@@ -3,7 +3,7 @@
 # contract, its events and errors, fees, blocks, traces, unlocked accounts, the fork Osaka.
 # Needs Node.js with npm, and Python 3 with venv.
 # `--ordering pow` takes miners instead of a committee; network.sh has more.
-# SCHEMAS=FOLDER, a clone of github.com/ethereum/execution-apis, also checks the answers against its schemas.
+# The last check compares the responses with the schemas in SCHEMAS, a clone of github.com/ethereum/execution-apis.
 # The schemas do not cover native transactions, the pending block or pending transactions. For pending data, Synod returns
 # `null` in the same fields as geth.
 set -eu
@@ -19,7 +19,7 @@ require_venv
 
 cp "$root"/testnet/clients/*.* "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund "$ethers_package" "$viem_package" "$solc_package"
+npm install --loglevel error --no-audit --no-fund "$ethers_package" "$viem_package" "$solc_package"
 python3 -m venv python
 python/bin/pip install --quiet "$web3_package"
 node compile.js
@@ -27,9 +27,6 @@ node ethers.js
 node viem.mjs
 node development.mjs
 python/bin/python web3_client.py
-if [ -n "${SCHEMAS:-}" ]; then
-  python/bin/pip install --quiet jsonschema==4.26.0 pyyaml==6.0.5
-  python/bin/python schemas.py "$SCHEMAS"
-else
-  echo "schemas: SKIPPED, because SCHEMAS is not set"
-fi
+[ -n "${SCHEMAS:-}" ] || skip "SCHEMAS for its last check; the other checks have passed"
+python/bin/pip install --quiet jsonschema==4.26.0 pyyaml==6.0.5
+python/bin/python schemas.py "$SCHEMAS"

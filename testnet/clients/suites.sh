@@ -15,9 +15,9 @@ set -- --native-as-type-2 "$@"
 cp -R "$root"/testnet/clients/suites/. "$folder"
 cd "$folder"
 # Hardhat and its parts need a newer Node.js than many systems have.
-npm install --silent --no-audit --no-fund --prefix newer "$node_package"
+npm install --loglevel error --no-audit --no-fund --prefix newer "$node_package"
 PATH="$folder/node_modules/.bin:$folder/newer/node_modules/.bin:$PATH"
-npm install --silent --no-audit --no-fund
+npm install --loglevel error --no-audit --no-fund
 # The first account that Hardhat and anvil fund; its key is public.
 me=0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266
 KEY=0xac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80

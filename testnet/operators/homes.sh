@@ -23,7 +23,7 @@ if ! command -v miniupnpd >/dev/null || ! command -v nft >/dev/null; then
   require apt-get dpkg
   # Installing miniupnpd would start it as a service on this machine's own network, so the packages are only unpacked.
   apt-get install --simulate --no-install-recommends miniupnpd-nftables nftables | awk '$1 == "Inst" { print $2 }' |
-    xargs apt-get download -qq || skip "miniupnpd and nftables, or Debian's packages of them"
+    xargs apt-get download -q || skip "miniupnpd and nftables, or Debian's packages of them"
   for package in *.deb; do dpkg -x "$package" tools; done
   PATH="$folder/tools/usr/sbin:$PATH"
   LD_LIBRARY_PATH="$(find "$folder/tools" -type d -name '*-linux-gnu*' | paste -sd:)"
