@@ -34,6 +34,8 @@ DIRECT_SENDING_RATE = 512
 # The allowances on a saturated machine: for gossip, and for the leader change and the blocks ahead of the payment.
 GOSSIP_SECONDS = 2
 TAKEOVER_SECONDS = 3
+# The allowance for a member to republish its status. It is far shorter than a leader's turn, which would end anyway.
+STATUS_SECONDS = 2
 
 # Blocks pause the timers if they take at least a quarter of the timeout, which is 0.1 s.
 HEAVY_BLOCK_SECONDS = 0.2
@@ -178,8 +180,8 @@ def censor(options: argparse.Namespace) -> None:
         delay = await_event("the payment was executed", lambda: entry.nonce(victim.address)) - submitted
         filler_count = filler.acknowledged_count - fillers_before
         rate = (sum(flooder.acknowledged_count for flooder in flooders) - transfers_before) / delay
-        if entry.leader_index() == leader.index:
-            raise Violation("the leader did not censor the payment")
+        # A member republishes its status shortly after a change, so the payment can be visible before the new leader.
+        await_event("the censoring leader was replaced", lambda: entry.leader_index() != leader.index, STATUS_SECONDS)
 
     print(f"  accepted after {accepted - submitted:.2f} s, and gossiped {gossiped:.2f} s later")
     if options.heavy:
@@ -225,12 +227,12 @@ def check(options: argparse.Namespace, gossiped: float, delay: float) -> None:
         raise Violation("the leader delayed the payment for too long")
 
 
-def await_event(event: str, has_happened: Callable[[], object]) -> float:
+def await_event(event: str, has_happened: Callable[[], object], seconds: float = RECOVERY_SECONDS) -> float:
     """Returns the time at which `has_happened` is first true."""
-    deadline = time.monotonic() + RECOVERY_SECONDS
+    deadline = time.monotonic() + seconds
     while not has_happened():
         if time.monotonic() > deadline:
-            raise Violation(f"waited {RECOVERY_SECONDS} s in vain until {event}")
+            raise Violation(f"waited {seconds} s in vain until {event}")
         time.sleep(0.02)
     return time.monotonic()
 

@@ -131,7 +131,7 @@ def check_alerts() -> None:
     synod("testnet fault crash 0")
     synod(PAY)
     until("a dead member", firing, alerts(NodeDown="0", MemberMissing="0"))
-    assert values("synod_members_connected") == [3] * 3
+    until("three connected members", lambda: values("synod_members_connected"), [3] * 3)
     assert min(values('synod_leader_changes_total{reason="disconnected"}')) >= 1, "it was the leader"
 
     synod("testnet fault crash 1")
