@@ -29,7 +29,7 @@ impl Browser {
     pub fn open(url: &str) -> Option<Self> {
         // Chrome comes first, because Ubuntu's AppArmor rules block the sandbox of an unpackaged Chromium.
         let Some(program) = ["google-chrome", "chromium"].into_iter().find_map(super::find_on_path) else {
-            super::report_skipped("a browser test needs `google-chrome` or `chromium` on the PATH");
+            super::report_skipped("the browser tests need `google-chrome` or `chromium` on the PATH");
             return None;
         };
         let profile = tempfile::tempdir().unwrap();

@@ -133,9 +133,15 @@ pub fn unwritable_output() -> Stdio {
     OwnedFd::from(UnixDatagram::unbound().unwrap()).into()
 }
 
-/// Reports that a test has left something out. The test runner would hide the output of `eprintln!`.
+/// Reports that a test has left something out. `.ci/run` and `.ci/long` collect these reports in a file.
 pub fn report_skipped(what: &str) {
+    // The test runner would hide the output of `eprintln!`.
     writeln!(std::io::stderr().lock(), "\n*** SKIPPED: {what} ***").unwrap();
+    if let Some(path) = std::env::var_os("SYNOD_OMISSIONS_FILE") {
+        let mut omissions = std::fs::File::options().append(true).create(true).open(path).unwrap();
+        // A single write keeps the lines of concurrent tests apart.
+        omissions.write_all(format!("{what}\n").as_bytes()).unwrap();
+    }
 }
 
 /// Returns the path of a program on the `PATH`.
