@@ -26,7 +26,8 @@ out=${1:-$root/target/archive}
 mkdir -p "$out"
 
 read -r _ version _ < <("$synod" --version)
-name=synod-$version-$(uname -m)-$(uname -s | tr '[:upper:]' '[:lower:]')
+# The version ends in +COMMIT. Without that suffix, a release's file names follow from its tag.
+name=synod-${version%%+*}-$(uname -m)-$(uname -s | tr '[:upper:]' '[:lower:]')
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 umask 022
