@@ -120,6 +120,13 @@ impl<H: BlockHistory> Reader<H> {
         self.beginning.genesis()
     }
 
+    /// Returns the genesis document with its lazily computed block. Unlike a reader, it does not keep the ledger's
+    /// files open.
+    #[doc(hidden)]
+    pub fn beginning(&self) -> Arc<Beginning> {
+        Arc::clone(&self.beginning)
+    }
+
     /// Returns a handle for announcing the transactions that the ledger will probably execute soon.
     pub fn prefetcher(&self) -> Prefetcher {
         self.prefetcher.clone()

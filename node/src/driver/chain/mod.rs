@@ -129,6 +129,12 @@ impl SharedChain {
         if let Some(block) = self.reader.recent_block_at(height) {
             return Some(block.hash);
         }
+        // Computing block 0 hashes the whole initial state, which would delay every start of a member.
+        if height == Height(0)
+            && let Some(child) = self.header_at(Height(1))
+        {
+            return Some(child.parent);
+        }
         self.header_at(height).map(|header| header.hash())
     }
 

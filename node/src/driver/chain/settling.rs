@@ -270,6 +270,20 @@ mod tests {
     }
 
     #[test]
+    fn block_0_is_the_settled_block_of_a_long_chain_without_certificates() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut ledger, blocks) = open_ledger(&folder);
+        let genesis_hash = ledger.head().hash;
+        while ledger.reader().recent_block_at(Height(0)).is_some() {
+            append_empty_block(&mut ledger);
+            ledger.commit().unwrap();
+        }
+        let chain = SharedChain::new(ledger.reader(), blocks, &[], folder.path());
+        let settled = chain.tips().borrow().settled;
+        assert_eq!((settled.height, settled.hash), (Height(0), genesis_hash));
+    }
+
+    #[test]
     fn a_certified_block_stays_settled_while_another_thread_publishes() {
         let folder = tempfile::tempdir().unwrap();
         let (mut ledger, blocks) = open_ledger(&folder);

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `verify-N` | always, sized by `threads` | verifies transaction signatures |
 //! | `prefetch` | a large state, sized by `threads` | loads the state of upcoming blocks |
+//! | `genesis` | a large genesis | computes block 0, and ends |
 //! | `submissions` | always | admits clients' transactions, and writes `pool.log` |
 //! | `batches` | always | gossips clients' transactions |
 //! | `wire` | always | decodes and checks peers' messages |
@@ -147,6 +148,8 @@ impl Node {
 
         let keys = startup.validator_keys(password.as_ref())?;
         let (stores, headers) = startup.open_ledger(&keys).await?;
+        lean_genesis::compute_block_in_background(stores.ledger.reader().beginning())
+            .map_err(NodeError::System)?;
         let chain = Arc::new(SharedChain::new(
             stores.ledger.reader(),
             stores.blocks.clone(),
