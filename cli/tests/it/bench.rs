@@ -278,7 +278,7 @@ fn finalized_height(folder: &std::path::Path) -> Option<u64> {
 fn members_do_not_outlive_the_bench_however_it_ends() {
     for (signal, cleans_up) in [("TERM", true), ("HUP", true), ("KILL", false)] {
         if signal == "HUP" && synod_node::run::is_hangup_ignored() == Some(true) {
-            println!("skipped: under nohup a bench goes on when its terminal goes");
+            support::report_skipped("a benchmark's reaction to SIGHUP cannot be tested under nohup");
             continue;
         }
         let home = Home::new();

@@ -29,12 +29,11 @@ fn until_doctor_reports(net: &Net, sentences: &[&str]) {
     });
 }
 
-/// Waits until `synod doctor` no longer reports `warning` for this pair of nodes.
-fn until_link_is_healed(net: &Net, warning: &str, pair: &str) {
-    net.until(&format!("the end of the warning {warning:?} for {pair}"), || {
-        let (_, text) = doctor(net);
-        !text.lines().any(|line| line.contains(warning) && line.contains(pair))
-    });
+/// Returns true if `synod doctor` reports `warning` for this pair of nodes, possibly among other pairs.
+fn doctor_warns(net: &Net, warning: &str, pair: &str) -> bool {
+    let (_, text) = doctor(net);
+    // A warning names only its first three pairs, and counts the others.
+    text.lines().any(|line| line.contains(warning) && (line.contains(pair) || line.contains(" more pair")))
 }
 
 fn until_healthy(net: &Net) {
@@ -52,7 +51,8 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
 
     // A narrow link shows although the chain is idle.
     inject_fault(&net, "bandwidth 256kbit/s 1-3");
-    until_doctor_reports(&net, &["the connection is narrow between node1 and node3"]);
+    let is_narrow = || doctor_warns(&net, NARROW_LINK, "node1 and node3");
+    net.until("a warning about the narrow link", is_narrow);
     inject_fault(&net, "heal bandwidth");
 
     // Faults in different places do not hide each other.
@@ -64,13 +64,15 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
         &[
             "not from node0 to node1",
             "all members are running, so repair the connections between them",
-            "answers take long between node0 and node2",
+            SLOW_LINK,
             "data arrives damaged between node1 and node2",
             "node2 gets messages twice or out of order",
             "the clock of node3 is 60 minutes ahead",
             "the disk of node1 has 0 MB left",
         ],
     );
+    let is_slow = || doctor_warns(&net, SLOW_LINK, "node0 and node2");
+    net.until("a warning about the slow link", is_slow);
     let shown = net.json(&["testnet", "fault", "show"]);
     assert_eq!(shown["faults"].as_array().unwrap().len(), 6, "{shown}");
     assert_eq!(shown["rules"], json!([[0, 1, "hold"], [0, 2, { "delay": 300 }], [2, 0, { "delay": 300 }]]));
@@ -93,8 +95,8 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     net.until("the pause to end by itself", || {
         net.json(&["testnet", "fault", "show"])["faults"] == json!([])
     });
-    until_link_is_healed(&net, NARROW_LINK, "node1 and node3");
-    until_link_is_healed(&net, SLOW_LINK, "node0 and node2");
+    net.until("the end of the warning about the narrow link", || !is_narrow());
+    net.until("the end of the warning about the slow link", || !is_slow());
     until_healthy(&net);
     net.pay(3);
 }
