@@ -6,6 +6,7 @@
 #
 # The counters are the executions, covered edges (cov), features (ft), corpus size and peak resident memory. The build, and
 # each target's corpus and log, stay in target/fuzz or in SYNOD_FUZZ_DIRECTORY, and the next run continues from that corpus.
+# SYNOD_FUZZ_SEED sets libFuzzer's seed, which is random otherwise.
 # A failure prints the command that repeats its input. Add that input to the parser's ordinary tests before you fix the
 # parser.
 set -euo pipefail
@@ -62,7 +63,7 @@ run() {
   mkdir -p "$directory/corpus" "$directory/tmp"
   {
     time SYNOD_FUZZ_CORPUS=$directory/corpus TMPDIR=$directory/tmp "$binaries/$1" "$directory/corpus" \
-      -max_total_time="$seconds" -max_len=16384 -timeout=20 -print_final_stats=1 -print_funcs=0 \
+      -seed="${SYNOD_FUZZ_SEED:-0}" -max_total_time="$seconds" -max_len=16384 -timeout=20 -print_final_stats=1 -print_funcs=0 \
       -artifact_prefix="$directory/" >"$directory/log" 2>&1
   } 2>"$directory/time" || code=$?
   rm -rf "$directory/tmp"

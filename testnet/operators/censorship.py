@@ -35,7 +35,7 @@ DIRECT_SENDING_RATE = 512
 GOSSIP_SECONDS = 2
 TAKEOVER_SECONDS = 3
 # The allowance for a member to republish its status. It is far shorter than a leader's turn, which would end anyway.
-STATUS_SECONDS = 2
+STATUS_SECONDS = 1
 
 # Blocks pause the timers if they take at least a quarter of the timeout, which is 0.1 s.
 HEAVY_BLOCK_SECONDS = 0.2
@@ -181,7 +181,10 @@ def censor(options: argparse.Namespace) -> None:
         filler_count = filler.acknowledged_count - fillers_before
         rate = (sum(flooder.acknowledged_count for flooder in flooders) - transfers_before) / delay
         # A member republishes its status shortly after a change, so the payment can be visible before the new leader.
-        await_event("the censoring leader was replaced", lambda: entry.leader_index() != leader.index, STATUS_SECONDS)
+        try:
+            await_event("the leader was replaced", lambda: entry.leader_index() != leader.index, STATUS_SECONDS)
+        except Violation as timeout:
+            raise Violation("the leader did not censor the payment") from timeout
 
     print(f"  accepted after {accepted - submitted:.2f} s, and gossiped {gossiped:.2f} s later")
     if options.heavy:

@@ -42,7 +42,10 @@ require_debian() {
   echo "installing Debian for an image; the log is $system.log"
   mkdir -p "$cache"
   rm -rf --one-file-system "$system"
-  unshare --mount debootstrap --variant=minbase "$@" bookworm "$system" >"$system.log" 2>&1 || skip "Debian's packages" || return
+  if ! unshare --mount debootstrap --variant=minbase "$@" bookworm "$system" >"$system.log" 2>&1; then
+    tail -n 20 "$system.log" >&2
+    skip "Debian's packages" || return
+  fi
   tar -C "$system" --exclude='*.deb' -cf "$system.partial" . && mv "$system.partial" "$system.tar" || exit
   rm -rf --one-file-system "$system"
 }
