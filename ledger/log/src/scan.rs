@@ -381,7 +381,8 @@ pub(super) fn read_segment_file<D: Disk>(disk: &D, segment: u32) -> Result<Optio
 ///
 /// When a buffer of up to 32 MiB is freed, glibc begins to keep twice that size at the end of each thread's arena,
 /// where `malloc_trim` does not release it. Each restart inside a node's process would then leave a segment's size
-/// behind. glibc always maps a larger buffer separately, and the part that is never touched takes no memory.
+/// behind. A larger buffer leaves that limit unchanged. It is usually mapped separately, and its untouched part then
+/// takes no memory.
 fn segment_buffer(length: usize) -> Vec<u8> {
     const NEGLIGIBLE_BYTES: usize = 1 << 20;
     const SEPARATELY_MAPPED_BYTES: usize = 33 << 20;
