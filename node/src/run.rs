@@ -11,9 +11,10 @@
 //! durable.
 
 use std::path::Path;
+use std::sync::mpsc;
 use std::time::Duration;
 
-use tokio::runtime::Runtime;
+use tokio::runtime::{Handle, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
@@ -114,10 +115,11 @@ fn run_with_restarts(
     asked: &watch::Receiver<bool>,
 ) -> Result<(), RunError> {
     descriptors::raise_open_file_limit();
+    let starter = Starter::spawn(config.clone(), password.cloned())?;
     loop {
         // Before a restart, all of the old node's tasks must end, because they hold the locks of its disks.
         let runtime = config.runtime()?;
-        let ended = run_until_stopped(&runtime, config.clone(), password.cloned(), asked.clone());
+        let ended = run_until_stopped(&runtime, &starter, asked.clone());
         shut_down_runtime(runtime, asked);
         let reason = match ended {
             // Startup can also fail on a full disk, so wait for free space in that case too.
@@ -171,18 +173,10 @@ fn shut_down_runtime(runtime: Runtime, asked: &watch::Receiver<bool>) {
 /// Starts the node and runs it until it stops. Returns the reason why it stopped.
 fn run_until_stopped(
     runtime: &Runtime,
-    config: Config,
-    password: Option<Password>,
+    starter: &Starter,
     mut asked: watch::Receiver<bool>,
 ) -> Result<Reason, RunError> {
-    // Startup can take a long time, because it reads the chain or waits for peers to supply lost blocks. It
-    // makes blocking calls, so it runs on its own thread, which is abandoned on a shutdown signal.
-    let (started, start) = oneshot::channel();
-    let handle = runtime.handle().clone();
-    std::thread::Builder::new().name("start".to_owned()).spawn(move || {
-        // If the node was asked to stop, nobody waits for it any more.
-        let _ = started.send(handle.block_on(Node::start(config, password)));
-    })?;
+    let start = starter.start(runtime);
     runtime.block_on(async {
         let node = tokio::select! {
             node = start => node.map_err(|_| RunError::Stopped("the start panicked".to_owned()))??,
@@ -198,6 +192,39 @@ fn run_until_stopped(
         waiting.abort();
         Ok(reason)
     })
+}
+
+/// The thread that runs the startup sequence.
+///
+/// Startup can take a long time, because it reads the chain or waits for peers to supply lost blocks. It makes
+/// blocking calls, so it needs a thread that can be abandoned on a shutdown signal.
+///
+/// Every restart uses the same thread. Startup frees large buffers, and a new thread would leave them at the end of
+/// another of glibc's arenas each time, where [`allocator`] cannot release them.
+struct Starter {
+    requests: mpsc::SyncSender<(Handle, oneshot::Sender<Result<Node, NodeError>>)>,
+}
+
+impl Starter {
+    fn spawn(config: Config, password: Option<Password>) -> std::io::Result<Self> {
+        let (requests, receiver) = mpsc::sync_channel(1);
+        let starter = Self { requests };
+        std::thread::Builder::new().name("start".to_owned()).spawn(move || {
+            for (runtime, started) in receiver {
+                // If the node was asked to stop, nobody waits for it any more.
+                let _ = started.send(runtime.block_on(Node::start(config.clone(), password.clone())));
+            }
+        })?;
+        Ok(starter)
+    }
+
+    /// Starts a node whose tasks run on `runtime`. The returned channel closes if the thread panics.
+    fn start(&self, runtime: &Runtime) -> oneshot::Receiver<Result<Node, NodeError>> {
+        let (started, start) = oneshot::channel();
+        // A failed send drops `started`, which closes the channel.
+        let _ = self.requests.send((runtime.handle().clone(), started));
+        start
+    }
 }
 
 /// Installs the signal handlers, and returns a channel that becomes true on the first SIGTERM or SIGINT. A
