@@ -127,9 +127,11 @@ class Week:
 
     def night(self, hours: float = 22) -> None:
         """Ann exports the chain, and everybody switches off."""
-        status = self.ann.status()
+        # The node may settle another block during the export.
+        settled_before = self.ann.status()["settled_height"]
         exported = json.loads(self.ann.must("chain export ours chain.synod --json"))
-        if exported["last"] != status["settled_height"]:
+        status = self.ann.status()
+        if not settled_before <= exported["last"] <= status["settled_height"]:
             evidence = f"it ends at block {exported['last']}, and block {status['settled_height']} is the last settled one"
             self.fault("the export does not end at the settled block", evidence)
         print(f"  block {status['head']['height']}, settled up to {status['settled_height']}", flush=True)
