@@ -75,6 +75,13 @@ for method in ["eth_blockNumber", "eth_syncing", "eth_accounts", "net_version"]:
     ask(method)
 for method, subject in [("eth_getBalance", me.address), ("eth_getCode", contract), ("eth_call", call), ("eth_estimateGas", call)]:
     ask(method, subject, "latest")
+refused_call = {"to": contract}
+assert ask("eth_createAccessList", call, "latest")["accessList"]
+assert ask("eth_createAccessList", refused_call, "latest")["error"]
+payment = {"from": me.address, "to": "0x" + "22" * 20, "value": "0x1"}
+simulated_blocks = [{"calls": [call, refused_call]}, {"calls": [payment]}]
+for options in [{}, {"traceTransfers": True}, {"returnFullTransactions": True}]:
+    assert len(ask("eth_simulateV1", {"blockStateCalls": simulated_blocks, **options}, "latest")) == 2
 ask("eth_getStorageAt", contract, "0x1", "latest")
 ask("eth_feeHistory", "0x3", "latest", [10, 90])
 assert ask("eth_getLogs", {"address": contract, "fromBlock": "0x0"}) and ask("eth_getFilterLogs", filters[0])
