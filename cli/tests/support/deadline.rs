@@ -47,11 +47,11 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
 /// process, which unblocks `wait`, and fails the test.
 #[track_caller]
 pub fn with_kill_deadline<T>(pid: u32, wait: impl FnOnce() -> T) -> T {
-    with_kill_timeout(DEADLINE, pid, wait)
+    with_kill_timeout(DEADLINE, pid, &format!("process {pid}"), wait)
 }
 
 #[track_caller]
-fn with_kill_timeout<T>(deadline: Duration, pid: u32, wait: impl FnOnce() -> T) -> T {
+fn with_kill_timeout<T>(deadline: Duration, pid: u32, name: &str, wait: impl FnOnce() -> T) -> T {
     let (waiting, ended) = sync_channel::<()>(0);
     let watchdog = std::thread::spawn(move || {
         let is_late = ended.recv_timeout(deadline) == Err(RecvTimeoutError::Timeout);
@@ -63,7 +63,7 @@ fn with_kill_timeout<T>(deadline: Duration, pid: u32, wait: impl FnOnce() -> T) 
     });
     let result = wait();
     drop(waiting);
-    assert!(!watchdog.join().unwrap(), "killed process {pid} after waiting for {deadline:?}");
+    assert!(!watchdog.join().unwrap(), "killed {name} after waiting for {deadline:?}");
     result
 }
 
@@ -87,7 +87,7 @@ pub trait RunInTime {
 impl RunInTime for Command {
     fn output_within(&mut self, deadline: Duration) -> Output {
         let child = self.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        with_kill_timeout(deadline, child.id(), || child.wait_with_output().unwrap())
+        with_kill_timeout(deadline, child.id(), &format!("{self:?}"), || child.wait_with_output().unwrap())
     }
 
     fn output_to(&mut self, stdout: impl Into<Stdio>) -> Output {
