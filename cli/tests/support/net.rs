@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use synod_api::client::{self, Url, http};
 use synod_testnet::accounts::WELL_KNOWN;
 
-use super::deadline::{RunInTime, poll, request_timeout};
+use super::deadline::{DEADLINE, RunInTime, poll, request_timeout};
 use super::{Ran, node_environment, port_flags, ran, retry_until_ready};
 
 /// A payment. `--rpc` selects the node.
@@ -178,13 +178,24 @@ impl Net {
     /// A short soak of a committee: kills under load, a kill of all members at once, a pause, an outage, a lost disk.
     #[track_caller]
     pub fn assert_survives_soak(&self) {
-        let report = self.json(&["testnet", "soak", "--kills", "2", "--pause", "1", "--outage", "1"]);
+        let report = self.soak_committee(2, &[]);
         assert_eq!(report["violations"], json!([]), "{report}");
         let found = &report["committee"];
         assert!(found["reads"].as_u64() > Some(0), "{report}");
         assert_eq!(found["gaps_ms"].as_array().unwrap().len(), 2, "{report}");
         assert_eq!(found["disk_regained"], true, "{report}");
         assert!(report["acknowledged"].as_u64().unwrap() > 0, "{report}");
+    }
+
+    /// Runs a committee's soak test, and returns its report. Each round of the soak gets a whole deadline.
+    pub fn soak_committee(&self, leader_kills: u32, flags: &[&str]) -> Value {
+        // The soak also kills all members, pauses one, loses the quorum, and deletes a member's data.
+        let rounds = leader_kills + 4;
+        let mut soak = self.command(&["testnet", "soak", "--pause", "1", "--outage", "1", "--json"]);
+        soak.args(["--kills", &leader_kills.to_string()]).args(flags);
+        let ended = ran(soak.output_within(DEADLINE * rounds));
+        assert_eq!(ended.code, 0, "{ended:?}{}", logs(self.0.path()));
+        ended.json()
     }
 
     /// Fills the disk of node 0 in a network with `--faults`, and waits until the node has paused for free space.

@@ -122,17 +122,16 @@ fn soaks_and_attacks_send_the_token_of_each_node() {
     };
     let tokens = path("tokens");
     std::fs::write(&tokens, String::from_iter((0..4).map(line))).unwrap();
-    for line in [
-        "down",
-        "up",
-        "soak --kills 1 --pause 1 --outage 1",
-        "attack --all --only censor --for 1s",
-        "attack --split --force",
-    ] {
-        net.json(
-            &["testnet", "--rpc-token-file", &tokens].into_iter().chain(line.split(' ')).collect::<Vec<_>>(),
-        );
-    }
+    let token_flags = ["--rpc-token-file", &tokens];
+    let run = |line: &str| {
+        let words: Vec<&str> = line.split(' ').collect();
+        net.json(&[&["testnet"], &token_flags[..], &words].concat());
+    };
+    run("down");
+    run("up");
+    net.soak_committee(1, &token_flags);
+    run("attack --all --only censor --for 1s");
+    run("attack --split --force");
 }
 
 #[test]
