@@ -216,10 +216,12 @@ fn the_safety_mutants_of_bpcon_are_found() {
 
 /// Explores both protocols with the Byzantine member as the primary of each view, and as a mere backup.
 fn explore_every_role(bounds: Bounds) {
-    for byzantine in 0..=bounds.last_view as u8 + 1 {
-        explore::<Pbft>(bounds, byzantine, 100);
-        explore::<Bpcon>(bounds, byzantine, 100);
-    }
+    let roles = || 0..=bounds.last_view as u8 + 1;
+    // The longest of these searches ends long after all other tests, which would leave one core working alone.
+    std::thread::scope(|scope| {
+        scope.spawn(|| roles().for_each(|byzantine| explore::<Pbft>(bounds, byzantine, 100)));
+        roles().for_each(|byzantine| explore::<Bpcon>(bounds, byzantine, 100));
+    });
 }
 
 /// Explores all states. No state may break a rule, and each expected event must happen in some state.
