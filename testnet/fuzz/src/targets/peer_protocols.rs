@@ -8,7 +8,10 @@ use std::net::SocketAddr;
 
 use synod_consensus_core::committee::{Attestation, Attested, Evidence, MemberIndex, SignedStatement, Stand};
 use synod_hostile::Decoder;
-use synod_network::{AddressBook, AdmissionPolicy, Allowlist, KeyProof, PeerName, fuzzing as network};
+use synod_network::{
+    AddressBook, AdmissionPolicy, Allowlist, Endpoint, Invitation, KeyProof, PeerAddress, PeerName,
+    fuzzing as network,
+};
 use synod_node::driver::fuzzing as node;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::genesis::Ordering;
@@ -78,13 +81,35 @@ fn peer_exchange() -> [Decoder; 2] {
         Decoder::bytes("address response", vec![response], move |bytes| {
             network::address_response(bytes, sender).map(|(encoded, _)| encoded)
         }),
-        Decoder::bytes("address book", vec![codec::encode(&book)], |body| {
-            let checksum = sha256(&[GENESIS.as_slice(), body]);
-            let book = AddressBook::from_bytes(&[checksum.as_slice(), body].concat(), GENESIS)?;
-            black_box(book.reachable());
-            Some(codec::encode(&book))
-        }),
+        address_book(book),
     ]
+}
+
+/// The input is the stored file without its checksum. The seeds are `book`, with and without a host name.
+fn address_book(mut book: AddressBook) -> Decoder {
+    let body_of = |book: &AddressBook| book.to_bytes(GENESIS).split_off(size_of::<B256>());
+    let without_host_names = body_of(&book);
+    let endpoint: Endpoint = "paris.example:30300".parse().expect("the seed is valid");
+    let peers = [PeerName::from_bytes([2; 32]), PEER].map(|name| PeerAddress::new(name, endpoint.clone()));
+    book.add_invitation(&Invitation { genesis: GENESIS, peers: peers.into() });
+    let with_host_name = body_of(&book);
+    assert_ne!(with_host_name, without_host_names, "the book did not store the host name");
+
+    parser("address book", vec![without_host_names, with_host_name], move |body| {
+        let checksum = sha256(&[GENESIS.as_slice(), body]);
+        let Some(book) = AddressBook::from_bytes(&[checksum.as_slice(), body].concat(), GENESIS) else {
+            return false;
+        };
+        black_box((book.reachable(), book.reachable_by_name()));
+        // A node reads an empty list of host names, but omits that list when it writes the book.
+        let written = body_of(&book);
+        let with_empty_list = [written.as_slice(), &codec::encode(&Vec::<u8>::new())].concat();
+        assert!(
+            body == written || body == with_empty_list,
+            "the address book changes when it is stored again"
+        );
+        true
+    })
 }
 
 fn mempool(genesis: &Genesis) -> [Decoder; 4] {
