@@ -41,11 +41,14 @@ def build_from_binary() -> None:
 def build_from_source() -> None:
     import_base()
     import_builder()
+    # The build takes so long that the checkout may have another commit by its end.
+    commit = None
+    if (REPOSITORY / ".git").is_dir():
+        commit = subprocess.check_output(["git", "rev-parse", "--short=7", "HEAD"], cwd=REPOSITORY, text=True).strip()
     run(documented(PAGE, "Build the image"), REPOSITORY, COMPILATION_SECONDS)
     version = run("docker run --rm synod --version", HOME)
     print(f"  built {version.strip()}")
-    if (REPOSITORY / ".git").is_dir():
-        commit = subprocess.check_output(["git", "rev-parse", "--short=7", "HEAD"], cwd=REPOSITORY, text=True).strip()
+    if commit is not None:
         assert commit in version, f"the binary does not name the commit {commit}"
 
 
