@@ -1,5 +1,5 @@
 //! Tests that translated code gives the same results as the interpreter, and the same gas and halt in every
-//! frame. `SYNOD_FUZZ_PROGRAMS` sets the number of random programs.
+//! frame. `SYNOD_FUZZ_PROGRAMS` sets the number of random programs, and `SYNOD_SIM_FIRST` the first seed.
 //!
 //! Programs are also called from another contract, with amounts of gas that just reach or just miss each
 //! instruction. Two mutants in the translated engine show that these comparisons can fail.
@@ -9,6 +9,8 @@ use crate::fuzz::scene::Scene;
 use crate::stage::Stage;
 use alloy_primitives::U256;
 use std::collections::BTreeSet;
+use std::ops::Range;
+use synod_hostile::seed_range;
 use synod_types::{ForkName, mutant};
 use synod_vm::tracer::{CallTracer, Limited, NoTracer, Step, Tracer};
 use synod_vm::{Block, Halt, Status, Transaction, Vm, World, opcode};
@@ -28,6 +30,8 @@ const AMPLE_GAS: u64 = 500_000;
 const SENTRY_GAS: u64 = 2_300;
 /// The number of consecutive gas boundaries that are tried in one program.
 const SWEEP_WIDTH: usize = 150;
+/// The smallest number of programs whose gas boundaries are tried.
+const FEWEST_SWEEPS: u64 = 200;
 
 /// `#` is a number up to 16, `$` any word, and `%` a new label.
 const STATEMENTS: &str = "DUP#,SWAP#,POP,$,ADD,$ SUB,DUP# DUP# XOR,NOT,$ $ $ MULMOD,$ # SHL,# MSTORE,# MLOAD,\
@@ -52,7 +56,7 @@ fn program(random: &mut Random) -> String {
 fn evm_17_translated_code_runs_as_interpreted() {
     // One VM runs all programs, so its cache has collisions and fills up.
     let mut vm = Vm::eager();
-    for seed in 0..program_count() {
+    for seed in seed_range(program_count()) {
         let random = &mut Random::new(seed);
         let source = program(random);
         let stage = Stage::new().with_contract(0xc0, &source);
@@ -69,7 +73,7 @@ fn evm_17_translated_code_runs_as_interpreted() {
 #[test]
 fn evm_17_nested_calls_and_creations_end_as_interpreted() {
     let mut vm = Vm::eager();
-    for seed in 0..program_count() / 3 {
+    for seed in seed_range(program_count() / 3) {
         let scene = Scene::new(seed);
         let found = difference(&mut vm, &scene.world(), &scene.block(), &scene.transaction());
         assert_eq!(found, None, "seed {seed}");
@@ -78,12 +82,15 @@ fn evm_17_nested_calls_and_creations_end_as_interpreted() {
 
 #[test]
 fn evm_17_an_inner_call_ends_as_interpreted_with_any_gas() {
-    assert_eq!(first_difference_in_sweeps(), None);
+    let seeds = seed_range((program_count() / 15).max(FEWEST_SWEEPS));
+    assert_eq!(first_difference_in_sweeps(seeds), None);
 }
 
 #[test]
 fn the_sweep_catches_translated_code_that_charges_gas_late() {
-    assert!(mutant::with("evm-segment-charges-late", first_difference_in_sweeps).is_some());
+    assert!(
+        mutant::with("evm-segment-charges-late", || first_difference_in_sweeps(0..FEWEST_SWEEPS)).is_some()
+    );
 }
 
 #[test]
@@ -144,9 +151,9 @@ fn difference(vm: &mut Vm, world: &World, block: &Block, transaction: &Transacti
 }
 
 /// Calls random programs in every way, with each amount of gas at which the callee's outcome can change.
-fn first_difference_in_sweeps() -> Option<String> {
+fn first_difference_in_sweeps(seeds: Range<u64>) -> Option<String> {
     let mut vm = Vm::eager();
-    for seed in 0..(program_count() / 15).max(200) {
+    for seed in seeds {
         let random = &mut Random::new(seed);
         let source = program(random);
         let kind = CALLS[seed as usize % CALLS.len()];

@@ -12,6 +12,7 @@ use synod_consensus_core::fast_paxos::FastPaxos;
 use synod_consensus_core::paxos::Paxos;
 use synod_consensus_core::pbft::Pbft;
 use synod_consensus_core::zab::Zab;
+use synod_hostile::seed_range;
 
 pub(super) fn from_environment(name: &str, default: u64) -> u64 {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
@@ -23,9 +24,9 @@ pub(super) fn seeds(default: u64) -> u64 {
 
 /// Runs `count` seeds, starting at `SYNOD_SIM_FIRST`. None may break a rule.
 pub(super) fn run_without_violation(options: &Options, count: u64) -> RangeReport {
-    let first = from_environment("SYNOD_SIM_FIRST", 0);
-    let mut range = RangeReport::starting_at(first);
-    run_range(&mut range, options, &run, first + count, 1, |_| true);
+    let seeds = seed_range(count);
+    let mut range = RangeReport::starting_at(seeds.start);
+    run_range(&mut range, options, &run, seeds.end, 1, |_| true);
     println!(
         "{} runs, {} events, {} short; {:?}",
         range.runs, range.events, range.short_runs, range.coverage
@@ -80,7 +81,7 @@ fn a9_two_byzantine_members_of_four_break_pbft_agreement_and_are_identified() {
 
 pub(super) fn two_liars_of_four_are_named(options_of: fn(u64) -> Options) {
     let mut broken = 0;
-    for seed in 0..seeds(8) {
+    for seed in seed_range(seeds(8)) {
         let options = Options {
             nodes: Some(4),
             byzantine: Some(2),

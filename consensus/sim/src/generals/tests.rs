@@ -2,7 +2,9 @@
 //! armies.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
+use synod_hostile::seed_range;
 use synod_types::mutant;
 
 use super::{Army, Decisions, General, Message, ORDERS, Order, oral, signed};
@@ -47,9 +49,15 @@ fn draw(random: &mut Random, generals: u8, traitors: usize) -> Army {
     Army { generals, traitors: set, order: ORDERS[random.below(2) as usize] }
 }
 
-/// The first of so many drawn runs that fails.
-fn first_failure(algorithm: Algorithm, generals: u8, traitors: usize, m: u8, runs: u64) -> Option<u64> {
-    (0..runs).find(|seed| {
+/// Returns the first of the seeds whose run fails.
+fn first_failure(
+    algorithm: Algorithm,
+    generals: u8,
+    traitors: usize,
+    m: u8,
+    mut seeds: Range<u64>,
+) -> Option<u64> {
+    seeds.find(|seed| {
         let army = draw(&mut Random::new(*seed), generals, traitors);
         army.broken(&algorithm(&army, m, &mut Choices::seeded(*seed), &mut |_| {})).is_some()
     })
@@ -122,10 +130,10 @@ fn lsp_3_oral_messages_need_more_than_three_generals_for_each_traitor() {
 #[test]
 fn lsp_3_seven_generals_tolerate_two_traitors_and_six_do_not() {
     let runs = std::env::var("SYNOD_GENERALS_RUNS").ok().and_then(|text| text.parse().ok()).unwrap_or(50_000);
-    assert_eq!(first_failure(oral::run, 7, 2, 2, runs), None);
-    let divided = first_failure(oral::run, 6, 2, 2, runs).expect("a lie that divides six");
+    assert_eq!(first_failure(oral::run, 7, 2, 2, seed_range(runs)), None);
+    let divided = first_failure(oral::run, 6, 2, 2, 0..runs).expect("a lie that divides six");
     println!("OM(2): 7 generals hold in {runs} runs; 6 fail with seed {divided}");
-    let tie = mutant::with("lsp-1-tie-is-mine", || first_failure(oral::run, 7, 2, 2, runs));
+    let tie = mutant::with("lsp-1-tie-is-mine", || first_failure(oral::run, 7, 2, 2, 0..runs));
     assert!(tie.is_some(), "lsp-1-tie-is-mine survives");
 }
 
@@ -142,7 +150,11 @@ fn lsp_2_signed_messages_tolerate_any_number_of_traitors() {
         }
     }
     for traitors in 0..=6 {
-        assert_eq!(first_failure(signed::run, 8, traitors, traitors as u8, 2_000), None, "{traitors} of 8");
+        assert_eq!(
+            first_failure(signed::run, 8, traitors, traitors as u8, seed_range(2_000)),
+            None,
+            "{traitors} of 8"
+        );
     }
     // One round fewer than that is not enough.
     assert!(count_failing_runs("SM", signed::run, 3, 1, 0) > 0);

@@ -10,8 +10,7 @@ fn seeds(default: u64) -> u64 {
 #[test]
 fn a1_to_a9_hold_over_some_seeds() {
     let mut failed = Vec::new();
-    let first = std::env::var("SYNOD_SIM_FIRST").map_or(0, |text| text.parse().unwrap());
-    for seed in first..first + seeds(40) {
+    for seed in synod_hostile::seed_range(seeds(40)) {
         let report = run(&Options::seed(seed));
         if let Some(violation) = &report.violation {
             failed.push(format!("{violation:?} {:?}\n  {}", report.faults, report.command));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use synod_consensus_core::Random;
+use synod_hostile::seed_range;
 use synod_types::committee::{CommitteeChange, FaultModel};
 use synod_types::{Epoch, Height};
 
@@ -58,7 +59,7 @@ fn every_offered_move_can_be_played() {
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn every_offered_move_can_be_played_in_longer_games() {
-    check_offered_moves(1..9, 25);
+    check_offered_moves(seed_range(8), 25);
 }
 
 /// Checks that a condition may quote each message, record and decision of a script's last act.
@@ -101,7 +102,7 @@ fn a_condition_can_name_everything_that_happens() {
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn a_condition_can_name_everything_that_happens_in_longer_games() {
-    check_vocabulary_in_games(2..30, 50);
+    check_vocabulary_in_games(seed_range(28), 50);
 }
 
 /// Plays a random game in which no further member becomes Byzantine or loses its disk.
@@ -148,7 +149,7 @@ fn random_games_within_the_assumptions_never_disagree() {
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn many_random_games_within_the_assumptions_never_disagree() {
-    check_agreement(2..50);
+    check_agreement(seed_range(48));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use synod_types::{Epoch, PublicKey};
 use super::super::application::{Chain, Node as _};
 use super::super::ledger::{ModelValidity, Transfer};
 use super::super::model::{ModelChain, ModelNode};
-use super::super::tests::{from_environment, seeds};
+use super::super::tests::seeds;
 use super::super::{World, run_on};
 use super::*;
 use crate::{Options, RangeReport, Report, Timing, run_range};
@@ -88,10 +88,10 @@ fn assert_no_violation(name: &str, range: &RangeReport) {
 }
 
 fn search(nodes: Option<usize>, count: u64, run: &dyn Fn(&Options) -> Report) -> RangeReport {
-    let first = from_environment("SYNOD_SIM_FIRST", 0);
-    let mut range = RangeReport::starting_at(first);
+    let tried = synod_hostile::seed_range(count);
+    let mut range = RangeReport::starting_at(tried.start);
     let options = Options { nodes, ..Options::of(Subject::EPaxos, 0) };
-    run_range(&mut range, &options, run, first + count, 1, |_| true);
+    run_range(&mut range, &options, run, tried.end, 1, |_| true);
     range
 }
 

@@ -8,9 +8,8 @@ fn setting(name: &str, default: u64) -> u64 {
 
 #[test]
 fn a_group_of_friends_who_mine_intermittently_keeps_all_invariants_for_months() {
-    let first = setting("SYNOD_SIM_FIRST", 0);
     let mut failures = String::new();
-    for seed in first..first + setting("SYNOD_FRIENDS_SEEDS", 2) {
+    for seed in synod_hostile::seed_range(setting("SYNOD_FRIENDS_SEEDS", 2)) {
         let findings = run(seed);
         if findings.is_empty() {
             continue;
