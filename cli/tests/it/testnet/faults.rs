@@ -29,11 +29,11 @@ fn until_doctor_reports(net: &Net, sentences: &[&str]) {
     });
 }
 
-/// Returns true if `synod doctor` reports `warning` for this pair of nodes, possibly among other pairs.
+/// Returns true if `synod doctor` reports `warning` for this pair of nodes, possibly among other pairs. A warning
+/// names only its first three pairs, so only the pairs with node0 are certain to appear on a busy machine.
 fn doctor_warns(net: &Net, warning: &str, pair: &str) -> bool {
     let (_, text) = doctor(net);
-    // A warning names only its first three pairs, and counts the others.
-    text.lines().any(|line| line.contains(warning) && (line.contains(pair) || line.contains(" more pair")))
+    text.lines().any(|line| line.contains(warning) && line.contains(pair))
 }
 
 fn until_healthy(net: &Net) {
@@ -50,8 +50,8 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     until_healthy(&net);
 
     // A narrow link shows although the chain is idle.
-    inject_fault(&net, "bandwidth 256kbit/s 1-3");
-    let is_narrow = || doctor_warns(&net, NARROW_LINK, "node1 and node3");
+    inject_fault(&net, "bandwidth 256kbit/s 0-3");
+    let is_narrow = || doctor_warns(&net, NARROW_LINK, "node0 and node3");
     net.until("a warning about the narrow link", is_narrow);
     inject_fault(&net, "heal bandwidth");
 
