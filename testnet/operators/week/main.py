@@ -130,7 +130,13 @@ class Week:
         # The node may settle another block during the export.
         settled_before = self.ann.status()["settled_height"]
         exported = json.loads(self.ann.must("chain export ours chain.synod --json"))
+        # The node stores a settled height just before it reports that height. The wait is short, because further blocks would
+        # eventually settle an export that went too far.
+        deadline = time.monotonic() + 1
         status = self.ann.status()
+        while status["settled_height"] < exported["last"] and time.monotonic() < deadline:
+            time.sleep(0.01)
+            status = self.ann.status()
         if not settled_before <= exported["last"] <= status["settled_height"]:
             evidence = f"it ends at block {exported['last']}, and block {status['settled_height']} is the last settled one"
             self.fault("the export does not end at the settled block", evidence)
