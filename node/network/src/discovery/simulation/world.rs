@@ -11,7 +11,7 @@ use alloy_primitives::B256;
 
 use crate::config::Timeouts;
 use crate::discovery::address::Address;
-use crate::discovery::book::AddressBook;
+use crate::discovery::book::{AddressBook, BUCKET};
 use crate::discovery::host_names::Resolved;
 use crate::discovery::selector::{Action, Addresses, Connection, Event, Selector, TICK};
 use crate::{Endpoint, PeerAddress, PeerName, Scope};
@@ -91,6 +91,13 @@ impl Uplink {
     }
 }
 
+impl Host {
+    /// Returns true if the host no longer stores `address`, and has received more addresses than fit in a bucket.
+    fn may_have_evicted(&self, address: Address) -> bool {
+        self.heard.len() > BUCKET && self.selector.book.sources_of(address).next().is_none()
+    }
+}
+
 impl World {
     pub(super) fn new(seed: u64) -> Self {
         Self { hosts: Vec::new(), links: BTreeMap::new(), seed }
@@ -162,9 +169,14 @@ impl World {
         let mut possible = Vec::new();
         for (index, host) in self.hosts.iter().enumerate().filter(|(_, host)| !host.is_attacker) {
             let named = host.heard_names.iter().flat_map(|named| self.addresses(*named));
-            let known = host.heard.iter().copied().chain(named);
-            let found = known.filter_map(|address| self.peer_at(index, address.socket));
-            possible.extend(found.map(|address| (index, index_of(address))));
+            for address in host.heard.iter().copied().chain(named) {
+                let Some(found) = self.peer_at(index, address.socket) else { continue };
+                // The book is bounded, so it need not keep an outdated address that has passed to another host.
+                if found != address && host.may_have_evicted(address) {
+                    continue;
+                }
+                possible.push((index, index_of(found)));
+            }
         }
         possible.retain(|(_, to)| !self.hosts[*to].is_attacker);
         self.run(60);
