@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
@@ -180,14 +181,18 @@ impl Socket {
 
     /// The next message; `None` when the connection is closed. Pings are answered.
     pub(super) async fn receive(&mut self) -> Option<Value> {
+        Some(serde_json::from_slice(&self.receive_text().await?).expect("JSON"))
+    }
+
+    async fn receive_text(&mut self) -> Option<Vec<u8>> {
         with_deadline("a message or the end of the connection", self.read_message()).await
     }
 
-    async fn read_message(&mut self) -> Option<Value> {
+    async fn read_message(&mut self) -> Option<Vec<u8>> {
         loop {
             let (opcode, payload) = self.frame().await?;
             match opcode {
-                1 => return Some(serde_json::from_slice(&payload).expect("JSON")),
+                1 => return Some(payload),
                 9 => {
                     let mut pong = vec![0x8a, 0x80 | payload.len() as u8, 0, 0, 0, 0];
                     pong.extend_from_slice(&payload);
@@ -231,8 +236,9 @@ impl Socket {
         if self.send(call).await.is_err() {
             return false;
         }
-        while let Some(message) = self.receive().await {
-            if message["id"] == "still there" {
+        while let Some(text) = self.receive_text().await {
+            assert_is_json(&text);
+            if serde_json::from_slice::<Value>(&text).is_ok_and(|message| message["id"] == "still there") {
                 return true;
             }
         }
@@ -252,4 +258,11 @@ impl Socket {
         );
         message["params"]["result"].clone()
     }
+}
+
+/// Asserts that a response is JSON. A response repeats the request's ID as it was sent, and that ID may be valid
+/// JSON that a [`Value`] cannot hold, such as `1e999`.
+pub(super) fn assert_is_json(response: &[u8]) {
+    let parsed = serde_json::from_slice::<&RawValue>(response);
+    assert!(parsed.is_ok(), "{parsed:?} for {}", String::from_utf8_lossy(response));
 }

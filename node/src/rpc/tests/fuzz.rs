@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use synod_ledger::hostile::{Memory, inputs, seed};
 use synod_types::hostile::Mutator;
 
-use super::client::{Http, Socket, request};
+use super::client::{Http, Socket, assert_is_json, request};
 use super::serve_limited;
 use crate::mempool::fixture::{Terms, signed};
 use crate::rpc::limits::Rate;
@@ -131,9 +131,8 @@ impl Attacker {
         for answered in 0..PIPELINED {
             match http.reply().await {
                 Some(reply) if reply.head.contains("connection: close") => return answered as u64 + 1,
-                Some(reply) => {
-                    assert!(reply.body.is_empty() || serde_json::from_slice::<Value>(&reply.body).is_ok());
-                }
+                Some(reply) if reply.body.is_empty() => {}
+                Some(reply) => assert_is_json(&reply.body),
                 None => return answered as u64,
             }
         }
