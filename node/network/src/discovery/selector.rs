@@ -1,7 +1,7 @@
 //! Peer selection as a pure state machine that takes [`Event`]s and returns [`Action`]s (P2P-11).
 //!
 //! Invariant: nodes that could form one network with the addresses that they have learnt do so within a
-//! minute.
+//! minute. The address book is bounded, so it may evict an outdated address before another peer takes it over.
 //!
 //! - **Diversity is preferred, not required.** An outbound slot is *regular* if no older slot has its address
 //!   group, and its source has supplied less than a quarter of the slots. Any other slot is *provisional*: it

@@ -5,7 +5,8 @@
 //!
 //! The faults are NAT, changing and swapped addresses, dynamic DNS names, sleep, outages, partitions,
 //! restarts, shared subnets and IPv6-only hosts. All nodes must form one network within 60 simulated seconds,
-//! if the addresses and names that they know allow it. The limits on inbound connections are not modelled.
+//! if the addresses and names that they know allow it. A node whose address book is full may forget outdated addresses.
+//! The limits on inbound connections are not modelled.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 

@@ -92,9 +92,13 @@ impl Uplink {
 }
 
 impl Host {
-    /// Returns true if the host no longer stores `address`, and has received more addresses than fit in a bucket.
-    fn may_have_evicted(&self, address: Address) -> bool {
-        self.heard.len() > BUCKET && self.selector.book.sources_of(address).next().is_none()
+    /// Returns true if the host has received more addresses than fit in a bucket, and has neither stored nor
+    /// configured `socket` under any peer's name.
+    fn may_have_evicted(&self, socket: SocketAddr) -> bool {
+        let is_stored =
+            self.selector.book.candidates(Duration::MAX).any(|known| known.address.socket == socket);
+        let is_configured = self.inviter.iter().any(|address| address.socket == socket);
+        self.heard.len() > BUCKET && !is_stored && !is_configured
     }
 }
 
@@ -164,7 +168,7 @@ impl World {
 
     /// Runs the simulation for a minute, and checks that the network has reconnected. If a host knew an
     /// address or a name that led to another host at the start, the two must end up connected, directly or through other
-    /// hosts.
+    /// hosts. An outdated address that a full address book has evicted does not count.
     pub(super) fn run_and_check_reconnection(&mut self) -> Result<(), String> {
         let mut possible = Vec::new();
         for (index, host) in self.hosts.iter().enumerate().filter(|(_, host)| !host.is_attacker) {
@@ -172,7 +176,7 @@ impl World {
             for address in host.heard.iter().copied().chain(named) {
                 let Some(found) = self.peer_at(index, address.socket) else { continue };
                 // The book is bounded, so it need not keep an outdated address that has passed to another host.
-                if found != address && host.may_have_evicted(address) {
+                if found != address && host.may_have_evicted(address.socket) {
                     continue;
                 }
                 possible.push((index, index_of(found)));
