@@ -182,6 +182,13 @@ mod tests {
     struct Seeded(u64);
 
     impl Seeded {
+        /// Creates a generator from the run's seed. Each test passes its own `salt`.
+        fn for_this_run(salt: u64) -> Self {
+            let seed = synod_hostile::seed();
+            println!("replay with SYNOD_HOSTILE_SEED={seed}");
+            Self(salt.wrapping_add(seed))
+        }
+
         fn word(&mut self) -> u64 {
             self.0 ^= self.0 << 13;
             self.0 ^= self.0 >> 7;
@@ -225,7 +232,7 @@ mod tests {
 
     #[test]
     fn pow_1_each_kernel_finds_the_same_nonces_as_the_reference_hash_at_0_to_40_zero_bits() {
-        let mut seeded = Seeded(0x5eed + synod_hostile::seed());
+        let mut seeded = Seeded::for_this_run(0x5eed);
         for _ in 0..headers() {
             let header = seeded.header();
             let start = u64::from(seeded.word() as u32 >> 1);
@@ -270,7 +277,7 @@ mod tests {
     fn each_lane_computes_the_digest_to_the_last_bit() {
         // With its own digest as the target, a nonce must be found; with one less, it must not. So the last
         // word is exactly right in every lane of a vector.
-        let mut seeded = Seeded(0x1a9e + synod_hostile::seed());
+        let mut seeded = Seeded::for_this_run(0x1a9e);
         for _ in 0..headers() {
             let header = seeded.header();
             let start = u64::from(seeded.word() as u32 >> 1);
