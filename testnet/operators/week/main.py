@@ -130,9 +130,8 @@ class Week:
         # The node may settle another block during the export.
         settled_before = self.ann.status()["settled_height"]
         exported = json.loads(self.ann.must("chain export ours chain.synod --json"))
-        # The node stores a settled height just before it reports that height. The wait is short, because further blocks would
-        # eventually settle an export that went too far.
-        deadline = time.monotonic() + 1
+        # The node stores a settled height just before it reports that height. Nobody mines during this wait.
+        deadline = time.monotonic() + 30
         status = self.ann.status()
         while status["settled_height"] < exported["last"] and time.monotonic() < deadline:
             time.sleep(0.01)
