@@ -3,6 +3,7 @@
 //! Requests time out on lack of progress, and that timeout must be long enough for a slow link. Lost requests
 //! are found sooner with a probe: a peer responds in order, so if it reports its tip while an earlier request is
 //! still open, that request or its response was dropped. If the probe is lost too, the regular polls repeat it.
+//! The tip may instead respond to an older poll. The request is then repeated needlessly, but the peer is not blamed.
 
 use synod_types::mutant;
 
@@ -61,7 +62,7 @@ impl ProofOfWork {
                 stalled.push(*peer);
             } else if needs_probe && !mutant!("gen-8-no-retransmit") {
                 state.transfer.is_probed = true;
-                cx.send(*peer, Message::AskTip);
+                state.polls.send(*peer, cx);
             }
         }
         for peer in stalled {
@@ -82,11 +83,17 @@ impl ProofOfWork {
         }
         state.transfer.losses += 1;
         let losses = state.transfer.losses;
+        let is_probe_answered = state.polls.are_all_answered() || mutant!("pow-19-old-tip-blames");
         self.abandon_requests(peer);
-        if losses >= LOSSES_LIMIT {
-            self.accuse(peer, Fault::TimedOut(self.config.limits.request_timeout_ms), cx);
-            self.back_off_from_peer(peer, cx.now());
+        if losses < LOSSES_LIMIT {
+            return;
         }
+        // An honest peer that is still responding to older polls has not reached the request yet.
+        if is_probe_answered {
+            self.accuse(peer, Fault::TimedOut(self.config.limits.request_timeout_ms), cx);
+        }
+        // The back-off applies in any case. Otherwise a peer could avoid it by ignoring one poll.
+        self.back_off_from_peer(peer, cx.now());
     }
 
     /// Closes all open requests to a peer, so that they can be sent again. Late responses are still used.

@@ -31,8 +31,8 @@
 //! - POW-16 [`settlement`]: a settled block needs work as well as depth.
 //! - POW-17 [`clock`]: the clocks of the peers cause only warnings, and the local clock has a vote.
 //! - POW-18 [`private_branch`]: a node warns if no peer has its blocks, or if a peer reports more work.
-//! - POW-19 [`transfer`], [`deadlines`], [`downloads`]: requests fit the peer's link, and time out only on lack of
-//!   progress.
+//! - POW-19 [`transfer`], [`deadlines`], [`downloads`], [`polls`]: requests fit the peer's link, and time out only
+//!   on lack of progress.
 //! - GEN-8, P2P-9 [`sync`]: repeated requests make up for lost messages, and peers must prove the work that
 //!   they claim.
 //!
@@ -58,6 +58,7 @@ mod invalid_blocks;
 pub mod messages;
 mod mining;
 mod orphans;
+mod polls;
 mod private_branch;
 pub mod settlement;
 mod status;

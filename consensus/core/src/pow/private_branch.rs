@@ -102,7 +102,8 @@ impl ProofOfWork {
         let at = cx.now().plus_ms(POLL_PAUSES_MS.get(awaited.polls).copied().unwrap_or(LAST_RESPONSE_MS));
         awaited.timer = Some(at);
         self.timers.set(at, TimerKind::Sharing);
-        self.request_tips(cx);
+        // These polls recur with every block. Thousands of them would queue up behind one slow upload.
+        self.request_tips(|peer| !peer.polls.is_congested() || mutant!("pow-19-polls-queue-up"), cx);
     }
 
     /// Returns how much more work than this node's any peer has reported, in blocks of the tip's difficulty.

@@ -15,6 +15,11 @@ impl TestNode {
         self.sent.extract_if(.., is_request).map(hash).collect()
     }
 
+    /// Removes the requests for the tip of `peer`, and returns their number.
+    fn take_polls(&mut self, peer: u64) -> usize {
+        self.sent.extract_if(.., |sent| *sent == (Peer(peer), Message::AskTip)).count()
+    }
+
     fn header_requests(&self) -> usize {
         self.sent.iter().filter(|(_, message)| matches!(message, Message::AskHeaders { .. })).count()
     }
@@ -88,6 +93,67 @@ fn pow_19_a_lost_request_is_repeated_without_penalty_and_a_duplicate_response_is
     node.receive(1, Message::Headers { headers: headers(&chain[..16]) });
     node.receive(1, Message::Headers { headers: headers(&chain[..16]) });
     assert_eq!(node.header_requests(), 3);
+}
+
+#[test]
+fn pow_19_a_peer_that_responds_to_every_poll_but_to_no_request_is_reported() {
+    let (mut node, chain) = node_syncing_from_peer(Limits::default());
+    for _ in 0..100 {
+        for _ in 0..node.take_polls(1) {
+            node.receive(1, tip_message(&chain));
+        }
+        node.advance_ms(100);
+    }
+    assert_eq!(node.accused, [(Peer(1), Fault::TimedOut(2_000))]);
+}
+
+#[test]
+fn pow_19_responses_to_old_polls_cause_a_back_off_but_no_report() {
+    let accusations = || {
+        let config = config(Limits::default());
+        let chain = easy_branch(&config, &[], 40, 1);
+        let mut node = TestNode::new(config);
+        node.step(Input::Connected(Peer(1)));
+        // The polls wait behind a large block, and their responses then arrive before any other response.
+        node.advance_ms(700_000);
+        assert!(node.take_polls(1) > 100);
+        for _ in 0..100 {
+            node.receive(1, tip_message(&chain));
+            node.advance_ms(100);
+        }
+        assert_eq!(node.header_requests(), 3);
+        node.accused
+    };
+    assert_eq!(accusations(), []);
+    #[cfg(feature = "mutants")]
+    assert_eq!(
+        synod_types::mutant::with("pow-19-old-tip-blames", accusations),
+        [(Peer(1), Fault::TimedOut(2_000))]
+    );
+}
+
+#[test]
+fn pow_19_a_congested_peer_is_not_polled_for_each_block_until_it_responds() {
+    let polls_before_and_after_response = || {
+        let config = config(Limits::default());
+        let chain = easy_branch(&config, &[], 41, 1);
+        let mut node = TestNode::new(config);
+        node.step(Input::Connected(Peer(1)));
+        node.step(Input::Connected(Peer(2)));
+        for height in 1..=40 {
+            node.step(Input::Done(Outcome::Solved(chain[height - 1].clone())));
+            node.advance_ms(100);
+            node.receive(2, tip_message(&chain[..height]));
+        }
+        let before = node.take_polls(1);
+        node.receive(1, tip_message(&chain[..1]));
+        node.step(Input::Done(Outcome::Solved(chain[40].clone())));
+        node.advance_ms(100);
+        (before, node.take_polls(1))
+    };
+    assert_eq!(polls_before_and_after_response(), (8, 1));
+    #[cfg(feature = "mutants")]
+    assert!(synod_types::mutant::with("pow-19-polls-queue-up", polls_before_and_after_response).0 > 40);
 }
 
 #[test]

@@ -22,6 +22,7 @@ use super::header::HashedHeader;
 use super::headers::HeaderAdmission;
 use super::messages::{Fault, HEADERS_LIMIT, Message};
 use super::orphans::ReceivedHeader;
+use super::polls::TipPolls;
 use super::timers::TimerKind;
 use super::transfer::PeerTransfer;
 use super::{Cx, ProofOfWork};
@@ -59,6 +60,7 @@ pub(super) struct PeerState {
     /// Set while the peer's chain continues with headers that are too far in the future.
     early: Option<EarlyHeaders>,
     pub(super) transfer: PeerTransfer,
+    pub(super) polls: TipPolls,
     /// The number of consecutive headers from this peer whose branches had no more total work than the local
     /// tip. Used to limit floods of cheap headers.
     pub(super) side_headers: usize,
@@ -135,8 +137,7 @@ impl ProofOfWork {
             return;
         }
         self.on_disconnected(peer);
-        self.peers.insert(peer, PeerState::default());
-        cx.send(peer, Message::AskTip);
+        self.peers.entry(peer).or_default().polls.send(peer, cx);
         cx.send(peer, self.tip_message());
     }
 
@@ -155,6 +156,9 @@ impl ProofOfWork {
 
     pub(super) fn on_tip(&mut self, from: Peer, claim: ClaimedTip, cx: &mut Cx<'_>) {
         self.note_peer_tip(claim.hash);
+        if let Some(peer) = self.peers.get_mut(&from) {
+            peer.polls.note_response();
+        }
         self.detect_lost_requests(from, cx);
         let Some(peer) = self.peers.get_mut(&from) else { return };
         peer.reported_work = peer.reported_work.max(claim.work);
@@ -382,7 +386,8 @@ impl ProofOfWork {
         if mutant!("gen-8-no-retransmit") {
             return;
         }
-        self.request_tips(cx);
+        // A congested peer is polled too, because its earlier polls may have been lost.
+        self.request_tips(|_| true, cx);
         let candidates: Vec<Peer> =
             self.peers.keys().copied().filter(|peer| self.should_sync_headers_from(*peer, cx)).collect();
         if let Some(peer) = cx.random().pick(&candidates)
@@ -392,17 +397,18 @@ impl ProofOfWork {
         }
     }
 
-    /// Asks a few random peers for their tips.
-    pub(super) fn request_tips(&mut self, cx: &mut Cx<'_>) {
+    /// Asks a few random peers for their tips. Only peers that satisfy `is_eligible` are chosen.
+    pub(super) fn request_tips(&mut self, is_eligible: impl Fn(&PeerState) -> bool, cx: &mut Cx<'_>) {
         if mutant!("gen-8-no-retransmit") {
             return;
         }
         // The response of a peer that is sending a long message would have to wait behind that message.
-        let responsive = self.peers.iter().filter(|(_, state)| !state.is_sending_long_message());
-        let mut peers: Vec<Peer> = responsive.map(|(peer, _)| *peer).collect();
+        let responsive = self.peers.iter_mut().filter(|(_, state)| !state.is_sending_long_message());
+        let mut peers: Vec<_> = responsive.filter(|(_, state)| is_eligible(state)).collect();
         for _ in 0..TIPS_ASKED.min(peers.len()) {
             let chosen = cx.random().below(peers.len() as u64) as usize;
-            cx.send(peers.swap_remove(chosen), Message::AskTip);
+            let (peer, state) = peers.swap_remove(chosen);
+            state.polls.send(*peer, cx);
         }
     }
 

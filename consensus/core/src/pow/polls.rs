@@ -1,0 +1,44 @@
+//! Sends the requests for a peer's tip (*polls*), and counts those that have no response yet (POW-19).
+//!
+//! Polls and their responses can wait for minutes behind a large block, and then arrive all at once. A tip does
+//! not say which poll it responds to, so only the count shows whether it may be the response to an old one.
+
+use super::Cx;
+use super::messages::Message;
+use crate::protocol::Peer;
+
+/// The number of polls in a row without a response at which a peer's link counts as congested.
+const CONGESTED_POLLS: u32 = 8;
+
+/// The polls that this node has sent to one peer.
+#[derive(Debug, Default)]
+pub(super) struct TipPolls {
+    /// The number of polls that have no response yet. A lost poll stays in this count.
+    unanswered: u32,
+    /// The number of polls since the last response.
+    since_last_response: u32,
+}
+
+impl TipPolls {
+    /// Asks `peer` for its tip.
+    pub(super) fn send(&mut self, peer: Peer, cx: &mut Cx<'_>) {
+        self.unanswered = self.unanswered.saturating_add(1);
+        self.since_last_response = self.since_last_response.saturating_add(1);
+        cx.send(peer, Message::AskTip);
+    }
+
+    /// Notes that the peer has reported its tip. A new peer does so once without a poll.
+    pub(super) fn note_response(&mut self) {
+        self.unanswered = self.unanswered.saturating_sub(1);
+        self.since_last_response = 0;
+    }
+
+    pub(super) fn are_all_answered(&self) -> bool {
+        self.unanswered == 0
+    }
+
+    /// True if further polls would probably only queue up behind the earlier ones.
+    pub(super) fn is_congested(&self) -> bool {
+        self.since_last_response >= CONGESTED_POLLS
+    }
+}
