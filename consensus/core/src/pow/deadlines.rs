@@ -3,7 +3,9 @@
 //! Requests time out on lack of progress, and that timeout must be long enough for a slow link. Lost requests
 //! are found sooner with a probe: a peer responds in order, so if it reports its tip while an earlier request is
 //! still open, that request or its response was dropped. If the probe is lost too, the regular polls repeat it.
-//! The tip may instead respond to an older poll. The request is then repeated needlessly, but the peer is not blamed.
+//!
+//! While older polls are open, the tip may respond to one of them instead. Such a loss is *unproven*: the node repeats
+//! the request and prefers other peers, but does not report a fault.
 
 use synod_types::mutant;
 
@@ -83,17 +85,20 @@ impl ProofOfWork {
         }
         state.transfer.losses += 1;
         let losses = state.transfer.losses;
-        let is_probe_answered = state.polls.are_all_answered() || mutant!("pow-19-old-tip-blames");
-        self.abandon_requests(peer);
-        if losses < LOSSES_LIMIT {
-            return;
-        }
         // An honest peer that is still responding to older polls has not reached the request yet.
-        if is_probe_answered {
+        let is_proven = !state.polls.is_any_open() || mutant!("pow-19-old-tip-blames");
+        if is_proven {
+            state.transfer.proven_losses += 1;
+        }
+        let proven_losses = state.transfer.proven_losses;
+        self.abandon_requests(peer);
+        if is_proven && proven_losses >= LOSSES_LIMIT {
             self.accuse(peer, Fault::TimedOut(self.config.limits.request_timeout_ms), cx);
         }
-        // The back-off applies in any case. Otherwise a peer could avoid it by ignoring one poll.
-        self.back_off_from_peer(peer, cx.now());
+        // Unproven losses count too. Otherwise a peer could avoid the back-off by ignoring one poll.
+        if losses >= LOSSES_LIMIT {
+            self.back_off_from_peer(peer, cx.now());
+        }
     }
 
     /// Closes all open requests to a peer, so that they can be sent again. Late responses are still used.

@@ -2,6 +2,9 @@
 //!
 //! Polls and their responses can wait for minutes behind a large block, and then arrive all at once. A tip does
 //! not say which poll it responds to, so only the count shows whether it may be the response to an old one.
+//!
+//! The count covers one connection, and a lost poll stays in it. A peer that has ignored a poll is therefore no longer
+//! reported for losing requests, although the node still backs off from that peer.
 
 use super::Cx;
 use super::messages::Message;
@@ -13,8 +16,8 @@ const CONGESTED_POLLS: u32 = 8;
 /// The polls that this node has sent to one peer.
 #[derive(Debug, Default)]
 pub(super) struct TipPolls {
-    /// The number of polls that have no response yet. A lost poll stays in this count.
-    unanswered: u32,
+    /// The number of polls that have no response yet.
+    open: u32,
     /// The number of polls since the last response.
     since_last_response: u32,
 }
@@ -22,19 +25,19 @@ pub(super) struct TipPolls {
 impl TipPolls {
     /// Asks `peer` for its tip.
     pub(super) fn send(&mut self, peer: Peer, cx: &mut Cx<'_>) {
-        self.unanswered = self.unanswered.saturating_add(1);
+        self.open = self.open.saturating_add(1);
         self.since_last_response = self.since_last_response.saturating_add(1);
         cx.send(peer, Message::AskTip);
     }
 
     /// Notes that the peer has reported its tip. A new peer does so once without a poll.
     pub(super) fn note_response(&mut self) {
-        self.unanswered = self.unanswered.saturating_sub(1);
+        self.open = self.open.saturating_sub(1);
         self.since_last_response = 0;
     }
 
-    pub(super) fn are_all_answered(&self) -> bool {
-        self.unanswered == 0
+    pub(super) fn is_any_open(&self) -> bool {
+        self.open > 0
     }
 
     /// True if further polls would probably only queue up behind the earlier ones.

@@ -20,6 +20,19 @@ impl TestNode {
         self.sent.extract_if(.., |sent| *sent == (Peer(peer), Message::AskTip)).count()
     }
 
+    /// Lets peer 1 respond to every poll and to nothing else, until it is reported or two minutes have passed.
+    fn respond_only_to_polls(&mut self, chain: &[Body]) {
+        for _ in 0..1_200 {
+            for _ in 0..self.take_polls(1) {
+                self.receive(1, tip_message(chain));
+            }
+            if !self.accused.is_empty() {
+                return;
+            }
+            self.advance_ms(100);
+        }
+    }
+
     fn header_requests(&self) -> usize {
         self.sent.iter().filter(|(_, message)| matches!(message, Message::AskHeaders { .. })).count()
     }
@@ -98,38 +111,43 @@ fn pow_19_a_lost_request_is_repeated_without_penalty_and_a_duplicate_response_is
 #[test]
 fn pow_19_a_peer_that_responds_to_every_poll_but_to_no_request_is_reported() {
     let (mut node, chain) = node_syncing_from_peer(Limits::default());
-    for _ in 0..100 {
-        for _ in 0..node.take_polls(1) {
-            node.receive(1, tip_message(&chain));
-        }
+    node.respond_only_to_polls(&chain);
+    assert_eq!(node.accused, [(Peer(1), Fault::TimedOut(2_000))]);
+    assert_eq!(node.header_requests(), 3);
+}
+
+/// Returns a node whose polls have waited behind a large block, and whose peer has just responded to all of them.
+fn node_after_old_polls() -> (TestNode, Vec<Body>) {
+    let config = config(Limits::default());
+    let chain = easy_branch(&config, &[], 40, 1);
+    let mut node = TestNode::new(config);
+    node.step(Input::Connected(Peer(1)));
+    node.advance_ms(550_000);
+    for _ in 0..node.take_polls(1) {
+        node.receive(1, tip_message(&chain));
         node.advance_ms(100);
     }
-    assert_eq!(node.accused, [(Peer(1), Fault::TimedOut(2_000))]);
+    assert_eq!(node.header_requests(), 3, "the back-off follows the third loss");
+    (node, chain)
 }
 
 #[test]
 fn pow_19_responses_to_old_polls_cause_a_back_off_but_no_report() {
-    let accusations = || {
-        let config = config(Limits::default());
-        let chain = easy_branch(&config, &[], 40, 1);
-        let mut node = TestNode::new(config);
-        node.step(Input::Connected(Peer(1)));
-        // The polls wait behind a large block, and their responses then arrive before any other response.
-        node.advance_ms(700_000);
-        assert!(node.take_polls(1) > 100);
-        for _ in 0..100 {
-            node.receive(1, tip_message(&chain));
-            node.advance_ms(100);
-        }
-        assert_eq!(node.header_requests(), 3);
-        node.accused
-    };
+    let accusations = || node_after_old_polls().0.accused;
     assert_eq!(accusations(), []);
     #[cfg(feature = "mutants")]
     assert_eq!(
         synod_types::mutant::with("pow-19-old-tip-blames", accusations),
         [(Peer(1), Fault::TimedOut(2_000))]
     );
+}
+
+#[test]
+fn pow_19_unproven_losses_do_not_count_towards_a_later_report() {
+    let (mut node, chain) = node_after_old_polls();
+    node.respond_only_to_polls(&chain);
+    assert_eq!(node.accused, [(Peer(1), Fault::TimedOut(2_000))]);
+    assert_eq!(node.header_requests(), 6);
 }
 
 #[test]

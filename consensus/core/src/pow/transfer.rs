@@ -41,8 +41,10 @@ const CROWDING_FACTOR: u64 = 16;
 pub(super) struct PeerTransfer {
     /// The bodies that the peer still has to send, even if another peer has sent them meanwhile.
     pub(super) bodies: BTreeSet<BlockHash>,
-    /// The number of times in a row that the peer's requests were lost.
+    /// The number of times in a row that the peer's requests seemed lost.
     pub(super) losses: u32,
+    /// The number of those losses at which the peer had responded to every poll.
+    pub(super) proven_losses: u32,
     /// True if the peer was asked for its tip after its last progress.
     pub(super) is_probed: bool,
     /// When the peer could begin with the response that is due next.
@@ -104,6 +106,7 @@ impl PeerTransfer {
             self.sample_ms = 0;
         }
         self.losses = 0;
+        self.proven_losses = 0;
         self.await_next_response(now);
     }
 
