@@ -61,6 +61,8 @@ struct State {
     solution_refusals: Vec<&'static str>,
     template_refusals: Vec<&'static str>,
     is_isolated: bool,
+    /// The time that the node reports. Without one, the wallet uses its own clock.
+    clock: UnixMillis,
     /// True if the node has one peer, whose heavier branch it has not fetched yet.
     is_reconnecting: bool,
     reorganisations: Vec<synod_api::types::ReorganisationView>,
@@ -80,6 +82,12 @@ impl FakeNode {
     /// Adds a reorganisation to the node's status.
     pub fn report_reorganisation(&self, dropped: synod_api::types::ReorganisationView) {
         self.with_state(|state| state.reorganisations.insert(0, dropped));
+    }
+
+    /// From now on, the node reports a time that is `hours` after the present.
+    pub fn set_clock_ahead(&self, hours: u64) {
+        let clock = UnixMillis(synod_wallet::text::date::now().0 + hours * 60 * 60 * 1_000);
+        self.with_state(|state| state.clock = clock);
     }
 
     /// From now on, the node reports that it has lost all its peers.
@@ -642,7 +650,7 @@ impl State {
             reason: None,
             concerns: Vec::new(),
             links: Vec::new(),
-            clock: UnixMillis(0),
+            clock: self.clock,
         }
     }
 }

@@ -164,6 +164,20 @@ fn a_payment_is_not_repeated_after_the_node_prunes_its_block() {
     node.prune();
     assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
     assert_eq!(home.run(&with_arguments(&SEND, &["--again"])).json()["nonce"], 1);
+    // A script may still be repeating the first payment.
+    assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
+}
+
+#[test]
+fn after_a_day_paying_again_closes_a_pruned_payment_with_a_warning() {
+    let node = FakeNode::start();
+    let home = Home::connected_to(&node);
+    home.run_with_unwritable_stdout(&SEND).error(1);
+    node.prune();
+    node.set_clock_ahead(25);
+    let again = home.run(&with_arguments(&SEND, &["--again"]));
+    assert_eq!(again.json()["nonce"], 1);
+    assert!(again.json()["warnings"].to_string().contains("would now pay again"), "{again:?}");
     assert_eq!(home.run(&SEND).json()["nonce"], 2);
 }
 

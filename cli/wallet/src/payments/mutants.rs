@@ -47,6 +47,8 @@ pub(super) enum Mutant {
     StoppedRunIsForgotten,
     /// Makes a new payment when the user repeats one that was announced as dropped. Breaks engine rule 5.
     RetractionIsForgotten,
+    /// Lets `--again` silently close a recent, equal payment whose block is pruned. Breaks engine rule 5.
+    AgainForgetsRecentPayment,
     /// Cancels a payment although that releases other rows. Breaks engine rule 6.
     CancelIgnoresRows,
     /// Cancels a run's rows in nonce order, which releases the later ones. Breaks engine rule 6.
@@ -72,7 +74,7 @@ pub(super) enum Mutant {
 
 #[cfg(test)]
 impl Mutant {
-    pub(super) const ALL: [Self; 26] = [
+    pub(super) const ALL: [Self; 27] = [
         Self::UnsettledBlockFreesNonce,
         Self::UnsettledFailureFreesNonce,
         Self::ExpiryIgnoresNonce,
@@ -90,6 +92,7 @@ impl Mutant {
         Self::RowByHandIsSeparate,
         Self::StoppedRunIsForgotten,
         Self::RetractionIsForgotten,
+        Self::AgainForgetsRecentPayment,
         Self::CancelIgnoresRows,
         Self::CancelLowestFirst,
         Self::ReleasesSilently,

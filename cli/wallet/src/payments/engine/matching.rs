@@ -12,6 +12,7 @@
 //!
 //! A repeated command resumes its payment until the outcome has been shown. If the payment succeeded more than a
 //! day ago, it is *stale*: the user may have learnt of it elsewhere and mean the next one, so a plain request stops.
+//! `--again` counts a stale payment as shown, and likewise one of unknown outcome that was created over a day ago.
 //! The result is marked as shown only after it is printed, so a crash in between prints the receipt again.
 //! `wallet resolve --paid` does not mark it, so a script that is still retrying gets the receipt. Under proof
 //! of work, a shown failure stays resumable until its block is settled or it is retried early, because a
@@ -157,11 +158,16 @@ impl Engine {
                 self.jobs[index].debt = debt;
                 self.share_nonces(journal, has_key)?;
                 let has_joined = self.jobs[index].payment.is_some();
-                if self.jobs[index].request.kind == RequestKind::SendAgain && (has_key || has_joined) {
+                let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
+                if is_again && (has_key || has_joined) {
                     self.acknowledge_stale_payments(journal, index);
                 }
-                if !has_joined {
-                    self.handle_equal_unresolved(journal, index, has_key);
+                // Only a second payment to which the user has consented may close an unknown one.
+                if is_again && has_key && !has_joined {
+                    self.acknowledge_unknown_outcomes(journal, index);
+                }
+                if !is_again && !has_joined && !self.has_observed {
+                    self.warn_of_equal_unresolved(journal, index);
                 }
             }
         }
@@ -226,25 +232,48 @@ impl Engine {
 
     /// Returns true if a plain payment succeeded more than a day ago, and the wallet has never shown that.
     fn is_old_unreported_success(&self, journal: &Journal, key: PaymentKey) -> bool {
-        let payment = journal.payment(key);
         let status = journal.status(key);
-        // Without the block's time, the payment counts as old as it can be.
-        let made_at =
-            status.inclusion().and_then(|inclusion| inclusion.block_time).unwrap_or(payment.created_at);
-        payment.reporting == Reporting::Awaited
+        journal.payment(key).reporting == Reporting::Awaited
             && (status.has_succeeded() || status.is_paid())
-            && self.settings.now.0.saturating_sub(made_at.0) > STALE_AFTER_MS
+            && self.is_older_than_a_day(journal, key)
+    }
+
+    fn is_older_than_a_day(&self, journal: &Journal, key: PaymentKey) -> bool {
+        let block_time = journal.status(key).inclusion().and_then(|inclusion| inclusion.block_time);
+        // Without the block's time, the payment counts as old as it can be.
+        let made_at = block_time.unwrap_or(journal.payment(key).created_at);
+        self.settings.now.0.saturating_sub(made_at.0) > STALE_AFTER_MS
     }
 
     /// Counts the stale payments that equal a deliberate second payment as seen, so that they stop no further request.
     fn acknowledge_stale_payments(&mut self, journal: &mut Journal, index: usize) {
-        let wanted = &self.jobs[index].request.payment;
-        let equal = journal.unresolved().filter(|key| journal.payment(*key).is_duplicate_of(wanted));
-        let stale: Vec<_> = equal.filter(|key| self.is_old_unreported_success(journal, *key)).collect();
-        for key in stale {
-            journal.mark_reported(key);
-            self.notices.push(Notice::MadeEarlier(key));
+        for key in self.equal_unresolved(journal, index) {
+            if self.is_old_unreported_success(journal, key) {
+                journal.mark_reported(key);
+                self.notices.push(Notice::MadeEarlier(key));
+            }
         }
+    }
+
+    /// Counts the old payments of unknown outcome that equal a deliberate second payment as seen.
+    fn acknowledge_unknown_outcomes(&mut self, journal: &mut Journal, index: usize) {
+        for key in self.equal_unresolved(journal, index) {
+            if !has_unreported_unknown_outcome(journal, key) {
+                continue;
+            }
+            // A script may still be repeating a younger payment, and would make it twice if it counted as seen.
+            if self.is_older_than_a_day(journal, key) {
+                journal.mark_reported(key);
+                self.notices.push(Notice::UnknownOutcomeAcknowledged(key));
+            } else if is_broken(Mutant::AgainForgetsRecentPayment) {
+                journal.mark_reported(key);
+            }
+        }
+    }
+
+    fn equal_unresolved(&self, journal: &Journal, index: usize) -> Vec<PaymentKey> {
+        let wanted = &self.jobs[index].request.payment;
+        journal.unresolved().filter(|key| journal.payment(*key).is_duplicate_of(wanted)).collect()
     }
 
     /// Returns the plain payment that a plain request with `retries_now` means, even if that payment was reported as
@@ -357,27 +386,13 @@ impl Engine {
         running.map_or(Ok(None), |key| Err(Stop::InProgress(key)))
     }
 
-    /// Handles a request that creates a new payment although the journal has unresolved payments with the
-    /// same recipient, value and data.
-    ///
-    /// Normally, the user is warned about them. If the user has explicitly asked to pay again, standalone
-    /// payments with an unknown outcome are marked as reported instead.
-    fn handle_equal_unresolved(&mut self, journal: &mut Journal, index: usize, has_key: bool) {
-        let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
-        let wanted = &self.jobs[index].request.payment;
-        let others =
-            journal.unresolved().filter(|key| self.jobs[index].debt != Some(PaymentRef::Signed(*key)));
-        let equal: Vec<_> = others.filter(|key| journal.payment(*key).is_duplicate_of(wanted)).collect();
-        for key in equal {
-            match journal.status(key) {
-                // The user pays again whatever became of this payment, so it must not stop later requests.
-                Status::Unknown if is_again && has_key && journal.payment(key).origin.is_none() => {
-                    journal.mark_reported(key);
-                }
-                status if !status.allows_retry() && !is_again && !self.has_observed => {
-                    self.notices.push(Notice::EqualPending(key));
-                }
-                _ => {}
+    /// Warns that a request creates a new payment although the journal has unresolved payments with the same
+    /// recipient, value and data.
+    fn warn_of_equal_unresolved(&mut self, journal: &Journal, index: usize) {
+        for key in self.equal_unresolved(journal, index) {
+            let is_retried = self.jobs[index].debt == Some(PaymentRef::Signed(key));
+            if !is_retried && !journal.status(key).allows_retry() {
+                self.notices.push(Notice::EqualPending(key));
             }
         }
     }
@@ -520,6 +535,14 @@ fn find_replacement(journal: &Journal, row: PaymentRef) -> Option<PaymentKey> {
             && !other.is_in_run(&origin.run)
             && !journal.status(*key).allows_retry()
     })
+}
+
+/// Returns true for a plain payment whose outcome no node can show, and that still stops equal requests.
+fn has_unreported_unknown_outcome(journal: &Journal, key: PaymentKey) -> bool {
+    let payment = journal.payment(key);
+    journal.status(key) == Status::Unknown
+        && payment.origin.is_none()
+        && payment.reporting != Reporting::Reported
 }
 
 /// Returns true for an owed row of a stopped run, or a lost row, whose nonce is unused.

@@ -306,6 +306,8 @@ pub enum Notice {
     EqualPending(PaymentKey),
     /// The command makes a second payment, and counts the result of this old, equal payment as seen.
     MadeEarlier(PaymentKey),
+    /// The command makes a second payment, and no longer resumes this old, equal payment, whose outcome no node shows.
+    UnknownOutcomeAcknowledged(PaymentKey),
     /// The wallet signed a zero-value transaction to fill a nonce gap that would block the payment.
     Filled,
     /// An earlier payment was submitted again.

@@ -52,6 +52,7 @@ use super::engine::Wait;
 use super::mutants::Mutant;
 
 const SEND_AND_LIST: [Form; 2] = [Form::Send(1), Form::List("march", &[1, 2])];
+const PLAIN_AND_AGAIN: [Form; 2] = [Form::Send(1), Form::SendAgain(1)];
 const RUNS: [&str; 3] = ["march", "april", UNNAMED];
 
 /// Returns the scenario with every command and fault, which is too large for an exhaustive search.
@@ -171,6 +172,20 @@ fn the_invariants_hold_for_early_retries() {
     }
 }
 
+/// Few commands make it likely that `--again` meets an unseen payment whose block is pruned.
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn the_invariants_hold_for_deliberate_repeats() {
+    for has_committee in [true, false] {
+        let scenario = Scenario { forms: PLAIN_AND_AGAIN.to_vec(), ..full_scenario(has_committee) };
+        for seed in seeds(5_000) {
+            if let Some(found) = scenario.walk(seed) {
+                panic!("seed {seed}: {}", describe(&found));
+            }
+        }
+    }
+}
+
 #[test]
 fn the_invariants_hold_for_any_two_commands_and_one_fault() {
     check_every_state(&small_scenario(true, &SEND_AND_LIST, 2, 1));
@@ -221,6 +236,7 @@ fn forms_for(mutant: Mutant) -> Vec<Form> {
     match mutant {
         Mutant::ExpiryIgnoresNonce => vec![Form::SendExpiring(1), Form::Send(1), Form::SendExpiring(2)],
         Mutant::UnsettledFailureFreesNonce => vec![Form::Reference("invoice-1", 1)],
+        Mutant::AgainForgetsRecentPayment => PLAIN_AND_AGAIN.to_vec(),
         Mutant::CancelLowestFirst => vec![Form::List("march", &[2, 3, 1]), Form::CancelRuns(&["march"])],
         Mutant::RetryEvicts => vec![Form::List("march", &[1, 2]), Form::List("april", &[2, 3, 1])],
         Mutant::EarlyRetryIsSeparate | Mutant::PendingCancellationAllowsRetry | Mutant::RevivalIsIgnored => {

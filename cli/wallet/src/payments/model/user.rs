@@ -94,7 +94,7 @@ impl User {
             {
                 self.intentions[retracted].has_succeeded = false;
             }
-            if let Notice::MadeEarlier(key) = notice
+            if let Notice::MadeEarlier(key) | Notice::UnknownOutcomeAcknowledged(key) = notice
                 && let Some(made) = self.intention_of_key(line.home, journal, *key)
             {
                 self.intentions[made].has_succeeded = true;

@@ -73,6 +73,11 @@ impl Payer<'_> {
                     describe_equal_payment(journal.payment(key)),
                     journal.id(key)
                 )),
+                Notice::UnknownOutcomeAcknowledged(key) => warn(format!(
+                    "{} may have been made, and repeating its command would now pay again: {}",
+                    describe_equal_payment(journal.payment(key)),
+                    journal.id(key)
+                )),
                 Notice::Resubmitted(key) => {
                     self.output
                         .note(&format_args!("submitted an earlier payment again: {}", journal.id(key)));
