@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use crate::support::deadline::poll;
 use crate::support::majority;
 use crate::support::net::Net;
 
@@ -163,9 +164,14 @@ fn a_protocol_switch_that_leaves_no_live_quorum_is_rejected() {
         net.json(&["testnet", "stop", node, "--kill"]);
     }
     net.pay(0);
-    let error = expect_error(&net, &["validator", "order", "pbft"], 3);
-    assert_eq!(error["code"], "not_ready", "{error}");
-    let message = error["message"].as_str().unwrap();
+    // On a busy machine, a running member can also miss the deadline of the readiness check.
+    let mut message = String::new();
+    poll(|| {
+        let error = expect_error(&net, &["validator", "order", "pbft"], 3);
+        assert_eq!(error["code"], "not_ready", "{error}");
+        error["message"].as_str().unwrap().clone_into(&mut message);
+        message.contains("3 are ready").then_some(())
+    });
     let expected =
         "4 of 5 members must vote, and 3 are ready: node3 does not respond; node4 does not respond";
     assert!(message.contains(expected), "{message}");
