@@ -290,7 +290,9 @@ fn assert_names_tokens_and_statements_are_shown(net: &Net, browser: &mut Browser
     send("odd", "0");
     browser.until_text("a third party caused this");
 
-    let printed = String::from_utf8(net.synod(&["wallet", "history", "bob", "--csv"]).stdout).unwrap();
+    let history = net.synod(&["wallet", "history", "bob", "--csv"]);
+    assert!(history.status.success(), "{history:?}");
+    let printed = String::from_utf8(history.stdout).unwrap();
     assert!(printed.lines().count() == 7 && printed.contains(",adjustment,"), "{printed}");
     assert_eq!(
         browser.evaluate(&format!("import('/page/statement.js').then((page) => page.statement({bob}))")),
