@@ -331,8 +331,8 @@ impl<'a> Payment<'a> {
     /// # Errors
     /// Fails if the output or the journal cannot be written. Repeating the command then resumes this payment.
     pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &mut Sent<'_>, result: &T) -> Outcome<()> {
-        let reported =
-            self.context.output.result_ignoring_closed_pipe(result).and_then(|()| sent.mark_reported());
+        let printed = self.context.output.result_ignoring_closed_pipe(result);
+        let reported = printed.and_then(|()| sent.payer.mark_reported_with_warnings(sent.key));
         reported.map_err(|failure| self.annotate_failure_after_submission(sent, failure))
     }
 

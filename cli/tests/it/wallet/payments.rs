@@ -169,16 +169,35 @@ fn a_payment_is_not_repeated_after_the_node_prunes_its_block() {
 }
 
 #[test]
-fn after_a_day_paying_again_closes_a_pruned_payment_with_a_warning() {
+fn a_pruned_payment_stays_undecided_after_a_day_and_a_second_payment() {
     let node = FakeNode::start();
     let home = Home::connected_to(&node);
     home.run_with_unwritable_stdout(&SEND).error(1);
     node.prune();
     node.set_clock_ahead(25);
-    let again = home.run(&with_arguments(&SEND, &["--again"]));
-    assert_eq!(again.json()["nonce"], 1);
-    assert!(again.json()["warnings"].to_string().contains("would now pay again"), "{again:?}");
-    assert_eq!(home.run(&SEND).json()["nonce"], 2);
+    assert_eq!(home.run(&with_arguments(&SEND, &["--again"])).json()["nonce"], 1);
+    assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
+}
+
+#[test]
+fn paying_again_closes_an_old_success_only_with_a_printed_result() {
+    let node = FakeNode::start();
+    let home = Home::connected_to(&node);
+    let again = with_arguments(&SEND, &["--again"]);
+    home.run_with_unwritable_stdout(&SEND).error(1);
+    node.set_clock_ahead(25);
+    home.run_with_unwritable_stdout(&again).error(1);
+    let listed =
+        || home.run(&["wallet", "payments", "--json"]).json()["payments"].as_array().unwrap().clone();
+    let unseen = listed();
+    assert_eq!(unseen.len(), 2, "{unseen:?}");
+
+    let warnings = home.run(&again).json()["warnings"].to_string();
+    for payment in unseen {
+        assert!(warnings.contains(payment["id"].as_str().unwrap()), "{warnings}");
+    }
+    assert!(listed().is_empty());
+    assert_eq!(home.run(&SEND).json()["nonce"], 3);
 }
 
 #[test]

@@ -47,8 +47,10 @@ pub(super) enum Mutant {
     StoppedRunIsForgotten,
     /// Makes a new payment when the user repeats one that was announced as dropped. Breaks engine rule 5.
     RetractionIsForgotten,
-    /// Lets `--again` silently close a recent, equal payment whose block is pruned. Breaks engine rule 5.
-    AgainForgetsRecentPayment,
+    /// Lets `--again` close an equal payment whose block is pruned. Breaks engine rule 5.
+    AgainClosesUnknownPayment,
+    /// Lets `--again` close an old, unseen success before it has printed anything. Breaks engine rule 5.
+    AgainClosesStalePaymentEarly,
     /// Cancels a payment although that releases other rows. Breaks engine rule 6.
     CancelIgnoresRows,
     /// Cancels a run's rows in nonce order, which releases the later ones. Breaks engine rule 6.
@@ -74,7 +76,7 @@ pub(super) enum Mutant {
 
 #[cfg(test)]
 impl Mutant {
-    pub(super) const ALL: [Self; 27] = [
+    pub(super) const ALL: [Self; 28] = [
         Self::UnsettledBlockFreesNonce,
         Self::UnsettledFailureFreesNonce,
         Self::ExpiryIgnoresNonce,
@@ -92,7 +94,8 @@ impl Mutant {
         Self::RowByHandIsSeparate,
         Self::StoppedRunIsForgotten,
         Self::RetractionIsForgotten,
-        Self::AgainForgetsRecentPayment,
+        Self::AgainClosesUnknownPayment,
+        Self::AgainClosesStalePaymentEarly,
         Self::CancelIgnoresRows,
         Self::CancelLowestFirst,
         Self::ReleasesSilently,

@@ -12,7 +12,8 @@
 //!
 //! A repeated command resumes its payment until the outcome has been shown. If the payment succeeded more than a
 //! day ago, it is *stale*: the user may have learnt of it elsewhere and mean the next one, so a plain request stops.
-//! `--again` counts a stale payment as shown, and likewise one of unknown outcome that was created over a day ago.
+//! The result of an equal `--again` names a stale payment, which then counts as shown too. A payment of unknown
+//! outcome may be unpaid, so `--again` never closes one: only a node that has its block, or `wallet resolve`, does.
 //! The result is marked as shown only after it is printed, so a crash in between prints the receipt again.
 //! `wallet resolve --paid` does not mark it, so a script that is still retrying gets the receipt. Under proof
 //! of work, a shown failure stays resumable until its block is settled or it is retried early, because a
@@ -44,6 +45,19 @@ enum RowMatchLevel {
 }
 
 impl Engine {
+    /// Records that the user has seen the result of the payment `key`, and with it the stale payments that it names.
+    pub(in crate::payments) fn mark_reported_with_warnings(&self, journal: &mut Journal, key: PaymentKey) {
+        journal.mark_reported(key);
+        // A command that fails, or cannot print, may show nothing of a stale payment. If that payment were closed
+        // any earlier, repeating its command would pay it twice.
+        for stale in self.stale_payments.iter().copied() {
+            // Another command may have closed the payment meanwhile, and its record may be unloaded.
+            if journal.is_open(stale) && self.is_old_unreported_success(journal, stale) {
+                journal.mark_reported(stale);
+            }
+        }
+    }
+
     /// Links payment requests to journal records where no search is needed: list rows that already identify
     /// their payment, and transactions that are already signed. No data from a node is required.
     pub(super) fn attach_named_payments(&mut self, journal: &mut Journal) -> Result<(), Stop> {
@@ -160,11 +174,7 @@ impl Engine {
                 let has_joined = self.jobs[index].payment.is_some();
                 let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
                 if is_again && (has_key || has_joined) {
-                    self.acknowledge_stale_payments(journal, index);
-                }
-                // Only a second payment to which the user has consented may close an unknown one.
-                if is_again && has_key && !has_joined {
-                    self.acknowledge_unknown_outcomes(journal, index);
+                    self.announce_stale_payments(journal, index);
                 }
                 if !is_again && !has_joined && !self.has_observed {
                     self.warn_of_equal_unresolved(journal, index);
@@ -233,40 +243,27 @@ impl Engine {
     /// Returns true if a plain payment succeeded more than a day ago, and the wallet has never shown that.
     fn is_old_unreported_success(&self, journal: &Journal, key: PaymentKey) -> bool {
         let status = journal.status(key);
-        journal.payment(key).reporting == Reporting::Awaited
-            && (status.has_succeeded() || status.is_paid())
-            && self.is_older_than_a_day(journal, key)
-    }
-
-    fn is_older_than_a_day(&self, journal: &Journal, key: PaymentKey) -> bool {
-        let block_time = journal.status(key).inclusion().and_then(|inclusion| inclusion.block_time);
+        let payment = journal.payment(key);
         // Without the block's time, the payment counts as old as it can be.
-        let made_at = block_time.unwrap_or(journal.payment(key).created_at);
-        self.settings.now.0.saturating_sub(made_at.0) > STALE_AFTER_MS
+        let made_at =
+            status.inclusion().and_then(|inclusion| inclusion.block_time).unwrap_or(payment.created_at);
+        payment.reporting == Reporting::Awaited
+            && (status.has_succeeded() || status.is_paid())
+            && self.settings.now.0.saturating_sub(made_at.0) > STALE_AFTER_MS
     }
 
-    /// Counts the stale payments that equal a deliberate second payment as seen, so that they stop no further request.
-    fn acknowledge_stale_payments(&mut self, journal: &mut Journal, index: usize) {
+    /// Announces the stale payments that equal a deliberate second payment.
+    /// [`Self::mark_reported_with_warnings`] closes them.
+    fn announce_stale_payments(&mut self, journal: &mut Journal, index: usize) {
         for key in self.equal_unresolved(journal, index) {
-            if self.is_old_unreported_success(journal, key) {
+            if is_broken(Mutant::AgainClosesUnknownPayment) && journal.status(key) == Status::Unknown {
                 journal.mark_reported(key);
+            }
+            if self.is_old_unreported_success(journal, key) && self.stale_payments.insert(key) {
                 self.notices.push(Notice::MadeEarlier(key));
-            }
-        }
-    }
-
-    /// Counts the old payments of unknown outcome that equal a deliberate second payment as seen.
-    fn acknowledge_unknown_outcomes(&mut self, journal: &mut Journal, index: usize) {
-        for key in self.equal_unresolved(journal, index) {
-            if !has_unreported_unknown_outcome(journal, key) {
-                continue;
-            }
-            // A script may still be repeating a younger payment, and would make it twice if it counted as seen.
-            if self.is_older_than_a_day(journal, key) {
-                journal.mark_reported(key);
-                self.notices.push(Notice::UnknownOutcomeAcknowledged(key));
-            } else if is_broken(Mutant::AgainForgetsRecentPayment) {
-                journal.mark_reported(key);
+                if is_broken(Mutant::AgainClosesStalePaymentEarly) {
+                    journal.mark_reported(key);
+                }
             }
         }
     }
@@ -535,14 +532,6 @@ fn find_replacement(journal: &Journal, row: PaymentRef) -> Option<PaymentKey> {
             && !other.is_in_run(&origin.run)
             && !journal.status(*key).allows_retry()
     })
-}
-
-/// Returns true for a plain payment whose outcome no node can show, and that still stops equal requests.
-fn has_unreported_unknown_outcome(journal: &Journal, key: PaymentKey) -> bool {
-    let payment = journal.payment(key);
-    journal.status(key) == Status::Unknown
-        && payment.origin.is_none()
-        && payment.reporting != Reporting::Reported
 }
 
 /// Returns true for an owed row of a stopped run, or a lost row, whose nonce is unused.

@@ -304,10 +304,8 @@ pub enum Notice {
     /// The command creates a new payment although this earlier, identical payment is unresolved. Both may be
     /// executed.
     EqualPending(PaymentKey),
-    /// The command makes a second payment, and counts the result of this old, equal payment as seen.
+    /// The command makes a second payment, whose result also tells the user of this old, equal payment's success.
     MadeEarlier(PaymentKey),
-    /// The command makes a second payment, and no longer resumes this old, equal payment, whose outcome no node shows.
-    UnknownOutcomeAcknowledged(PaymentKey),
     /// The wallet signed a zero-value transaction to fill a nonce gap that would block the payment.
     Filled,
     /// An earlier payment was submitted again.

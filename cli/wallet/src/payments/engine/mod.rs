@@ -80,6 +80,8 @@ pub struct Engine {
     rejections: Vec<responses::PendingRejection>,
     /// The cancellation that a node must accept before the one with the next lower nonce is signed.
     cancellation: Option<PaymentKey>,
+    /// The old, unseen successes that the result of this deliberate second payment names.
+    stale_payments: BTreeSet<PaymentKey>,
 }
 
 /// A payment request, and the engine's progress in carrying it out.
@@ -151,6 +153,7 @@ impl Engine {
             lag: None,
             rejections: Vec::new(),
             cancellation: None,
+            stale_payments: BTreeSet::new(),
         }
     }
 

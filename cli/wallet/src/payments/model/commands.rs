@@ -157,17 +157,22 @@ impl<R: Records> Command<R> {
         let mut payments = self.payments();
         if self.line.form.list().is_some() {
             self.journal.report_list(&payments);
-        } else if let [key] = payments[..]
-            && matches!(
-                self.journal.loaded().status(key),
-                Status::Pending | Status::Paid(_) | Status::Failed(_)
-            )
-        {
-            self.journal.report_payment(key);
+        } else if let Some(key) = self.printed_receipt() {
+            self.journal.report_payment(&self.engine, key);
         }
         payments
             .retain(|key| matches!(self.journal.loaded().status(*key), Status::Pending | Status::Paid(_)));
         payments
+    }
+
+    /// Returns the single payment whose result a finished command prints.
+    pub(super) fn printed_receipt(&self) -> Option<PaymentKey> {
+        let [key] = self.payments()[..] else { return None };
+        let has_result = matches!(
+            self.journal.loaded().status(key),
+            Status::Pending | Status::Paid(_) | Status::Failed(_)
+        );
+        (self.action == Action::Finish(Ok(())) && has_result).then_some(key)
     }
 
     fn begin(&mut self, mut requests: Vec<Request>) {

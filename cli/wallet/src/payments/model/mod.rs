@@ -172,7 +172,7 @@ fn the_invariants_hold_for_early_retries() {
     }
 }
 
-/// Few commands make it likely that `--again` meets an unseen payment whose block is pruned.
+/// Few commands make it likely that `--again` meets an unseen payment that is old, or whose block is pruned.
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn the_invariants_hold_for_deliberate_repeats() {
@@ -236,7 +236,7 @@ fn forms_for(mutant: Mutant) -> Vec<Form> {
     match mutant {
         Mutant::ExpiryIgnoresNonce => vec![Form::SendExpiring(1), Form::Send(1), Form::SendExpiring(2)],
         Mutant::UnsettledFailureFreesNonce => vec![Form::Reference("invoice-1", 1)],
-        Mutant::AgainForgetsRecentPayment => PLAIN_AND_AGAIN.to_vec(),
+        Mutant::AgainClosesUnknownPayment | Mutant::AgainClosesStalePaymentEarly => PLAIN_AND_AGAIN.to_vec(),
         Mutant::CancelLowestFirst => vec![Form::List("march", &[2, 3, 1]), Form::CancelRuns(&["march"])],
         Mutant::RetryEvicts => vec![Form::List("march", &[1, 2]), Form::List("april", &[2, 3, 1])],
         Mutant::EarlyRetryIsSeparate | Mutant::PendingCancellationAllowsRetry | Mutant::RevivalIsIgnored => {

@@ -24,7 +24,7 @@ pub(super) trait Records {
         entries: &mut [Entry],
     ) -> Result<usize, PaymentError>;
     fn report_list(&mut self, rows: &[PaymentKey]);
-    fn report_payment(&mut self, key: PaymentKey);
+    fn report_payment(&mut self, engine: &Engine, key: PaymentKey);
 }
 
 impl Records for Journal {
@@ -53,8 +53,8 @@ impl Records for Journal {
         self.finish_list(rows);
     }
 
-    fn report_payment(&mut self, key: PaymentKey) {
-        self.mark_reported(key);
+    fn report_payment(&mut self, engine: &Engine, key: PaymentKey) {
+        engine.mark_reported_with_warnings(self, key);
     }
 }
 
@@ -84,7 +84,7 @@ impl Records for Store {
         self.mark_results_shown(rows).expect(READABLE);
     }
 
-    fn report_payment(&mut self, key: PaymentKey) {
-        self.update(|journal| journal.mark_reported(key)).expect(READABLE);
+    fn report_payment(&mut self, engine: &Engine, key: PaymentKey) {
+        self.update(|journal| engine.mark_reported_with_warnings(journal, key)).expect(READABLE);
     }
 }

@@ -94,8 +94,14 @@ impl User {
             {
                 self.intentions[retracted].has_succeeded = false;
             }
-            if let Notice::MadeEarlier(key) | Notice::UnknownOutcomeAcknowledged(key) = notice
-                && let Some(made) = self.intention_of_key(line.home, journal, *key)
+        }
+    }
+
+    /// Believes the old successes that a printed result names. With `--json`, a command that fails does not show them.
+    pub(super) fn believe_earlier_successes(&mut self, command: &Command) {
+        for notice in &command.notices {
+            if let Notice::MadeEarlier(key) = notice
+                && let Some(made) = self.intention_of_key(command.line.home, &command.journal, *key)
             {
                 self.intentions[made].has_succeeded = true;
             }

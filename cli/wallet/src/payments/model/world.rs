@@ -186,6 +186,9 @@ impl World {
         let is_current = !self.is_disturbed && !self.has_unseen_change;
         self.advice =
             advised_line(&command, self.network.has_committee).map(|line| Advice { line, is_current });
+        if command.printed_receipt().is_some() {
+            self.user.believe_earlier_successes(&command);
+        }
         for key in successes {
             if !self.user.record_reported_success(&command, key) {
                 self.violation.get_or_insert(Violation::ForeignReceipt);

@@ -68,13 +68,8 @@ impl Payer<'_> {
                         journal.id(key)
                     ));
                 }
-                Notice::MadeEarlier(key) => self.output.note(&format_args!(
-                    "{} was made, and is no longer listed: {}",
-                    describe_equal_payment(journal.payment(key)),
-                    journal.id(key)
-                )),
-                Notice::UnknownOutcomeAcknowledged(key) => warn(format!(
-                    "{} may have been made, and repeating its command would now pay again: {}",
+                Notice::MadeEarlier(key) => warn(format!(
+                    "{} was made, and is separate from this payment: {}",
                     describe_equal_payment(journal.payment(key)),
                     journal.id(key)
                 )),

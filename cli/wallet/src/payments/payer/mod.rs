@@ -269,6 +269,13 @@ impl<'a> Payer<'a> {
         self.store.update(|journal| payments.into_iter().for_each(|key| journal.mark_reported(key)))
     }
 
+    /// Records that the user has seen the result of [`Self::pay`] together with its warnings. The old, equal payments
+    /// that those warnings name count as seen too.
+    #[doc(hidden)]
+    pub fn mark_reported_with_warnings(&mut self, key: PaymentKey) -> Outcome<()> {
+        self.store.update(|journal| self.engine.mark_reported_with_warnings(journal, key))
+    }
+
     fn lock_account(&mut self) -> Outcome<()> {
         if self.is_writer && self.lock.is_none() {
             let Session { network, node, .. } = self.session;
