@@ -149,10 +149,11 @@ fn the_invariants_hold_on_many_walks() {
 }
 
 /// In these walks, a reorganisation revives a row's first transaction while its list starts, `resume --retry-now` names
-/// a replaced row, and a plain `--retry-now` follows a settled failure.
+/// a replaced row, a plain `--retry-now` follows a settled failure, and a plain command retries the payment that it finds
+/// dropped although it also equals an owed row.
 #[test]
 fn the_invariants_hold_on_rare_walks_with_early_retries() {
-    for seed in [940_164, 936_641, 927_480] {
+    for seed in [940_164, 936_641, 927_480, 25_125] {
         if let Some(found) = full_scenario(false).walk(seed) {
             panic!("seed {seed}: {}", describe(&found));
         }

@@ -12,7 +12,7 @@ use super::commands::{Command, CommandLine, Form, UNNAMED, listing};
 use super::network::nonce_of;
 use crate::payments::engine::Notice;
 use crate::payments::journal::{Decision, Journal};
-use crate::payments::record::{Payment, PaymentKey, Slot, Status};
+use crate::payments::record::{Payment, PaymentKey, Reporting, Slot, Status};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Intention {
@@ -71,6 +71,7 @@ impl User {
         let Command { journal, line, .. } = command;
         let known_count = self.intentions.len();
         self.note_early_retries(command, first_notice);
+        self.note_retried_retractions(command);
         self.label_payments(command);
         if line.form.cancels() {
             for cancelled in self.cancelled_by(command) {
@@ -206,6 +207,24 @@ impl User {
                 let signed = self.owners.keys().filter(|id| self.is_signed_for(retried, **id));
                 let first: Vec<_> = signed.filter(|id| nonce_of(**id) == key.nonce).copied().collect();
                 self.risked.extend(first);
+            }
+        }
+    }
+
+    /// Notes that a plain command retries a payment whose success it has itself retracted. The user believed in that
+    /// success when the command began, but the wallet never showed its receipt, so the command stands for that payment.
+    fn note_retried_retractions(&mut self, command: &Command) {
+        let Command { journal, line, .. } = command;
+        if !matches!(line.form, Form::Send(_) | Form::SendExpiring(_)) {
+            return;
+        }
+        for key in command.notices.iter().filter_map(Notice::retracted) {
+            let payment = journal.payment(key);
+            if payment.reporting == Reporting::Awaited
+                && payment.is_superseded
+                && let Some(retracted) = self.plain.get(&(line.home, key))
+            {
+                self.retried = vec![*retracted];
             }
         }
     }
