@@ -269,8 +269,8 @@ impl<'a> Payer<'a> {
         self.store.update(|journal| payments.into_iter().for_each(|key| journal.mark_reported(key)))
     }
 
-    /// Records that the user has seen the result of [`Self::pay`] together with its warnings. The old, equal payments
-    /// that those warnings name count as seen too.
+    /// Records that the user has seen the result of [`Self::pay`] together with its warnings.
+    /// If a warning names an old, equal payment, that payment is marked as seen too.
     #[doc(hidden)]
     pub fn mark_reported_with_warnings(&mut self, key: PaymentKey) -> Outcome<()> {
         self.store.update(|journal| self.engine.mark_reported_with_warnings(journal, key))
