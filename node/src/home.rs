@@ -32,6 +32,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use synod_files::write::{Durability, replace_with};
+use synod_ledger::disk::FileLock;
 use synod_types::Genesis;
 
 use crate::files::{self, FileError};
@@ -86,7 +87,7 @@ pub enum HomeError {
 pub struct Home {
     folder: PathBuf,
     genesis: Genesis,
-    lock: File,
+    lock: FileLock,
 }
 
 impl Home {
@@ -148,13 +149,13 @@ impl Home {
     pub(crate) fn create_instance_id(&self) -> Option<String> {
         // Without this check, a link in the lock file's place would let a node that runs as root overwrite any file.
         let entry = std::fs::symlink_metadata(self.folder.join(LOCK_FILE)).ok()?;
-        if !is_same_file(&entry, &self.lock) || entry.nlink() != 1 {
+        if !is_same_file(&entry, self.lock.file()) || entry.nlink() != 1 {
             return None;
         }
         let mut bytes = [0; INSTANCE_ID_BYTES];
         getrandom::fill(&mut bytes).ok()?;
         let id = alloy_primitives::hex::encode(bytes);
-        self.lock.write_all_at(id.as_bytes(), 0).ok()?;
+        self.lock.file().write_all_at(id.as_bytes(), 0).ok()?;
         Some(id)
     }
 
@@ -249,13 +250,13 @@ fn is_same_file(entry: &Metadata, file: &File) -> bool {
     file.metadata().is_ok_and(|own| (own.dev(), own.ino()) == (entry.dev(), entry.ino()))
 }
 
-fn take_lock(folder: &Path) -> Result<File, HomeError> {
+fn take_lock(folder: &Path) -> Result<FileLock, HomeError> {
     let failed = |source| HomeError::File { path: folder.join(LOCK_FILE), source };
     let file = open_lock(folder).map_err(failed)?;
     let begun = Instant::now();
     loop {
-        match file.try_lock() {
-            Ok(()) => return Ok(file),
+        match FileLock::try_acquire(&file) {
+            Ok(lock) => return Ok(lock),
             Err(TryLockError::WouldBlock) if !is_held(&file) && begun.elapsed() < LOOKING => {
                 std::thread::sleep(Duration::from_millis(1));
             }

@@ -13,6 +13,7 @@
 //! [`Disk::sync_folder`]. Neither sync implies the other.
 
 mod folders;
+mod lock;
 mod real;
 mod sim;
 
@@ -21,6 +22,8 @@ use std::io;
 use std::sync::LazyLock;
 
 pub use folders::{Folders, RealFolders};
+#[doc(hidden)]
+pub use lock::FileLock;
 pub use real::{LOCK_NAME, RealDisk, RealFile};
 pub use sim::{Choices, Faults, Image, PowerCut, SimDisk, SimFile};
 

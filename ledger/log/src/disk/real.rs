@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use super::{Disk, DiskError, DiskFile, Operation, check_name};
+use super::{Disk, DiskError, DiskFile, FileLock, Operation, check_name};
 
 /// The name of the directory's lock file, which is omitted from file listings.
 pub const LOCK_NAME: &str = "lock";
@@ -17,9 +17,8 @@ pub const LOCK_NAME: &str = "lock";
 pub struct RealDisk {
     path: PathBuf,
     folder: File,
-    // Closing the file releases the lock, even if the process is killed. `None` if the directory was opened
-    // read-only.
-    lock: Option<File>,
+    /// `None` if the directory was opened read-only.
+    lock: Option<FileLock>,
 }
 
 impl RealDisk {
@@ -187,15 +186,15 @@ pub(super) fn sync_directory(directory: &File) -> io::Result<()> {
     }
 }
 
-fn take_lock(path: &Path) -> Result<File, DiskError> {
+fn take_lock(path: &Path) -> Result<FileLock, DiskError> {
     let file = OpenOptions::new()
         .write(true)
         .create(true)
         .truncate(false)
         .open(path)
         .map_err(|error| disk_error(Operation::Open, path, error))?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
+    match FileLock::try_acquire(&file) {
+        Ok(lock) => Ok(lock),
         Err(TryLockError::WouldBlock) => Err(DiskError::Locked { name: path.display().to_string() }),
         Err(TryLockError::Error(error)) => Err(disk_error(Operation::Lock, path, error)),
     }
@@ -217,11 +216,7 @@ mod tests {
         let first = RealDisk::open(&path).unwrap();
         assert!(matches!(RealDisk::open(&path), Err(DiskError::Locked { .. })));
         drop(first);
-        // A child process forked by another test inherits the lock until it calls `exec`.
-        assert!((0..3_000).any(|_| {
-            std::thread::sleep(std::time::Duration::from_millis(10));
-            RealDisk::open(&path).is_ok()
-        }));
+        assert!(RealDisk::open(&path).is_ok());
     }
 
     #[test]

@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde::Serialize;
 use synod_consensus_core::committee::{Certificate, Succession};
 use synod_files::write::sync_folder;
-use synod_ledger::disk::RealDisk;
+use synod_ledger::disk::{FileLock, RealDisk};
 use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip};
 use synod_ledger::log::sealed::{SealedSegments, Summary};
 use synod_types::{Block, Genesis, Height};
@@ -106,7 +106,8 @@ pub fn export_chain(
     source.check_continues_archive(from, before)?;
     let file =
         OpenOptions::new().write(true).create(true).truncate(false).open(path).map_err(failed(path))?;
-    file.try_lock().map_err(|_| failed(path)(std::io::Error::other("another export is writing it")))?;
+    let _lock = FileLock::try_acquire(&file)
+        .map_err(|_| failed(path)(std::io::Error::other("another export is writing it")))?;
     let mut out =
         ArchiveWriter::new(file, path, own.map_or(0, |own| own.offset), &genesis).map_err(failed(path))?;
     let wanted = selection.to.unwrap_or(Height(u64::MAX));
