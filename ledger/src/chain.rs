@@ -349,6 +349,19 @@ impl<H: BlockHistory> Ledger<H> {
         self.writer = None;
     }
 
+    /// Shuts the ledger down like [`Self::close`], and checks that every checkpoint was written.
+    ///
+    /// # Errors
+    /// Fails if the index has failed, which the final checkpoint may be the first to find out. The block log is
+    /// not affected, and the next start rebuilds the index (STO-5).
+    pub fn try_close(mut self) -> Result<(), StoreError> {
+        self.writer = None;
+        match self.index_failure() {
+            Some(error) => Err(error.clone()),
+            None => Ok(()),
+        }
+    }
+
     /// Commits the log, and shuts the ledger down like [`Self::close`], but with a checkpoint of the head. The next
     /// start then replays nothing. Any rewind after that start must roll the index back, so this method suits a
     /// chain without reorganisations.

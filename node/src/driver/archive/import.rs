@@ -15,7 +15,7 @@ use synod_ledger::disk::{Folders, RealFolders};
 use synod_ledger::log::blocks::{
     OpenedBlocks, begin_copy, finish_replacement, forget_replaced, replace_by_copy,
 };
-use synod_ledger::{AlreadyVerified, AppendError, Floor, Ledger, Reader};
+use synod_ledger::{AlreadyVerified, AppendError, Floor, Ledger, OpenError, Reader};
 use synod_types::{B256, Block, Genesis, Height, Transaction};
 
 use super::verifier::ChainVerifier;
@@ -126,6 +126,7 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
             archives.verify(&target.ledger.reader(), None, reached)?;
         let votes_outdated = retire_if_outdated(signatures)?;
         target.import_blocks(&archives, proven, reached)?;
+        target.close()?;
         let lacks_beginning = archives.first <= base;
         return Ok(Imported {
             newer: proven.0 - tip.0,
@@ -162,7 +163,8 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
         reached("copying the node's own blocks", height, tip);
     }
     target.commit()?;
-    drop((target, own, stores));
+    target.close()?;
+    drop((own, stores));
     floor::write(&config.folder, Floor::default())?;
     // Remove the old index first. After a crash during these steps, the next startup rebuilds the index from
     // whichever log it finds.
@@ -413,8 +415,39 @@ impl ImportTarget {
         }
         self.ledger.commit().map_err(node_error)?;
         if let Some(error) = self.ledger.index_failure() {
-            return Err(node_error(synod_ledger::OpenError::Index(error.clone())));
+            return Err(node_error(OpenError::Index(error.clone())));
         }
         self.blocks.seal().map_err(node_error)
+    }
+
+    /// Waits for the index's last checkpoints. Without this check, an import would report success although the
+    /// disk had filled up, and the node's next start would have to rebuild the index.
+    fn close(self) -> Result<(), ArchiveError> {
+        self.ledger.try_close().map_err(|error| node_error(OpenError::Index(error)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::driver::bench::growth::prepare_import;
+
+    #[test]
+    fn an_import_fails_if_its_final_checkpoint_cannot_be_written_and_succeeds_when_repeated() {
+        // Some of these blocks leave the ledger's window, but too few for a checkpoint before the final one.
+        const BLOCKS: u64 = 300;
+        let folder = tempfile::tempdir().unwrap();
+        let (target, archive) = prepare_import(folder.path(), BLOCKS as usize, 1).unwrap();
+        let archives = [archive];
+        let break_index = |step: &str, height: Height, _| {
+            if step == "executing" && height == Height(BLOCKS) {
+                std::fs::remove_dir_all(target.join(INDEX).join("past")).unwrap();
+            }
+        };
+        let error = import_chain(&target, &archives, &break_index).unwrap_err();
+        assert!(matches!(error, ArchiveError::Node(NodeError::Ledger(OpenError::Index(_)))), "{error:?}");
+
+        let repeated = import_chain(&target, &archives, &|_, _, _| {}).unwrap();
+        assert_eq!((repeated.newer, repeated.height), (0, Height(BLOCKS)));
     }
 }

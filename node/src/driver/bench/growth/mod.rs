@@ -5,7 +5,7 @@ mod chain;
 mod contracts;
 mod transfers;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use alloy_primitives::hex;
@@ -203,6 +203,19 @@ pub fn measure_catch_up(folder: &Path, lone: usize) -> Result<CatchUp, ArchiveEr
 }
 
 fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, ArchiveError> {
+    let (target, archive) = prepare_import(folder, blocks, transfers)?;
+    let begun = Instant::now();
+    let imported = import_chain(&target, &[archive], &|_, _, _| {})?;
+    Ok((imported.newer * transfers as u64) as f64 / begun.elapsed().as_secs_f64())
+}
+
+/// Creates an empty data directory and an archive of its network in `folder`, and returns their paths. The archive
+/// has `blocks` blocks with `transfers` transfers each.
+pub(in crate::driver) fn prepare_import(
+    folder: &Path,
+    blocks: usize,
+    transfers: usize,
+) -> Result<(PathBuf, PathBuf), ArchiveError> {
     let alloc = (0..REGULARS).map(|number| (account(number), U256::from(1_000 * SYN))).collect();
     let genesis = Genesis { alloc, ..genesis() };
     let [source, target, archive] = ["source", "target", "archive"].map(|name| folder.join(name));
@@ -218,9 +231,7 @@ fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, Ar
     (0..blocks).try_for_each(|_| chain.pay_among(REGULARS, transfers))?;
     chain.close_and_measure(&config)?;
     export_chain(&source, &archive, &Selection::default(), &|_, _, _| {})?;
-    let begun = Instant::now();
-    let imported = import_chain(&target, &[archive], &|_, _, _| {})?;
-    Ok((imported.newer * transfers as u64) as f64 / begun.elapsed().as_secs_f64())
+    Ok((target, archive))
 }
 
 impl GrowingChain {
