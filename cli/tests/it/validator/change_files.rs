@@ -3,8 +3,9 @@
 
 use serde_json::Value;
 
+use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
-use crate::support::{Ran, ran, retry_until_ready};
+use crate::support::{Ran, ran, retry_until_ready, unwritable_output};
 
 /// Runs `synod validator`. Words that end in `.json` or `.key` are files in the home.
 fn validator(net: &Net, line: &str) -> Ran {
@@ -62,6 +63,36 @@ fn a_change_file_reports_its_state_and_is_overwritten_only_once_it_is_finished()
         }
         validator_json(&net, &format!("mint 1 --to dev5 --out {file}.json"));
     }
+}
+
+#[test]
+fn a_mint_that_loses_a_race_closes_no_earlier_mint_that_its_sender_has_not_seen() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--mintable"]);
+    let senders = ["dev4", "dev5"];
+    let mint = |sender| {
+        net.command(&["validator", "mint", "5", "--to", sender, "--from", sender, "--force", "--json"])
+    };
+    let unseen =
+        |sender| net.json(&["wallet", "payments", "--from", sender])["payments"].as_array().unwrap().len();
+    for sender in senders {
+        retry_until_ready(|| ran(mint(sender).output_to(unwritable_output()))).error(1);
+        assert_eq!(unseen(sender), 1);
+    }
+    net.json(&["testnet", "time", "+2d"]);
+
+    for node in ["1", "2"] {
+        net.json(&["testnet", "stop", node]);
+    }
+    let mut codes_and_unseen = std::thread::scope(|scope| {
+        let race = |sender| (ran(mint(sender).arg("--again").output_in_time()).code, sender);
+        let racing = senders.map(|sender| scope.spawn(move || race(sender)));
+        net.until("both to wait", || net.json(&["chain", "status"])["mempool"]["transactions"] == 2);
+        net.json(&["testnet", "up"]);
+        racing.map(|thread| thread.join().unwrap()).map(|(code, sender)| (code, unseen(sender)))
+    });
+    codes_and_unseen.sort_unstable();
+    // Only the winner has printed a result, whose warning names its earlier mint.
+    assert_eq!(codes_and_unseen, [(0, 0), (3, 1)]);
 }
 
 #[test]
