@@ -65,14 +65,22 @@ impl Output {
     /// # Errors
     /// Fails on any other write error.
     pub(crate) fn result_ignoring_closed_pipe<T: Serialize + Display>(&self, result: &T) -> Outcome<()> {
+        self.try_print_result(result).map(drop)
+    }
+
+    /// Prints a result, and returns true if it was written. Returns false if stdout is a closed pipe, or if this
+    /// output is muted.
+    ///
+    /// # Errors
+    /// Fails on any other write error.
+    pub(crate) fn try_print_result<T: Serialize + Display>(&self, result: &T) -> Outcome<bool> {
         if self.is_muted {
-            return Ok(());
+            return Ok(false);
         }
         match write_line(&mut io::stdout().lock(), &self.render(result)) {
-            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                Err(Failure::failed(codes::OUTPUT, format!("cannot write the output: {error}")))
-            }
-            _ => Ok(()),
+            Ok(()) => Ok(true),
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
+            Err(error) => Err(Failure::failed(codes::OUTPUT, format!("cannot write the output: {error}"))),
         }
     }
 

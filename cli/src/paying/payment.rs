@@ -331,8 +331,13 @@ impl<'a> Payment<'a> {
     /// # Errors
     /// Fails if the output or the journal cannot be written. Repeating the command then resumes this payment.
     pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &mut Sent<'_>, result: &T) -> Outcome<()> {
-        let printed = self.context.output.result_ignoring_closed_pipe(result);
-        let reported = printed.and_then(|()| sent.payer.mark_reported_with_warnings(sent.key));
+        let reported = match self.context.output.try_print_result(result) {
+            Ok(true) => sent.payer.mark_reported_with_warnings(sent.key),
+            // The exit code still reports this payment, but not the earlier ones that the lost warnings name. If
+            // those were closed too, repeating their commands would pay them twice.
+            Ok(false) => sent.mark_reported(),
+            Err(failure) => Err(failure),
+        };
         reported.map_err(|failure| self.annotate_failure_after_submission(sent, failure))
     }
 

@@ -23,8 +23,9 @@ pub mod wallet_fixture;
 pub mod watch;
 
 use std::io::Write;
+use std::net::Shutdown;
 use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixDatagram;
+use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
@@ -80,6 +81,14 @@ impl Home {
     /// Runs a command that cannot write its result, as on a full disk.
     pub fn run_with_unwritable_stdout(&self, line: &[&str]) -> Ran {
         ran(self.command(line).output_to(unwritable_output()))
+    }
+
+    /// Runs a command whose output nobody reads. A pipe could be kept open by a child that another test is starting,
+    /// whereas a socket that is shut down stays so. Both give the writer `EPIPE`.
+    pub fn run_with_closed_stdout(&self, line: &[&str]) -> Ran {
+        let (stdout, _peer) = UnixStream::pair().unwrap();
+        stdout.shutdown(Shutdown::Write).unwrap();
+        ran(self.command(line).output_to(OwnedFd::from(stdout)))
     }
 
     pub fn start(&self, line: &[&str]) -> Child {

@@ -201,6 +201,20 @@ fn paying_again_closes_an_old_success_only_with_a_printed_result() {
 }
 
 #[test]
+fn paying_again_into_a_closed_pipe_closes_only_the_new_payment() {
+    let node = FakeNode::start();
+    let home = Home::connected_to(&node);
+    home.run_with_unwritable_stdout(&SEND).error(1);
+    let listed = || home.run(&["wallet", "payments", "--json"]).json()["payments"].take();
+    let unseen = listed()[0]["id"].take();
+    node.set_clock_ahead(25);
+    let again = home.run_with_closed_stdout(&with_arguments(&SEND, &["--again"]));
+    assert_eq!(again.code, 0, "{again:?}");
+    let open = listed();
+    assert_eq!((open.as_array().unwrap().len(), &open[0]["id"]), (1, &unseen), "{open}");
+}
+
+#[test]
 fn a_pruned_payment_that_has_expired_since_is_not_made_again() {
     let node = FakeNode::start();
     let home = Home::connected_to(&node);
