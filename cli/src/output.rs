@@ -7,6 +7,7 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::os::fd::AsFd;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 use synod_api::codes;
@@ -18,6 +19,9 @@ use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::progress::Progress;
 use crate::wrap;
+
+/// True once a write to stderr has failed.
+static HAS_STDERR_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// The output settings of one CLI invocation: JSON or text, coloured or plain.
 #[derive(Debug, Clone, Copy)]
@@ -68,17 +72,17 @@ impl Output {
         self.try_print_result(result).map(drop)
     }
 
-    /// Prints a result, and returns true if it was written. Returns false if stdout is a closed pipe, or if this
-    /// output is muted.
+    /// Prints a result, and returns true if both it and the command's warnings were written. Returns false if stdout
+    /// is a closed pipe, if a write to stderr has failed, or if this output is muted.
     ///
     /// # Errors
-    /// Fails on any other write error.
+    /// Fails on any other error of stdout.
     pub(crate) fn try_print_result<T: Serialize + Display>(&self, result: &T) -> Outcome<bool> {
         if self.is_muted {
             return Ok(false);
         }
         match write_line(&mut io::stdout().lock(), &self.render(result)) {
-            Ok(()) => Ok(true),
+            Ok(()) => Ok(!HAS_STDERR_FAILED.load(Ordering::Relaxed)),
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
             Err(error) => Err(Failure::failed(codes::OUTPUT, format!("cannot write the output: {error}"))),
         }
@@ -211,9 +215,11 @@ fn write_line_or_exit(to: &mut impl Write, text: &str) {
     }
 }
 
-/// Writes a line to stderr, ignoring write errors.
+/// Writes a line to stderr. A write error is recorded, but does not stop the command.
 fn write_stderr_line(text: &str) {
-    let _ = write_line(&mut io::stderr().lock(), text);
+    if write_line(&mut io::stderr().lock(), text).is_err() {
+        HAS_STDERR_FAILED.store(true, Ordering::Relaxed);
+    }
 }
 
 fn write_line(to: &mut impl Write, text: &str) -> io::Result<()> {

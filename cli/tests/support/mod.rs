@@ -83,6 +83,13 @@ impl Home {
         ran(self.command(line).output_to(unwritable_output()))
     }
 
+    /// Runs a command that cannot write its notes and warnings.
+    pub fn run_with_unwritable_stderr(&self, line: &[&str]) -> Ran {
+        let mut command = self.command(line);
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(unwritable_output());
+        ran(command.spawn().unwrap().output_in_time())
+    }
+
     /// Runs a command whose output nobody reads. A pipe could be kept open by a child that another test is starting,
     /// whereas a socket that is shut down stays so. Both give the writer `EPIPE`.
     pub fn run_with_closed_stdout(&self, line: &[&str]) -> Ran {

@@ -201,17 +201,27 @@ fn paying_again_closes_an_old_success_only_with_a_printed_result() {
 }
 
 #[test]
-fn paying_again_into_a_closed_pipe_closes_only_the_new_payment() {
+fn paying_again_closes_only_the_new_payment_if_its_warning_is_lost() {
     let node = FakeNode::start();
     let home = Home::connected_to(&node);
     home.run_with_unwritable_stdout(&SEND).error(1);
-    let listed = || home.run(&["wallet", "payments", "--json"]).json()["payments"].take();
-    let unseen = listed()[0]["id"].take();
+    let open_ids = || -> Vec<Value> {
+        let listed = home.run(&["wallet", "payments", "--json"]).json();
+        listed["payments"].as_array().unwrap().iter().map(|payment| payment["id"].clone()).collect()
+    };
+    let unseen = open_ids();
+    assert_eq!(unseen.len(), 1);
     node.set_clock_ahead(25);
-    let again = home.run_with_closed_stdout(&with_arguments(&SEND, &["--again"]));
-    assert_eq!(again.code, 0, "{again:?}");
-    let open = listed();
-    assert_eq!((open.as_array().unwrap().len(), &open[0]["id"]), (1, &unseen), "{open}");
+
+    // With --json, the warning is part of the result. Otherwise, it goes to stderr.
+    let mut again = with_arguments(&SEND, &["--again"]);
+    assert_eq!(home.run_with_closed_stdout(&again).code, 0);
+    assert_eq!(open_ids(), unseen);
+    again.retain(|word| *word != "--json");
+    assert_eq!(home.run_with_unwritable_stderr(&again).code, 0);
+    assert_eq!(open_ids(), unseen);
+    assert_eq!(home.run(&again).code, 0);
+    assert!(open_ids().is_empty());
 }
 
 #[test]
