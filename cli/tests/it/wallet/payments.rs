@@ -201,6 +201,24 @@ fn paying_again_closes_an_old_success_only_with_a_printed_result() {
 }
 
 #[test]
+fn paying_again_closes_no_more_payments_than_its_warnings_can_name() {
+    let node = FakeNode::start();
+    let home = Home::connected_to(&node);
+    let again = with_arguments(&SEND, &["--again"]);
+    // The client keeps 100 warnings.
+    let unseen = 101;
+    for _ in 0..unseen {
+        home.run_with_unwritable_stdout(&again).error(1);
+    }
+    node.set_clock_ahead(25);
+    let warnings = home.run(&again).json()["warnings"].to_string();
+    let named = warnings.matches("is separate from this payment").count();
+    let open = home.run(&["wallet", "payments", "--json"]).json()["payments"].as_array().unwrap().len();
+    assert!(named > 0, "{warnings}");
+    assert_eq!(named + open, unseen);
+}
+
+#[test]
 fn paying_again_closes_only_the_new_payment_if_its_warning_is_lost() {
     let node = FakeNode::start();
     let home = Home::connected_to(&node);

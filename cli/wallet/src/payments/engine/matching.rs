@@ -35,6 +35,8 @@ use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Repor
 
 /// The age of a block, in milliseconds, after which a plain request no longer resumes its payment.
 const STALE_AFTER_MS: u64 = 24 * 60 * 60 * 1_000;
+/// The maximum number of stale payments that one command names and closes. The others stay open.
+const STALE_LIMIT: usize = 20;
 
 /// How closely a row must resemble an equal owed row in order to stand for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -258,6 +260,11 @@ impl Engine {
         for key in self.equal_unresolved(journal, index) {
             if is_broken(Mutant::AgainClosesUnknownPayment) && journal.status(key) == Status::Unknown {
                 journal.mark_reported(key);
+            }
+            // The client drops all warnings after the 100th. Without this limit, a payment could be closed although
+            // no warning has named it.
+            if self.stale_payments.len() >= STALE_LIMIT {
+                return;
             }
             if self.is_old_unreported_success(journal, key) && self.stale_payments.insert(key) {
                 self.notices.push(Notice::MadeEarlier(key));
