@@ -149,6 +149,7 @@ pub(crate) struct Checks {
     store: Store,
     observer: Option<Box<dyn Observer>>,
     warnings: Mutex<Vec<String>>,
+    has_dropped_warning: AtomicBool,
     pub(crate) ignores_hints: AtomicBool,
 }
 
@@ -252,10 +253,21 @@ impl Node {
     /// Stores a warning and passes it to the observer. Duplicate warnings are ignored.
     pub fn warn(&self, warning: String) {
         let mut warnings = locked(&self.checks.warnings);
-        if !warnings.contains(&warning) && warnings.len() < WARNINGS {
-            self.checks.observer.iter().for_each(|observer| observer.warning(&warning));
-            warnings.push(warning);
+        if warnings.contains(&warning) {
+            return;
         }
+        if warnings.len() >= WARNINGS {
+            self.checks.has_dropped_warning.store(true, Ordering::Relaxed);
+            return;
+        }
+        self.checks.observer.iter().for_each(|observer| observer.warning(&warning));
+        warnings.push(warning);
+    }
+
+    /// Returns true if a warning was ever dropped because the client already held too many.
+    #[doc(hidden)]
+    pub fn has_dropped_warning(&self) -> bool {
+        self.checks.has_dropped_warning.load(Ordering::Relaxed)
     }
 
     /// Removes and returns the stored warnings.

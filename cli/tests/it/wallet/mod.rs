@@ -15,6 +15,7 @@ mod payment_warnings;
 mod payments;
 mod recovery;
 mod repeats;
+mod stale_payments;
 mod stale_receipts;
 mod tokens;
 mod treasurer;

@@ -261,8 +261,8 @@ impl Engine {
             if is_broken(Mutant::AgainClosesUnknownPayment) && journal.status(key) == Status::Unknown {
                 journal.mark_reported(key);
             }
-            // The client drops all warnings after the 100th. Without this limit, a payment could be closed although
-            // no warning has named it.
+            // A command closes no stale payment if it has too many warnings. Without this limit, `--again` could
+            // never clear a large number of stale payments.
             if self.stale_payments.len() >= STALE_LIMIT {
                 return;
             }

@@ -273,6 +273,11 @@ impl<'a> Payer<'a> {
     /// If a warning names an old, equal payment, that payment is marked as seen too.
     #[doc(hidden)]
     pub fn mark_reported_with_warnings(&mut self, key: PaymentKey) -> Outcome<()> {
+        // The dropped warning may be the one that names an old payment. If that payment were closed unseen, repeating
+        // its command would pay it twice.
+        if self.session.node.has_dropped_warning() {
+            return self.mark_reported([key]);
+        }
         self.store.update(|journal| self.engine.mark_reported_with_warnings(journal, key))
     }
 
