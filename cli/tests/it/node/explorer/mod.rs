@@ -9,10 +9,13 @@ mod fixture;
 mod overview;
 mod tree;
 
+use std::process::Output;
+
 use serde_json::{Value, json};
 use synod_testnet::accounts;
 
 use crate::support::browser::Browser;
+use crate::support::deadline::poll;
 use crate::support::net::Net;
 use crate::support::socket::Socket;
 use crate::support::token;
@@ -290,7 +293,11 @@ fn assert_names_tokens_and_statements_are_shown(net: &Net, browser: &mut Browser
     send("odd", "0");
     browser.until_text("a third party caused this");
 
-    let history = net.synod(&["wallet", "history", "bob", "--csv"]);
+    // The token balances are read in one batch, which an overloaded node may not finish within the CLI's timeout.
+    let is_busy = |output: &Output| String::from_utf8_lossy(&output.stderr).contains("is busy");
+    let history =
+        poll(|| Some(net.synod(&["wallet", "history", "bob", "--csv"])).filter(|output| !is_busy(output)))
+            .expect("the node is not busy for ever");
     assert!(history.status.success(), "{history:?}");
     let printed = String::from_utf8(history.stdout).unwrap();
     assert!(printed.lines().count() == 7 && printed.contains(",adjustment,"), "{printed}");
