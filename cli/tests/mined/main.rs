@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod contracts;
+mod diff;
 mod init;
 mod mining;
 mod priority;

@@ -3,6 +3,9 @@
 //! Each block contains its parent's hash, so two chains agree up to some height and differ above it. A binary
 //! search finds that height. Equal blocks must produce equal states, so the command also compares the
 //! accounts that the last common blocks touched.
+//!
+//! A comparison takes many requests, and a proof-of-work node can reorganise between any two of them. The command
+//! therefore discards a comparison during which a node has left its branch, and starts again from the new tips.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,13 +13,13 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_api::types::{AccountView, BlockReference, BlockTransactions, BlockView};
+use synod_api::types::{AccountView, BlockReference, BlockTransactions, BlockView, Cursor, ErrorCode};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
-use synod_types::{Address, B256, BlockHash, Height};
+use synod_types::{Address, B256, Height};
 
-use crate::client::Node;
 use crate::client::locate::locate_named;
+use crate::client::{CallError, Node};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, row};
@@ -26,6 +29,8 @@ use crate::wallet::draft::Wei;
 const BLOCKS_LOOKED_AT: u64 = 32;
 /// The maximum number of accounts that are compared between the two nodes.
 const ACCOUNTS_LOOKED_AT: usize = 1_000;
+/// The maximum number of comparisons, if reorganisations keep interrupting them.
+const ATTEMPTS: usize = 5;
 
 /// Find the first block or account in which two nodes differ
 ///
@@ -89,18 +94,24 @@ struct Holding {
     code_hash: Option<B256>,
 }
 
-/// One of the two compared nodes, with the chain tip that it had when the command started.
+/// One of the two compared nodes, with the chain tip that it had when the comparison started.
 struct ComparedNode {
     name: String,
     node: Node,
-    height: Height,
-    hash: BlockHash,
+    tip: Cursor,
+}
+
+/// The reason why a comparison has no result.
+enum CompareError {
+    /// A node has left the branch that was being compared.
+    Reorganised,
+    Call(CallError),
 }
 
 impl Diff {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let left = ComparedNode::new(&self.left, context)?;
-        let right = ComparedNode::new(&self.right, context)?;
+        let mut left = ComparedNode::new(&self.left, context)?;
+        let mut right = ComparedNode::new(&self.right, context)?;
         let hashes = (left.node.status()?.genesis_hash, right.node.status()?.genesis_hash);
         if hashes.0 != hashes.1 {
             return Err(Failure::new(
@@ -110,7 +121,7 @@ impl Diff {
             ));
         }
         let progress = context.output.progress("comparing blocks");
-        let found = compare(&left, &right)?;
+        let found = compare_with_retries(&mut left, &mut right)?;
         drop(progress);
         context.output.result(&found);
         match (found.has_diverged(), found.agree) {
@@ -137,16 +148,36 @@ impl ComparedNode {
     fn new(text: &str, context: &Context) -> Outcome<Self> {
         let (name, located) = locate_named(text, &context.home()?, &context.access)?;
         let node = Node::new(located);
-        let head = node.status()?.head;
-        Ok(Self { name, node, height: head.height, hash: head.hash })
+        let tip = fetch_tip(&node)?;
+        Ok(Self { name, node, tip })
     }
 
-    fn block(&self, height: Height) -> Outcome<BlockView> {
+    fn require_same_branch(&self) -> Result<(), CompareError> {
+        if self.block(self.tip.height)?.hash != self.tip.hash {
+            return Err(CompareError::Reorganised);
+        }
+        Ok(())
+    }
+
+    fn block(&self, height: Height) -> Result<BlockView, CompareError> {
         Ok(self.node.block(BlockReference::Height(height), false)?)
     }
 
+    fn holding_at(&self, address: Address, block: Cursor) -> Result<Holding, CompareError> {
+        let account = self.node.account_at(address, BlockReference::Height(block.height))?;
+        // Without this check, an account from another branch would make a correct node look faulty. The check
+        // of the tip is not enough, because the node may have returned to its first branch by then.
+        if account.block_hash != block.hash {
+            return Err(CompareError::Reorganised);
+        }
+        Ok(account.into())
+    }
+
     /// Returns the senders, recipients and fee recipients of this node's blocks at `heights`.
-    fn accounts_touched_in(&self, heights: std::ops::RangeInclusive<u64>) -> Outcome<BTreeSet<Address>> {
+    fn accounts_touched_in(
+        &self,
+        heights: std::ops::RangeInclusive<u64>,
+    ) -> Result<BTreeSet<Address>, CompareError> {
         let mut touched = BTreeSet::new();
         for height in heights {
             let block = self.node.block(BlockReference::Height(Height(height)), true)?;
@@ -163,31 +194,51 @@ impl ComparedNode {
         Ok(touched)
     }
 
-    fn first_block_after(&self, height: Height) -> Outcome<Option<BlockView>> {
-        (self.height > height).then(|| self.block(Height(height.0 + 1))).transpose()
+    fn first_block_after(&self, height: Height) -> Result<Option<BlockView>, CompareError> {
+        (self.tip.height > height).then(|| self.block(Height(height.0 + 1))).transpose()
     }
 
-    fn tip(&self, first: Option<&BlockView>) -> Tip {
+    fn describe_tip(&self, first: Option<&BlockView>) -> Tip {
         Tip {
             node: self.name.clone(),
-            height: self.height,
-            hash: self.hash.to_string(),
+            height: self.tip.height,
+            hash: self.tip.hash.to_string(),
             first_own_block: first.map(|block| block.hash.to_string()),
         }
     }
 }
 
-fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
+fn fetch_tip(node: &Node) -> Outcome<Cursor> {
+    let head = node.status()?.head;
+    Ok(Cursor { height: head.height, hash: head.hash })
+}
+
+fn compare_with_retries(left: &mut ComparedNode, right: &mut ComparedNode) -> Outcome<Difference> {
+    for _ in 0..ATTEMPTS {
+        match compare(left, right) {
+            Ok(found) => return Ok(found),
+            Err(CompareError::Call(error)) => return Err(error.into()),
+            Err(CompareError::Reorganised) => {
+                left.tip = fetch_tip(&left.node)?;
+                right.tip = fetch_tip(&right.node)?;
+            }
+        }
+    }
+    let message = format!("a node's chain changed during each of {ATTEMPTS} comparisons");
+    Err(Failure::failed(codes::BUSY, message).hint("try again; the nodes' logs show their reorganisations"))
+}
+
+fn compare(left: &ComparedNode, right: &ComparedNode) -> Result<Difference, CompareError> {
     let common = last_common_block(left, right)?;
     let first_left = left.first_block_after(common.height)?;
     let first_right = right.first_block_after(common.height)?;
     let parted = first_left.is_some() && first_right.is_some();
     // If the chains diverge, compare the states at the two tips. Otherwise compare them at the last common
     // block.
-    let (at_left, at_right) =
-        if parted { (left.height, right.height) } else { (common.height, common.height) };
+    let common_block = Cursor { height: common.height, hash: common.hash };
+    let (at_left, at_right) = if parted { (left.tip, right.tip) } else { (common_block, common_block) };
     let mut touched = BTreeSet::new();
-    for (side, at) in [(left, at_left), (right, at_right)] {
+    for (side, at) in [(left, at_left.height), (right, at_right.height)] {
         let lowest = if parted { common.height.0 + 1 } else { at.0.saturating_sub(BLOCKS_LOOKED_AT) };
         touched
             .append(&mut side.accounts_touched_in(lowest.max(at.0.saturating_sub(BLOCKS_LOOKED_AT))..=at.0)?);
@@ -195,20 +246,19 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
     let touched: Vec<Address> = touched.into_iter().take(ACCOUNTS_LOOKED_AT).collect();
     let mut accounts = Vec::new();
     for address in &touched {
-        let holds = |side: &ComparedNode, at: Height| {
-            side.node.account_at(*address, BlockReference::Height(at)).map(Holding::from)
-        };
-        let left = holds(left, at_left)?;
-        let right = holds(right, at_right)?;
+        let left = left.holding_at(*address, at_left)?;
+        let right = right.holding_at(*address, at_right)?;
         if left != right {
             accounts.push(DifferentAccount { address: format_address(address), left, right });
         }
     }
+    left.require_same_branch()?;
+    right.require_same_branch()?;
     Ok(Difference {
         agree: !parted && accounts.is_empty(),
         common: CommonBlock { height: common.height, hash: common.hash.to_string() },
-        left: left.tip(first_left.as_ref()),
-        right: right.tip(first_right.as_ref()),
+        left: left.describe_tip(first_left.as_ref()),
+        right: right.describe_tip(first_right.as_ref()),
         first_different_fields: first_left
             .zip(first_right)
             .map(|(left_block, right_block)| differing_fields(&left_block, &right_block))
@@ -219,9 +269,9 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
 }
 
 /// Returns the highest block that both nodes have in common, which may be the genesis block.
-fn last_common_block(left: &ComparedNode, right: &ComparedNode) -> Outcome<BlockView> {
+fn last_common_block(left: &ComparedNode, right: &ComparedNode) -> Result<BlockView, CompareError> {
     let mut agreed = 0;
-    let mut parted = left.height.0.min(right.height.0) + 1;
+    let mut parted = left.tip.height.0.min(right.tip.height.0) + 1;
     while agreed + 1 < parted {
         let middle = agreed + (parted - agreed) / 2;
         let equal = left.block(Height(middle))?.hash == right.block(Height(middle))?.hash;
@@ -244,6 +294,17 @@ fn differing_fields(left: &BlockView, right: &BlockView) -> Vec<String> {
         names.extend(different.map(|(name, _)| format!("{part}.{name}")));
     }
     names
+}
+
+impl From<CallError> for CompareError {
+    fn from(error: CallError) -> Self {
+        match error {
+            // No request is for a height above the tip. But a node undoes its old branch before it executes the
+            // new one, so its chain is shorter for a moment.
+            CallError::Refused(refusal) if refusal.code == ErrorCode::NotFound => Self::Reorganised,
+            error => Self::Call(error),
+        }
+    }
 }
 
 impl From<AccountView> for Holding {
