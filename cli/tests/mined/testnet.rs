@@ -5,7 +5,7 @@ use std::io::Write as _;
 
 use serde_json::Value;
 
-use crate::support::deadline::{DEADLINE, RunInTime};
+use crate::support::deadline::{DEADLINE, RunInTime, poll};
 use crate::support::net::{Net, logs, testnet_up_arguments};
 use crate::support::socket::Subscriber;
 use crate::support::{port_flags, ran};
@@ -37,9 +37,9 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
     });
     let (before, _) = net.head(0);
     net.until("blocks on both sides", || net.head(0).0 > before + 1 && net.head(3).0 > before + 1);
-    let parted = net.synod(&["chain", "diff", "node0", "3", "--json"]);
-    assert_eq!(parted.status.code(), Some(1));
-    let found: Value = serde_json::from_slice(&parted.stdout).unwrap();
+    let parted = ran(net.synod(&["chain", "diff", "node0", "3", "--json"]));
+    assert!(parted.code == 1 && parted.stderr.contains("chains_differ"), "{parted:?}");
+    let found: Value = serde_json::from_str(&parted.stdout).unwrap();
     assert!(found["left"]["first_own_block"] != found["right"]["first_own_block"], "{found}");
     let fields = found["first_different_fields"].to_string();
     assert!(fields.contains("commitment.state_root"), "each side paid another miner: {found}");
@@ -53,21 +53,16 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
     net.until("no difference", || net.synod(&["chain", "diff", "0", "3"]).status.success());
     // The losing side's payment came back to the pool, and is in a block of the other branch.
     for payment in &paid {
-        let id = payment["id"].as_str().unwrap();
         net.until("a payment in the chain of all", || {
-            (0..4).all(|node| {
-                let shown = net.synod(&["chain", "tx", id, "--json", "--rpc", &net.rpc(node)]);
-                let shown: Value = serde_json::from_slice(&shown.stdout).unwrap_or_default();
-                shown["status"] == "included"
-            })
+            (0..4).all(|node| block_of(&net, node, payment).is_some())
         });
     }
     let mut left = 0;
     for ((subscriber, (node, ..)), payment) in subscribers.iter_mut().zip(sides).zip(&paid) {
-        subscriber.follow_to(|| net.head(node).1);
-        let shown = net.json(&["chain", "tx", payment["id"].as_str().unwrap(), "--rpc", &net.rpc(node)]);
+        // The miners still compete, so the payment may have left the chain again for a moment.
+        let new = poll(|| block_of(&net, node, payment)).expect("the payment is in a block");
         let old = payment["block_hash"].as_str().unwrap();
-        let new = shown["block_hash"].as_str().unwrap();
+        subscriber.follow_to(|| net.head(node).1);
         if old != new {
             let was_notified = subscriber.reverted.iter().any(|block| block == old);
             assert!(was_notified, "who subscribes to node {node} hears that its payment's block left");
@@ -80,6 +75,15 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
         std::fs::read_to_string(log).unwrap().contains("switched to a branch with more work")
     });
     assert!(reorganised, "one side must have lost{}", logs(net.0.path()));
+}
+
+/// Returns the hash of the block that has this payment, if it is in the node's chain.
+fn block_of(net: &Net, node: usize, payment: &Value) -> Option<String> {
+    let id = payment["id"].as_str().unwrap();
+    let shown = net.synod(&["chain", "tx", id, "--json", "--rpc", &net.rpc(node)]);
+    let shown: Value = serde_json::from_slice(&shown.stdout).ok()?;
+    let is_in_chain = shown["status"] == "included" || shown["status"] == "settled";
+    is_in_chain.then(|| shown["block_hash"].as_str().unwrap().to_owned())
 }
 
 /// Errors name the damaged file, and the network can be repaired or deleted.
