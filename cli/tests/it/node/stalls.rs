@@ -118,7 +118,9 @@ fn a_pause_of_all_disks_is_a_lost_quorum_and_ends_without_penalties() {
     net.until_same_tip(&[0, 1, 2, 3]);
     disks.iter().for_each(|disk| disk.hang("/testnet/"));
     net.json(&[&PAY[..], &["--wait", "submitted", "--rpc", &net.rpc(4)]].concat());
-    net.until_probe_fails(4, "", "0 of 4 members take part");
+    // A member notices the pause only when it writes. The primary writes its proposal, and at least one backup writes
+    // its view change. That backup may hang before it has complained, and the others then have nothing to write.
+    net.until_probe_fails(4, "", "but 3 are needed: no payment becomes final. Stalled: node");
 
     let paused_at = net.head(4).0;
     disks.iter().for_each(FaultyDisk::recover);
