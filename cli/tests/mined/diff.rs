@@ -65,6 +65,11 @@ fn missing_block() -> Answer {
     Err(Refusal::new(ErrorCode::NotFound, "there is no block 1"))
 }
 
+/// The response of a node whose chain changes while it reads an old state from its index.
+fn unreadable_state() -> Answer {
+    Err(Refusal::new(ErrorCode::Internal, "the node cannot read the data for this request"))
+}
+
 fn is_status(response: &Answer) -> bool {
     response.as_ref().is_ok_and(|response| response.get("head").is_some())
 }
@@ -85,8 +90,10 @@ fn a_request_in_the_middle_of_a_reorganisation_does_not_fail_the_comparison() {
         if is_status(response) {
             continue;
         }
-        node.replay([&node.old_responses[..request], &[missing_block()]].concat());
-        node.assert_diff_agrees_on_the_new_branch();
+        for refusal in [missing_block(), unreadable_state()] {
+            node.replay([&node.old_responses[..request], &[refusal]].concat());
+            node.assert_diff_agrees_on_the_new_branch();
+        }
     }
 }
 
@@ -108,7 +115,10 @@ fn a_chain_that_changes_during_every_comparison_is_reported_as_busy() {
     let node = ReorganisedNode::new();
     node.proxy
         .respond_with(|call| if call.method == "synod_account" { missing_block() } else { call.forward() });
-    assert_eq!(node.net.error(&node.diff_arguments())["code"], "busy");
+    let error = node.net.assert_fails_with(&["chain", "diff", "0", &node.proxy.url], "there is no block 1");
+    assert_eq!(error["code"], "busy");
+    let name = node.proxy.url.trim_start_matches("http://");
+    assert!(error["message"].as_str().unwrap().contains(name), "{error}");
 }
 
 #[test]

@@ -4,38 +4,39 @@
 //! search finds that height. Equal blocks must produce equal states, so the command also compares the
 //! accounts that the last common blocks touched.
 //!
-//! A comparison takes many requests, and a proof-of-work node can reorganise between any two of them. The command
-//! therefore discards a comparison during which a node has left its branch, and starts again from the new tips.
+//! The search starts at the lowest height whose hash both nodes know, because either may have pruned older blocks.
+//!
+//! A comparison takes many requests, and a node can reorganise or prune between any two of them. The command then
+//! discards the comparison, and starts again from the nodes' new status.
+
+mod compared_node;
 
 use std::collections::BTreeSet;
-use std::fmt;
+use std::{cmp, fmt};
 
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_api::types::{AccountView, BlockReference, BlockTransactions, BlockView, Cursor, ErrorCode};
+use synod_api::types::{AccountView, BlockView, Cursor};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::{Address, B256, Height};
 
-use crate::client::locate::locate_named;
-use crate::client::{CallError, Node};
+use self::compared_node::{CompareError, ComparedNode};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, row};
 use crate::wallet::draft::Wei;
 
-/// The number of recent blocks on each node that are scanned for accounts to compare.
-const BLOCKS_LOOKED_AT: u64 = 32;
 /// The maximum number of accounts that are compared between the two nodes.
 const ACCOUNTS_LOOKED_AT: usize = 1_000;
-/// The maximum number of comparisons, if reorganisations keep interrupting them.
+/// The maximum number of comparisons, if changes of a chain keep interrupting them.
 const ATTEMPTS: usize = 5;
 
 /// Find the first block or account in which two nodes differ
 ///
 /// Exit code 0 means that the chains are equal or that one extends the other. Exit code 1 means that the
-/// chains diverge; under proof of work, such a fork resolves itself. Exit code 6 means that equal blocks
+/// chains diverge, or that they cannot be compared; under proof of work, a fork resolves itself. Exit code 6 means that equal blocks
 /// produced different account states, so one of the nodes is faulty.
 #[derive(Debug, Args)]
 #[command(
@@ -60,6 +61,8 @@ struct Difference {
     first_different_fields: Vec<String>,
     accounts_compared: usize,
     accounts: Vec<DifferentAccount>,
+    /// The node that no longer has the state of the last common block, if no accounts were compared for that reason.
+    state_pruned_by: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -94,26 +97,11 @@ struct Holding {
     code_hash: Option<B256>,
 }
 
-/// One of the two compared nodes, with the chain tip that it had when the comparison started.
-struct ComparedNode {
-    name: String,
-    node: Node,
-    tip: Cursor,
-}
-
-/// The reason why a comparison has no result.
-enum CompareError {
-    /// A node has left the branch that was being compared.
-    Reorganised,
-    Call(CallError),
-}
-
 impl Diff {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let mut left = ComparedNode::new(&self.left, context)?;
         let mut right = ComparedNode::new(&self.right, context)?;
-        let hashes = (left.node.status()?.genesis_hash, right.node.status()?.genesis_hash);
-        if hashes.0 != hashes.1 {
+        if left.status.genesis_hash != right.status.genesis_hash {
             return Err(Failure::new(
                 Exit::Verification,
                 codes::WRONG_NETWORK,
@@ -144,88 +132,17 @@ impl Diff {
     }
 }
 
-impl ComparedNode {
-    fn new(text: &str, context: &Context) -> Outcome<Self> {
-        let (name, located) = locate_named(text, &context.home()?, &context.access)?;
-        let node = Node::new(located);
-        let tip = fetch_tip(&node)?;
-        Ok(Self { name, node, tip })
-    }
-
-    fn require_same_branch(&self) -> Result<(), CompareError> {
-        if self.block(self.tip.height)?.hash != self.tip.hash {
-            return Err(CompareError::Reorganised);
-        }
-        Ok(())
-    }
-
-    fn block(&self, height: Height) -> Result<BlockView, CompareError> {
-        Ok(self.node.block(BlockReference::Height(height), false)?)
-    }
-
-    fn holding_at(&self, address: Address, block: Cursor) -> Result<Holding, CompareError> {
-        let account = self.node.account_at(address, BlockReference::Height(block.height))?;
-        // Without this check, an account from another branch would make a correct node look faulty. The check
-        // of the tip is not enough, because the node may have returned to its first branch by then.
-        if account.block_hash != block.hash {
-            return Err(CompareError::Reorganised);
-        }
-        Ok(account.into())
-    }
-
-    /// Returns the senders, recipients and fee recipients of this node's blocks at `heights`.
-    fn accounts_touched_in(
-        &self,
-        heights: std::ops::RangeInclusive<u64>,
-    ) -> Result<BTreeSet<Address>, CompareError> {
-        let mut touched = BTreeSet::new();
-        for height in heights {
-            let block = self.node.block(BlockReference::Height(Height(height)), true)?;
-            touched.insert(block.commitment.fee_recipient);
-            if let BlockTransactions::Full(transactions) = block.transactions {
-                touched.extend(
-                    transactions
-                        .iter()
-                        .flat_map(|transaction| [Some(transaction.sender), transaction.to])
-                        .flatten(),
-                );
-            }
-        }
-        Ok(touched)
-    }
-
-    fn first_block_after(&self, height: Height) -> Result<Option<BlockView>, CompareError> {
-        (self.tip.height > height).then(|| self.block(Height(height.0 + 1))).transpose()
-    }
-
-    fn describe_tip(&self, first: Option<&BlockView>) -> Tip {
-        Tip {
-            node: self.name.clone(),
-            height: self.tip.height,
-            hash: self.tip.hash.to_string(),
-            first_own_block: first.map(|block| block.hash.to_string()),
-        }
-    }
-}
-
-fn fetch_tip(node: &Node) -> Outcome<Cursor> {
-    let head = node.status()?.head;
-    Ok(Cursor { height: head.height, hash: head.hash })
-}
-
 fn compare_with_retries(left: &mut ComparedNode, right: &mut ComparedNode) -> Outcome<Difference> {
-    for _ in 0..ATTEMPTS {
+    let mut attempt = 1;
+    loop {
         match compare(left, right) {
             Ok(found) => return Ok(found),
-            Err(CompareError::Call(error)) => return Err(error.into()),
-            Err(CompareError::Reorganised) => {
-                left.tip = fetch_tip(&left.node)?;
-                right.tip = fetch_tip(&right.node)?;
-            }
+            Err(CompareError::Transient(_)) if attempt < ATTEMPTS => attempt += 1,
+            Err(CompareError::Transient(failure) | CompareError::Permanent(failure)) => return Err(failure),
         }
+        left.refresh_status()?;
+        right.refresh_status()?;
     }
-    let message = format!("a node's chain changed during each of {ATTEMPTS} comparisons");
-    Err(Failure::failed(codes::BUSY, message).hint("try again; the nodes' logs show their reorganisations"))
 }
 
 fn compare(left: &ComparedNode, right: &ComparedNode) -> Result<Difference, CompareError> {
@@ -235,19 +152,21 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Result<Difference, Comp
     let parted = first_left.is_some() && first_right.is_some();
     // If the chains diverge, compare the states at the two tips. Otherwise compare them at the last common
     // block.
-    let common_block = Cursor { height: common.height, hash: common.hash };
-    let (at_left, at_right) = if parted { (left.tip, right.tip) } else { (common_block, common_block) };
+    let (at_left, at_right) = if parted { (left.tip(), right.tip()) } else { (common, common) };
+    let sides = [(left, at_left.height), (right, at_right.height)];
+    let state_pruned_by = sides.iter().find(|(side, height)| side.has_pruned_state_at(*height));
     let mut touched = BTreeSet::new();
-    for (side, at) in [(left, at_left.height), (right, at_right.height)] {
-        let lowest = if parted { common.height.0 + 1 } else { at.0.saturating_sub(BLOCKS_LOOKED_AT) };
-        touched
-            .append(&mut side.accounts_touched_in(lowest.max(at.0.saturating_sub(BLOCKS_LOOKED_AT))..=at.0)?);
+    if state_pruned_by.is_none() {
+        let first = if parted { Height(common.height.0 + 1) } else { Height(0) };
+        for (side, last) in sides {
+            touched.append(&mut side.accounts_touched_in(first, last)?);
+        }
     }
     let touched: Vec<Address> = touched.into_iter().take(ACCOUNTS_LOOKED_AT).collect();
     let mut accounts = Vec::new();
     for address in &touched {
-        let left = left.holding_at(*address, at_left)?;
-        let right = right.holding_at(*address, at_right)?;
+        let left = Holding::from(left.account_at(*address, at_left)?);
+        let right = Holding::from(right.account_at(*address, at_right)?);
         if left != right {
             accounts.push(DifferentAccount { address: format_address(address), left, right });
         }
@@ -257,27 +176,66 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Result<Difference, Comp
     Ok(Difference {
         agree: !parted && accounts.is_empty(),
         common: CommonBlock { height: common.height, hash: common.hash.to_string() },
-        left: left.describe_tip(first_left.as_ref()),
-        right: right.describe_tip(first_right.as_ref()),
+        left: Tip::new(left, first_left.as_ref()),
+        right: Tip::new(right, first_right.as_ref()),
         first_different_fields: first_left
             .zip(first_right)
             .map(|(left_block, right_block)| differing_fields(&left_block, &right_block))
             .unwrap_or_default(),
         accounts_compared: touched.len(),
         accounts,
+        state_pruned_by: state_pruned_by.map(|(side, _)| side.name.clone()),
     })
 }
 
 /// Returns the highest block that both nodes have in common, which may be the genesis block.
-fn last_common_block(left: &ComparedNode, right: &ComparedNode) -> Result<BlockView, CompareError> {
-    let mut agreed = 0;
-    let mut parted = left.tip.height.0.min(right.tip.height.0) + 1;
-    while agreed + 1 < parted {
-        let middle = agreed + (parted - agreed) / 2;
-        let equal = left.block(Height(middle))?.hash == right.block(Height(middle))?.hash;
-        if equal { agreed = middle } else { parted = middle }
+fn last_common_block(left: &ComparedNode, right: &ComparedNode) -> Result<Cursor, CompareError> {
+    let most_pruned = cmp::max_by_key(left, right, |side| side.base());
+    let shortest = cmp::min_by_key(left, right, |side| side.tip().height);
+    let base = most_pruned.base();
+    if shortest.tip().height < base {
+        return Err(CompareError::Permanent(no_overlap(most_pruned, shortest)));
     }
-    left.block(Height(agreed))
+    let mut low = base.0;
+    let mut high = shortest.tip().height.0;
+    while low < high {
+        let middle = low + (high - low).div_ceil(2);
+        if left.hash_at(Height(middle))? == right.hash_at(Height(middle))? {
+            low = middle;
+        } else {
+            high = middle - 1;
+        }
+    }
+    let common = Cursor { height: Height(low), hash: left.hash_at(Height(low))? };
+    // The search has only assumed that the chains agree at the base. That is certain only for the genesis.
+    if common.height == base && base > Height(0) && right.hash_at(base)? != common.hash {
+        return Err(CompareError::Permanent(pruned_fork(most_pruned)));
+    }
+    Ok(common)
+}
+
+fn no_overlap(pruned: &ComparedNode, lagging: &ComparedNode) -> Failure {
+    let message = format!(
+        "the chains cannot be compared: {} has pruned the blocks up to {}, and the chain of {} ends at block {}",
+        pruned.name,
+        pruned.base(),
+        lagging.name,
+        lagging.tip().height
+    );
+    Failure::failed(codes::PRUNED, message).hint(format!(
+        "wait until {} has caught up, or compare it with a node that has the whole chain",
+        lagging.name
+    ))
+}
+
+fn pruned_fork(pruned: &ComparedNode) -> Failure {
+    let message = format!(
+        "the chains diverge at block {} or earlier, but {} has pruned those blocks",
+        pruned.base(),
+        pruned.name
+    );
+    Failure::failed(codes::CHAINS_DIFFER, message)
+        .hint("to find the first block that differs, compare two nodes that have the whole chain, one from each side")
 }
 
 /// Returns the names of the header and commitment fields that differ between two blocks.
@@ -296,13 +254,13 @@ fn differing_fields(left: &BlockView, right: &BlockView) -> Vec<String> {
     names
 }
 
-impl From<CallError> for CompareError {
-    fn from(error: CallError) -> Self {
-        match error {
-            // No request is for a height above the tip. But a node undoes its old branch before it executes the
-            // new one, so its chain is shorter for a moment.
-            CallError::Refused(refusal) if refusal.code == ErrorCode::NotFound => Self::Reorganised,
-            error => Self::Call(error),
+impl Tip {
+    fn new(side: &ComparedNode, first_own_block: Option<&BlockView>) -> Self {
+        Self {
+            node: side.name.clone(),
+            height: side.tip().height,
+            hash: side.tip().hash.to_string(),
+            first_own_block: first_own_block.map(|block| block.hash.to_string()),
         }
     }
 }
@@ -367,6 +325,13 @@ impl fmt::Display for Difference {
         }
         for account in &self.accounts {
             row!(formatter, "{}: {}", account.address, account.differences().join(", "))?;
+        }
+        if let Some(node) = &self.state_pruned_by {
+            let height = self.common.height;
+            return write!(
+                formatter,
+                "no accounts were compared, because {node} has pruned the state at block {height}"
+            );
         }
         let differ = self.accounts.len();
         let compared = self.accounts_compared;

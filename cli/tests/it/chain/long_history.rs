@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use synod_api::client::{self, Url, http};
 
 use crate::support::deadline::request_timeout;
+use crate::support::falsifying_proxy::FalsifyingProxy;
 use crate::support::net::Net;
 use crate::support::ports;
 
@@ -85,6 +86,20 @@ fn a_pruning_node_reports_what_it_lacks_and_restores_old_blocks_from_archives() 
     assert_eq!((&kinds(&whole)["kind"], &kinds(&pruned)["kind"]), (&json!("genesis"), &json!("opening")));
     assert_eq!(kinds(&pruned)["value"], call(&whole, "synod_account", json!([payee, 1]))["balance"]);
     assert!(net.folder(2).join("epochs/2.synod").exists());
+
+    // A node that lags behind the pruning node's state can still be compared with it, block by block.
+    let lagging_tip = call(&whole, "synod_block", json!([200]));
+    let lagging = FalsifyingProxy::in_front_of(whole.clone());
+    lagging.respond_with(move |call| {
+        let mut response = call.forward()?;
+        if call.method == "synod_status" {
+            response["head"]["height"] = lagging_tip["height"].clone();
+            response["head"]["hash"] = lagging_tip["hash"].clone();
+        }
+        Ok(response)
+    });
+    let found = net.json(&["chain", "diff", &lagging.url, "2"]);
+    assert_eq!((&found["common"]["height"], &found["state_pruned_by"]), (&json!(200), &json!("node2")));
 
     // After a restart it still proves the succession of committees.
     net.json(&["testnet", "stop", "2", "--kill"]);
