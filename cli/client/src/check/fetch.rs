@@ -43,10 +43,12 @@ impl Node {
 
     fn assemble_payment_proof(&self, id: TransactionId) -> Result<PaymentProof, Fault> {
         let view = self.transaction(id)?;
-        let (height, index) = view
-            .height
-            .zip(view.index)
-            .ok_or_else(|| unproven("no block of this node has the transaction"))?;
+        let Some((height, index)) = view.height.zip(view.index) else {
+            // The node says why the transaction is pending, or that it may be in a pruned block.
+            let reason =
+                view.reason.map(|reason| format!("; the node reports: {reason}")).unwrap_or_default();
+            return Err(unproven(&format!("no block of this node has the transaction{reason}")));
+        };
         let inclusion = self.fetch_inclusion_proof(height, &[index])?;
         let Excerpt { header, entries, .. } = proofs::inclusion(&inclusion).map_err(refuted)?;
         if !entries.iter().map(|entry| entry.receipt.transaction).eq([id]) {

@@ -28,7 +28,7 @@ use crate::output::{count, escape_line};
 /// Data directories are only read, so you can audit a node that is running or too damaged to start.
 ///
 /// Exit code 6 means that a member signed conflicting blocks. Exit code 1 means that the nodes have different
-/// blocks, but no member is proven to have signed both.
+/// blocks, but no member is proven to have signed both, or that pruning has left no block to compare.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain audit node0 node1 node2 node3\n  synod chain audit http://10.0.0.2:8545 /var/lib/synod"
@@ -48,6 +48,12 @@ struct Audited {
     /// The first height at which nodes have different blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     parted: Option<Height>,
+    /// True if the blocks just below `parted` could not be compared, so the chains may diverge earlier.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    may_have_parted_earlier: bool,
+    /// The nodes whose blocks could not be compared, because no longer chain still has them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    without_overlap: Vec<String>,
     /// The conflicting blocks that a quorum certified for the same consensus slot (position in the agreed
     /// order). Empty if the audit found no fork.
     fork: Vec<Certified>,
@@ -102,7 +108,7 @@ impl Audit {
             let names = format!("{} and {} belong to different networks", sources[0].name, other.name);
             return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, names));
         }
-        let Extent { agreed, parted } = find_divergence(&sources)?;
+        let Extent { agreed, parted, without_overlap } = find_divergence(&sources)?;
         let Findings { fork, liars } = find_conflicting_certificates(&sources, parted)?;
         // A certificate also finalises all ancestors of its block.
         let certified = sources.iter().map(Source::certified_height).max().unwrap_or(Height(0));
@@ -113,6 +119,8 @@ impl Audit {
             nodes: sources.iter().map(AuditedNode::new).collect(),
             agreed: AgreedBlock { height, hash },
             parted,
+            may_have_parted_earlier: parted.is_some_and(|parted| parted.0 > agreed.0.saturating_add(1)),
+            without_overlap,
             fork: fork.iter().map(Certified::new).collect(),
             liars: liars.iter().map(AccusedMember::new).collect(),
         };
@@ -181,6 +189,13 @@ impl Audited {
                 format!("nodes have different blocks at height {height}"),
             )
             .hint("no member is proven to have signed both; `synod chain diff` compares two nodes")),
+            (None, None) if !self.without_overlap.is_empty() => {
+                let lagging = self.without_overlap.join(", ");
+                let problem = format!("the nodes with longer chains have pruned all blocks of {lagging}");
+                Err(Failure::failed(codes::PRUNED, problem).hint(format!(
+                    "add a node that has the whole chain, or repeat the audit once {lagging} has caught up"
+                )))
+            }
             (None, None) => Ok(()),
         }
     }
@@ -190,7 +205,11 @@ impl fmt::Display for Audited {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let AgreedBlock { height, hash } = &self.agreed;
         let agree = match (self.parted, self.nodes.len()) {
+            (Some(parted), _) if self.may_have_parted_earlier => {
+                format!("✗ the nodes diverge at block {parted} or earlier, and are known to agree only")
+            }
             (Some(_), _) => "✗ the nodes agree only".to_owned(),
+            (None, _) if !self.without_overlap.is_empty() => "? the nodes are known to agree only".to_owned(),
             (None, 2) => "✓ both nodes agree".to_owned(),
             (None, nodes) => format!("✓ all {nodes} nodes agree"),
         };

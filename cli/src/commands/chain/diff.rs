@@ -36,8 +36,8 @@ const ATTEMPTS: usize = 5;
 /// Find the first block or account in which two nodes differ
 ///
 /// Exit code 0 means that the chains are equal or that one extends the other. Exit code 1 means that the
-/// chains diverge, or that they cannot be compared; under proof of work, a fork resolves itself. Exit code 6 means that equal blocks
-/// produced different account states, so one of the nodes is faulty.
+/// chains diverge, or that they cannot be compared; under proof of work, a fork resolves itself. Exit code 6
+/// means that equal blocks produced different account states, so one of the nodes is faulty.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain diff node0 node3\n  synod chain diff http://127.0.0.1:8545 http://10.0.0.2:8545"
@@ -223,8 +223,8 @@ fn no_overlap(pruned: &ComparedNode, lagging: &ComparedNode) -> Failure {
         lagging.tip().height
     );
     Failure::failed(codes::PRUNED, message).hint(format!(
-        "wait until {} has caught up, or compare it with a node that has the whole chain",
-        lagging.name
+        "wait until {name} has caught up, or compare {name} with a node that has the whole chain",
+        name = lagging.name
     ))
 }
 
@@ -331,6 +331,14 @@ impl fmt::Display for Difference {
             return write!(
                 formatter,
                 "no accounts were compared, because {node} has pruned the state at block {height}"
+            );
+        }
+        // Every block touches at least its fee recipient.
+        if self.accounts_compared == 0 {
+            let height = self.common.height;
+            return write!(
+                formatter,
+                "no accounts were compared, because neither node stores a block up to {height}"
             );
         }
         let differ = self.accounts.len();

@@ -30,6 +30,21 @@ fn archive_entries(archive: &[u8]) -> Vec<&[u8]> {
     std::iter::from_fn(next).collect()
 }
 
+/// A proxy that reports the node's block at `height` as the tip.
+fn lagging_proxy(url: &str, height: u64) -> FalsifyingProxy {
+    let tip = call(url, "synod_block", json!([height]));
+    let proxy = FalsifyingProxy::in_front_of(url.to_owned());
+    proxy.respond_with(move |request| {
+        let mut response = request.forward()?;
+        if request.method == "synod_status" {
+            response["head"]["height"] = tip["height"].clone();
+            response["head"]["hash"] = tip["hash"].clone();
+        }
+        Ok(response)
+    });
+    proxy
+}
+
 #[test]
 fn a_pruning_node_reports_what_it_lacks_and_restores_old_blocks_from_archives() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
@@ -88,18 +103,15 @@ fn a_pruning_node_reports_what_it_lacks_and_restores_old_blocks_from_archives() 
     assert!(net.folder(2).join("epochs/2.synod").exists());
 
     // A node that lags behind the pruning node's state can still be compared with it, block by block.
-    let lagging_tip = call(&whole, "synod_block", json!([200]));
-    let lagging = FalsifyingProxy::in_front_of(whole.clone());
-    lagging.respond_with(move |call| {
-        let mut response = call.forward()?;
-        if call.method == "synod_status" {
-            response["head"]["height"] = lagging_tip["height"].clone();
-            response["head"]["hash"] = lagging_tip["hash"].clone();
-        }
-        Ok(response)
-    });
+    let lagging = lagging_proxy(&whole, 200);
     let found = net.json(&["chain", "diff", &lagging.url, "2"]);
     assert_eq!((&found["common"]["height"], &found["state_pruned_by"]), (&json!(200), &json!("node2")));
+    let far_behind = lagging_proxy(&whole, 2);
+    assert_eq!(net.json(&["chain", "audit", &far_behind.url, "0", "2"])["agreed"]["height"], 2);
+    net.assert_fails_with(
+        &["chain", "proof", "--payment", paid["id"].as_str().unwrap(), "--rpc", &pruned],
+        "pruned",
+    );
 
     // After a restart it still proves the succession of committees.
     net.json(&["testnet", "stop", "2", "--kill"]);

@@ -1,7 +1,7 @@
 //! Tests `synod chain`.
 
 mod audit;
-mod diff;
 pub(crate) mod long_history;
+mod pruned;
 mod verify;
 mod watch;

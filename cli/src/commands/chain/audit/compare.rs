@@ -19,41 +19,57 @@ use crate::failure::{Exit, Failure, Outcome};
 const PLACES: usize = 16;
 
 /// The heights at which the audited chains last agree and first differ.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Extent {
     /// The height of the highest block that the chains have in common.
     pub(super) agreed: Height,
     /// The first height at which the chains have different blocks, if they diverge.
     pub(super) parted: Option<Height>,
+    /// The names of the nodes whose chains end before every longer chain begins.
+    pub(super) without_overlap: Vec<String>,
 }
 
 /// Finds the highest block on which all chains agree, and the first height at which they differ.
+///
+/// If each chain agrees with one that is at least as long, all agree. Among those longer chains, the one that
+/// reaches furthest back is chosen, because the others may have pruned the shorter chain's blocks.
 pub(super) fn find_divergence(sources: &[Source]) -> Outcome<Extent> {
-    // If each chain agrees with the longest one, all agree.
-    let Some(longest) = sources.iter().max_by_key(|source| source.tip()) else {
-        return Ok(Extent { agreed: Height(0), parted: None });
-    };
-    let mut whole = Extent { agreed: longest.tip(), parted: None };
-    for source in sources.iter().filter(|source| !std::ptr::eq(*source, longest)) {
-        let found = find_divergence_of_pair(source, longest)?;
+    let mut chains = Vec::new();
+    for source in sources {
+        let first_height = source.first_block_from(Height(1))?.map_or(source.tip(), |(height, _)| height);
+        chains.push((source, first_height));
+    }
+    chains.sort_by_key(|(source, _)| source.tip());
+
+    let highest_tip = chains.last().map_or(Height(0), |(source, _)| source.tip());
+    let mut whole = Extent { agreed: highest_tip, parted: None, without_overlap: Vec::new() };
+    for (index, (source, _)) in chains.iter().enumerate() {
+        let longer = chains[index + 1..].iter().min_by_key(|(_, first_height)| *first_height);
+        let Some((longer, _)) = longer else { break };
+        let found = find_divergence_of_pair(source, longer)?;
         whole.agreed = whole.agreed.min(found.agreed);
         whole.parted = [whole.parted, found.parted].into_iter().flatten().min();
+        whole.without_overlap.extend(found.without_overlap);
     }
     Ok(whole)
 }
 
-fn find_divergence_of_pair(left: &Source, right: &Source) -> Outcome<Extent> {
+fn find_divergence_of_pair(shorter: &Source, longer: &Source) -> Outcome<Extent> {
     let mut low = 0;
-    let mut high = left.tip().min(right.tip()).0.saturating_add(1);
+    let mut high = shorter.tip().0.saturating_add(1);
     while low + 1 < high {
         let middle = low + (high - low) / 2;
-        match compare_next_shared_block(left, right, Height(middle))? {
+        match compare_next_shared_block(shorter, longer, Height(middle))? {
             Some((height, true)) => low = height.0,
             _ => high = middle,
         }
     }
-    let parted = compare_next_shared_block(left, right, Height(high))?.map(|(height, _)| height);
-    Ok(Extent { agreed: Height(low), parted })
+    let parted = compare_next_shared_block(shorter, longer, Height(high))?.map(|(height, _)| height);
+    let mut without_overlap = Vec::new();
+    if low == 0 && parted.is_none() && shorter.tip() > Height(0) {
+        without_overlap.push(shorter.name.clone());
+    }
+    Ok(Extent { agreed: Height(low), parted, without_overlap })
 }
 
 /// Returns the lowest height at or above `height` at which both audited nodes have a block, and whether the

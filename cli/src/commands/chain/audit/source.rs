@@ -101,18 +101,25 @@ impl Source {
         }
     }
 
-    /// Returns the height and hash of the audited node's lowest block at or above `height`.
+    /// Returns the lowest height at or above `height` whose block hash the audited node knows, and that hash.
     pub(super) fn first_block_from(&self, height: Height) -> Outcome<Option<(Height, BlockHash)>> {
         match &self.kind {
             Kind::Folder(chain) => Ok(chain.block_from(height)),
             Kind::Node(node, status) => {
-                // Blocks up to the base are pruned.
-                let height = height.max(Height(status.base_height.0 + 1));
-                if height > status.head.height {
-                    return Ok(None);
+                let height = height.max(status.base_height).max(Height(1));
+                if height >= status.head.height {
+                    return Ok((height == status.head.height).then_some((height, status.head.hash)));
                 }
-                let block = node.block(BlockReference::Height(height), false)?;
-                Ok(Some((height, block.hash)))
+                let block_at = |height| {
+                    node.block(BlockReference::Height(height), false).map_err(|error| self.failure(error))
+                };
+                // The block at the base is pruned, but its child contains its hash.
+                let hash = if height == status.base_height {
+                    block_at(Height(height.0 + 1))?.header.parent
+                } else {
+                    block_at(height)?.hash
+                };
+                Ok(Some((height, hash)))
             }
         }
     }
@@ -122,14 +129,26 @@ impl Source {
         match &self.kind {
             Kind::Folder(chain) => Ok(chain.certificates_from(height)),
             Kind::Node(_, status) if height > status.head.height => Ok(Vec::new()),
-            Kind::Node(node, _) => match node.certificate(Some(BlockReference::Height(height))) {
-                Ok(view) => {
-                    let certificate = Certificate::from_bytes(&view.certificate).ok();
-                    Ok(certificate.into_iter().filter(|it| it.statement.height >= height).collect())
+            Kind::Node(node, status) => {
+                // Certificates below the base are pruned.
+                let height = height.max(status.base_height);
+                match node.certificate(Some(BlockReference::Height(height))) {
+                    Ok(view) => {
+                        let certificate = Certificate::from_bytes(&view.certificate).ok();
+                        Ok(certificate.into_iter().filter(|it| it.statement.height >= height).collect())
+                    }
+                    Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::NotFound => Ok(Vec::new()),
+                    Err(error) => Err(self.failure(error)),
                 }
-                Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::NotFound => Ok(Vec::new()),
-                Err(error) => Err(error.into()),
-            },
+            }
+        }
+    }
+
+    /// Adds the node's name to its refusal. Other failures already contain the node's address.
+    fn failure(&self, error: CallError) -> Failure {
+        match error {
+            CallError::Refused(_) => Failure::from(error).with_location(&self.name),
+            error => error.into(),
         }
     }
 
