@@ -19,6 +19,9 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, escape_line};
 
+/// The maximum number of attempts, if nodes keep pruning the blocks that the audit reads.
+const ATTEMPTS: usize = 5;
+
 /// Compare the certificates of several nodes, and identify members that signed conflicting blocks
 ///
 /// Two certified blocks for the same slot mean that more members (validators) are Byzantine than the
@@ -101,32 +104,49 @@ struct AccusedMember {
 impl Audit {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("reading certificates");
-        let sources: Vec<Source> =
+        let mut sources: Vec<Source> =
             self.nodes.iter().map(|node| Source::open(node, context)).collect::<Outcome<_>>()?;
         if let Some(other) = sources.iter().find(|source| source.genesis_hash() != sources[0].genesis_hash())
         {
             let names = format!("{} and {} belong to different networks", sources[0].name, other.name);
             return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, names));
         }
-        let Extent { agreed, parted, without_overlap } = find_divergence(&sources)?;
-        let Findings { fork, liars } = find_conflicting_certificates(&sources, parted)?;
-        // A certificate also finalises all ancestors of its block.
-        let certified = sources.iter().map(Source::certified_height).max().unwrap_or(Height(0));
-        let height = agreed.min(certified);
-        let hash = hash_at(&sources, height)?.map(|hash| hash.to_string());
+        let found = audit_with_retries(&mut sources)?;
         drop(progress);
-        let found = Audited {
-            nodes: sources.iter().map(AuditedNode::new).collect(),
-            agreed: AgreedBlock { height, hash },
-            parted,
-            may_have_parted_earlier: parted.is_some_and(|parted| parted.0 > agreed.0.saturating_add(1)),
-            without_overlap,
-            fork: fork.iter().map(Certified::new).collect(),
-            liars: liars.iter().map(AccusedMember::new).collect(),
-        };
         context.output.result(&found);
         found.require_no_findings()
     }
+}
+
+/// The audit reads each node's oldest block, which a running node may have pruned since it reported its status.
+fn audit_with_retries(sources: &mut [Source]) -> Outcome<Audited> {
+    for _ in 1..ATTEMPTS {
+        match audit(sources) {
+            Err(failure) if failure.code() == codes::PRUNED => {
+                sources.iter_mut().try_for_each(Source::refresh_status)?;
+            }
+            outcome => return outcome,
+        }
+    }
+    audit(sources)
+}
+
+fn audit(sources: &[Source]) -> Outcome<Audited> {
+    let Extent { agreed, parted, without_overlap } = find_divergence(sources)?;
+    let Findings { fork, liars } = find_conflicting_certificates(sources, parted)?;
+    // A certificate also finalises all ancestors of its block.
+    let certified = sources.iter().map(Source::certified_height).max().unwrap_or(Height(0));
+    let height = agreed.min(certified);
+    let hash = hash_at(sources, height)?.map(|hash| hash.to_string());
+    Ok(Audited {
+        nodes: sources.iter().map(AuditedNode::new).collect(),
+        agreed: AgreedBlock { height, hash },
+        parted,
+        may_have_parted_earlier: parted.is_some_and(|parted| parted.0 > agreed.0.saturating_add(1)),
+        without_overlap,
+        fork: fork.iter().map(Certified::new).collect(),
+        liars: liars.iter().map(AccusedMember::new).collect(),
+    })
 }
 
 impl AuditedNode {

@@ -60,6 +60,14 @@ impl Source {
         Ok(Self { name, kind: Kind::Folder(Box::new(chain)) })
     }
 
+    /// Reads the status of a running node again.
+    pub(super) fn refresh_status(&mut self) -> Outcome<()> {
+        if let Kind::Node(node, status) = &mut self.kind {
+            **status = node.status()?;
+        }
+        Ok(())
+    }
+
     /// Returns the genesis hash, which identifies the network of the audited node.
     pub(super) fn genesis_hash(&self) -> B256 {
         match &self.kind {

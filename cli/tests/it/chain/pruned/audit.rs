@@ -67,3 +67,10 @@ fn a_fork_among_the_pruned_blocks_is_not_given_an_exact_height() {
     assert_eq!(ended.code, 1, "{ended:?}");
     assert!(ended.stdout.starts_with("✗ the nodes diverge at block 4 or earlier"), "{ended:?}");
 }
+
+#[test]
+fn a_node_may_prune_during_the_audit() {
+    let nodes = Compared::<2>::new("audit");
+    nodes.prune_after_the_first_status(1);
+    assert_eq!(nodes.net.json(&nodes.arguments())["agreed"]["height"], TIP);
+}

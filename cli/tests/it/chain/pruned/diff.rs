@@ -76,14 +76,7 @@ fn blocks_are_compared_even_if_their_state_is_pruned() {
 #[test]
 fn a_node_may_prune_during_the_comparison() {
     let pair = Compared::<2>::new("diff");
-    let hashes = pair.hashes.clone();
-    let mut base = 1;
-    pair.proxies[1].respond_with(move |call| {
-        if call.method == "synod_block" {
-            base = 4;
-        }
-        Presented::pruned_up_to(base).respond(call, &hashes)
-    });
+    pair.prune_after_the_first_status(1);
     assert_eq!(pair.net.json(&pair.arguments())["common"]["height"], TIP);
 }
 

@@ -93,6 +93,18 @@ impl<const N: usize> Compared<N> {
         }
     }
 
+    /// Makes a side prune more blocks than its first status has reported.
+    fn prune_after_the_first_status(&self, side: usize) {
+        let hashes = self.hashes.clone();
+        let mut base = 1;
+        self.proxies[side].respond_with(move |call| {
+            if call.method == "synod_block" {
+                base = 4;
+            }
+            Presented::pruned_up_to(base).respond(call, &hashes)
+        });
+    }
+
     fn arguments(&self) -> Vec<&str> {
         let urls = self.proxies.iter().map(|proxy| proxy.url.as_str());
         ["chain", self.command].into_iter().chain(urls).collect()
