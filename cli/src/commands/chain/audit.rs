@@ -132,7 +132,7 @@ fn audit_with_retries(sources: &mut [Source]) -> Outcome<Audited> {
 }
 
 fn audit(sources: &[Source]) -> Outcome<Audited> {
-    let Extent { agreed, parted, without_overlap } = find_divergence(sources)?;
+    let Extent { agreed, parted, may_have_parted_earlier, without_overlap } = find_divergence(sources)?;
     let Findings { fork, liars } = find_conflicting_certificates(sources, parted)?;
     // A certificate also finalises all ancestors of its block.
     let certified = sources.iter().map(Source::certified_height).max().unwrap_or(Height(0));
@@ -142,7 +142,7 @@ fn audit(sources: &[Source]) -> Outcome<Audited> {
         nodes: sources.iter().map(AuditedNode::new).collect(),
         agreed: AgreedBlock { height, hash },
         parted,
-        may_have_parted_earlier: parted.is_some_and(|parted| parted.0 > agreed.0.saturating_add(1)),
+        may_have_parted_earlier,
         without_overlap,
         fork: fork.iter().map(Certified::new).collect(),
         liars: liars.iter().map(AccusedMember::new).collect(),

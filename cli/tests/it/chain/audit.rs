@@ -100,9 +100,9 @@ impl Network {
             let hash = statement.block_hash;
             let bytes = if height == Height(END) { self.end.to_bytes() } else { b"any block".to_vec() };
             blocks.append(Tip { height, hash }, parent, &bytes).unwrap();
+            blocks.commit().unwrap();
             parent = hash;
         }
-        blocks.commit().unwrap();
         let mut log = create(disk("certificates"), small(LogOptions::votes(Salt([2; 16]))), 0).unwrap();
         for group in certificates.chunks(2) {
             log.append(&codec::encode(group)).unwrap();
@@ -234,6 +234,36 @@ fn the_audit_skips_and_counts_damaged_records() {
     assert_eq!((&found["nodes"][0]["damaged"], &found["nodes"][1]["damaged"]), (&json!(0), &json!(1)));
     let output = home.run(&["chain", "audit", "paris", "oslo"]);
     assert!(output.stdout.contains("certified up to 6; 1 damaged record skipped"), "{output:?}");
+}
+
+#[test]
+fn a_damaged_block_in_one_directory_does_not_hide_a_fork_between_two_others() {
+    let network = Network::new();
+    let chain: Vec<_> =
+        (1..=8).map(|height| network.certificate(height, 0, [0, 1, 2], |member| member)).collect();
+    // The signatures are forged, so only the comparison of the blocks can reveal this branch.
+    let branch = [&chain[..5], &[network.certificate(6, 2, [1, 2, 3], |_| 3)]].concat();
+    let directories = [("bonn", &branch[..]), ("oslo", &chain[..7]), ("paris", &chain[..])];
+    for damaged in [1, 2] {
+        let home = Home::new();
+        let _logs = directories.map(|(name, certificates)| {
+            network.write_data_directory(&home.folder().join(name), certificates)
+        });
+        let segment = home.folder().join(directories[damaged].0).join("blocks/0000000000.seg");
+        let mut bytes = std::fs::read(&segment).unwrap();
+        let hash = network.block_hash(6, 0).0;
+        let at = bytes.windows(hash.len()).position(|window| window == hash.as_slice()).unwrap();
+        bytes[at] ^= 1;
+        std::fs::write(&segment, bytes).unwrap();
+
+        let (ran, found) = run_audit(&home, &["bonn", "oslo", "paris"]);
+        assert_eq!(found["nodes"][damaged]["damaged"], 1, "{found}");
+        assert_eq!(
+            (ran.code, &found["agreed"]["height"], &found["parted"]),
+            (1, &json!(5), &json!(6)),
+            "{ran:?}"
+        );
+    }
 }
 
 #[test]

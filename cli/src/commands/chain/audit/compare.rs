@@ -19,42 +19,72 @@ use crate::failure::{Exit, Failure, Outcome};
 const PLACES: usize = 16;
 
 /// The heights at which the audited chains last agree and first differ.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) struct Extent {
-    /// The height of the highest block that the chains have in common.
+    /// The height of the highest block that the chains are known to have in common.
     pub(super) agreed: Height,
-    /// The first height at which the chains have different blocks, if they diverge.
+    /// The first height at which the chains are known to have different blocks.
     pub(super) parted: Option<Height>,
-    /// The names of the nodes whose chains end before every longer chain begins.
+    /// True if the block below `parted` could not be compared.
+    pub(super) may_have_parted_earlier: bool,
+    /// The names of the nodes that share no stored block with any longer chain.
     pub(super) without_overlap: Vec<String>,
 }
 
-/// Finds the highest block on which all chains agree, and the first height at which they differ.
-///
-/// If each chain agrees with one that is at least as long, all agree. Among those longer chains, the one that
-/// reaches furthest back is chosen, because the others may have pruned the shorter chain's blocks.
-pub(super) fn find_divergence(sources: &[Source]) -> Outcome<Extent> {
-    let mut chains = Vec::new();
-    for source in sources {
-        let first_height = source.first_block_from(Height(1))?.map_or(source.tip(), |(height, _)| height);
-        chains.push((source, first_height));
-    }
-    chains.sort_by_key(|(source, _)| source.tip());
-
-    let highest_tip = chains.last().map_or(Height(0), |(source, _)| source.tip());
-    let mut whole = Extent { agreed: highest_tip, parted: None, without_overlap: Vec::new() };
-    for (index, (source, _)) in chains.iter().enumerate() {
-        let longer = chains[index + 1..].iter().min_by_key(|(_, first_height)| *first_height);
-        let Some((longer, _)) = longer else { break };
-        let found = find_divergence_of_pair(source, longer)?;
-        whole.agreed = whole.agreed.min(found.agreed);
-        whole.parted = [whole.parted, found.parted].into_iter().flatten().min();
-        whole.without_overlap.extend(found.without_overlap);
-    }
-    Ok(whole)
+/// The heights at which two chains last agree and first differ, among the blocks that both have.
+#[derive(Debug, Clone, Copy)]
+struct PairExtent {
+    agreed: Height,
+    parted: Option<Height>,
 }
 
-fn find_divergence_of_pair(shorter: &Source, longer: &Source) -> Outcome<Extent> {
+impl PairExtent {
+    fn has_exact_fork(self) -> bool {
+        self.parted == Some(Height(self.agreed.0.saturating_add(1)))
+    }
+
+    fn has_overlap(self) -> bool {
+        self.agreed > Height(0) || self.parted.is_some()
+    }
+}
+
+/// Finds the highest block on which all chains agree, and the first height at which they differ.
+pub(super) fn find_divergence(sources: &[Source]) -> Outcome<Extent> {
+    let mut chains: Vec<&Source> = sources.iter().collect();
+    chains.sort_by_key(|source| source.tip());
+    let mut agreed = chains.last().map_or(Height(0), |source| source.tip());
+    let mut without_overlap = Vec::new();
+    let mut all_pairs = Vec::new();
+    // If each chain agrees up to some height with one that is at least as long, all agree up to that height.
+    for (index, source) in chains.iter().enumerate() {
+        let pairs = compare_with_longer_chains(source, &chains[index + 1..])?;
+        let Some(best) = pairs.iter().map(|pair| pair.agreed).max() else { break };
+        agreed = agreed.min(best);
+        if source.tip() > Height(0) && !pairs.iter().any(|pair| pair.has_overlap()) {
+            without_overlap.push(source.name.clone());
+        }
+        all_pairs.extend(pairs);
+    }
+    let parted = all_pairs.iter().filter_map(|pair| pair.parted).min();
+    let is_exact = all_pairs.iter().any(|pair| pair.parted == parted && pair.has_exact_fork());
+    Ok(Extent { agreed, parted, may_have_parted_earlier: parted.is_some() && !is_exact, without_overlap })
+}
+
+/// Compares `source` with one chain after another, longest first, until one has the blocks that decide the
+/// comparison. A single comparison would miss a fork among the blocks that the other node has pruned or lost.
+fn compare_with_longer_chains(source: &Source, longer_chains: &[&Source]) -> Outcome<Vec<PairExtent>> {
+    let mut pairs = Vec::new();
+    for longer in longer_chains.iter().rev() {
+        let pair = find_divergence_of_pair(source, longer)?;
+        pairs.push(pair);
+        if pair.agreed == source.tip() || pair.has_exact_fork() {
+            break;
+        }
+    }
+    Ok(pairs)
+}
+
+fn find_divergence_of_pair(shorter: &Source, longer: &Source) -> Outcome<PairExtent> {
     let mut low = 0;
     let mut high = shorter.tip().0.saturating_add(1);
     while low + 1 < high {
@@ -65,11 +95,7 @@ fn find_divergence_of_pair(shorter: &Source, longer: &Source) -> Outcome<Extent>
         }
     }
     let parted = compare_next_shared_block(shorter, longer, Height(high))?.map(|(height, _)| height);
-    let mut without_overlap = Vec::new();
-    if low == 0 && parted.is_none() && shorter.tip() > Height(0) {
-        without_overlap.push(shorter.name.clone());
-    }
-    Ok(Extent { agreed: Height(low), parted, without_overlap })
+    Ok(PairExtent { agreed: Height(low), parted })
 }
 
 /// Returns the lowest height at or above `height` at which both audited nodes have a block, and whether the

@@ -74,3 +74,13 @@ fn a_node_may_prune_during_the_audit() {
     nodes.prune_after_the_first_status(1);
     assert_eq!(nodes.net.json(&nodes.arguments())["agreed"]["height"], TIP);
 }
+
+#[test]
+fn a_lagging_node_does_not_make_the_height_of_a_fork_uncertain() {
+    let nodes = Compared::new("audit");
+    for sides in all_orders([Presented { tip: 1, ..WHOLE }, Presented { fork: 4, ..WHOLE }, WHOLE]) {
+        nodes.present(sides);
+        let ended = ran(nodes.net.synod(&nodes.arguments()));
+        assert!(ended.stdout.starts_with("✗ the nodes agree only up to block 1 "), "{sides:?}: {ended:?}");
+    }
+}
