@@ -12,6 +12,7 @@ pub mod falsifying_proxy;
 pub mod majority;
 pub mod net;
 pub mod node;
+mod port_pool;
 pub mod process;
 pub mod proxy;
 pub mod shell;
@@ -33,6 +34,7 @@ use serde_json::Value;
 use synod_node::config::{MINING_PRIORITY_VARIABLE, THREADS_VARIABLE};
 
 use self::deadline::{RunInTime, WaitInTime, poll, request_timeout};
+pub use self::port_pool::ports;
 
 /// A temporary home, and the command in it.
 pub struct Home {
@@ -203,11 +205,6 @@ impl Ran {
 pub fn retry_until_ready(change: impl Fn() -> Ran) -> Ran {
     let is_decided = |ran: &Ran| ran.code != 3 || !ran.stderr.contains("\"not_ready\"");
     poll(|| Some(change()).filter(is_decided)).unwrap_or_else(change)
-}
-
-/// The first of 63 free ports. No other test gets them, in this run or in another one beside it.
-pub fn ports() -> u16 {
-    synod_node::ports::block().unwrap()
 }
 
 /// The flags that give `synod testnet up` those ports.
