@@ -191,7 +191,12 @@ mod tests {
 
     const SERVICE: u32 = 65_534;
 
+    /// A directory of another user, or `None` if the tests do not run as root.
     fn directory_of_service() -> Option<tempfile::TempDir> {
+        // A successful `chown` is not enough, because it also succeeds for the user `SERVICE`.
+        if !rustix::process::geteuid().is_root() {
+            return None;
+        }
         let folder = tempfile::tempdir().unwrap();
         chown(folder.path(), Some(SERVICE), Some(SERVICE)).ok()?;
         Some(folder)
