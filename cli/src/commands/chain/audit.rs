@@ -31,7 +31,7 @@ const ATTEMPTS: usize = 5;
 /// Data directories are only read, so you can audit a node that is running or too damaged to start.
 ///
 /// Exit code 6 means that a member signed conflicting blocks. Exit code 1 means that the nodes have different
-/// blocks, but no member is proven to have signed both, or that pruning has left no block to compare.
+/// blocks, but no member is proven to have signed both, or that a necessary block is pruned or damaged.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain audit node0 node1 node2 node3\n  synod chain audit http://10.0.0.2:8545 /var/lib/synod"
@@ -51,12 +51,12 @@ struct Audited {
     /// The first height at which nodes have different blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     parted: Option<Height>,
-    /// True if the blocks just below `parted` could not be compared, so the chains may diverge earlier.
+    /// True if blocks below `parted` could not be compared, so the chains may diverge earlier.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     may_have_parted_earlier: bool,
-    /// The nodes whose blocks could not be compared, because no longer chain still has them.
+    /// The nodes whose newest block could not be compared, because the longer chains have pruned or lost it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    without_overlap: Vec<String>,
+    not_compared: Vec<String>,
     /// The conflicting blocks that a quorum certified for the same consensus slot (position in the agreed
     /// order). Empty if the audit found no fork.
     fork: Vec<Certified>,
@@ -132,7 +132,7 @@ fn audit_with_retries(sources: &mut [Source]) -> Outcome<Audited> {
 }
 
 fn audit(sources: &[Source]) -> Outcome<Audited> {
-    let Extent { agreed, parted, may_have_parted_earlier, without_overlap } = find_divergence(sources)?;
+    let Extent { agreed, parted, may_have_parted_earlier, not_compared } = find_divergence(sources)?;
     let Findings { fork, liars } = find_conflicting_certificates(sources, parted)?;
     // A certificate also finalises all ancestors of its block.
     let certified = sources.iter().map(Source::certified_height).max().unwrap_or(Height(0));
@@ -143,7 +143,7 @@ fn audit(sources: &[Source]) -> Outcome<Audited> {
         agreed: AgreedBlock { height, hash },
         parted,
         may_have_parted_earlier,
-        without_overlap,
+        not_compared,
         fork: fork.iter().map(Certified::new).collect(),
         liars: liars.iter().map(AccusedMember::new).collect(),
     })
@@ -209,9 +209,10 @@ impl Audited {
                 format!("nodes have different blocks at height {height}"),
             )
             .hint("no member is proven to have signed both; `synod chain diff` compares two nodes")),
-            (None, None) if !self.without_overlap.is_empty() => {
-                let lagging = self.without_overlap.join(", ");
-                let problem = format!("the nodes with longer chains have pruned all blocks of {lagging}");
+            (None, None) if !self.not_compared.is_empty() => {
+                let lagging = self.not_compared.join(", ");
+                let problem =
+                    format!("the other nodes have pruned or lost the block at the height of {lagging}");
                 Err(Failure::failed(codes::PRUNED, problem).hint(format!(
                     "add a node that has the whole chain, or repeat the audit once {lagging} has caught up"
                 )))
@@ -229,7 +230,7 @@ impl fmt::Display for Audited {
                 format!("✗ the nodes diverge at block {parted} or earlier, and are known to agree only")
             }
             (Some(_), _) => "✗ the nodes agree only".to_owned(),
-            (None, _) if !self.without_overlap.is_empty() => "? the nodes are known to agree only".to_owned(),
+            (None, _) if !self.not_compared.is_empty() => "? the nodes are known to agree only".to_owned(),
             (None, 2) => "✓ both nodes agree".to_owned(),
             (None, nodes) => format!("✓ all {nodes} nodes agree"),
         };

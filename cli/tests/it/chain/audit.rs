@@ -148,6 +148,14 @@ fn last_block(genesis: &Genesis, key: &SecretKey, change: CommitteeChange, next_
     }
 }
 
+fn damage_block(directory: &Path, hash: BlockHash) {
+    let segment = directory.join("blocks/0000000000.seg");
+    let mut bytes = std::fs::read(&segment).unwrap();
+    let at = bytes.windows(hash.0.len()).position(|window| window == hash.0.as_slice()).unwrap();
+    bytes[at] ^= 1;
+    std::fs::write(&segment, bytes).unwrap();
+}
+
 fn run_audit(home: &Home, folders: &[&str]) -> (Ran, Value) {
     let ran = home.run(&[&["chain", "audit", "--json"], folders].concat());
     let found = serde_json::from_str(&ran.stdout).unwrap_or_else(|error| panic!("{error}: {ran:?}"));
@@ -249,12 +257,7 @@ fn a_damaged_block_in_one_directory_does_not_hide_a_fork_between_two_others() {
         let _logs = directories.map(|(name, certificates)| {
             network.write_data_directory(&home.folder().join(name), certificates)
         });
-        let segment = home.folder().join(directories[damaged].0).join("blocks/0000000000.seg");
-        let mut bytes = std::fs::read(&segment).unwrap();
-        let hash = network.block_hash(6, 0).0;
-        let at = bytes.windows(hash.len()).position(|window| window == hash.as_slice()).unwrap();
-        bytes[at] ^= 1;
-        std::fs::write(&segment, bytes).unwrap();
+        damage_block(&home.folder().join(directories[damaged].0), network.block_hash(6, 0));
 
         let (ran, found) = run_audit(&home, &["bonn", "oslo", "paris"]);
         assert_eq!(found["nodes"][damaged]["damaged"], 1, "{found}");
@@ -264,6 +267,22 @@ fn a_damaged_block_in_one_directory_does_not_hide_a_fork_between_two_others() {
             "{ran:?}"
         );
     }
+}
+
+#[test]
+fn a_tip_that_the_longer_chain_has_lost_does_not_pass_the_audit() {
+    let network = Network::new();
+    let chain: Vec<_> =
+        (1..=8).map(|height| network.certificate(height, 0, [0, 1, 2], |member| member)).collect();
+    let branch = [&chain[..5], &[network.certificate(6, 2, [1, 2, 3], |_| 3)]].concat();
+    let home = Home::new();
+    let _bonn = network.write_data_directory(&home.folder().join("bonn"), &branch);
+    let _paris = network.write_data_directory(&home.folder().join("paris"), &chain);
+    damage_block(&home.folder().join("paris"), network.block_hash(6, 0));
+
+    let (ran, found) = run_audit(&home, &["bonn", "paris"]);
+    assert_eq!((ran.code, &found["agreed"]["height"]), (1, &json!(5)), "{ran:?}");
+    assert_eq!(found["not_compared"], json!([found["nodes"][0]["node"]]), "{found}");
 }
 
 #[test]

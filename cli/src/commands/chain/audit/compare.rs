@@ -25,10 +25,10 @@ pub(super) struct Extent {
     pub(super) agreed: Height,
     /// The first height at which the chains are known to have different blocks.
     pub(super) parted: Option<Height>,
-    /// True if the block below `parted` could not be compared.
+    /// True if missing blocks could hide a fork below `parted`.
     pub(super) may_have_parted_earlier: bool,
-    /// The names of the nodes that share no stored block with any longer chain.
-    pub(super) without_overlap: Vec<String>,
+    /// The names of the nodes whose newest block could not be compared with any longer chain.
+    pub(super) not_compared: Vec<String>,
 }
 
 /// The heights at which two chains last agree and first differ, among the blocks that both have.
@@ -43,8 +43,9 @@ impl PairExtent {
         self.parted == Some(Height(self.agreed.0.saturating_add(1)))
     }
 
-    fn has_overlap(self) -> bool {
-        self.agreed > Height(0) || self.parted.is_some()
+    /// True if the longer chain contains the tip of the shorter one, or the exact height of their fork is known.
+    fn is_conclusive(self, shorter_tip: Height) -> bool {
+        self.agreed == shorter_tip || self.has_exact_fork()
     }
 }
 
@@ -53,21 +54,27 @@ pub(super) fn find_divergence(sources: &[Source]) -> Outcome<Extent> {
     let mut chains: Vec<&Source> = sources.iter().collect();
     chains.sort_by_key(|source| source.tip());
     let mut agreed = chains.last().map_or(Height(0), |source| source.tip());
-    let mut without_overlap = Vec::new();
+    let mut not_compared = Vec::new();
     let mut all_pairs = Vec::new();
+    let mut has_inconclusive_chain = false;
     // If each chain agrees up to some height with one that is at least as long, all agree up to that height.
     for (index, source) in chains.iter().enumerate() {
         let pairs = compare_with_longer_chains(source, &chains[index + 1..])?;
         let Some(best) = pairs.iter().map(|pair| pair.agreed).max() else { break };
         agreed = agreed.min(best);
-        if source.tip() > Height(0) && !pairs.iter().any(|pair| pair.has_overlap()) {
-            without_overlap.push(source.name.clone());
+        // Common older blocks are not enough: the chains may diverge at a block that the longer ones have lost.
+        if !pairs.iter().any(|pair| pair.is_conclusive(source.tip())) {
+            has_inconclusive_chain = true;
+            if pairs.iter().all(|pair| pair.parted.is_none()) {
+                not_compared.push(source.name.clone());
+            }
         }
         all_pairs.extend(pairs);
     }
     let parted = all_pairs.iter().filter_map(|pair| pair.parted).min();
     let is_exact = all_pairs.iter().any(|pair| pair.parted == parted && pair.has_exact_fork());
-    Ok(Extent { agreed, parted, may_have_parted_earlier: parted.is_some() && !is_exact, without_overlap })
+    let may_have_parted_earlier = parted.is_some() && (has_inconclusive_chain || !is_exact);
+    Ok(Extent { agreed, parted, may_have_parted_earlier, not_compared })
 }
 
 /// Compares `source` with one chain after another, longest first, until one has the blocks that decide the
@@ -77,7 +84,7 @@ fn compare_with_longer_chains(source: &Source, longer_chains: &[&Source]) -> Out
     for longer in longer_chains.iter().rev() {
         let pair = find_divergence_of_pair(source, longer)?;
         pairs.push(pair);
-        if pair.agreed == source.tip() || pair.has_exact_fork() {
+        if pair.is_conclusive(source.tip()) {
             break;
         }
     }

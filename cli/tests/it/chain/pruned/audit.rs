@@ -84,3 +84,18 @@ fn a_lagging_node_does_not_make_the_height_of_a_fork_uncertain() {
         assert!(ended.stdout.starts_with("✗ the nodes agree only up to block 1 "), "{sides:?}: {ended:?}");
     }
 }
+
+#[test]
+fn the_height_of_a_fork_is_uncertain_if_another_chain_cannot_be_compared() {
+    let nodes = Compared::new("audit");
+    let forked = Presented { tip: 3, fork: 1, ..WHOLE };
+    let lagging = Presented { tip: 3, ..WHOLE };
+    for sides in all_orders([forked, lagging, Presented::pruned_up_to(4)]) {
+        nodes.present(sides);
+        let ended = ran(nodes.net.synod(&nodes.arguments()));
+        assert!(
+            ended.stdout.starts_with("✗ the nodes diverge at block 2 or earlier"),
+            "{sides:?}: {ended:?}"
+        );
+    }
+}
