@@ -84,7 +84,7 @@ fn after_a_quorum_loses_its_vote_journals_a_new_network_starts_from_the_certifie
 fn validator_remove_rejects_a_number_that_could_mean_two_members() {
     let (net, _) = Net::up(&[]);
     for name in ["node4", "node5"] {
-        net.json(&["testnet", "join"]);
+        net.join();
         net.json(&["validator", "add", name]);
     }
     net.json(&["validator", "remove", "node0"]);

@@ -76,7 +76,7 @@ pub fn assert_catches_up_across_finished_epoch(ordering: &str) {
     net.until_same_tip(&[0, 1, 2]);
     net.json(&["testnet", "stop", "1", "--kill"]);
     net.pay(0);
-    net.json(&["testnet", "join"]);
+    net.join();
     let added = net.json(&["validator", "add", "3", "--rpc", &net.rpc(0)]);
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(3)), "{added}");
     net.until_fact(3, "votes", "true");

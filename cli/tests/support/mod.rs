@@ -198,13 +198,17 @@ impl Ran {
     pub fn error_code(&self, code: i32) -> String {
         self.error(code)["code"].as_str().unwrap().to_owned()
     }
+
+    /// Whether a command with `--json` was refused because too few members are ready.
+    fn is_refused_as_not_ready(&self) -> bool {
+        self.code == 3 && self.stderr.contains("\"not_ready\"")
+    }
 }
 
 /// Repeats a change of the committee while too few members are ready for it. The command itself waits only two seconds
 /// for a node that has just started.
 pub fn retry_until_ready(change: impl Fn() -> Ran) -> Ran {
-    let is_decided = |ran: &Ran| ran.code != 3 || !ran.stderr.contains("\"not_ready\"");
-    poll(|| Some(change()).filter(is_decided)).unwrap_or_else(change)
+    poll(|| Some(change()).filter(|ran| !ran.is_refused_as_not_ready())).unwrap_or_else(change)
 }
 
 /// The flags that give `synod testnet up` those ports.

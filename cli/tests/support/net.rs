@@ -70,6 +70,29 @@ impl Net {
         serde_json::from_str(&stdout).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {stdout}"))
     }
 
+    /// Runs the command at the end of a hint.
+    #[track_caller]
+    pub fn follow_hint(&self, hint: &str) {
+        let command = hint.rsplit_once("synod ").unwrap_or_else(|| panic!("no command in {hint}")).1;
+        self.json(&command.split(' ').collect::<Vec<_>>());
+    }
+
+    /// Adds one node with `synod testnet join`.
+    ///
+    /// On a closed network, the command can start the node and then find too few members ready to list it.
+    /// Repeating it, as [`Self::json`] does, would start a second node.
+    #[track_caller]
+    pub fn join(&self) {
+        let ended = ran(self.synod(&["testnet", "join", "--json"]));
+        if ended.is_refused_as_not_ready() {
+            // Warnings may precede the error.
+            let last: Value = serde_json::from_str(ended.stderr.lines().last().unwrap()).unwrap();
+            self.follow_hint(last["error"]["hint"].as_str().unwrap());
+        } else {
+            assert_eq!(ended.code, 0, "{ended:?}{}", logs(self.0.path()));
+        }
+    }
+
     pub fn rpc(&self, node: usize) -> String {
         let text = std::fs::read_to_string(self.0.path().join("testnet/endpoints.json")).unwrap();
         let endpoints: Value = serde_json::from_str(&text).unwrap();

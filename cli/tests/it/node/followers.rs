@@ -16,7 +16,7 @@ const INNER: usize = 2;
 
 /// Adds the follower with the number `node`, and edits its settings.
 fn add_follower(net: &Net, node: usize, edit: impl FnOnce(&mut P2pConfig)) {
-    net.json(&["testnet", "join"]);
+    net.join();
     net.json(&["testnet", "stop", &node.to_string()]);
     let path = net.folder(node).join("node.toml");
     let mut config = Config::load(&path).unwrap();
@@ -28,7 +28,7 @@ fn add_follower(net: &Net, node: usize, edit: impl FnOnce(&mut P2pConfig)) {
 
 fn network_with_chained_followers() -> Net {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
-    net.json(&["testnet", "join"]);
+    net.join();
     add_follower(&net, INNER, |p2p| {
         p2p.learn = false;
         p2p.peers.remove(0);

@@ -27,7 +27,7 @@ fn disconnected_member_pairs(net: &Net, node: usize) -> Vec<String> {
 fn a_member_with_one_configured_peer_learns_the_others_and_survives_losing_that_peer() {
     let (net, _) = Net::up(&[]);
     net.pay(0);
-    net.json(&["testnet", "join"]);
+    net.join();
     net.json(&["testnet", "stop", "4"]);
     forget_all_peers_but_one(&net, 4);
     net.json(&["testnet", "start", "4"]);
@@ -56,7 +56,7 @@ fn a_member_with_one_configured_peer_learns_the_others_and_survives_losing_that_
 #[test]
 fn submitting_a_change_file_warns_about_members_that_are_not_connected() {
     let (net, _) = Net::up(&[]);
-    net.json(&["testnet", "join"]);
+    net.join();
     net.json(&["testnet", "stop", "4"]);
     forget_all_peers_but_one(&net, 4);
     let path = net.0.path().join("testnet/node4/node.toml");

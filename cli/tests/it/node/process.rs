@@ -295,7 +295,7 @@ fn after_a_fork_a_node_exits_with_the_code_that_systemd_does_not_restart() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
     let member = net.0.path().join("testnet/node0");
     let copy = net.0.path().join("copy");
-    net.json(&["testnet", "join"]);
+    net.join();
     net.json(&["testnet", "stop", "0"]);
     assert!(Command::new("cp").arg("-a").args([&member, &copy]).status().unwrap().success());
     net.json(&["testnet", "start", "0"]);

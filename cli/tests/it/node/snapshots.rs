@@ -53,7 +53,7 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     }
     net.pay(0);
     // A fifth member, so that the proof leads over two committees.
-    net.json(&["testnet", "join"]);
+    net.join();
     net.json(&["validator", "add", "4"]);
     net.until("the fifth votes", || status(&net, 4)["facts"]["votes"] == "true");
     net.json(&["testnet", "stop", "4"]);

@@ -81,7 +81,7 @@ fn a_stalled_member_is_absent_in_every_report_until_it_recovers() {
 fn under_every_ordering_a_change_may_remove_a_stalled_member_but_not_rely_on_it() {
     for ordering in ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"] {
         let (net, _disk) = with_stalled_member(ordering, "/blocks/");
-        net.json(&["testnet", "join"]);
+        net.join();
         net.until("the newcomer to be told", || member_status_seen_by(&net, 4, 3)["stalled"] == true);
         let target = if ordering == "paxos" { "zab" } else { "paxos" };
         let switch = ["validator", "order", target, "--yes"];
@@ -113,7 +113,7 @@ fn a_stalled_member_gets_a_new_key_and_votes_with_it_after_its_recovery() {
 fn a_pause_of_all_disks_is_a_lost_quorum_and_ends_without_penalties() {
     let (net, _) = Net::up(&[]);
     let disks = [0, 1, 2, 3].map(|node| FaultyDisk::attach(&net, node));
-    net.json(&["testnet", "join"]);
+    net.join();
     net.pay(4);
     net.until_same_tip(&[0, 1, 2, 3]);
     disks.iter().for_each(|disk| disk.hang("/testnet/"));
@@ -191,7 +191,7 @@ const ENDLESS_MODEXP: &str = concat!(
 #[ignore = "long: .ci/long runs it"]
 fn the_slowest_possible_block_is_not_reported_as_a_stall_or_as_follower_lag() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
-    net.json(&["testnet", "join"]);
+    net.join();
     net.pay(1);
     let height = net.head(1).0;
     let deploy = ["contract", "deploy", ENDLESS_MODEXP, "--from", "dev0", "--gas-limit", "100000000"];

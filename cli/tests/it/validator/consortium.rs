@@ -5,15 +5,15 @@ use serde_json::{Value, json};
 
 use crate::node::snapshots::{base_height, use_short_snapshot_interval};
 use crate::support::net::Net;
+use crate::support::ran;
 
 /// Init code of a contract that does nothing.
 const EMPTY_CONTRACT: &str = "0x60015ff3";
 
-/// Runs the command at the end of a hint.
+/// Runs the command at the end of a hint, with `guest` for the name that it leaves open.
 #[track_caller]
 fn run_hinted_command(net: &Net, hint: &str) {
-    let command = hint.rsplit_once("synod ").unwrap_or_else(|| panic!("no command in {hint}")).1;
-    net.json(&command.replace("NAME", "guest").split(' ').collect::<Vec<_>>());
+    net.follow_hint(&hint.replace("NAME", "guest"));
 }
 
 fn peer_count(net: &Net, node: usize) -> u64 {
@@ -34,7 +34,7 @@ fn wait_for_rejection_hint(net: &Net, node: usize) -> String {
 #[test]
 fn a_closed_network_exchanges_no_data_with_unlisted_or_denied_nodes() {
     let (net, _) = Net::up(&[]);
-    net.json(&["testnet", "join"]);
+    net.join();
     net.pay(0);
     net.until_same_tip(&[0, 4]);
     let closed = net.synod(&["validator", "set", "closed=true", "--yes"]);
@@ -81,12 +81,27 @@ fn a_closed_network_exchanges_no_data_with_unlisted_or_denied_nodes() {
     net.json(&["validator", "deny", "node", "guest"]);
     wait_for_rejection_hint(&net, 4);
     // A node that joins is listed by itself, and as a member it needs no entry.
-    net.json(&["testnet", "join"]);
+    net.join();
     net.until_same_tip(&[0, 5]);
     net.json(&["validator", "add", "5"]);
     net.json(&["validator", "deny", "node", "5"]);
     net.pay(5);
     assert_eq!(peer_count(&net, 4), 0);
+}
+
+#[test]
+fn a_node_that_joins_a_closed_network_without_a_quorum_is_listed_by_the_hinted_command() {
+    let (net, _) = Net::up(&["--closed"]);
+    net.pay(0);
+    for member in ["2", "3"] {
+        net.json(&["testnet", "stop", member]);
+    }
+    let refused = ran(net.synod(&["testnet", "join", "--json"]));
+    assert_eq!(refused.error_code(3), "not_ready");
+
+    net.json(&["testnet", "start", "2"]);
+    net.follow_hint(refused.error(3)["hint"].as_str().unwrap());
+    net.until_same_tip(&[0, 4]);
 }
 
 #[test]
@@ -139,7 +154,7 @@ fn a_fee_free_network_rejects_unlisted_senders_and_accepts_listed_ones_without_f
 fn a_follower_that_was_off_catches_up_from_unknown_peers_by_blocks_and_by_snapshot() {
     let (net, _) = Net::up(&["--ordering", "zab", "--closed", "--fork", "cancun"]);
     for _ in 3..5 {
-        net.json(&["testnet", "join"]);
+        net.join();
     }
     net.until_same_tip(&[0, 3, 4]);
     for node in [3, 4] {

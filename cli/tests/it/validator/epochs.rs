@@ -132,7 +132,7 @@ fn a_member_that_lost_its_disk_votes_again_after_the_committee_readmits_it() {
 fn a_change_file_collects_signatures_until_a_quorum_approves_it() {
     let net = committee();
     net.pay(0);
-    net.json(&["testnet", "join"]);
+    net.join();
     let file = net.0.path().join("change.json").display().to_string();
     let node = |index: usize| net.0.path().join(format!("testnet/node{index}")).display().to_string();
     let proposed = net.json(&["validator", "add", "4", "--out", &file, "--member", &node(0)]);

@@ -53,7 +53,7 @@ fn a_change_that_leaves_no_live_quorum_is_rejected_and_a_running_new_member_coun
     net.json(&[&add[..], &["--out", &file]].concat());
     assert_eq!(run(&net, &["validator", "submit", &file]).error_code(3), "not_ready");
 
-    net.json(&["testnet", "join"]);
+    net.join();
     net.json(&["validator", "add", "4"]);
     net.pay(0);
     assert_eq!(run(&net, &["validator", "replace", "1", "--key", STRANGER]).error_code(3), "not_ready");

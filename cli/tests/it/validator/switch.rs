@@ -114,7 +114,7 @@ fn payments_go_on_under_every_ordering_and_none_is_lost_or_doubled() {
 #[ignore = "long: .ci/long runs it"]
 fn an_offline_member_and_follower_catch_up_across_one_and_two_protocol_switches() {
     let (net, _) = Net::up(&["--nodes", "4"]);
-    net.json(&["testnet", "join"]);
+    net.join();
     net.pay(4);
     for (epoch, orderings) in [("1", &["zab"][..]), ("3", &["fast-paxos", "pbft"])] {
         net.json(&["testnet", "stop", "3", "--kill"]);
@@ -185,7 +185,7 @@ fn a_protocol_switch_that_leaves_no_live_quorum_is_rejected() {
 #[test]
 fn after_a_switch_commands_name_the_present_ordering_and_not_that_of_the_genesis() {
     let (net, _) = Net::up(&["--ordering", "zab"]);
-    net.json(&["testnet", "join"]);
+    net.join();
     let twice = expect_error(&net, &["validator", "order", "pbft", "--add", "node2"], 2);
     assert_eq!(twice["message"], "node2 is a member already");
     let unknown = expect_error(&net, &["validator", "order", "pbft", "--add", "paris"], 2);

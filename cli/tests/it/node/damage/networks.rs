@@ -113,7 +113,7 @@ fn run_to_height(net: &Net, nodes: usize, height: u64, grow: impl FnOnce()) {
 /// A committee with three epochs.
 pub(super) fn committee_network() -> Net {
     let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
-    net.json(&["testnet", "join"]);
+    net.join();
     configure(&net, 4);
     let grow = |ordering: Option<&str>, height: u64| {
         ordering.map(|ordering| net.json(&["validator", "order", ordering, "--rpc", &net.rpc(0)]));

@@ -39,7 +39,7 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
     net.pay(other);
     assert!(net.numeric_ordering_fact(other, "ballot") > ballot);
     // The fifth member votes before the killed one is back, which then comes through an epoch that is over.
-    net.json(&["testnet", "join"]);
+    net.join();
     let added = net.json(&["validator", "add", "4", "--rpc", &net.rpc(other)]);
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(4)), "{added}");
     net.until_fact(4, "votes", "true");

@@ -33,7 +33,7 @@ fn every_member_proposes_and_payments_continue_across_member_and_protocol_change
     net.pay(2);
 
     // A payment through a node without a vote, which then gets one.
-    net.json(&["testnet", "join"]);
+    net.join();
     net.pay(3);
     let added = net.json(&["validator", "add", "3"]);
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(3)), "{added}");
