@@ -82,7 +82,7 @@ impl NodeKeys {
     }
 
     /// When existing validator keys are reused, checks that their vote journal (the record of votes cast)
-    /// holds no votes from a network other than `genesis`.
+    /// does not belong to a network other than `genesis`.
     pub(crate) fn check_journal(&self, folder: &Path, genesis: &Genesis) -> Outcome<()> {
         if self.are_fresh() {
             return Ok(());
@@ -93,7 +93,7 @@ impl NodeKeys {
         if journal_fits_genesis(folder, genesis.hash()).map_err(|error| failed(&error.to_string()))? {
             return Ok(());
         }
-        Err(failed("this vote journal has been used and does not name this genesis, so it may hold the votes of a member of another network")
+        Err(failed("this vote journal comes from an existing network and does not name this genesis, so it may belong to another network")
             .hint("generate new keys with `synod validator key NEW_FOLDER`, and have the founder use the \
                  new key in --member"))
     }

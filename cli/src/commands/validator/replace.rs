@@ -105,9 +105,10 @@ impl Replace {
 fn next_key_of_local_node(context: &Context, folder: &Path) -> Outcome<PublicKey> {
     let (key, _) = load_or_create_next_key(folder, &PasswordSource::from_file(None))?;
     if !has_vote_journal(folder) {
-        let present = CurrentCommittee::fetch_confirmed_by_quorum(context)?.record;
-        if present.find(&key).is_none() {
-            create_journal_for_new_key(folder, &key, Epoch(present.epoch.0.saturating_add(1)))
+        let current = CurrentCommittee::fetch_confirmed_by_quorum(context)?;
+        if current.record.find(&key).is_none() {
+            let next_epoch = Epoch(current.record.epoch.0.saturating_add(1));
+            create_journal_for_new_key(folder, &key, next_epoch, current.genesis())
                 .map_err(|error| Failure::failed(codes::FILE, error.to_string()))?;
         }
     }

@@ -28,7 +28,7 @@ pub enum NoVote {
     /// The vote journal (`votes/`) belongs to a later epoch than the node's newest block, so the node must
     /// catch up before it votes.
     Behind,
-    /// The vote journal (`votes/`) was used in a network with another genesis.
+    /// The vote journal (`votes/`) belongs to a network with another genesis.
     OtherNetwork,
     /// The node gave no reason, or a reason that only a later release knows.
     #[serde(other)]

@@ -49,21 +49,21 @@ impl From<NodeError> for RejoinError {
 /// Creates an empty vote journal for a newly generated key that has never signed anything. No other key can
 /// vote with this journal.
 pub fn begin_seat(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
-    create_journal_for_new_key(folder, key, Epoch(0))
+    let seat = VotingIdentity { key: address_of(key), incarnation: 0 };
+    files::create_journal(folder, JournalBinding { seat, first_epoch: Epoch(0) }, None)
 }
 
 /// Creates an empty vote journal for a validator key that is not in the current committee. The journal can be
-/// used from `first_epoch` on. The caller must have confirmed with a quorum that this epoch has not begun, so
-/// that the key cannot have voted in it already.
+/// used in the network of `genesis`, from `first_epoch` on. The caller must have confirmed with a quorum that
+/// this epoch has not begun, so that the key cannot have voted in it already.
 pub fn create_journal_for_new_key(
     folder: &Path,
     key: &PublicKey,
     first_epoch: Epoch,
+    genesis: B256,
 ) -> Result<(), NodeError> {
-    files::create_journal(
-        folder,
-        JournalBinding { seat: VotingIdentity { key: address_of(key), incarnation: 0 }, first_epoch },
-    )
+    let seat = VotingIdentity { key: address_of(key), incarnation: 0 };
+    files::create_journal(folder, JournalBinding { seat, first_epoch }, Some(genesis))
 }
 
 /// Creates an empty vote journal for the given incarnation (rejoin count). The journal does not name a
@@ -102,14 +102,14 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
 }
 
 /// Returns true if `synod init` may initialise a directory that already has a vote journal. The journal must
-/// either be unused, as `synod validator key` creates it, or belong to this genesis.
+/// either be blank, as `synod validator key` creates it, or belong to this genesis.
 pub fn journal_fits_genesis(folder: &Path, genesis: B256) -> Result<bool, NodeError> {
     let Ok(notes) = files::read_notes(folder) else { return Ok(false) };
     let stored = StoredJournal::open_if_intact(&folder.join(VOTES), true)?;
     let Some(header) = stored.and_then(|stored| stored.header()) else { return Ok(false) };
-    let is_unused =
-        header.incarnation == 0 && (header.epoch.is_none() || is_mutant("gen-3-init-any-journal"));
-    Ok(is_unused || notes.genesis == Some(genesis))
+    let is_tied = JournalMetadata::new(header, notes).is_tied_to_network();
+    let is_blank = header.incarnation == 0 && (!is_tied || is_mutant("gen-3-init-any-journal"));
+    Ok(is_blank || notes.genesis == Some(genesis))
 }
 
 /// Creates an empty vote journal for a `member` that has lost its old one, and returns the member's new
@@ -169,7 +169,7 @@ pub fn prepare_rejoin(
             return Ok(incarnation);
         }
     }
-    files::create_journal(folder, wanted)?;
+    files::create_journal(folder, wanted, Some(genesis))?;
     Ok(incarnation)
 }
 

@@ -73,8 +73,13 @@ pub(super) fn write_next_key_note(folder: &Path, key: Address) -> Result<(), Nod
     write(&folder.join(VOTES).join(NEXT_NOTE), &key)
 }
 
-/// Atomically creates an empty vote journal, moving any existing journal aside.
-pub(super) fn create_journal(folder: &Path, binding: JournalBinding) -> Result<(), NodeError> {
+/// Atomically creates an empty vote journal, moving any existing journal aside. `genesis` is `None` if the
+/// journal's network does not exist yet.
+pub(super) fn create_journal(
+    folder: &Path,
+    binding: JournalBinding,
+    genesis: Option<B256>,
+) -> Result<(), NodeError> {
     let draft = folder.join(DRAFT);
     let votes = folder.join(VOTES);
     if draft.exists() {
@@ -83,6 +88,9 @@ pub(super) fn create_journal(folder: &Path, binding: JournalBinding) -> Result<(
     StoredJournal::open(&draft, true)?
         .reset(JournalHeader { incarnation: binding.seat.incarnation, epoch: None })?;
     write(&draft.join(SEAT_NOTE), &binding)?;
+    if let Some(genesis) = genesis {
+        write(&draft.join(NETWORK_NOTE), &NetworkNote::of(genesis))?;
+    }
     if votes.exists() {
         move_journal_aside(folder)?;
     }

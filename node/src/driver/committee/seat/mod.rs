@@ -41,7 +41,8 @@ use self::attested::AttestedRanges;
 use self::keys::OwnKeys;
 use self::late_members::LateMembers;
 use self::rule::{
-    AttestationPosition, JournalBinding, JournalMetadata, StartupBaseline, VotingFacts, VotingIdentity,
+    AttestationPosition, JournalBinding, JournalMetadata, JournalNotes, StartupBaseline, VotingFacts,
+    VotingIdentity,
 };
 use self::vote_journal::{JournalHeader, StoredJournal, VOTES, VoteJournal};
 use crate::driver::error::NodeError;
@@ -66,11 +67,12 @@ struct SeatData {
 
 #[derive(Default)]
 struct SeatState {
+    /// The genesis hash of the node's network, once an epoch has been opened.
+    genesis: Option<B256>,
     /// The vote journal's metadata as of the start of the current epoch.
     journal: Option<JournalMetadata>,
-    /// Set if the vote journal was unusable at the start of the epoch. The inner value is its `seat.json`
-    /// metadata, if any.
-    unusable_binding: Option<Option<JournalBinding>>,
+    /// The notes of the vote journal, if that journal was unusable at the start of the epoch.
+    unusable_notes: Option<JournalNotes>,
     /// The epoch and height that the node had reached when this process first read the vote journal. Used to
     /// detect a restored backup. The value changes only if the journal is replaced.
     baseline: StartupBaseline,
@@ -124,6 +126,7 @@ impl OwnSeat {
         let SeatData { folder, sync, keys, .. } = &*self.0;
         let key = keys.member_key(committee.record());
         let mut state = lock(&self.0.state);
+        state.genesis = Some(committee.genesis());
         let signer = key.clone().and_then(|key| Signer::new(committee, key));
         let opened = self.open_journal(&mut state, committee, signer)?;
         key.map_or(Ok(()), |key| keys.rotate_to(&key, committee.epoch()))?;
@@ -225,11 +228,15 @@ impl OwnSeat {
     pub(super) fn offers(&self) -> Vec<(SecretKey, SeatOffer)> {
         let state = lock(&self.0.state);
         let facts = self.voting_facts(&state);
+        let is_foreign = self.journal_names_other_genesis(&state) && !is_mutant("gen-3-offer-any-genesis");
         let offer = |key: &SecretKey| match &facts {
+            // A journal that was copied here during the epoch is checked only when the next epoch begins.
+            // The committee must not count on it for the quorum of that epoch.
+            _ if is_foreign => SeatOffer::None,
             Some(facts) => facts
                 .usable_incarnation(address_of(&key.public()), Epoch(u64::MAX))
                 .map_or(SeatOffer::None, SeatOffer::Incarnation),
-            None if state.unusable_binding.is_none() && commands::has_vote_journal(&self.0.folder) => {
+            None if state.unusable_notes.is_none() && commands::has_vote_journal(&self.0.folder) => {
                 SeatOffer::Unknown
             }
             None => SeatOffer::None,
@@ -267,7 +274,7 @@ impl OwnSeat {
         let seat = VotingIdentity::of(&committee.record().members[usize::from(signer.index().0)]);
         let epoch = committee.epoch();
         if is_mutant("gen-3-key-creates-memory") && self.0.keys.addresses()[1] == Some(seat.key) {
-            files::create_journal(&self.0.folder, JournalBinding { seat, first_epoch: epoch })?;
+            files::create_journal(&self.0.folder, JournalBinding { seat, first_epoch: epoch }, None)?;
         }
         let (stored, mut facts) = match self.read_journal(state, committee.genesis())? {
             Ok(read) => read,
@@ -319,12 +326,12 @@ impl OwnSeat {
         genesis: B256,
     ) -> Result<Result<(StoredJournal, VotingFacts), NoVote>, NodeError> {
         let previous = state.journal.take();
-        state.unusable_binding = None;
+        state.unusable_notes = None;
         let notes = match files::read_notes(&self.0.folder) {
             Ok(notes) => notes,
             Err(reason) => return Ok(Err(reason)),
         };
-        state.unusable_binding = Some(notes.binding);
+        state.unusable_notes = Some(notes);
         let Some(stored) = StoredJournal::open_if_intact(&self.0.folder.join(VOTES), self.0.sync)? else {
             return Ok(Err(NoVote::Missing));
         };
@@ -344,7 +351,7 @@ impl OwnSeat {
             state.baseline = StartupBaseline::of(header);
         }
         state.journal = Some(JournalMetadata { header, notes });
-        state.unusable_binding = None;
+        state.unusable_notes = None;
         Ok(Ok((stored, self.facts_of(state, JournalMetadata::new(header, notes)))))
     }
 
@@ -386,7 +393,7 @@ impl OwnSeat {
         if let Some(known) = state.journal.filter(|known| known.notes.binding == notes.binding) {
             return Some(self.facts_of(state, JournalMetadata::new(known.header, notes)));
         }
-        if state.unusable_binding == Some(notes.binding) {
+        if state.unusable_notes.is_some_and(|unusable| unusable.describe_same_journal(&notes)) {
             return None;
         }
         // A command has made a new journal since the epoch began.
@@ -395,6 +402,11 @@ impl OwnSeat {
             baseline: StartupBaseline::of(header),
             ..self.facts_of(state, JournalMetadata::new(header, notes))
         })
+    }
+
+    fn journal_names_other_genesis(&self, state: &SeatState) -> bool {
+        let named = files::read_notes(&self.0.folder).ok().and_then(|notes| notes.genesis);
+        named.zip(state.genesis).is_some_and(|(named, own)| named != own)
     }
 
     fn facts_of(&self, state: &SeatState, journal: JournalMetadata) -> VotingFacts {

@@ -87,8 +87,17 @@ pub(super) struct JournalNotes {
     /// A replacement validator key that was generated while this journal existed, and may therefore take it
     /// over.
     pub(super) next_key: Option<Address>,
-    /// The genesis hash of the network in which a node has used the journal. Releases up to 0.4.0 did not write it.
+    /// The genesis hash of the network for which the journal was created, or in which a node has read it.
+    /// Releases up to 0.4.0 did not write it, and releases up to 0.7.0 wrote it only when a node read the journal.
     pub(super) genesis: Option<B256>,
+}
+
+impl JournalNotes {
+    /// Returns true if both notes name the same seat, first epoch and network. The replacement key is not
+    /// compared, because a command can add one to an existing journal.
+    pub(super) fn describe_same_journal(&self, other: &Self) -> bool {
+        self.binding == other.binding && (self.genesis == other.genesis || is_mutant("gen-3-same-binding"))
+    }
 }
 
 /// The position of an attestation: its epoch, and the height of its block.
@@ -133,10 +142,19 @@ impl JournalMetadata {
         self.notes.binding.is_none() && self.header.epoch.is_none() && self.header.incarnation > 0
     }
 
-    /// Returns true if the journal holds votes that were cast in a network with another genesis.
+    /// Returns true if the journal belongs to a network with another genesis.
     pub(super) fn is_of_other_network(&self, genesis: B256) -> bool {
         let names_other_genesis = self.notes.genesis.is_some_and(|named| named != genesis);
-        names_other_genesis && self.header.epoch.is_some() && !is_mutant("gen-3-any-genesis")
+        names_other_genesis && self.is_tied_to_network() && !is_mutant("gen-3-any-genesis")
+    }
+
+    /// Returns true if the journal can serve only one network, because it has been used there or was created
+    /// for one of that network's later epochs.
+    pub(super) fn is_tied_to_network(&self) -> bool {
+        // Another network may never reach that epoch. Its node would report that it is ready for a committee
+        // change, and then wait for the epoch instead of voting.
+        let begins_later = self.first_epoch() > Epoch(0) && !is_mutant("gen-3-unused-any-genesis");
+        self.header.epoch.is_some() || begins_later
     }
 
     /// Returns the earliest epoch in which the vote journal may be used.

@@ -8,7 +8,8 @@ use synod_consensus_core::committee::{Committee, Signer};
 use synod_types::{B256, Epoch, Height, PublicKey};
 
 use super::commands::{
-    MemberMemory, RejoinError, begin_member, journal_fits_genesis, member_memory, prepare_rejoin,
+    MemberMemory, RejoinError, begin_member, create_journal_for_new_key, journal_fits_genesis, member_memory,
+    prepare_rejoin,
 };
 use super::files::{NETWORK_NOTE, NEXT_NOTE, OUTDATED, SEAT_NOTE};
 use super::model::{GENESIS, Machine, attestation, committee, members, other_member_keys};
@@ -278,4 +279,63 @@ fn gen_3_a_restored_journal_does_not_pass_to_a_mounted_key_that_has_voted() {
         restored.enter_epoch(&committee_with(keys[2], 0, 4)).unwrap();
         assert_eq!(restored.reason_not_voting(), no_vote);
     }
+}
+
+const OTHER_GENESIS: B256 = B256::repeat_byte(2);
+
+/// A stopped member whose journal `synod validator rejoin` has created in epoch 0 of another network.
+fn member_with_rejoin_journal_of_other_network() -> (Machine, PublicKey) {
+    let mut machine = Machine::new();
+    let key = machine.key().unwrap();
+    machine.lose_votes();
+    prepare_rejoin(machine.folder(), &members(Some((key, 0)))[2], Epoch(0), OTHER_GENESIS).unwrap();
+    (machine, key)
+}
+
+#[test]
+fn gen_3_an_unused_rejoin_journal_of_another_network_is_not_offered_for_any_key() {
+    let (mut machine, key) = member_with_rejoin_journal_of_other_network();
+    let next = machine.next_key().unwrap();
+    machine.start(&committee_with(key, 0, 0), &[]).unwrap();
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::OtherNetwork));
+    assert_eq!(machine.offered_incarnation(&key), None);
+    assert_eq!(machine.offered_incarnation(&next), None);
+}
+
+#[test]
+fn gen_3_a_journal_of_another_network_that_arrives_while_the_node_runs_is_not_offered() {
+    let (source, _) = member_with_rejoin_journal_of_other_network();
+    let (mut machine, key) = member();
+    machine.lose_votes();
+    machine.start(&committee_with(key, 0, 2), &[]).unwrap();
+    fs::rename(source.folder().join(VOTES), machine.folder().join(VOTES)).unwrap();
+    assert_eq!(machine.offered_incarnation(&key), None);
+
+    let unchecked =
+        synod_types::mutant::with("gen-3-offer-any-genesis", || machine.offered_incarnation(&key));
+    assert_eq!(unchecked, Some(1), "only the genesis hash prevents the offer");
+}
+
+#[test]
+fn a_running_node_offers_a_new_journal_that_differs_from_the_rejected_one_only_in_its_network() {
+    let (mut machine, key) = member_with_rejoin_journal_of_other_network();
+    let other_committee = Committee::new(OTHER_GENESIS, committee_with(key, 1, 1).record().clone()).unwrap();
+    machine.start(&other_committee, &[]).unwrap();
+    machine.start(&committee_with(key, 0, 0), &[]).unwrap();
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::OtherNetwork));
+
+    assert_eq!(machine.rejoin(&members(Some((key, 0)))[2], &committee_with(key, 0, 0)).unwrap(), Some(1));
+    assert_eq!(machine.offered_incarnation(&key), Some(1));
+    machine.enter_epoch(&committee_with(key, 1, 1)).unwrap();
+    assert_eq!(machine.journal_vote_count(), Some(0));
+}
+
+#[test]
+fn gen_3_init_accepts_an_unused_journal_for_a_later_epoch_only_in_its_own_network() {
+    let machine = Machine::new();
+    assert!(journal_fits_genesis(machine.folder(), OTHER_GENESIS).unwrap());
+
+    create_journal_for_new_key(machine.folder(), &machine.key().unwrap(), Epoch(3), GENESIS).unwrap();
+    assert!(!journal_fits_genesis(machine.folder(), OTHER_GENESIS).unwrap());
+    assert!(journal_fits_genesis(machine.folder(), GENESIS).unwrap());
 }

@@ -15,7 +15,8 @@ use tempfile::TempDir;
 
 use super::consume_write_budget;
 use crate::driver::committee::seat::commands::{
-    RejoinError, begin_seat, journal_fits_genesis, note_next_key, prepare_rejoin,
+    RejoinError, begin_seat, create_journal_for_new_key, has_vote_journal, journal_fits_genesis,
+    note_next_key, prepare_rejoin,
 };
 use crate::driver::committee::seat::files::NETWORK_NOTE;
 use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
@@ -244,6 +245,16 @@ impl Machine {
         consume_write_budget()?;
         identity::write_plain(&KeyPaths::of_folder(self.folder()).next_replacement_path(), &seed)?;
         self.node.iter().for_each(|node| node.seat.0.keys.reload_replacements());
+        Ok(key)
+    }
+
+    /// Simulates how `synod validator replace` prepares a node of the local test network.
+    pub(super) fn next_key_with_journal(&mut self, committee: &Committee) -> Result<PublicKey, NodeError> {
+        let key = self.next_key()?;
+        if !has_vote_journal(self.folder()) && committee.record().find(&key).is_none() {
+            let next_epoch = Epoch(committee.epoch().0 + 1);
+            create_journal_for_new_key(self.folder(), &key, next_epoch, committee.genesis())?;
+        }
         Ok(key)
     }
 

@@ -8,6 +8,7 @@
 //!
 //! - A node that signs in an epoch remembers every vote that the member has cast in it.
 //! - A node that was ready for a change votes after the change.
+//! - A running node is ready to rejoin as soon as it has a new journal.
 //! - No replay or crash stops a member with an intact journal from voting.
 //! - Following the advice of `synod doctor` restores the vote.
 //!
@@ -61,6 +62,8 @@ enum Step {
     Restore(Restore),
     LoseVotes,
     NextKey,
+    /// `synod validator replace` on a test network generates the next key, and a journal if there is none.
+    NextKeyWithJournal,
     Replace,
     /// `synod validator rejoin` writes its committee change to a file, without submitting it.
     Rejoin,
@@ -104,6 +107,9 @@ const TASKS: &[&[Step]] = {
         &[Add, Vote],
         &[OtherChange],
         &[Doctor],
+        &[LoseVotes, NextKeyWithJournal],
+        &[LoseVotes, Rejoin, NewNetwork(CarryOver::ByHand), Start, NextKey, Replace, Vote],
+        &[LoseVotes, Rejoin, NewNetwork(CarryOver::ByHand), Start, Rejoin],
     ]
 };
 
@@ -217,6 +223,9 @@ impl World {
                 self.machine.lose_votes();
             }
             Step::NextKey => self.next_key = Some(self.machine.next_key()?),
+            Step::NextKeyWithJournal => {
+                self.next_key = Some(self.machine.next_key_with_journal(self.epochs.last().unwrap())?);
+            }
             Step::Replace => {
                 let key = self.next_key.take().filter(|key| ours.is_some_and(|ours| ours.key != *key));
                 key.into_iter().for_each(|key| self.submit_member_key(key));
@@ -227,6 +236,11 @@ impl World {
                     return Ok(());
                 };
                 self.file = Some(self.change(Some((ours.key, incarnation))));
+                // A node that lags may not advertise the member's current key yet.
+                if self.machine.is_running() && self.machine.key() == Some(ours.key) {
+                    let is_ready = self.machine.offered_incarnation(&ours.key) == Some(incarnation);
+                    ensure(is_ready, "the node has a new journal, and is not ready to rejoin")?;
+                }
             }
             Step::Submit => self.file.take().into_iter().for_each(|change| self.submit(change)),
             Step::Remove => self.submit(self.change(None)),
@@ -413,6 +427,8 @@ fn gen_3_the_model_kills_each_mutant() {
         "gen-3-import-unjudged",
         "gen-3-any-genesis",
         "gen-3-init-any-journal",
+        "gen-3-unused-any-genesis",
+        "gen-3-same-binding",
     ] {
         let is_found = synod_types::mutant::with(mutant, || (0..200).any(|seed| run(seed).is_err()));
         assert!(is_found, "{mutant} survives");
