@@ -123,6 +123,7 @@ def run(name: str, options: argparse.Namespace) -> None:
             outcome = play(scenario, network, options.rounds)
         except BaseException:
             print(*(node.log_tail() for node in network.nodes), *network.cuts, sep="\n")
+            print(*(node.describe_status() for node in network.nodes), sep="\n")
             raise
     if options.verbose:
         print(*network.cuts, sep="\n")

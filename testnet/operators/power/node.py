@@ -104,6 +104,13 @@ class Node(Machine):
         lines = self.server.errors.read_text().splitlines() if self.server else []
         return "\n".join(f"{self.name}: {line}" for line in lines[-8:])
 
+    def describe_status(self) -> str:
+        status = self.poll("synod_status")
+        if not status:
+            return f"{self.name}: no status"
+        heights = f"head {status['head']['height']}, final {status['settled_height']}"
+        return f"{self.name}: {heights}, {status.get('reason') or 'ready'}, {status['facts']}"
+
     def _reports_as_final(self, block: dict[str, Any]) -> bool:
         height = block["height"]
         reports = [block["settled"], self.poll("synod_certificate", height)]
