@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use synod_types::{BlockHash, Slot};
+use synod_types::{BlockHash, Slot, mutant};
 
 use super::common::Common;
 use super::{
@@ -189,8 +189,31 @@ impl Common {
         if self.executed.0 > 0 {
             self.record_own_block(self.executed, history.block_hash, cx);
         }
+        if !has_new_certificate {
+            self.report_journalled_certificate(history, cx);
+        }
         self.schedule_fetch_if_behind(cx.now());
         has_new_certificate
+    }
+
+    /// Reports the certificate that was restored from the vote journal, if the node has lost its own copy
+    /// (GEN-22).
+    ///
+    /// The node syncs certificates later than the journal. This member ignores further copies of a
+    /// certificate that it knows, so on an idle chain the node would never report the block as final again.
+    fn report_journalled_certificate<P: CommitteeProtocol>(
+        &self,
+        history: &History,
+        cx: &mut Context<'_, P>,
+    ) {
+        // A halted member has another block at that height, which the node must not report as final.
+        if self.halted.is_some() || mutant!("gen-22-restored-silently") {
+            return;
+        }
+        let stored = history.certificate.as_ref().map_or(Slot(0), Certificate::slot);
+        if let Some(newest) = self.attestations.newest_certificate().filter(|newest| newest.slot() > stored) {
+            cx.tell(Event::Certified(newest.clone()));
+        }
     }
 
     /// Counts a member's verified attestation (signature on a stored block), and returns whether it completed

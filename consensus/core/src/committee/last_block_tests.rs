@@ -4,9 +4,12 @@
 //! One of four members misses a proposal. Soon after the first member has executed the proposal, all members
 //! lose power, and one of the other three never returns. All decisions are forgotten, and the certificate now
 //! needs the member that missed the proposal.
+//!
+//! The block must also become final if its certificate survives only in the vote journals (GEN-22).
 
 use synod_types::{Slot, mutant};
 
+use super::rules::Rules;
 use super::stage::{Stage, body, hash};
 use super::{CommitteeProtocol, Event, History, Job, Limits, Outcome};
 use crate::bpcon::Bpcon;
@@ -14,7 +17,7 @@ use crate::epaxos::EPaxos;
 use crate::fast_paxos::FastPaxos;
 use crate::paxos::Paxos;
 use crate::pbft::Pbft;
-use crate::protocol::{Input, Peer};
+use crate::protocol::{Input, Peer, Protocol};
 use crate::zab::Zab;
 
 const MEMBERS: usize = 4;
@@ -161,4 +164,57 @@ fn pbft_24_the_last_block_never_becomes_final_under_the_mutant_without_a_certifi
         assert_eq!(mutant::with("pbft-24-content", || becomes_final::<Pbft>(ends, 1, 0)), Some(false));
         assert_eq!(mutant::with("pbft-24-content", || becomes_final::<Bpcon>(ends, 1, 0)), Some(false));
     }
+}
+
+/// Returns members that have certified one block, and have then compacted their journals.
+fn members_with_compacted_journals<P>() -> Members<P>
+where
+    P: CommitteeProtocol + Rules<Record = <P as Protocol>::Record> + Clone,
+{
+    let mut members = Members::<P>::new(false);
+    members.propose();
+    (0..2_000 / DELAY_MS).for_each(|_| members.exchange_messages(None));
+    assert!((0..MEMBERS).all(|at| members.has_certificate(at)));
+    for stage in &mut members.stages {
+        stage.records = stage.replica.protocol().clone().compacted_records();
+    }
+    members
+}
+
+fn is_final_after_power_cut<P: CommitteeProtocol>(mut members: Members<P>) -> bool {
+    members.cut_power();
+    (0..10_000 / DELAY_MS).any(|_| {
+        members.exchange_messages(None);
+        (0..MEMBERS).all(|at| members.has_certificate(at))
+    })
+}
+
+#[test]
+fn gen_22_a_block_is_final_again_if_only_the_vote_journals_keep_its_certificate() {
+    let results = || {
+        [
+            is_final_after_power_cut(members_with_compacted_journals::<Pbft>()),
+            is_final_after_power_cut(members_with_compacted_journals::<Bpcon>()),
+            is_final_after_power_cut(members_with_compacted_journals::<Paxos>()),
+            is_final_after_power_cut(members_with_compacted_journals::<Zab>()),
+            is_final_after_power_cut(members_with_compacted_journals::<FastPaxos>()),
+            is_final_after_power_cut(members_with_compacted_journals::<EPaxos>()),
+        ]
+    };
+    assert_eq!(results(), [true; 6]);
+    assert_eq!(mutant::with("gen-22-restored-silently", results), [false; 6]);
+}
+
+#[test]
+fn gen_22_a_journalled_certificate_of_another_block_makes_nothing_final() {
+    let mut members = members_with_compacted_journals::<Pbft>();
+    members.stages[0].events.clear();
+    members.stages[0].restart(History {
+        executed: Slot(1),
+        block_hash: hash(9),
+        uncertified: vec![hash(9)],
+        ..History::default()
+    });
+    assert!(matches!(members.stages[0].events[..], [Event::Diverged { .. }, ..]));
+    assert!(!members.has_certificate(0));
 }

@@ -11,10 +11,11 @@
 //! - A7: no data structure grows beyond its limit.
 //! - A10: after a power failure, a member still remembers all votes and promises that it has sent.
 //! - A12, A14: equal heights have equal hashes, even after the log has been replayed.
+//! - GEN-22: after a power failure, a node learns the newest certificate that its replica has restored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_types::{BlockHash, Height};
+use synod_types::{BlockHash, Height, Slot};
 
 use super::application::{Chain, Node};
 use super::ordering::{Broken, Judge, Simulated};
@@ -23,8 +24,10 @@ use crate::adjust_options::scale_limit_to_blocks;
 use crate::ledger::Complaint;
 use crate::report::Timing;
 use synod_consensus_core::committee::{
-    Certificate, CommitteeMessage as _, CommitteeProtocol as _, FaultModel, History, MemberIndex,
+    Certificate, CommitteeMessage as _, CommitteeProtocol as _, Event as ProtocolEvent, FaultModel, History,
+    MemberIndex,
 };
+use synod_consensus_core::effects::Effect;
 use synod_consensus_core::protocol::Peer;
 use synod_consensus_core::random::Random;
 use synod_consensus_core::replica::Replica;
@@ -162,7 +165,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Checks that the member would still remember all votes that it has sent if it lost power at this moment
-    /// (A10).
+    /// (A10), and that it would report the certificate in its vote journal (GEN-22).
     pub(super) fn check_sent_votes_are_durable(&mut self, at: usize) {
         let process = &self.processes[at];
         if process.replica.is_none() || !process.is_honest() || process.signer.is_none() {
@@ -179,6 +182,7 @@ impl<C: Chain> World<C> {
         let proof = left.proof();
         let records = left.records();
         let history = History { has_ended, ..left.history(&committee) };
+        let stored_slot = history.certificate.as_ref().map_or(Slot(0), Certificate::slot);
         let now = self.scheduler.now();
         let wall = self.wall_clock(at);
         let replica =
@@ -191,6 +195,11 @@ impl<C: Chain> World<C> {
             describe_lost_vote_or_block(replica.protocol(), &left, &process.sent, &process.attested)
         {
             self.report_violation("A10", || format!("process {at} would forget {lost} in a power cut"));
+        }
+        if let Some(slot) = unreported_certified_slot(replica, stored_slot) {
+            self.report_violation("GEN-22", || {
+                format!("process {at} would not report slot {slot} as final after a power cut")
+            });
         }
     }
 
@@ -404,4 +413,21 @@ fn describe_lost_vote_or_block<N: Node, P: Simulated>(
         let lost = attested.iter().find(|(height, hash)| is_lost(height, hash));
         lost.map(|(height, _)| format!("the attested block at height {height}"))
     })
+}
+
+/// Returns the slot of a restarted replica's newest certificate, if the node has neither stored that certificate
+/// nor is told of it.
+fn unreported_certified_slot<P: Simulated>(mut replica: Replica<P>, stored_slot: Slot) -> Option<Slot> {
+    let common = replica.protocol().common();
+    let slot = common.certified_slot();
+    // If the restart writes to the journal, its effects are sealed and cannot be inspected here.
+    if slot <= stored_slot || common.halted().is_some() || replica.take_frame().is_some() {
+        return None;
+    }
+    while let Some(effect) = replica.next_effect() {
+        if matches!(effect, Effect::Tell(ProtocolEvent::Certified(told)) if told.slot() == slot) {
+            return None;
+        }
+    }
+    Some(slot)
 }

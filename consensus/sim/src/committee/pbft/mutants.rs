@@ -62,6 +62,10 @@ pub const MUTANTS: &[Mutant] = &[
         "GEN-13",
         pbft::a_compacted_payload_is_journalled_again_on_the_next_vote
     ),
+    caught_by_simulation(
+        "gen-22-restored-silently",
+        "a certificate that only the vote journal has kept is not reported after a restart",
+    ),
     caught_by!(
         "demand-newer-word-lost",
         "a proposal is subtracted from a newer report of what waits in the pool",
