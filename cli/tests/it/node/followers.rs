@@ -65,6 +65,18 @@ fn a_follower_behind_a_follower_is_ready_and_blames_no_member() {
     assert_eq!(net.metric(INNER, "synod_members_voting"), Some(0));
 }
 
+#[test]
+fn a_follower_behind_a_follower_recovers_a_lost_certificate_on_an_idle_chain() {
+    let net = network_with_chained_followers();
+    let status = || call_rpc(&net.rpc(INNER), "synod_status", json!([])).unwrap();
+    net.pay(INNER);
+    net.json(&["testnet", "stop", "0"]);
+    net.json(&["testnet", "stop", &INNER.to_string()]);
+    std::fs::remove_dir_all(net.folder(INNER).join("certificates")).unwrap();
+    net.json(&["testnet", "start", &INNER.to_string()]);
+    net.until("the block is final again", || status()["settled_height"] == 1);
+}
+
 /// The gateway relays the block's certificate, but cannot store or serve the block.
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_env = "gnu")), ignore = "needs glibc")]

@@ -258,11 +258,15 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             && self.network.peers().iter().all(|peer| members.member(peer.name).is_some())
     }
 
+    /// Sends this node's proof of membership, if it has one, and its newest certificate.
     fn introduce_to(&self, peer: PeerName) {
         let current = self.shared_epoch.current();
-        let Some(signer) = current.config.signer() else { return };
-        let introduction = Introduction::new(current.committee(), signer, self.network.name());
-        send(&self.network, peer, Class::Vote, &DirectMessage::Introduction(introduction));
+        if let Some(signer) = current.config.signer() {
+            let introduction = Introduction::new(current.committee(), signer, self.network.name());
+            send(&self.network, peer, Class::Vote, &DirectMessage::Introduction(introduction));
+        }
+        // A power failure may have left the peer with the last block, but without its certificate. The peer's
+        // height does not show that, and a follower may be its only source.
         if let Some(certificate) = self.epochs.newest() {
             self.send_certificate(peer, certificate);
         }
