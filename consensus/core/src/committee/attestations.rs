@@ -211,7 +211,15 @@ impl Common {
             return;
         }
         let stored = history.certificate.as_ref().map_or(Slot(0), Certificate::slot);
-        if let Some(newest) = self.attestations.newest_certificate().filter(|newest| newest.slot() > stored) {
+        let Some(newest) = self.attestations.newest_certificate() else { return };
+        // An older block may not have been compared with the certificate. It becomes final with the last
+        // block instead, which this member attests again.
+        if newest.slot() <= stored || newest.slot() < self.executed {
+            return;
+        }
+        // The journal may have been copied from another network. The node would store its certificate, and
+        // every peer that received it would drop the connection.
+        if newest.verify(&self.config.committee).is_ok() {
             cx.tell(Event::Certified(newest.clone()));
         }
     }

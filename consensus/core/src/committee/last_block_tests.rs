@@ -11,12 +11,12 @@ use synod_types::{Slot, mutant};
 
 use super::rules::Rules;
 use super::stage::{Stage, body, hash};
-use super::{CommitteeProtocol, Event, History, Job, Limits, Outcome};
+use super::{Certificate, CommitteeProtocol, Event, History, Job, Limits, Outcome};
 use crate::bpcon::Bpcon;
 use crate::epaxos::EPaxos;
 use crate::fast_paxos::FastPaxos;
 use crate::paxos::Paxos;
-use crate::pbft::Pbft;
+use crate::pbft::{self, Pbft};
 use crate::protocol::{Input, Peer, Protocol};
 use crate::zab::Zab;
 
@@ -217,4 +217,34 @@ fn gen_22_a_journalled_certificate_of_another_block_makes_nothing_final() {
     });
     assert!(matches!(members.stages[0].events[..], [Event::Diverged { .. }, ..]));
     assert!(!members.has_certificate(0));
+}
+
+/// Restarts a member that has `executed` blocks, and only `certificate` in its journal. Returns whether the
+/// member reports a certificate.
+fn is_reported_after_restart(stage: &mut Stage<Pbft>, certificate: Certificate, executed: u64) -> bool {
+    stage.records = vec![pbft::Record::Stable(certificate)];
+    stage.events.clear();
+    stage.restart(History {
+        executed: Slot(executed),
+        block_hash: hash(executed),
+        uncertified: (1..=executed).map(hash).collect(),
+        ..History::default()
+    });
+    stage.events.iter().any(|event| matches!(event, Event::Certified(_)))
+}
+
+#[test]
+fn gen_22_a_journalled_certificate_is_reported_only_if_its_signatures_are_valid() {
+    let mut stage = Stage::<Pbft>::with_members(MEMBERS as u8, 0, Limits::default());
+    let valid = stage.certificate(3);
+    let invalid = Certificate { signatures: stage.certificate(4).signatures, ..valid.clone() };
+    assert!(is_reported_after_restart(&mut stage, valid, 1));
+    assert!(!is_reported_after_restart(&mut stage, invalid, 1));
+}
+
+#[test]
+fn gen_22_a_journalled_certificate_of_a_block_that_is_too_old_to_compare_makes_nothing_final() {
+    let mut stage = Stage::<Pbft>::with_members(MEMBERS as u8, 0, Limits::default());
+    let certificate = stage.certificate(1);
+    assert!(!is_reported_after_restart(&mut stage, certificate, 2 * Limits::default().window + 1));
 }

@@ -11,7 +11,7 @@
 //! - A7: no data structure grows beyond its limit.
 //! - A10: after a power failure, a member still remembers all votes and promises that it has sent.
 //! - A12, A14: equal heights have equal hashes, even after the log has been replayed.
-//! - GEN-22: after a power failure, a node learns the newest certificate that its replica has restored.
+//! - GEN-22: after a power failure, a node learns a restored certificate that covers its last block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -183,6 +183,7 @@ impl<C: Chain> World<C> {
         let records = left.records();
         let history = History { has_ended, ..left.history(&committee) };
         let stored_slot = history.certificate.as_ref().map_or(Slot(0), Certificate::slot);
+        let last_slot = history.executed;
         let now = self.scheduler.now();
         let wall = self.wall_clock(at);
         let replica =
@@ -196,7 +197,9 @@ impl<C: Chain> World<C> {
         {
             self.report_violation("A10", || format!("process {at} would forget {lost} in a power cut"));
         }
-        if let Some(slot) = unreported_certified_slot(replica, stored_slot) {
+        if let Some(slot) = unreported_certified_slot(replica, stored_slot)
+            && slot >= last_slot
+        {
             self.report_violation("GEN-22", || {
                 format!("process {at} would not report slot {slot} as final after a power cut")
             });
