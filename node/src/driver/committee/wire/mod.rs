@@ -292,8 +292,8 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             }
             // Slots and ballots restart in each epoch, so an unsigned vote of another epoch would be counted
             // for an unrelated proposal.
-            Ok(DirectMessage::Ordering { epoch, .. }) if epoch != current.epoch() => {
-                self.on_other_epoch(from, epoch, &current);
+            Ok(DirectMessage::Ordering { epoch, message }) if epoch != current.epoch() => {
+                self.on_other_epoch(from, epoch, message.as_certified(), &current);
             }
             Ok(DirectMessage::Ordering { message, .. }) if message.as_certified().is_some() => {
                 self.on_certificate(from, message, &current);
@@ -343,7 +343,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
 
     fn on_introduction(&mut self, from: PeerName, introduction: &Introduction, current: &EpochState) {
         if introduction.epoch != current.epoch() {
-            return self.on_other_epoch(from, introduction.epoch, current);
+            return self.on_other_epoch(from, introduction.epoch, None, current);
         }
         match current.members.register_introduction(from, introduction) {
             Ok(Some(member)) => {
@@ -365,9 +365,16 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
     }
 
     /// Handles a message from a peer in a different epoch, by helping whichever node is behind to catch up.
-    fn on_other_epoch(&mut self, from: PeerName, epoch: Epoch, current: &EpochState) {
+    /// `received` is the certificate in that message, if any.
+    fn on_other_epoch(
+        &mut self,
+        from: PeerName,
+        epoch: Epoch,
+        received: Option<&Certificate>,
+        current: &EpochState,
+    ) {
         if epoch < current.epoch() {
-            self.send_epoch_end(from, epoch);
+            self.send_epoch_end(from, epoch, received);
         } else if self.take_catch_up_permit(from, epoch) {
             let height = self.epochs.tip();
             send(&self.network, from, Class::Vote, &DirectMessage::Where { epoch: current.epoch(), height });
@@ -377,7 +384,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
     fn on_position(&mut self, from: PeerName, epoch: Epoch, height: Height, current: &EpochState) {
         self.heights.record_height(from, height);
         if epoch < current.epoch() {
-            return self.send_epoch_end(from, epoch);
+            return self.send_epoch_end(from, epoch, None);
         }
         let newest = self
             .epochs
@@ -393,14 +400,18 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
     /// Helps a peer that is still in the earlier `epoch`, by sending it the certificate of that epoch's last
     /// block. Also sends this node's height, so that a peer that is far behind can choose to sync from a
     /// snapshot.
-    fn send_epoch_end(&mut self, peer: PeerName, epoch: Epoch) {
+    fn send_epoch_end(&mut self, peer: PeerName, epoch: Epoch, received: Option<&Certificate>) {
         if self.take_catch_up_permit(peer, epoch)
             && let Some(end) = self.epochs.end_of(epoch)
         {
             let current = self.shared_epoch.current().epoch();
             let height = self.epochs.tip();
             send(&self.network, peer, Class::Vote, &DirectMessage::Where { epoch: current, height });
-            self.send_certificate(peer, end);
+            // A peer that sends this certificate may have left the epoch too. Two such nodes would return it
+            // to each other for as long as their link is slower than the rate limit.
+            if received.is_none_or(|received| received.statement != end.statement) {
+                self.send_certificate(peer, end);
+            }
         }
     }
 
