@@ -147,6 +147,18 @@ class Machine:
         assert status, f"{self.name}'s node does not respond"
         return status
 
+    def status_once_settled(self, height: int) -> Any:
+        """Returns the status when it reports `height` as settled, or after 30 seconds. Nobody mines during this wait.
+
+        The node reports a new tip at once, but reports the resulting settled height only after it has stored that height.
+        """
+        deadline = time.monotonic() + 30
+        status = self.status()
+        while status["settled_height"] < height and time.monotonic() < deadline:
+            time.sleep(0.01)
+            status = self.status()
+        return status
+
     def warnings(self) -> dict[str, Any]:
         return {concern["code"]: concern for concern in self.status().get("concerns", [])}
 

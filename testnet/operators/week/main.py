@@ -130,12 +130,7 @@ class Week:
         # The node may settle another block during the export.
         settled_before = self.ann.status()["settled_height"]
         exported = json.loads(self.ann.must("chain export ours chain.synod --json"))
-        # The node stores a settled height just before it reports that height. Nobody mines during this wait.
-        deadline = time.monotonic() + 30
-        status = self.ann.status()
-        while status["settled_height"] < exported["last"] and time.monotonic() < deadline:
-            time.sleep(0.01)
-            status = self.ann.status()
+        status = self.ann.status_once_settled(exported["last"])
         if not settled_before <= exported["last"] <= status["settled_height"]:
             evidence = f"it ends at block {exported['last']}, and block {status['settled_height']} is the last settled one"
             self.fault("the export does not end at the settled block", evidence)
@@ -207,10 +202,11 @@ class Week:
 
     def check_settled_height(self) -> None:
         """Ben has seen every block of the common chain, so the test's account of the watched time is his."""
-        status = self.ben.status()
-        settled = status["settled_height"]
-        deep = [height for height in self.group.arrivals if height <= status["head"]["height"] + 1 - SETTLED_DEPTH]
+        tip = self.ben.status()["head"]["height"]
+        deep = [height for height in self.group.arrivals if height <= tip + 1 - SETTLED_DEPTH]
         due = max(height for height in deep if self.group.watched_for(height) > WATCHED_SECONDS + WATCH_TOLERANCE_SECONDS)
+        status = self.ben.status_once_settled(due)
+        settled = status["settled_height"]
         if settled < due:
             minutes = self.group.watched_for(due) / 60
             evidence = f"block {due} is deep and was watched for {minutes:.0f} minutes, but only block {settled} is settled"
