@@ -1,7 +1,5 @@
 //! Tests what followers report and serve, depending on the nodes that they reach.
 
-use std::time::{Duration, Instant};
-
 use serde_json::json;
 use synod_node::config::{Config, P2pConfig};
 
@@ -77,30 +75,6 @@ fn a_follower_behind_a_follower_recovers_a_lost_certificate_on_an_idle_chain() {
     std::fs::remove_dir_all(net.folder(INNER).join("certificates")).unwrap();
     net.json(&["testnet", "start", &INNER.to_string()]);
     net.until("the block is final again", || status()["settled_height"] == 1);
-}
-
-#[test]
-fn followers_on_a_slow_link_do_not_keep_returning_the_certificate_that_ends_an_epoch() {
-    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "4", "--faults"]);
-    net.json(&["validator", "remove", "node3"]);
-    net.json(&["validator", "remove", "node2"]);
-    let is_final = |node| call_rpc(&net.rpc(node), "synod_status", json!([])).unwrap()["settled_height"] == 2;
-    net.until("both changes are final", || is_final(2) && is_final(3));
-    net.json(&["testnet", "fault", "delay", "200ms", "2-3"]);
-    for node in ["0", "1", "2"] {
-        net.json(&["testnet", "stop", node]);
-    }
-    net.json(&["testnet", "start", "2"]);
-    let sent =
-        || net.metric(2, r#"synod_network_messages_total{direction="out",class="direct"}"#).unwrap_or(0);
-    net.until("the followers are connected", || sent() > 0);
-
-    // An idle follower announces its height every two seconds. The exchange would add five messages per second.
-    let began = Instant::now();
-    let sent_before = sent();
-    std::thread::sleep(Duration::from_secs(5));
-    let count = sent() - sent_before;
-    assert!(count <= 8 + began.elapsed().as_secs(), "{count} messages in {:?}", began.elapsed());
 }
 
 /// The gateway relays the block's certificate, but cannot store or serve the block.

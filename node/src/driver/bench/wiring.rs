@@ -1,7 +1,6 @@
 //! Starts the threads of a benchmark member. They are those of a committee node, with a payload log in place
 //! of the ledger.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
@@ -32,6 +31,7 @@ use crate::driver::committee::proofs::evidence::EvidenceFolder;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::VoteJournal;
 use crate::driver::committee::seat::{OpenedSeat, OwnSeat};
+use crate::driver::committee::wire::replies::CatchUpResponder;
 use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
 use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::intake::TransactionHandler;
@@ -177,7 +177,7 @@ impl BenchWiring<'_> {
             network: self.network.clone(),
             shared_epoch,
             epochs: OneEpoch(certificates),
-            catch_up_sent_at: BTreeMap::new(),
+            catch_up: CatchUpResponder::default(),
             contacts,
             evidence_folder: EvidenceFolder::of(folder),
             heights: PeerTable::default(),

@@ -71,6 +71,12 @@ impl SharedEpoch {
 pub(in crate::driver) trait EpochHistory: Send + 'static {
     /// Returns the newest finality certificate.
     fn newest(&self) -> Option<Certificate>;
+    /// Returns the newest finality certificate if it belongs to `epoch`. It can belong to a later epoch than the
+    /// current one, because a node that has lost its blocks passes through all epochs again.
+    fn newest_if_in(&self, epoch: Epoch) -> Option<Certificate> {
+        self.newest().filter(|newest| newest.statement.position.epoch == epoch)
+    }
+
     /// Returns, for each member, the highest certificate that contains its signature.
     fn newest_of_each_signer(&self) -> Vec<Certificate> {
         self.newest().into_iter().collect()

@@ -1,6 +1,5 @@
 //! Starts consensus on a node whose network has a committee.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
@@ -45,6 +44,7 @@ use crate::driver::committee::seat::vote_journal::{SyncTimes, VoteJournal};
 use crate::driver::committee::wire::dissent_log::DissentLog;
 use crate::driver::committee::wire::evidence_sync::EvidenceSync;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
+use crate::driver::committee::wire::replies::CatchUpResponder;
 use crate::driver::committee::wire::round_trips::RoundTripProbe;
 use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
 use crate::driver::error::NodeError;
@@ -399,7 +399,7 @@ impl<'a> CommitteeWiring<'a> {
             network: self.shared.network.clone(),
             shared_epoch: rpc_backend.shared_epoch.clone(),
             epochs: self.epochs.clone(),
-            catch_up_sent_at: BTreeMap::new(),
+            catch_up: CatchUpResponder::default(),
             seats: SeatResponder::new(self.seat.clone(), self.genesis.hash(), self.shared.network.name()),
             capabilities: self.capabilities(&rpc_backend.shared_epoch),
             contacts: rpc_backend.contacts.clone(),

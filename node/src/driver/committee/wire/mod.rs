@@ -10,9 +10,9 @@
 pub(in crate::driver) mod dissent_log;
 pub(in crate::driver) mod evidence_sync;
 pub(in crate::driver) mod outlet;
+pub(in crate::driver) mod replies;
 pub(in crate::driver) mod round_trips;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -25,6 +25,7 @@ use synod_consensus_core::committee::{Certificate, MemberIndex};
 use synod_consensus_core::{Input, Peer, Protocol};
 use synod_types::{Epoch, Height, codec};
 
+use self::replies::{CatchUpReply, CatchUpResponder, OwnView};
 use super::catch_up::queries::SyncRequest;
 use super::changes::candidates::SeatResponder;
 use super::changes::capabilities::CapabilityReporter;
@@ -55,8 +56,6 @@ const FAST_PATH_BYTES: usize = 4 * 1024;
 /// thread. They contain fewer than ten transactions, so verification is quick.
 const FAST_PATH_PROPOSAL_BYTES: usize = 1024;
 
-/// The minimum interval between certificates sent to the same lagging peer.
-const CATCH_UP_INTERVAL: Duration = Duration::from_millis(250);
 /// The interval at which this node announces its epoch and height to its peers.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(2);
 /// A gossiped transaction batch of at least this many bytes is not relayed if its sender is directly
@@ -105,9 +104,8 @@ pub(in crate::driver) struct CommitteeReader<T, K> {
     pub(in crate::driver) shared_epoch: SharedEpoch,
     /// The history of earlier committees and their certificates.
     pub(in crate::driver) epochs: K,
-    /// For each peer, when it was last sent a catch-up message and which epoch it was in at the time. Used to
-    /// rate-limit these messages.
-    pub(in crate::driver) catch_up_sent_at: BTreeMap<PeerName, (Epoch, Instant)>,
+    /// Chooses the replies to peers at another height or in another epoch.
+    pub(in crate::driver) catch_up: CatchUpResponder,
     /// The members' addresses.
     pub(in crate::driver) contacts: Contacts,
     /// Reports this node's validator keys, and whether it could vote with them.
@@ -152,7 +150,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");
-                self.catch_up_sent_at.remove(&peer);
+                self.catch_up.remove_peer(peer);
                 self.heights.remove_connection(peer);
                 let current = self.shared_epoch.current();
                 if let Some(member) = current.members.remove_peer(peer) {
@@ -328,9 +326,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         let Some(certificate) = message.as_certified() else { return };
         let height = certificate.statement.height;
         self.heights.record_certified(from, height);
-        // Ignore stored certificates of later epochs: a node that has lost its blocks passes through all
-        // epochs again.
-        let newest = self.epochs.newest().filter(|newest| newest.statement.position.epoch == current.epoch());
+        let newest = self.epochs.newest_if_in(current.epoch());
         let is_known = newest.is_some_and(|newest| newest.statement.height >= height);
         if is_known {
             return;
@@ -373,60 +369,27 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         received: Option<&Certificate>,
         current: &EpochState,
     ) {
-        if epoch < current.epoch() {
-            self.send_epoch_end(from, epoch, received);
-        } else if self.take_catch_up_permit(from, epoch) {
-            let height = self.epochs.tip();
-            send(&self.network, from, Class::Vote, &DirectMessage::Where { epoch: current.epoch(), height });
-        }
+        let own = OwnView { epoch: current.epoch(), history: &self.epochs, now: Instant::now() };
+        let replies = self.catch_up.on_other_epoch(from, epoch, received, &own);
+        self.send_replies(from, replies);
     }
 
     fn on_position(&mut self, from: PeerName, epoch: Epoch, height: Height, current: &EpochState) {
         self.heights.record_height(from, height);
-        if epoch < current.epoch() {
-            return self.send_epoch_end(from, epoch, None);
-        }
-        let newest = self
-            .epochs
-            .newest()
-            .filter(|newest| epoch == current.epoch() && newest.statement.height > height);
-        if let Some(newest) = newest
-            && self.take_catch_up_permit(from, epoch)
-        {
-            self.send_certificate(from, newest);
-        }
+        let own = OwnView { epoch: current.epoch(), history: &self.epochs, now: Instant::now() };
+        let replies = self.catch_up.on_position(from, epoch, height, &own);
+        self.send_replies(from, replies);
     }
 
-    /// Helps a peer that is still in the earlier `epoch`, by sending it the certificate of that epoch's last
-    /// block. Also sends this node's height, so that a peer that is far behind can choose to sync from a
-    /// snapshot.
-    fn send_epoch_end(&mut self, peer: PeerName, epoch: Epoch, received: Option<&Certificate>) {
-        if self.take_catch_up_permit(peer, epoch)
-            && let Some(end) = self.epochs.end_of(epoch)
-        {
-            let current = self.shared_epoch.current().epoch();
-            let height = self.epochs.tip();
-            send(&self.network, peer, Class::Vote, &DirectMessage::Where { epoch: current, height });
-            // A peer that sends this certificate may have left the epoch too. Two such nodes would return it
-            // to each other for as long as their link is slower than the rate limit.
-            if received.is_none_or(|received| received.statement != end.statement) {
-                self.send_certificate(peer, end);
+    fn send_replies(&self, peer: PeerName, replies: Vec<CatchUpReply>) {
+        for reply in replies {
+            match reply {
+                CatchUpReply::Position { epoch, height } => {
+                    send(&self.network, peer, Class::Vote, &DirectMessage::Where { epoch, height });
+                }
+                CatchUpReply::Certificate(certificate) => self.send_certificate(peer, certificate),
             }
         }
-    }
-
-    /// Rate-limits the certificates sent to a peer: one is allowed immediately for each epoch that the peer
-    /// reaches, and then a few per second.
-    fn take_catch_up_permit(&mut self, peer: PeerName, epoch: Epoch) -> bool {
-        let now = Instant::now();
-        let last = self.catch_up_sent_at.get(&peer);
-        let is_too_soon = last.is_some_and(|(sent_epoch, at)| {
-            *sent_epoch >= epoch && now.duration_since(*at) < CATCH_UP_INTERVAL
-        });
-        if !is_too_soon {
-            self.catch_up_sent_at.insert(peer, (epoch, now));
-        }
-        !is_too_soon
     }
 }
 
