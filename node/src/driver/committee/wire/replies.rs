@@ -101,8 +101,9 @@ impl CatchUpResponder {
             return Vec::new();
         }
         let Some(end) = own.history.end_of(epoch) else { return Vec::new() };
-        // A peer that sends this certificate may have left the epoch too, and would then return it again.
-        if received.is_some_and(|received| received.statement == end.statement) {
+        // A peer that sends a certificate of this height may have left the epoch too, and would then reply
+        // with its own again. After a fork, the two certificates differ, so only their heights are compared.
+        if received.is_some_and(|received| received.statement.height >= end.statement.height) {
             return vec![own.position()];
         }
         vec![own.position(), CatchUpReply::Certificate(end)]
@@ -125,7 +126,7 @@ impl CatchUpResponder {
 #[cfg(test)]
 mod tests {
     use synod_consensus_core::committee::{Attested, Signatures};
-    use synod_types::{BlockHash, Position, Slot};
+    use synod_types::{B256, BlockHash, Position, Slot};
 
     use super::*;
 
@@ -141,11 +142,26 @@ mod tests {
     struct Node {
         tip: u64,
         certified: u64,
+        /// Nodes on different forks have different blocks at every height.
+        fork: u8,
     }
 
     impl Node {
-        fn all() -> impl Iterator<Item = Self> {
-            (0..=HIGHEST).flat_map(|tip| (0..=HIGHEST).map(move |certified| Self { tip, certified }))
+        fn intact(tip: u64) -> Self {
+            Self { tip, certified: tip, fork: 0 }
+        }
+
+        fn all_on(fork: u8) -> impl Iterator<Item = Self> {
+            (0..=HIGHEST)
+                .flat_map(move |tip| (0..=HIGHEST).map(move |certified| Self { tip, certified, fork }))
+        }
+
+        fn certificate(self, height: u64) -> Certificate {
+            let epoch = (height - 1) / EPOCH_LENGTH;
+            let position = Position { epoch: Epoch(epoch), slot: Slot(height - epoch * EPOCH_LENGTH) };
+            let block_hash = BlockHash(B256::with_last_byte(self.fork));
+            let statement = Attested { position, height: Height(height), block_hash };
+            Certificate { statement, signatures: Signatures::new(&BTreeMap::new()) }
         }
 
         /// A node leaves an epoch once it has the epoch's last block and its certificate.
@@ -182,7 +198,7 @@ mod tests {
 
     impl EpochHistory for Node {
         fn newest(&self) -> Option<Certificate> {
-            (self.certified > 0).then(|| certificate(self.certified))
+            (self.certified > 0).then(|| self.certificate(self.certified))
         }
 
         fn tip(&self) -> Height {
@@ -190,19 +206,12 @@ mod tests {
         }
 
         fn end_of(&self, epoch: Epoch) -> Option<Certificate> {
-            (epoch < self.epoch()).then(|| certificate((epoch.0 + 1) * EPOCH_LENGTH))
+            (epoch < self.epoch()).then(|| self.certificate((epoch.0 + 1) * EPOCH_LENGTH))
         }
 
         fn ordering_of(&self, _: Epoch) -> Option<String> {
             None
         }
-    }
-
-    fn certificate(height: u64) -> Certificate {
-        let epoch = (height - 1) / EPOCH_LENGTH;
-        let position = Position { epoch: Epoch(epoch), slot: Slot(height - epoch * EPOCH_LENGTH) };
-        let statement = Attested { position, height: Height(height), block_hash: BlockHash::default() };
-        Certificate { statement, signatures: Signatures::new(&BTreeMap::new()) }
     }
 
     /// Returns the messages that `sender` receives after it has sent `first`, or `None` if the exchange does not
@@ -230,9 +239,10 @@ mod tests {
 
     #[test]
     fn every_exchange_between_two_nodes_on_a_slow_link_ends() {
-        for sender in Node::all() {
-            for recipient in Node::all() {
-                let certificates = (1..=sender.certified).map(certificate).map(CatchUpReply::Certificate);
+        for sender in Node::all_on(0) {
+            for recipient in Node::all_on(0).chain(Node::all_on(1)) {
+                let certificates = (1..=sender.certified)
+                    .map(|height| CatchUpReply::Certificate(sender.certificate(height)));
                 for first in certificates.chain([sender.position()]) {
                     let has_ended = exchange(sender, recipient, first.clone()).is_some();
                     assert!(has_ended, "{sender:?} sent {first:?} to {recipient:?}");
@@ -245,10 +255,10 @@ mod tests {
     fn a_lagging_node_receives_the_highest_certificate_of_its_epoch() {
         for ahead in 1..=HIGHEST {
             for behind in 0..ahead {
-                let lagging = Node { tip: behind, certified: behind };
-                let peer = Node { tip: ahead, certified: ahead };
+                let lagging = Node::intact(behind);
+                let peer = Node::intact(ahead);
                 let epoch_end = (behind / EPOCH_LENGTH + 1) * EPOCH_LENGTH;
-                let expected = CatchUpReply::Certificate(certificate(ahead.min(epoch_end)));
+                let expected = CatchUpReply::Certificate(peer.certificate(ahead.min(epoch_end)));
                 let received = exchange(lagging, peer, lagging.position()).unwrap();
                 assert!(received.contains(&expected), "{lagging:?} received {received:?} from {peer:?}");
             }
@@ -257,11 +267,11 @@ mod tests {
 
     #[test]
     fn a_peer_gets_its_next_reply_after_the_interval_or_in_its_next_epoch() {
-        let node = Node { tip: HIGHEST, certified: HIGHEST };
+        let node = Node::intact(HIGHEST);
         let mut responder = CatchUpResponder::default();
         let began = Instant::now();
         let mut gets_reply = |tip, elapsed| {
-            let position = Node { tip, certified: tip }.position();
+            let position = Node::intact(tip).position();
             !node.reply(&mut responder, &position, began + elapsed).is_empty()
         };
         assert!(gets_reply(0, Duration::ZERO));
