@@ -16,12 +16,13 @@ use synod_consensus_core::committee::{Certificate, Committee, History, Limits, P
 use synod_consensus_core::{Durable, Replica};
 use synod_ledger::Executed;
 use synod_types::committee::EpochRecord;
-use synod_types::{B256, BlockHash, Genesis, Height, Slot};
+use synod_types::{B256, BlockHash, Epoch, Genesis, Height, Slot};
 
 use super::changes::allowlist;
 use super::epoch::{EpochState, SharedEpoch, StoredEpochs};
 use super::payload::checked::{CheckedPayloads, PayloadValidator};
 use super::proofs::certificates::CertificateStore;
+use super::proofs::epoch_ends::stored_ends;
 use super::seat::inquiry::InquiryLatch;
 use super::seat::vote_journal::{JournalHeader, SyncTimes, VoteJournal};
 use super::seat::{OpenedSeat, OwnSeat};
@@ -66,6 +67,7 @@ pub(in crate::driver) struct EpochStarter {
 impl EpochStarter {
     /// Reopens the epoch that this node was in when it stopped, and restores the chain's certified height.
     pub(in crate::driver) fn resume(&self) -> Result<StartedEpoch, NodeError> {
+        self.restore_latest_epoch_end()?;
         let (committee, has_ended) = self.current_committee()?;
         if let Some(certificate) = self.certificates.newest() {
             self.chain.on_certified(certificate.statement.height);
@@ -82,6 +84,29 @@ impl EpochStarter {
             .previous_header
             .map_or(Ok(true), |found| may_lack_signed(&self.folder, tip, found.epoch.is_some()))?;
         self.seat.begin_inquiry((!may_lack).then(|| started.replica.protocol().highest_known()));
+        Ok(())
+    }
+
+    /// Restores the certificate of the latest committee change from its second copy, if the certificate log has
+    /// lost it.
+    ///
+    /// The background repair covers only changes that are known to be final. Without this certificate, the
+    /// change may never become final again: a member that has left the old epoch cannot vote there, and a member
+    /// that is still there needs the certificate to enter the new epoch.
+    fn restore_latest_epoch_end(&self) -> Result<(), NodeError> {
+        let Some(record) = self.epochs.records().next() else { return Ok(()) };
+        let height = record.base;
+        if record.epoch == Epoch(0) || self.epochs.certificate_at(height).is_some() {
+            return Ok(());
+        }
+        let ends = stored_ends(&self.folder, &self.genesis);
+        let Some(end) = ends.iter().find(|end| end.next.base == height) else { return Ok(()) };
+        // If this node has computed another block, the certificate would make that block appear final.
+        if !self.chain.is_on_best_chain(height, end.certificate.statement.block_hash) {
+            return Ok(());
+        }
+        self.certificates.store_durably(&end.certificate).map_err(NodeError::Certificates)?;
+        tracing::warn!(%height, "the certificate of an epoch's last block was lost, and is stored again");
         Ok(())
     }
 

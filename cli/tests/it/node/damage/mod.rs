@@ -8,6 +8,7 @@
 
 #![allow(clippy::print_stdout)]
 
+mod epoch_ends;
 mod networks;
 
 use std::fs;
@@ -79,22 +80,6 @@ fn a_proof_of_work_node_recovers_from_damaged_files_without_serving_wrong_data()
         2,
         "pruned:blocks/old:lost,whole:index/past/state:lost",
     );
-}
-
-#[test]
-fn a_member_without_its_certificates_gets_the_end_of_an_epoch_from_a_peer() {
-    let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
-    net.json(&["validator", "order", "zab"]);
-    let paid = net.pay(2);
-    net.json(&["testnet", "stop", "2"]);
-    ["certificates", "epochs"].iter().for_each(|name| remove(&net.folder(2).join(name)));
-    let archive = net.0.path().join("chain.synod");
-    let export = || net.synod(&["chain", "export", "2", text(&archive)]).status.code();
-    assert_eq!(export(), Some(6));
-    net.json(&["testnet", "start", "2"]);
-    net.until("a whole backup", || {
-        export() == Some(0) && net.json(&["chain", "check", text(&archive)])["last"] == paid["height"]
-    });
 }
 
 fn run_damage_matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
