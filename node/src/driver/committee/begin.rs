@@ -22,7 +22,7 @@ use super::changes::allowlist;
 use super::epoch::{EpochState, SharedEpoch, StoredEpochs};
 use super::payload::checked::{CheckedPayloads, PayloadValidator};
 use super::proofs::certificates::CertificateStore;
-use super::proofs::epoch_ends::stored_ends;
+use super::proofs::epoch_ends::unverified_ends;
 use super::seat::inquiry::InquiryLatch;
 use super::seat::vote_journal::{JournalHeader, SyncTimes, VoteJournal};
 use super::seat::{OpenedSeat, OwnSeat};
@@ -99,13 +99,18 @@ impl EpochStarter {
         if record.epoch == Epoch(0) || self.epochs.certificate_at(height).is_some() {
             return Ok(());
         }
-        let ends = stored_ends(&self.folder, &self.genesis);
-        let Some(end) = ends.iter().find(|end| end.next.base == height) else { return Ok(()) };
+        let Some(ended) = self.epochs.record_before(&record) else { return Ok(()) };
+        let ended = self.committee(ended)?;
         // If this node has computed another block, the certificate would make that block appear final.
-        if !self.chain.is_on_best_chain(height, end.certificate.statement.block_hash) {
-            return Ok(());
-        }
-        self.certificates.store_durably(&end.certificate).map_err(NodeError::Certificates)?;
+        let proves_own_block = |certificate: &Certificate| {
+            certificate.statement.height == height
+                && self.chain.is_on_best_chain(height, certificate.statement.block_hash)
+                && certificate.verify(&ended).is_ok()
+        };
+        // The chain names the old committee, so the copies of earlier epochs need not be intact.
+        let mut copies = unverified_ends(&self.folder, &self.genesis).into_iter().map(|end| end.certificate);
+        let Some(certificate) = copies.find(proves_own_block) else { return Ok(()) };
+        self.certificates.store_durably(&certificate).map_err(NodeError::Certificates)?;
         tracing::warn!(%height, "the certificate of an epoch's last block was lost, and is stored again");
         Ok(())
     }

@@ -5,10 +5,12 @@ use crate::chain::long_history::text;
 use crate::support::net::Net;
 
 /// Ends the epoch with a change of the chain rules, and waits until `nodes` have the certificate's second copy.
-fn end_epoch(net: &Net, nodes: &[usize]) {
-    net.json(&["validator", "set", "block_gas=50000000"]);
+/// Returns the path of that copy within a data directory.
+fn end_epoch(net: &Net, rule: &str, nodes: &[usize]) -> String {
+    net.json(&["validator", "set", rule]);
     let file = format!("epochs/{}.synod", net.head(0).0);
     net.until("the second copies", || nodes.iter().all(|node| net.folder(*node).join(&file).exists()));
+    file
 }
 
 #[test]
@@ -31,10 +33,13 @@ fn a_member_without_its_certificates_gets_the_end_of_an_epoch_from_a_peer() {
 fn a_committee_continues_after_all_members_lose_their_certificates_at_the_end_of_an_epoch() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
     let members = [0, 1, 2];
-    end_epoch(&net, &members);
+    let earlier_copy = end_epoch(&net, "block_gas=50000000", &members);
+    end_epoch(&net, "block_gas=60000000", &members);
     net.json(&["testnet", "down"]);
     for member in members {
         remove(&net.folder(member).join("certificates"));
+        // The latest epoch's copy must be enough.
+        remove(&net.folder(member).join(&earlier_copy));
     }
     net.json(&["testnet", "up"]);
     net.pay(0);
@@ -44,7 +49,7 @@ fn a_committee_continues_after_all_members_lose_their_certificates_at_the_end_of
 fn a_member_without_its_certificates_helps_a_lagging_member_into_the_next_epoch() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
     net.json(&["testnet", "stop", "2"]);
-    end_epoch(&net, &[0]);
+    end_epoch(&net, "block_gas=50000000", &[0]);
     net.pay(0);
     net.json(&["testnet", "down"]);
     remove(&net.folder(0).join("certificates"));

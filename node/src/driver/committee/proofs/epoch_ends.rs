@@ -32,6 +32,11 @@ pub(in crate::driver) fn next_record(block: &Block) -> Option<EpochRecord> {
 /// Reads the proofs of committee changes from `epochs/` and `snapshots/`, keeping those that can be verified
 /// from the genesis.
 pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Succession> {
+    verified_successions(genesis, unverified_ends(folder, genesis))
+}
+
+/// Reads the proofs of committee changes from `epochs/` and `snapshots/`, in no particular order.
+pub(in crate::driver) fn unverified_ends(folder: &Path, genesis: &Genesis) -> Vec<Succession> {
     let files =
         |name| listing::read_dir(folder.join(name)).into_iter().flatten().flatten().map(|file| file.path());
     let hash = genesis.hash();
@@ -47,10 +52,7 @@ pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Su
     };
     let proofs = files("snapshots").filter(|path| path.extension().is_some_and(|kind| kind == "proof"));
     let proofs = proofs.filter_map(|path| SnapshotProof::from_bytes(&std::fs::read(path).ok()?));
-    verified_successions(
-        genesis,
-        files(EPOCHS).filter_map(read).chain(proofs.flat_map(|proof| proof.ends)).collect(),
-    )
+    files(EPOCHS).filter_map(read).chain(proofs.flat_map(|proof| proof.ends)).collect()
 }
 
 /// Verifies proofs of committee changes starting from the genesis committee, and returns the longest valid
