@@ -209,11 +209,13 @@ impl ProofOfWork {
     }
 
     pub(super) fn on_ask_headers(&mut self, from: Peer, locator: &[BlockHash], cx: &mut Cx<'_>) {
-        let fork = locator.iter().find_map(|hash| self.tree.chain_height(*hash)).unwrap_or(0);
-        let limit = self.config.limits.headers_per_message.min(HEADERS_LIMIT) as u64;
-        let headers =
-            (fork + 1..=fork.saturating_add(limit)).map_while(|height| self.tree.chain_header(height));
-        let headers: Vec<HashedHeader> = headers.collect();
+        // During a reorganisation, the executed chain has less work than this node has advertised. The peer
+        // would take its headers for a failure to prove that claim, and would penalise this node.
+        let tip = self.tree.tip();
+        let is_rewound = tip.work < self.advertised.work && self.tree.contains(self.advertised.hash);
+        let end = if is_rewound { self.advertised.hash } else { tip.header.hash() };
+        let limit = self.config.limits.headers_per_message.min(HEADERS_LIMIT);
+        let headers = self.tree.headers_after(locator, end, limit);
         let bytes = headers.len() * HEADER_LENGTH;
         self.send_large_response(from, Message::Headers { headers }, bytes, cx);
     }

@@ -360,6 +360,28 @@ fn pow_9_a_node_restarted_during_a_reorganisation_returns_to_the_heaviest_logged
 }
 
 #[test]
+fn p2p_9_a_node_proves_its_advertised_tip_during_a_reorganisation() {
+    let config = config(Limits::default());
+    let shared = easy_branch(&config, &[], 2, 1);
+    let old = [shared.clone(), easy_branch(&config, &shared, 3, 1)].concat();
+    let new = easy_branch(&config, &shared, 4, 2);
+    // A peer may have any part of the advertised chain, or be on the new branch already.
+    let on_old_chain = (0..old.len()).map(|index| (vec![old[index].hash()], index + 1));
+    let on_new_branch = (vec![new[0].hash(), shared[1].hash()], shared.len());
+    for (locator, known_count) in on_old_chain.chain([on_new_branch]) {
+        let mut node = TestNode::new(config.clone());
+        old.iter().chain(&new[..3]).for_each(|body| node.receive(1, Message::NewBlock(body.clone())));
+        // The request arrives before the ledger has executed a block of the new branch.
+        let overtaking = ProofOfWork::check(&config, Peer(1), Message::NewBlock(new[3].clone())).unwrap();
+        node.inputs.push_back(Input::Message { from: Peer(1), message: overtaking });
+        node.receive(2, Message::AskHeaders { locator });
+        let expected = (Peer(2), Message::Headers { headers: headers(&old[known_count..]) });
+        assert!(node.sent.contains(&expected), "after {known_count} blocks");
+        assert_eq!(node.tip(), new[3].hash());
+    }
+}
+
+#[test]
 fn pow_6_a_wrong_body_blames_its_sender_and_the_right_one_is_taken_from_another() {
     let config = config(Limits::default());
     let blocks = easy_branch(&config, &[], 1, 1);

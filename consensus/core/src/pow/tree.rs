@@ -420,6 +420,38 @@ impl HeaderTree {
         (at, path)
     }
 
+    /// Returns up to `limit` headers of the chain that ends at `end`, which may be on a side branch. They follow
+    /// the first block of `locator` that is on that chain, or else the genesis block.
+    pub(super) fn headers_after(
+        &self,
+        locator: &[BlockHash],
+        end: BlockHash,
+        limit: usize,
+    ) -> Vec<HashedHeader> {
+        let (fork, side_branch) = self.branch(end, None);
+        let Some(fork_height) = self.chain_height(fork) else { return Vec::new() };
+        let side_block_at = |height: u64| {
+            let index = usize::try_from(height.checked_sub(fork_height + 1)?).ok()?;
+            self.node(*side_branch.get(index)?)
+        };
+        let height_of = |hash: &BlockHash| match self.chain_height(*hash) {
+            Some(height) => (height <= fork_height).then_some(height),
+            None => {
+                let height = self.node(*hash)?.height;
+                (side_block_at(height)?.header.hash() == *hash).then_some(height)
+            }
+        };
+        let header_at = |height| {
+            if height <= fork_height {
+                self.chain_header(height)
+            } else {
+                Some(side_block_at(height)?.header)
+            }
+        };
+        let known_height = locator.iter().find_map(height_of).unwrap_or(0);
+        (known_height + 1..).take(limit).map_while(header_at).collect()
+    }
+
     /// Makes an executed block the tip. Blocks deeper than `recent_blocks` move to the compact store of old
     /// headers.
     ///
