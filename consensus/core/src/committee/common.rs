@@ -62,6 +62,8 @@ pub struct Common {
     pub(crate) fetches_certified_blocks: bool,
     /// The epoch's last slot, once it is known.
     pub(crate) ended_at: Option<Slot>,
+    /// True once another member has announced that it is in a later epoch.
+    pub(crate) is_superseded: bool,
     /// The last slot of each group of blocks, if the protocol decides several blocks at once (EPaxos).
     /// Members then form finality certificates only for these slots and for the epoch's last slot.
     pub(crate) group_ends: Option<BTreeSet<Slot>>,
@@ -94,6 +96,7 @@ impl Common {
             fetching: None,
             fetches_certified_blocks: true,
             ended_at: history.has_ended.then_some(executed),
+            is_superseded: false,
             group_ends: None,
             status_responded_at: BTreeMap::new(),
             journalled_bytes: 0,

@@ -11,6 +11,7 @@
 //!   the oldest executable transaction in the mempool. `bytes` is the size of the pending transactions that
 //!   are not in an open proposal of this node.
 //! - It reports network and disk latencies with [`Outcome::Measured`].
+//! - It reports members that are in a later epoch with [`Outcome::Superseded`].
 
 use std::fmt::Debug;
 
@@ -226,6 +227,9 @@ pub enum Outcome {
     /// The node's latest measurements of network and disk latency, from which the leader timeout is
     /// calculated. Without measurements, the timeout stays near its configured minimum.
     Measured(Measurements),
+    /// Another member has announced that it is in a later epoch, where it serves no requests of this one. The
+    /// announcement is not verified, so it may only shorten waits.
+    Superseded,
 }
 
 /// How long a member waits before it proposes transactions that were submitted to other nodes.

@@ -192,6 +192,7 @@ pub trait Rules: Sized + Debug {
                 }
             }
             Input::Done(Outcome::Ended { position }) => common.ended_at = Some(position.slot),
+            Input::Done(Outcome::Superseded) => common.is_superseded = true,
             Input::Done(Outcome::Measured(measurements)) => {
                 common.timeout.record_measurements(measurements, common.quorum(), cx.now());
             }

@@ -114,6 +114,10 @@ impl Zab {
     /// again as the download has taken so far, because that is what fetching the same transactions would waste.
     pub(super) fn is_downloading(&self, now: Time) -> bool {
         let Some(download) = &self.download else { return false };
+        // A leader that has left the committee epoch is silent too, but will never send the payloads.
+        if self.common.is_superseded && !mutant!("gen-8-download-outlives-epoch") {
+            return false;
+        }
         let limits = self.common.limits();
         let longest_ms = limits.base_timeout_ms.saturating_mul(TRANSIT_TIMEOUTS).min(limits.timeout_cap_ms);
         // One payload can take longer than any leader timeout. A disconnection ends this wait, because it ends the requests.

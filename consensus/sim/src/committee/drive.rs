@@ -15,7 +15,7 @@ use crate::swarm::Fault;
 use crate::trace::TraceKind;
 use crate::words::{Spoken as _, Words, committee_event, short};
 use synod_consensus_core::committee::{
-    CommitteeMessage as _, Event as ProtocolEvent, Job, MemberIndex, Outcome,
+    CommitteeMessage as _, CommitteeProtocol as _, Event as ProtocolEvent, Job, MemberIndex, Outcome,
 };
 use synod_consensus_core::effects::Effect;
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
@@ -97,6 +97,10 @@ impl<C: Chain> World<C> {
         match &envelope.packet {
             Packet::AskBlocks { from } => self.serve_blocks(at, envelope.from, *from),
             Packet::Blocks { from, bodies } => self.receive_fetched_blocks(at, *from, bodies),
+            Packet::Where if envelope.epoch > self.processes[at].committee.epoch() => {
+                self.notify_of_later_epoch(at, envelope.from);
+                self.handle_message_from_other_epoch(at, envelope.from, envelope.epoch);
+            }
             _ if envelope.epoch != self.processes[at].committee.epoch() => {
                 self.handle_message_from_other_epoch(at, envelope.from, envelope.epoch);
             }
@@ -111,6 +115,14 @@ impl<C: Chain> World<C> {
         // As between real nodes, only certificates reach a follower, or count when they come from one.
         let are_members = process.is_member() && process.committee.member(from).is_some();
         if !are_members && message.as_certified().is_none() {
+            return;
+        }
+        // A real node drops a known certificate, so the protocol cannot take it for a sign of life.
+        if let Some(received) = message.as_certified()
+            && let Some(replica) = &process.replica
+            && let Some(newest) = replica.protocol().common().newest_certificate()
+            && received.slot() <= newest.slot()
+        {
             return;
         }
         let Some(config) =

@@ -161,6 +161,13 @@ impl<C: Chain> World<C> {
         }
     }
 
+    /// Notifies the protocol if a peer that has announced a later epoch is a member of this one.
+    pub(super) fn notify_of_later_epoch(&mut self, at: usize, from: Peer) {
+        if self.processes[at].committee.member(from).is_some() {
+            self.feed(at, Input::Done(Outcome::Superseded));
+        }
+    }
+
     /// Responds to a message from another epoch. A lagging sender gets the certificate that ended its epoch.
     /// If this process lags instead, it announces its own epoch.
     pub(super) fn handle_message_from_other_epoch(&mut self, at: usize, from: Peer, epoch: Epoch) {
@@ -200,9 +207,13 @@ impl<C: Chain> World<C> {
     /// are noticed (GEN-8). Does nothing until the first epoch has ended.
     pub(super) fn announce_epochs_periodically(&mut self, now: Time) {
         let is_time = (now.0 / 1_000).is_multiple_of(ANNOUNCE_EPOCH_MS);
-        if !is_time || self.processes.iter().all(|process| process.ends.is_empty()) {
-            return;
+        if is_time && self.processes.iter().any(|process| !process.ends.is_empty()) {
+            self.announce_epochs();
         }
+    }
+
+    /// Makes every running process announce its epoch to all members.
+    pub(super) fn announce_epochs(&mut self) {
         for at in 0..self.processes.len() {
             if self.processes[at].replica.is_none() {
                 continue;

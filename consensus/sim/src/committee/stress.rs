@@ -3,16 +3,16 @@
 //! The scenarios cover high latency, slow disks, expensive blocks, low-bandwidth links, hung ledgers, and
 //! primaries that only appear to work. They inject no random faults, and each returns true if its rule holds.
 
-use synod_types::codec;
+use synod_types::{Epoch, codec};
 
-use super::application::Node;
+use super::application::{Chain as _, Node};
 use super::figures::fault_free_world;
 use super::ledger::{TRANSFER, Transfer};
 use super::model::ModelChain;
 use super::ordering::{Lies, Simulated};
 use super::{Event, Packet, World};
 use crate::swarm::{Fault, Swarm};
-use synod_consensus_core::committee::{CommitteeMessage as _, Limits, Pickup};
+use synod_consensus_core::committee::{CommitteeMessage as _, Limits, MemberIndex, Pickup};
 use synod_consensus_core::epaxos::EPaxos;
 use synod_consensus_core::fast_paxos::FastPaxos;
 use synod_consensus_core::protocol::{Input, Peer};
@@ -212,6 +212,14 @@ impl<P: Simulated> Scene<P> {
         self.wait_for(&[transfer])
     }
 
+    /// Submits a committee change that ends the first epoch. It readmits member 31, which does not exist.
+    fn submit_committee_change(&mut self) {
+        let change = self.world.chain.rejoin(MemberIndex(31), Epoch(0), 1).expect("a small epoch");
+        for at in self.running.clone() {
+            self.world.receive_transaction(at, &change);
+        }
+    }
+
     fn follower(&self) -> usize {
         self.world.leader().map_or(1, |leader| (usize::from(leader.0) + 1) % self.running.len())
     }
@@ -304,6 +312,25 @@ pub(super) fn a_returning_member_adopts_a_long_uncertified_history<P: Simulated>
     scene.hang((absent + 1) % 3);
     scene.make_blocks(100);
     scene.payment_latency_after_return_of(absent) < 5_000 && scene.world.violation.is_none()
+}
+
+/// Checks that a returning member enters the next epoch within ten seconds, at whichever step of its catching up
+/// the other members leave the current one (GEN-8).
+pub(super) fn a_member_that_is_catching_up_enters_the_next_epoch<P: Simulated>() -> bool {
+    const DELAY_MS: u64 = 50;
+    const ANNOUNCEMENT_INTERVAL_MS: u64 = 2_000;
+    (0..10).all(|round_trips| {
+        let mut scene = Scene::<P>::new(4, DELAY_MS, Limits::default());
+        let absent = scene.miss_blocks(20);
+        scene.world.start(absent);
+        scene.pass_ms(round_trips * 2 * DELAY_MS);
+        scene.submit_committee_change();
+        for _ in 0..5 {
+            scene.world.announce_epochs();
+            scene.pass_ms(ANNOUNCEMENT_INTERVAL_MS);
+        }
+        scene.world.processes[absent].committee.epoch() == Epoch(1) && scene.world.violation.is_none()
+    })
 }
 
 /// Checks that on a high-latency network, a payment does not wait for the previous consensus instance
@@ -505,6 +532,7 @@ mod tests {
         low_bandwidth_links_carry_each_payload_once: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         a_returning_member_restores_the_quorum: Paxos FastPaxos Zab EPaxos;
         a_returning_member_adopts_a_long_uncertified_history: Paxos FastPaxos Zab;
+        a_member_that_is_catching_up_enters_the_next_epoch: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         small_payloads_are_pipelined: Pbft Bpcon Paxos FastPaxos Zab;
         followers_forward_an_overdue_transaction_to_the_leader: Pbft Bpcon Paxos Zab;
         an_idle_chain_produces_one_empty_block_per_interval: Pbft Bpcon Paxos FastPaxos Zab EPaxos;

@@ -49,3 +49,18 @@ fn members_under_zab_survive_a_soak() {
 fn an_offline_member_catches_up_across_a_finished_epoch() {
     majority::assert_catches_up_across_finished_epoch("zab");
 }
+
+#[test]
+fn a_follower_that_is_downloading_payloads_follows_the_others_into_the_next_epoch() {
+    let (net, _) = Net::up(&["--ordering", "zab", "--nodes", "3", "--faults", "--no-sync"]);
+    net.json(&["testnet", "stop", "2"]);
+    net.add_blocks(30);
+    // With this delay, the download of the missed payloads takes longer than the change.
+    net.json(&["testnet", "fault", "delay", "500", "2"]);
+    net.json(&["testnet", "start", "2"]);
+    net.until("the download", || ["synchronization", "broadcast"].contains(&&*net.ordering_fact(2, "phase")));
+    net.json(&["validator", "set", "block_gas=50000000"]);
+    net.json(&["testnet", "fault", "heal"]);
+    // The wallet gives up after a minute without progress, and a follower would wait two minutes for a payload.
+    net.pay(2);
+}

@@ -223,6 +223,12 @@ pub const MUTANTS: &[Mutant] = &[
         stress::a_slow_link_carries_missed_payloads_once
     ),
     caught_by!(
+        "gen-8-download-outlives-epoch",
+        "a follower waits for payloads from a leader that is in the committee's next epoch",
+        "GEN-8",
+        stress::a_member_that_is_catching_up_enters_the_next_epoch::<Zab>
+    ),
+    caught_by!(
         "gen-9-log-never-trimmed",
         "the log keeps all certified entries",
         "A7",

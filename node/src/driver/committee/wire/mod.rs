@@ -21,7 +21,7 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::{Sender, TrySendError};
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::agreement::{Agreement, Fault, MESSAGE_LIMIT, Message};
-use synod_consensus_core::committee::{Certificate, MemberIndex};
+use synod_consensus_core::committee::{Certificate, MemberIndex, Outcome};
 use synod_consensus_core::{Input, Peer, Protocol};
 use synod_types::{Epoch, Height, codec};
 
@@ -376,6 +376,10 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
 
     fn on_position(&mut self, from: PeerName, epoch: Epoch, height: Height, current: &EpochState) {
         self.heights.record_height(from, height);
+        // The protocol sees no message of a later epoch, and could take that member's silence for a slow link.
+        if epoch > current.epoch() && current.members.member(from).is_some() {
+            current.ordering.send(Input::Done(Outcome::Superseded));
+        }
         let own = OwnView { epoch: current.epoch(), history: &self.epochs, now: Instant::now() };
         let replies = self.catch_up.on_position(from, epoch, height, &own);
         self.send_replies(from, replies);
