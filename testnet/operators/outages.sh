@@ -27,6 +27,10 @@
 # The seed chooses the order of the faults, and each fault's node, size and duration (3 to 60 s). It does not control thread
 # scheduling or which packets are lost. A failure prints its replay command, and keeps the nodes' logs. The soak injects one
 # fault at a time, adds no latency, and runs no followers.
+#
+# After heavy packet loss, the kernel can hold a TCP connection at a few kbit/s for over a minute. A node takes that for a slow
+# link and keeps the connection, so the fault `loss` can exceed the time limits. One member then reports a connected member as
+# lagging, although both have the same height.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 main="$root/testnet/operators/outages/main.py"
