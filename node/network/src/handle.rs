@@ -162,8 +162,8 @@ impl Network {
         }
     }
 
-    /// Reports the validation result of a gossiped message. The node must report every message within ten
-    /// seconds.
+    /// Reports the validation result of a gossiped message. A message that has no result after ten seconds is
+    /// not relayed.
     pub fn report(&self, id: GossipId, verdict: Verdict) {
         if self.0.commands.try_send(Command::Judge(id, verdict)).is_err() {
             self.0.metrics.gossip_dropped(id.topic, "verdict_lost");

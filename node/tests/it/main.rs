@@ -2,6 +2,7 @@
 
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 
+mod block_relay;
 mod ethereum;
 mod exhaustion;
 mod explorer;

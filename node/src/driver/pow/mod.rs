@@ -7,6 +7,7 @@
 //! ```
 //!
 //! - `wire` encodes, decodes and checks messages, and `outlet` performs the protocol's effects.
+//! - `held_gossip` keeps a peer's block from being relayed before it is executed.
 //! - `execution` appends and reverts blocks, and builds templates.
 //! - `miner` is the built-in miner, and `templates` tracks the work given to external miners.
 //! - `time` handles jumps of the wall clock, and `measurements` reads the peers' clocks and watches slow links.
@@ -16,6 +17,7 @@
 
 pub(super) mod execution;
 mod external_miners;
+mod held_gossip;
 pub(super) mod measurements;
 pub(super) mod miner;
 pub(super) mod outlet;

@@ -12,7 +12,7 @@ use synod_types::Block;
 
 use super::execution::MiningTask;
 use super::miner::OwnMiner;
-use super::wire::{PowWriter, TipBits};
+use super::wire::PowWriter;
 use crate::driver::execution::LedgerCommand;
 use crate::driver::ordering::Outlet;
 use crate::driver::storage::lost_blocks::MiningPause;
@@ -27,8 +27,6 @@ pub(in crate::driver) struct PowOutlet {
     pub(in crate::driver) prefetcher: Prefetcher,
     /// The built-in miner, if mining is enabled.
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
-    /// The current difficulty target, shared with the code that validates gossip.
-    pub(in crate::driver) tip_bits: TipBits,
     /// Set while the node is waiting to recover blocks that it lost from its disk. Mining is paused in the
     /// meantime.
     pub(in crate::driver) mining_pause: Option<MiningPause>,
@@ -81,8 +79,7 @@ impl Outlet<ProofOfWork> for PowOutlet {
             }
             Effect::Start(Job::Search { template }) => self.start_mining(&template),
             Effect::Start(job) => {
-                if let Job::Assemble { bits, height, .. } = &job {
-                    self.tip_bits.set(*bits);
+                if let Job::Assemble { height, .. } = &job {
                     self.mining_pause.take_if(|pause| pause.is_over(*height, Instant::now()));
                     if self.mining_pause.is_some() {
                         // Mining now would start a branch that competes with the lost blocks. The job can be

@@ -6,26 +6,25 @@
 //! blocking send, so while the consensus thread is busy, the network's own bounded queues fill up and decide
 //! what to drop.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering as Atomic};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
+use std::time::Instant;
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::Sender;
-use synod_consensus_core::pow::{self, Fault, Message, ProofOfWork, Target};
+use synod_consensus_core::pow::{self, Fault, Message, ProofOfWork};
 use synod_consensus_core::{Input, Peer, Protocol};
+use synod_types::hash::sha256;
 
+use super::held_gossip::{HeldGossip, HeldMessage};
 use crate::driver::clock::Clock;
 use crate::driver::intake::TransactionHandler;
 use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
 use crate::network::{
-    Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
+    Class, Demerit, GossipId, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
 };
 
-/// A gossiped block is not relayed if its target is more than this many times easier than the tip's, because
-/// such blocks are cheap to produce.
-const RELAY_TARGET_FACTOR: u64 = 64;
 /// The number of bytes charged to a peer's rate limit for each request for its tip or for headers.
 const REQUEST_COST_BYTES: usize = 32 * 1024;
 /// The number of bytes charged to a peer's rate limit for each request for a block body, in addition to the
@@ -33,24 +32,13 @@ const REQUEST_COST_BYTES: usize = 32 * 1024;
 /// request per block.
 const BODY_REQUEST_COST_BYTES: usize = REQUEST_COST_BYTES / 4;
 
-/// The tip's compact difficulty target, shared with the code that validates gossip.
-#[derive(Debug, Clone, Default)]
-pub(in crate::driver) struct TipBits(Arc<AtomicU32>);
+/// The gossiped blocks that the reader has received, and that the writer may still relay.
+#[derive(Clone, Default)]
+pub(in crate::driver) struct HeldBlocks(Arc<Mutex<HeldGossip<GossipId>>>);
 
-impl TipBits {
-    /// Updates the tip's difficulty target.
-    pub(super) fn set(&self, bits: u32) {
-        self.0.store(bits, Atomic::Relaxed);
-    }
-
-    /// Returns true if a header with this target has enough work to be relayed.
-    fn is_worth_relaying(&self, bits: u32) -> bool {
-        let (Ok(tip), Ok(gossiped)) =
-            (Target::from_compact(self.0.load(Atomic::Relaxed)), Target::from_compact(bits))
-        else {
-            return false;
-        };
-        gossiped.to_number() / synod_types::U256::from(RELAY_TARGET_FACTOR) <= tip.to_number()
+impl HeldBlocks {
+    fn lock(&self) -> MutexGuard<'_, HeldGossip<GossipId>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -63,8 +51,7 @@ pub(in crate::driver) struct PowReader<D> {
     pub(in crate::driver) peers: PeerTable,
     /// The proof-of-work rules and limits against which messages are checked.
     pub(in crate::driver) config: pow::Config,
-    /// The tip's difficulty target, which decides whether gossiped blocks are relayed.
-    pub(in crate::driver) tip_bits: TipBits,
+    pub(in crate::driver) held_blocks: HeldBlocks,
     pub(in crate::driver) ordering: Sender<Input<ProofOfWork>>,
     /// The clock that peers may read.
     pub(in crate::driver) clock: Clock,
@@ -104,8 +91,9 @@ impl<D: TransactionHandler> PowReader<D> {
             NetworkEvent::Message { from, data } if self.peers.intercept_reply(from, &data) => {}
             NetworkEvent::Message { from, data } => self.on_direct_message(from, &data),
             NetworkEvent::Gossip { id, topic: Topic::Blocks, from, data } => {
-                let verdict = self.on_gossiped_block(from, &data);
-                self.network.report(id, verdict);
+                if let Err(verdict) = self.on_gossiped_block(id, from, &data) {
+                    self.network.report(id, verdict);
+                }
             }
             NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
                 self.transactions.on_gossip(id, from, data);
@@ -137,8 +125,9 @@ impl<D: TransactionHandler> PowReader<D> {
                 if let Message::Tip { height, .. } = &message {
                     self.peers.record_height(from, *height);
                 }
-                if let Err(fault) = self.check_and_forward(number, message) {
-                    penalise(&self.network, from, &fault);
+                match self.check(number, message) {
+                    Ok(input) => self.send_to_consensus(input),
+                    Err(fault) => penalise(&self.network, from, &fault),
                 }
             }
             Err(error) => {
@@ -148,29 +137,27 @@ impl<D: TransactionHandler> PowReader<D> {
         }
     }
 
-    fn on_gossiped_block(&self, from: PeerName, data: &[u8]) -> Verdict {
-        let Ok(message) = Message::from_bytes(data) else { return Verdict::Reject };
-        let bits = match &message {
-            Message::NewBlock(body) => body.header().header().bits,
-            Message::NewHeader(header) => header.header().bits,
-            // All other message types must be sent directly, never by gossip.
-            _ => return Verdict::Reject,
-        };
-        let Some(number) = self.peers.connection_number(from) else { return Verdict::Ignore };
-        if self.check_and_forward(number, message).is_err() {
-            return Verdict::Reject;
+    /// Passes a block to the protocol and holds its message, or returns the verdict with which it is dropped.
+    fn on_gossiped_block(&self, id: GossipId, from: PeerName, data: &[u8]) -> Result<(), Verdict> {
+        // All other message types must be sent directly, never by gossip.
+        let message = Message::from_bytes(data).ok().filter(is_announcement).ok_or(Verdict::Reject)?;
+        let number = self.peers.connection_number(from).ok_or(Verdict::Ignore)?;
+        let input = self.check(number, message).map_err(|_| Verdict::Reject)?;
+        // The message must be held before the protocol can announce the block.
+        let held = HeldMessage { id, from, digest: sha256(&[data]), received_at: Instant::now() };
+        let displaced = self.held_blocks.lock().hold(held);
+        if let Some(displaced) = displaced {
+            self.network.report(displaced, Verdict::Ignore);
         }
-        // The work was checked only against the header's own target, which may be very easy. Relaying every
-        // such block would let one peer flood the network.
-        if self.tip_bits.is_worth_relaying(bits) { Verdict::Accept } else { Verdict::Ignore }
+        self.send_to_consensus(input);
+        Ok(())
     }
 
-    fn check_and_forward(&self, from: Peer, message: Message) -> Result<(), Fault> {
+    fn check(&self, from: Peer, message: Message) -> Result<Input<ProofOfWork>, Fault> {
         // This is the only check of the proof of work in a peer's headers. Without it, a peer could claim the
         // heaviest branch at no cost.
         let message = ProofOfWork::check(&self.config, from, message)?;
-        self.send_to_consensus(Input::Message { from, message });
-        Ok(())
+        Ok(Input::Message { from, message })
     }
 
     fn send_to_consensus(&self, input: Input<ProofOfWork>) {
@@ -185,6 +172,7 @@ pub(in crate::driver) struct PowWriter {
     pub(in crate::driver) network: Network,
     /// The mapping between peer IDs and connection numbers.
     pub(in crate::driver) peers: PeerTable,
+    pub(in crate::driver) held_blocks: HeldBlocks,
 }
 
 impl PowWriter {
@@ -201,15 +189,23 @@ impl PowWriter {
     /// Sends a message to all peers, using gossip for new blocks and direct messages for everything else.
     pub(super) fn broadcast(&self, message: &Message) {
         let bytes = Bytes::from(message.to_bytes());
-        if matches!(message, Message::NewBlock(_) | Message::NewHeader(_)) {
-            if let Err(error) = self.network.gossip(Topic::Blocks, bytes) {
-                tracing::warn!(%error, "a new block was not gossiped: peers fetch it when they next ask for \
-                                        this node's tip");
-            }
-            return;
+        if is_announcement(message) {
+            return self.announce(bytes);
         }
         for name in self.peers.names() {
             self.network.send(name, class(message), bytes.clone());
+        }
+    }
+
+    /// Relays the gossiped message that has these bytes, or publishes them if none is held.
+    fn announce(&self, bytes: Bytes) {
+        let digest = sha256(&[&bytes]);
+        let held = self.held_blocks.lock().release(digest, Instant::now());
+        if let Some(id) = held {
+            self.network.report(id, Verdict::Accept);
+        } else if let Err(error) = self.network.gossip(Topic::Blocks, bytes) {
+            tracing::warn!(%error, "a new block was not gossiped: peers fetch it when they next ask for \
+                                    this node's tip");
         }
     }
 
@@ -219,6 +215,10 @@ impl PowWriter {
             penalise(&self.network, name, fault);
         }
     }
+}
+
+fn is_announcement(message: &Message) -> bool {
+    matches!(message, Message::NewBlock(_) | Message::NewHeader(_))
 }
 
 /// Returns the bytes that a message counts for in the rate limit of its sender.
@@ -250,19 +250,4 @@ fn penalise(network: &Network, peer: PeerName, fault: &Fault) {
     };
     tracing::warn!(%peer, %fault, "peer misbehaved");
     network.demote(peer, demerit);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn blocks_far_easier_than_the_tip_are_not_relayed() {
-        let tip = TipBits::default();
-        assert!(!tip.is_worth_relaying(0x1d00_ffff), "no block is passed on before there is a tip");
-        tip.set(0x1d00_ffff);
-        assert!(tip.is_worth_relaying(0x1d00_ffff) && tip.is_worth_relaying(0x1c00_ffff));
-        assert!(tip.is_worth_relaying(0x1d3f_0000) && !tip.is_worth_relaying(0x1e00_ffff));
-        assert!(!tip.is_worth_relaying(0));
-    }
 }

@@ -27,7 +27,7 @@ use crate::driver::pow::peer_clocks::PeerClocks;
 use crate::driver::pow::reorganisations::ReorganisationLog;
 use crate::driver::pow::rpc_backend::MiningBackend;
 use crate::driver::pow::time::watch_clock_jumps;
-use crate::driver::pow::wire::{PowReader, PowWriter, TipBits};
+use crate::driver::pow::wire::{HeldBlocks, PowReader, PowWriter};
 use crate::driver::shared::NodeHandles;
 use crate::driver::stop::spawn_until_stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
@@ -92,7 +92,7 @@ pub(in crate::driver) fn start(
         network: shared.network.clone(),
         peers: shared.peers.clone(),
         config: rules,
-        tip_bits: ordering.outlet.tip_bits.clone(),
+        held_blocks: ordering.outlet.writer.held_blocks.clone(),
         ordering: inputs.network,
         clock: shared.clock,
         transactions: shared.intake.clone(),
@@ -172,11 +172,14 @@ fn ordering_thread(
         replica,
         journal: Some(journal),
         outlet: PowOutlet {
-            writer: PowWriter { network: shared.network.clone(), peers: shared.peers.clone() },
+            writer: PowWriter {
+                network: shared.network.clone(),
+                peers: shared.peers.clone(),
+                held_blocks: HeldBlocks::default(),
+            },
             commands: rpc_backend.commands.clone(),
             prefetcher: shared.chain.reader().prefetcher(),
             miner: rpc_backend.miner.clone(),
-            tip_bits: TipBits::default(),
             mining_pause,
         },
         inbox,
