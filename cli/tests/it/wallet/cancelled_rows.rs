@@ -275,6 +275,8 @@ fn finishing_a_repeat_keeps_open_an_interrupted_repeat_that_has_only_its_cancell
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     fixture.expect_error_code(&repeat_list_command(&fixture, &[1, 0, 2]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
+    // While the first row is pending, the cancellation would race with it.
+    assert_eq!(fixture.balances_once_executed(), [0, 1, 0]);
     let run = fixture.listed_payments()[0]["reference"].as_str().unwrap().to_owned();
     fixture.json(&format!("wallet cancel --run {run}"));
     let moved =
