@@ -45,7 +45,7 @@ pub enum NetworkEvent {
         /// The peer that disconnected.
         peer: PeerName,
     },
-    /// A gossiped message. The node must validate it and pass the verdict to
+    /// A gossiped message. It is relayed only if the node validates it and passes the verdict to
     /// [`Network::report`](super::Network::report).
     Gossip {
         /// The id with which the node reports the message's validation result.

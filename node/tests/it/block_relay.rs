@@ -82,7 +82,8 @@ async fn p2p_2_a_node_relays_valid_blocks_but_no_forged_ones() {
     let mut genesis = genesis(BITS);
     // The difficulty stays low, so that forging is quick.
     genesis.pow.half_life_seconds = 3_600;
-    let (relay_folder, miner_folder) = (folder_with(&genesis), folder_with(&genesis));
+    let relay_folder = folder_with(&genesis);
+    let miner_folder = folder_with(&genesis);
     let relay = follower(relay_folder.path());
     let miner = with_peer(miner(miner_folder.path()), &relay);
     let address: PeerAddress = miner.p2p.peers[0].parse().unwrap();
