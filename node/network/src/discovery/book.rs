@@ -72,6 +72,9 @@ struct Entry {
     failing_since: Option<Duration>,
     #[serde(skip)]
     refusal_backoff: Duration,
+    /// True if the peer has responded in place of another peer, and has not been dialled since.
+    #[serde(skip)]
+    is_unexpected: bool,
 }
 
 impl Entry {
@@ -83,7 +86,20 @@ impl Entry {
             retry_at: Duration::ZERO,
             failing_since: None,
             refusal_backoff: Duration::ZERO,
+            is_unexpected: false,
         }
+    }
+
+    /// Returns true if a new address may replace this entry in a full bucket. An unexpected peer is kept like
+    /// a reachable one, because it may be this node's only link to another partition of the network.
+    fn is_replaceable(&self) -> bool {
+        self.state != State::Reached && (!self.is_unexpected || is_mutant("peers-evict-other-peer"))
+    }
+
+    /// Records that the peer is not at this address now.
+    fn mark_absent(&mut self) {
+        self.state = self.state.min(State::Lost);
+        self.is_unexpected = false;
     }
 }
 
@@ -207,24 +223,23 @@ impl AddressBook {
             // A host that shows a new key at each dial must not fill the bucket.
             bucket.retain(|entry| entry.address.socket != dialled.socket || entry.address == dialled);
         }
+        // If the bucket is full of reachable addresses, the new address must be able to replace `dialled`.
+        if !is_mutant("peers-keep-replaced-peer") {
+            self.entries_of(dialled).for_each(Entry::mark_absent);
+        }
         self.add_from(address, Origin { source, scope: dialled.scope() });
-        // Nor must such a host be dialled in a tight loop.
         if let Some(entry) = self.buckets.get_mut(&source).and_then(|bucket| bucket.last_mut())
             && entry.address == address
         {
+            entry.is_unexpected = true;
+            // A host that shows a new key at each dial must not be dialled in a tight loop.
             entry.retry_at = now + BACKOFF;
         }
     }
 
-    /// Returns the addresses of a peer that have not been reached and whose back-off has ended, with the
-    /// longest-waiting first.
-    pub(super) fn unreached_addresses(&self, name: PeerName, now: Duration) -> Vec<Address> {
-        let mut entries: Vec<_> = self.buckets.values().flatten().collect();
-        entries.retain(|entry| {
-            entry.address.name == name && entry.state != State::Reached && entry.retry_at <= now
-        });
-        entries.sort_by_key(|entry| entry.retry_at);
-        entries.into_iter().map(|entry| entry.address).collect()
+    /// Returns every stored address, whatever its back-off.
+    pub(super) fn addresses(&self) -> BTreeSet<Address> {
+        self.buckets.values().flatten().map(|entry| entry.address).collect()
     }
 
     pub(super) fn verified(&self) -> BTreeSet<Address> {
@@ -250,8 +265,8 @@ impl AddressBook {
     /// Adds an address that the peer `advertiser` advertised to the address book.
     ///
     /// Returns false if `advertiser` may not advertise such an address, as when a public peer advertises a
-    /// private one. Also returns false if the bucket for `advertiser`'s IP range is full of reachable
-    /// addresses.
+    /// private one. Also returns false if the bucket for `advertiser`'s IP range has no replaceable
+    /// address.
     pub(super) fn add(&mut self, address: Address, advertiser: Address) -> bool {
         self.add_from(address, advertiser.as_origin())
     }
@@ -268,7 +283,7 @@ impl AddressBook {
             return true;
         }
         if bucket.len() >= BUCKET {
-            let replaceable = (0..bucket.len()).filter(|at| bucket[*at].state != State::Reached);
+            let replaceable = (0..bucket.len()).filter(|at| bucket[*at].is_replaceable());
             let value = |at: &usize| (bucket[*at].failures < FAILING, bucket[*at].state);
             let Some(worst) = replaceable.min_by_key(value) else { return false };
             bucket.remove(worst);
@@ -304,7 +319,7 @@ impl AddressBook {
         let longest = if is_mutant("peers-long-backoff") { LONGEST_REFUSAL_BACKOFF } else { LONGEST_BACKOFF };
         let mut has_expired = false;
         for entry in self.entries_of(address) {
-            entry.state = entry.state.min(State::Lost);
+            entry.mark_absent();
             entry.failures = entry.failures.saturating_add(1);
             entry.retry_at = now + (BACKOFF * entry.failures).min(longest);
             entry.failing_since = if is_online { entry.failing_since.or(Some(now)) } else { None };

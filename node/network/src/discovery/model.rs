@@ -10,7 +10,8 @@ use alloy_primitives::B256;
 use super::address::{Address, EXPIRY};
 use super::book::{AddressBook, BUCKET, BUCKETS};
 use super::host_names::{self, Resolved};
-use super::selector::{Action, Connection, Event, OUTBOUND, Selector, TICK};
+use super::selector::{Action, Addresses, Connection, Event, OUTBOUND, Selector, TICK};
+use super::simulation::assert_fails_only_with_mutants;
 use crate::{Endpoint, Invitation, PeerAddress, PeerName, Scope};
 
 /// The index of the first IP range (/16) that the simulated attacker controls. The ranges with lower indexes
@@ -181,6 +182,47 @@ fn p2p_11_a_source_gains_no_slots_by_advertising_wrong_keys() {
     }
     assert_eq!(selector.book.len(), honest_book().len() + 2 * 16);
     assert_eq!(max_attacker_connections(&selector.book), OUTBOUND / 4);
+}
+
+#[test]
+fn p2p_11_a_full_bucket_keeps_an_unexpected_peer_until_it_has_been_dialled() {
+    assert_fails_only_with_mutants(&["peers-keep-replaced-peer", "peers-evict-other-peer"], || {
+        let advertiser = peer(0, 0);
+        let mut selector = selector(AddressBook::default());
+        for number in 0..BUCKET as u32 {
+            selector.book.add(peer(1, number), advertiser);
+            selector.book.record_reached(peer(1, number));
+        }
+        let dialled = peer(1, 0);
+        let found = Address { name: peer(2, 0).name, ..dialled };
+        selector.handle(Event::OtherPeer { dialled, found: found.name }, Duration::ZERO);
+        selector.book.add(peer(3, 0), advertiser);
+        let is_kept_before_dial = selector.book.addresses().contains(&found);
+
+        selector.handle(Event::Closed(found), TICK);
+        selector.book.add(peer(3, 0), advertiser);
+        is_kept_before_dial && !selector.book.addresses().contains(&found)
+    });
+}
+
+#[test]
+fn p2p_11_peers_behind_nat_do_not_delay_the_probe_of_a_former_address() {
+    assert_fails_only_with_mutants(&["peers-sweep-shares-limit"], || {
+        let connections: Vec<_> =
+            (0..30).map(|group| Connection { address: peer(group, 0), is_outbound: false }).collect();
+        let former = Address { socket: peer(0, 1).socket, ..peer(0, 0) };
+        let mut selector = selector(AddressBook::default());
+        selector.book.add(former, former);
+        let tick = || Event::Tick { connections: connections.clone(), reserved: BTreeSet::new() };
+        selector.handle(tick(), Duration::ZERO);
+        // Each peer claims an address, and no probe of those addresses ends.
+        for &connection in &connections {
+            let own = vec![connection.address.socket];
+            let addresses = Addresses { own, host_names: Vec::new(), others: Vec::new() };
+            selector.handle(Event::Responded(connection, addresses), TICK);
+        }
+        selector.handle(tick(), Duration::from_secs(30)).contains(&Action::Probe(former))
+    });
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Peer selection as a pure state machine that takes [`Event`]s and returns [`Action`]s (P2P-11).
 //!
 //! Invariant: nodes that could form one network with the addresses that they have learnt do so within a
-//! minute. The address book is bounded, so it may evict an outdated address before another peer takes it over.
+//! minute. The address book is bounded, so it may evict an outdated address before its new owner is found.
 //!
 //! - **Diversity is preferred, not required.** An outbound slot is *regular* if no older slot has its address
 //!   group, and its source has supplied less than a quarter of the slots. Any other slot is *provisional*: it
@@ -12,7 +12,8 @@
 //! - **A configured peer is also dialled at learnt addresses**, under the same quotas and back-off as any
 //!   other address. The driver keeps dialling the peer's configured addresses.
 //! - **An address can change hands.** If another peer responds at an address, that peer becomes an ordinary
-//!   candidate, under the quotas of the address's source.
+//!   candidate, under the quotas of the address's source. A node does not dial the peers that it already
+//!   reaches, so a regular *sweep* probes their former addresses instead.
 //! - **A peer's host names outlast its connection.** They are resolved again while the peer is disconnected.
 //!
 //! Two machines that know only each other and swap addresses need a third node, or a new invitation, to meet
@@ -43,8 +44,10 @@ const OUTBOUND_PER_SOURCE: usize = OUTBOUND / 4;
 const PROTECTED_SLOTS: usize = OUTBOUND / 2;
 /// The maximum number of concurrent dials.
 const MAX_DIALS: usize = 24;
-/// The maximum number of concurrent feeler connections, which verify advertised addresses.
+/// The maximum number of concurrent feeler connections that verify the addresses of responding peers.
 const MAX_PROBES: usize = 16;
+/// The minimum time between the starts of two sweeps over former addresses.
+const SWEEP_PAUSE: Duration = Duration::from_secs(20);
 /// The maximum number of concurrent lookups of host names.
 const MAX_LOOKUPS: usize = 8;
 /// The time after which a pending dial no longer counts towards the target number of outbound peers, because
@@ -125,6 +128,9 @@ pub(super) struct Selector {
     /// The outbound connections to learnt addresses, the oldest first.
     slots: Vec<Slot>,
     probes: BTreeSet<Address>,
+    /// The former addresses that the current sweep has yet to probe.
+    sweep: BTreeSet<Address>,
+    next_sweep: Duration,
     lookups_in_flight: usize,
     next_arbitrary_visit: Duration,
     ticks: u64,
@@ -142,8 +148,10 @@ struct Peer {
     /// When to request addresses; `None` while a request is in flight.
     request_at: Option<Duration>,
     request_pause: Duration,
-    /// The peers listed in this peer's last address response, or `None` before its first response.
-    neighbours: Option<Vec<PeerName>>,
+    /// The addresses of other peers in this peer's last address response, or `None` before its first response.
+    neighbours: Option<Vec<Address>>,
+    /// The peer's own addresses in its last address response.
+    claimed: BTreeSet<Address>,
 }
 
 /// A pending or established outbound connection to an address learnt through peer exchange.
@@ -178,6 +186,8 @@ impl Selector {
             dials: Vec::new(),
             slots: Vec::new(),
             probes: BTreeSet::new(),
+            sweep: BTreeSet::new(),
+            next_sweep: Duration::ZERO,
             lookups_in_flight: 0,
             next_arbitrary_visit: VISIT_PAUSE,
             ticks: 0,
@@ -197,11 +207,12 @@ impl Selector {
                 let quotas = self.apply_ip_range_quotas();
                 self.update_anchors();
                 self.dial(quotas, now, &mut actions);
+                self.sweep_former_addresses(now, &mut actions);
                 self.evict_surplus(now, &mut actions);
             }
             Event::Responded(from, addresses) => {
                 self.schedule_request(from.address.name, now);
-                self.learn_addresses(from, addresses, now, &mut actions);
+                self.learn_addresses(from, addresses, &mut actions);
             }
             Event::Rejected(name) => {
                 self.schedule_request(name, now);
@@ -246,6 +257,7 @@ impl Selector {
         self.dials.clear();
         self.slots.clear();
         self.probes.clear();
+        self.sweep.clear();
         self.lookups_in_flight = 0;
     }
 
@@ -253,8 +265,13 @@ impl Selector {
         self.peers.retain(|_, peer| connections.contains(&peer.connection));
         for &connection in connections {
             let name = connection.address.name;
-            let new =
-                Peer { connection, request_at: Some(now), request_pause: Duration::ZERO, neighbours: None };
+            let new = Peer {
+                connection,
+                request_at: Some(now),
+                request_pause: Duration::ZERO,
+                neighbours: None,
+                claimed: BTreeSet::new(),
+            };
             self.peers.entry(name).or_insert(new);
             if let Some(configured) = self.configured.get_mut(&name) {
                 configured.last_connected = now;
@@ -292,29 +309,24 @@ impl Selector {
         }
     }
 
-    fn learn_addresses(
-        &mut self,
-        from: Connection,
-        addresses: Addresses,
-        now: Duration,
-        actions: &mut Vec<Action>,
-    ) {
+    fn learn_addresses(&mut self, from: Connection, addresses: Addresses, actions: &mut Vec<Action>) {
         let advertiser = from.address;
         let mut neighbours = Vec::new();
         for address in addresses.others {
             if address.name != self.local && address.name != advertiser.name {
                 self.book.add(address, advertiser);
-                neighbours.push(address.name);
+                neighbours.push(address);
             }
-        }
-        if let Some(peer) = self.peers.get_mut(&advertiser.name) {
-            peer.neighbours = Some(neighbours);
         }
 
         let mut claimed: BTreeSet<_> =
             addresses.own.into_iter().map(|socket| Address { socket, ..advertiser }).collect();
         if from.is_outbound {
             claimed.insert(advertiser);
+        }
+        if let Some(peer) = self.peers.get_mut(&advertiser.name) {
+            peer.neighbours = Some(neighbours);
+            peer.claimed.clone_from(&claimed);
         }
         claimed.retain(|address| self.book.add(*address, advertiser));
         if from.is_outbound {
@@ -324,17 +336,50 @@ impl Selector {
         // New addresses are checked before they are passed on, and so are those that the peer no longer claims.
         let mut verified = self.book.verified();
         verified.retain(|address| address.name == advertiser.name);
-        let mut to_probe: Vec<Address> = claimed.symmetric_difference(&verified).copied().collect();
-        // A connected peer is not dialled, but one of its former addresses may now belong to an unknown peer.
-        if !is_mutant("peers-skip-former-addresses") {
-            to_probe.extend(self.book.unreached_addresses(advertiser.name, now));
-        }
-        for address in to_probe {
+        for &address in claimed.symmetric_difference(&verified) {
             let of_peer = self.probes.iter().filter(|probe| probe.name == advertiser.name).count();
             if self.probes.len() < MAX_PROBES && of_peer < OWN_ADDRESSES && self.probes.insert(address) {
                 actions.push(Action::Probe(address));
             }
         }
+    }
+
+    /// Probes the next address of the current sweep, because an unknown peer may have taken it over.
+    ///
+    /// These probes do not count towards [`MAX_PROBES`], which peers behind NAT can exhaust. Their number is
+    /// bounded because only one starts in each tick, and each ends within the request timeout.
+    fn sweep_former_addresses(&mut self, now: Duration, actions: &mut Vec<Action>) {
+        if self.sweep.is_empty() && now >= self.next_sweep {
+            self.sweep = self.former_addresses(now);
+            self.next_sweep = now + SWEEP_PAUSE;
+        }
+        if self.probes.len() >= MAX_PROBES && is_mutant("peers-sweep-shares-limit") {
+            return;
+        }
+        if let Some(address) = self.sweep.pop_first() {
+            actions.push(Action::Probe(address));
+        }
+    }
+
+    /// Returns the stored addresses that a connected peer no longer claims, and those of indirect peers that no
+    /// connected peer lists.
+    fn former_addresses(&self, now: Duration) -> BTreeSet<Address> {
+        let indirect = self.indirect_peers();
+        let listed: BTreeSet<Address> = self.indirect_addresses().collect();
+        let mut addresses = self.book.addresses();
+        addresses.retain(|address| match self.peers.get(&address.name) {
+            Some(peer) => {
+                let has_responded = peer.neighbours.is_some();
+                has_responded && !peer.claimed.contains(address) && !is_mutant("peers-skip-former-addresses")
+            }
+            None => {
+                indirect.contains(&address.name)
+                    && !listed.contains(address)
+                    && self.may_dial(*address, now)
+                    && !is_mutant("peers-skip-indirect-addresses")
+            }
+        });
+        addresses
     }
 
     fn learn_unexpected_peer(&mut self, dialled: Address, found: PeerName, now: Duration) {
@@ -409,7 +454,12 @@ impl Selector {
 
     /// Returns the peers of this node's peers. Blocks reach these nodes without a direct connection.
     fn indirect_peers(&self) -> BTreeSet<PeerName> {
-        self.peers.values().filter_map(|peer| peer.neighbours.as_ref()).flatten().copied().collect()
+        self.indirect_addresses().map(|address| address.name).collect()
+    }
+
+    /// Returns the addresses at which this node's peers have reached their own peers.
+    fn indirect_addresses(&self) -> impl Iterator<Item = Address> {
+        self.peers.values().filter_map(|peer| peer.neighbours.as_ref()).flatten().copied()
     }
 
     /// Dials as many addresses as are needed to reach the target number of outbound peers. If the target is

@@ -3,10 +3,10 @@
 //!
 //! `SYNOD_PEER_SEEDS` sets the number of random networks, and `SYNOD_PEER_SEED` replays a single seed.
 //!
-//! The faults are NAT, changing and swapped addresses, dynamic DNS names, sleep, outages, partitions,
-//! restarts, shared subnets and IPv6-only hosts. All nodes must form one network within 60 simulated seconds,
-//! if the addresses and names that they know allow it. A node whose address book is full may forget outdated addresses.
-//! The limits on inbound connections are not modelled.
+//! The faults are NAT, firewalls, changing and swapped addresses, dynamic DNS names, sleep, outages,
+//! partitions, restarts, shared subnets and IPv6-only hosts. All nodes must form one network within 60
+//! simulated seconds, if the addresses and names that they know allow it. A node whose address book is full may
+//! forget outdated addresses. The limits on inbound connections are not modelled.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
@@ -151,6 +151,23 @@ fn p2p_11_a_host_is_found_at_the_former_address_of_a_connected_peer() {
 }
 
 #[test]
+fn p2p_11_hosts_are_found_at_the_former_addresses_of_indirect_peers() {
+    assert_fails_only_with_mutants(&["peers-skip-indirect-addresses"], || {
+        let mut world = network_of((0..16).map(Uplink::accepting_inbound));
+        let finder = world.join(Uplink::behind_nat(16), Some(FOUNDER));
+        world.run(10);
+        let indirect: Vec<_> = (0..finder).filter(|host| !world.are_connected(finder, *host)).collect();
+        // The finder also visits an arbitrary address every 30 seconds, which cannot find four hosts.
+        for &former_owner in &indirect[..4] {
+            join_at_address_of(&mut world, former_owner, finder);
+        }
+        world.run(40);
+        world.hosts.iter_mut().for_each(|host| host.is_asleep = false);
+        world.run_and_check_reconnection().is_ok()
+    });
+}
+
+#[test]
 fn p2p_11_a_peer_is_followed_through_its_host_name_after_a_restart() {
     assert_fails_only_with_mutants(&["peers-forget-host-names"], || {
         let mut world =
@@ -167,14 +184,14 @@ fn p2p_11_a_peer_is_followed_through_its_host_name_after_a_restart() {
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn random_networks_catch_the_mutants_that_forget_host_names_or_ignore_peers() {
-    for id in ["peers-forget-host-names", "peers-ignore-other-peer"] {
+    for id in ["peers-forget-host-names", "peers-ignore-other-peer", "peers-skip-indirect-addresses"] {
         let seed = (0..500).find(|seed| mutant::with(id, || random_network(*seed).is_err()));
         println!("{id}: seed {seed:?}");
         assert!(seed.is_some(), "the mutant {id} survives");
     }
 }
 
-fn assert_fails_only_with_mutants(mutants: &[&str], scenario: impl Fn() -> bool) {
+pub(super) fn assert_fails_only_with_mutants(mutants: &[&str], scenario: impl Fn() -> bool) {
     assert!(scenario());
     for id in mutants {
         assert!(!mutant::with(id, &scenario), "the mutant {id} survives");
@@ -236,5 +253,24 @@ fn random_network(seed: u64) -> Result<(), String> {
         }
         world.run_and_check_reconnection()?;
     }
-    Ok(())
+
+    // Many hosts know each address, so one that finds a newcomer would hide that the others do not look.
+    for _ in 0..3 {
+        let former_owner = below(size);
+        let newcomer = join_at_address_of(&mut world, former_owner, below(size));
+        world.run(below(40) as u64);
+        world.hosts[newcomer].is_asleep = false;
+    }
+    world.run_and_check_reconnection()
+}
+
+/// Moves the host `former_owner` to a new address, and gives its old address to a new, sleeping host. The new
+/// host knows no peer, and only the host `finder` can reach it. Returns the new host's index.
+fn join_at_address_of(world: &mut World, former_owner: usize, finder: usize) -> usize {
+    let uplink = Uplink { is_behind_nat: false, ..world.hosts[former_owner].uplink };
+    let newcomer = world.join(uplink, None);
+    world.swap_addresses(former_owner, newcomer);
+    world.hosts[newcomer].admits_only = Some(finder);
+    world.hosts[newcomer].is_asleep = true;
+    newcomer
 }

@@ -42,6 +42,8 @@ pub(super) struct Host {
     pub(super) is_attacker: bool,
     /// True if the host announces a dynamic DNS name, which always resolves to its current addresses.
     pub(super) has_host_name: bool,
+    /// The only host that this host's firewall admits, if the firewall is on.
+    pub(super) admits_only: Option<usize>,
     pub(super) selector: Selector,
     /// The part of the host's IP addresses that no other host has at the same time.
     host_number: u8,
@@ -52,6 +54,8 @@ pub(super) struct Host {
     heard: BTreeSet<Address>,
     /// The hosts whose names this host has received.
     heard_names: BTreeSet<usize>,
+    /// The peers that have responded in place of another peer since the last check began.
+    met_unexpectedly: BTreeSet<Address>,
     /// The scheduled events, each with its due time on the host's clock.
     pending: Vec<(Duration, Event)>,
 }
@@ -95,8 +99,7 @@ impl Host {
     /// Returns true if the host has received more addresses than fit in a bucket, and has neither stored nor
     /// configured `socket` under any peer's name.
     fn may_have_evicted(&self, socket: SocketAddr) -> bool {
-        let is_stored =
-            self.selector.book.candidates(Duration::MAX).any(|known| known.address.socket == socket);
+        let is_stored = self.selector.book.addresses().iter().any(|known| known.socket == socket);
         let is_configured = self.inviter.iter().any(|address| address.socket == socket);
         self.heard.len() > BUCKET && !is_stored && !is_configured
     }
@@ -117,8 +120,10 @@ impl World {
             is_asleep: false,
             is_attacker: false,
             has_host_name: false,
+            admits_only: None,
             host_number: index as u8,
             heard_names: BTreeSet::new(),
+            met_unexpectedly: BTreeSet::new(),
             selector: self.selector(index, &inviter, AddressBook::default()),
             clock: Duration::ZERO,
             heard: inviter.iter().copied().collect(),
@@ -167,30 +172,34 @@ impl World {
     }
 
     /// Runs the simulation for a minute, and checks that the network has reconnected. If a host knew an
-    /// address or a name that led to another host at the start, the two must end up connected, directly or through other
-    /// hosts. An outdated address that a full address book has evicted does not count.
+    /// address or a name that led to another host at the start, the two must end up connected, directly or
+    /// through other hosts. An outdated address does not count if a full address book evicts it before the
+    /// host meets its new owner.
     pub(super) fn run_and_check_reconnection(&mut self) -> Result<(), String> {
         let mut possible = Vec::new();
         for (index, host) in self.hosts.iter().enumerate().filter(|(_, host)| !host.is_attacker) {
             let named = host.heard_names.iter().flat_map(|named| self.addresses(*named));
             for address in host.heard.iter().copied().chain(named) {
                 let Some(found) = self.peer_at(index, address.socket) else { continue };
-                // The book is bounded, so it need not keep an outdated address that has passed to another host.
-                if found != address && host.may_have_evicted(address.socket) {
-                    continue;
+                let is_outdated = found != address;
+                if !(is_outdated && host.may_have_evicted(address.socket)) {
+                    possible.push((index, found, is_outdated));
                 }
-                possible.push((index, index_of(found)));
             }
         }
-        possible.retain(|(_, to)| !self.hosts[*to].is_attacker);
+        self.hosts.iter_mut().for_each(|host| host.met_unexpectedly.clear());
         self.run(60);
         let networks = self.component_labels();
-        match possible.into_iter().find(|(from, to)| networks[*from] != networks[*to]) {
-            Some((from, to)) => {
-                Err(format!("host {from} could reach host {to}, but the networks are {networks:?}"))
+        for (from, found, is_outdated) in possible {
+            let host = &self.hosts[from];
+            let to = index_of(found);
+            let is_forgotten =
+                is_outdated && host.may_have_evicted(found.socket) && !host.met_unexpectedly.contains(&found);
+            if networks[from] != networks[to] && !is_forgotten && !self.hosts[to].is_attacker {
+                return Err(format!("host {from} could reach host {to}, but the networks are {networks:?}"));
             }
-            None => Ok(()),
         }
+        Ok(())
     }
 
     /// Returns the label of each host's connected component. Links through attackers do not count.
@@ -206,6 +215,10 @@ impl World {
             }
         }
         labels
+    }
+
+    pub(super) fn are_connected(&self, one: usize, other: usize) -> bool {
+        self.link_between(one, other).is_some()
     }
 
     /// Returns the addresses of the attackers to which the host `index` has outbound connections.
@@ -248,7 +261,8 @@ impl World {
             dialler.uplink.side == listener.uplink.side || dialler.is_attacker || listener.is_attacker;
         let is_listening =
             !listener.uplink.is_behind_nat && self.address(index_of(to), to.socket.is_ipv4()) == Some(to);
-        if !is_up(dialler) || !is_up(listener) || !is_same_side || !is_listening {
+        let is_admitted = listener.admits_only.is_none_or(|admitted| admitted == from);
+        if !is_up(dialler) || !is_up(listener) || !is_same_side || !is_listening || !is_admitted {
             return None;
         }
         self.address(from, to.socket.is_ipv4())
@@ -265,6 +279,7 @@ impl World {
     /// Tells host `index` if its dial to `dialled` reaches another host.
     fn report_unexpected_peer(&mut self, index: usize, dialled: Address) {
         if let Some(found) = self.peer_at(index, dialled.socket).filter(|found| found.name != dialled.name) {
+            self.hosts[index].met_unexpectedly.insert(found);
             self.hosts[index].pending.push((Duration::ZERO, Event::OtherPeer { dialled, found: found.name }));
         }
     }
@@ -278,7 +293,7 @@ impl World {
     }
 
     fn connect(&mut self, index: usize, to: Address, is_learnt: bool) -> bool {
-        if self.link_between(index, index_of(to)).is_some() {
+        if self.are_connected(index, index_of(to)) {
             return false;
         }
         self.report_unexpected_peer(index, to);
