@@ -46,6 +46,8 @@ pub(super) struct Candidate {
     pub(super) source: Group,
     /// True if the last dial to this address failed.
     pub(super) has_failed: bool,
+    /// True if the peer has rejected peer exchange since it was last reached at this address.
+    pub(super) has_rejected: bool,
     /// The time at which the address's back-off ended.
     pub(super) due_since: Duration,
 }
@@ -72,7 +74,7 @@ struct Entry {
     failing_since: Option<Duration>,
     #[serde(skip)]
     refusal_backoff: Duration,
-    /// True if the peer has responded in place of another peer, and has not been dialled since.
+    /// True if the peer has responded in place of another peer, and no dial to it has had a result since.
     #[serde(skip)]
     is_unexpected: bool,
 }
@@ -90,8 +92,8 @@ impl Entry {
         }
     }
 
-    /// Returns true if a new address may replace this entry in a full bucket. An unexpected peer is kept like
-    /// a reachable one, because it may be this node's only link to another partition of the network.
+    /// Returns true if a new address may replace this entry in a full bucket. An unexpected peer is kept,
+    /// because it may be this node's only link to another partition of the network.
     fn is_replaceable(&self) -> bool {
         self.state != State::Reached && (!self.is_unexpected || is_mutant("peers-evict-other-peer"))
     }
@@ -217,7 +219,8 @@ impl AddressBook {
     ) {
         let address = Address { name: found, ..dialled };
         if let Some(bucket) = self.buckets.get_mut(&source) {
-            if bucket.iter().any(|entry| entry.address == address) {
+            if let Some(entry) = bucket.iter_mut().find(|entry| entry.address == address) {
+                entry.is_unexpected = true;
                 return;
             }
             // A host that shows a new key at each dial must not fill the bucket.
@@ -235,11 +238,6 @@ impl AddressBook {
             // A host that shows a new key at each dial must not be dialled in a tight loop.
             entry.retry_at = now + BACKOFF;
         }
-    }
-
-    /// Returns every stored address, whatever its back-off.
-    pub(super) fn addresses(&self) -> BTreeSet<Address> {
-        self.buckets.values().flatten().map(|entry| entry.address).collect()
     }
 
     pub(super) fn verified(&self) -> BTreeSet<Address> {
@@ -346,6 +344,7 @@ impl AddressBook {
     pub(super) fn stop_advertising_and_back_off(&mut self, name: PeerName, now: Duration) {
         for entry in self.buckets.values_mut().flatten().filter(|entry| entry.address.name == name) {
             entry.state = State::Unverified;
+            entry.is_unexpected = false;
             entry.refusal_backoff = (2 * entry.refusal_backoff).clamp(BACKOFF, LONGEST_REFUSAL_BACKOFF);
             entry.retry_at = now + entry.refusal_backoff;
         }
@@ -395,6 +394,7 @@ impl AddressBook {
                 address: entry.address,
                 source: *source,
                 has_failed: entry.failures > 0,
+                has_rejected: !entry.refusal_backoff.is_zero(),
                 due_since: entry.retry_at,
             })
         })

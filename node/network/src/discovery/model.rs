@@ -197,31 +197,83 @@ fn p2p_11_a_full_bucket_keeps_an_unexpected_peer_until_it_has_been_dialled() {
         let found = Address { name: peer(2, 0).name, ..dialled };
         selector.handle(Event::OtherPeer { dialled, found: found.name }, Duration::ZERO);
         selector.book.add(peer(3, 0), advertiser);
-        let is_kept_before_dial = selector.book.addresses().contains(&found);
+        let is_kept_before_dial = selector.book.sources_of(found).next().is_some();
 
         selector.handle(Event::Closed(found), TICK);
         selector.book.add(peer(3, 0), advertiser);
-        is_kept_before_dial && !selector.book.addresses().contains(&found)
+        is_kept_before_dial && selector.book.sources_of(found).next().is_none()
     });
+}
+
+/// Returns an outdated address of the inbound peer in the IP range `group`.
+fn former_address(group: u32, number: u32) -> Address {
+    Address { socket: peer(group, 1 + number).socket, ..peer(group, 0) }
+}
+
+fn tick_with_inbound_peers(count: u32) -> Event {
+    let connections = (0..count).map(|group| Connection { address: peer(group, 0), is_outbound: false });
+    Event::Tick { connections: connections.collect(), reserved: BTreeSet::new() }
+}
+
+/// Returns a selector with one inbound peer in each of the first `count` IP ranges. Each peer has claimed an
+/// address, and no probe of those addresses ends.
+fn selector_with_inbound_peers(count: u32) -> Selector {
+    let mut selector = selector(AddressBook::default());
+    selector.handle(tick_with_inbound_peers(count), Duration::ZERO);
+    for address in (0..count).map(|group| peer(group, 0)) {
+        let addresses = Addresses { own: vec![address.socket], host_names: Vec::new(), others: Vec::new() };
+        selector
+            .handle(Event::Responded(Connection { address, is_outbound: false }, addresses), Duration::ZERO);
+    }
+    selector
 }
 
 #[test]
 fn p2p_11_peers_behind_nat_do_not_delay_the_probe_of_a_former_address() {
     assert_fails_only_with_mutants(&["peers-sweep-shares-limit"], || {
-        let connections: Vec<_> =
-            (0..30).map(|group| Connection { address: peer(group, 0), is_outbound: false }).collect();
-        let former = Address { socket: peer(0, 1).socket, ..peer(0, 0) };
-        let mut selector = selector(AddressBook::default());
-        selector.book.add(former, former);
-        let tick = || Event::Tick { connections: connections.clone(), reserved: BTreeSet::new() };
-        selector.handle(tick(), Duration::ZERO);
-        // Each peer claims an address, and no probe of those addresses ends.
-        for &connection in &connections {
-            let own = vec![connection.address.socket];
-            let addresses = Addresses { own, host_names: Vec::new(), others: Vec::new() };
-            selector.handle(Event::Responded(connection, addresses), TICK);
+        let mut selector = selector_with_inbound_peers(30);
+        selector.book.add(former_address(0, 0), peer(0, 0));
+        selector.handle(tick_with_inbound_peers(30), TICK).contains(&Action::Probe(former_address(0, 0)))
+    });
+}
+
+#[test]
+fn p2p_11_the_former_addresses_of_five_sources_do_not_starve_a_sixth_source() {
+    assert_fails_only_with_mutants(&["peers-sweep-ignores-sources"], || {
+        let mut selector = selector_with_inbound_peers(6);
+        for group in 0..5 {
+            for number in 1..BUCKET as u32 {
+                selector.book.add(former_address(group, number), peer(group, 0));
+            }
         }
-        selector.handle(tick(), Duration::from_secs(30)).contains(&Action::Probe(former))
+        selector.book.add(former_address(5, 0), peer(5, 0));
+        let probe = Action::Probe(former_address(5, 0));
+        (1..=100).any(|tick| selector.handle(tick_with_inbound_peers(6), TICK * tick).contains(&probe))
+    });
+}
+
+#[test]
+fn p2p_11_a_connected_peer_that_begins_to_reject_peer_exchange_is_not_probed() {
+    assert_fails_only_with_mutants(&["peers-ignore-late-rejection"], || {
+        let rejecting = former_address(0, 0);
+        let mut selector = selector_with_inbound_peers(1);
+        selector.book.add(rejecting, peer(0, 0));
+        selector.handle(Event::Rejected(rejecting.name), Duration::ZERO);
+        !selector.handle(tick_with_inbound_peers(1), TICK).contains(&Action::Probe(rejecting))
+    });
+}
+
+#[test]
+fn p2p_11_an_indirect_peer_that_has_rejected_peer_exchange_is_not_probed() {
+    assert_fails_only_with_mutants(&["peers-sweep-rejecting"], || {
+        let rejecting = former_address(1, 0);
+        let informant = Connection { address: peer(0, 0), is_outbound: false };
+        let mut selector = selector_with_inbound_peers(1);
+        selector.book.add(rejecting, informant.address);
+        let addresses = Addresses { own: Vec::new(), host_names: Vec::new(), others: vec![peer(1, 0)] };
+        selector.handle(Event::Responded(informant, addresses), Duration::ZERO);
+        selector.handle(Event::Rejected(rejecting.name), Duration::ZERO);
+        !selector.handle(tick_with_inbound_peers(1), TICK).contains(&Action::Probe(rejecting))
     });
 }
 

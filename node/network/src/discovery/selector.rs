@@ -1,7 +1,8 @@
 //! Peer selection as a pure state machine that takes [`Event`]s and returns [`Action`]s (P2P-11).
 //!
 //! Invariant: nodes that could form one network with the addresses that they have learnt do so within a
-//! minute. The address book is bounded, so it may evict an outdated address before its new owner is found.
+//! minute. The address book is bounded, so it may evict an outdated address before its new owner is found. A node
+//! tries two outdated addresses a second, so one that knows more than about a hundred needs longer.
 //!
 //! - **Diversity is preferred, not required.** An outbound slot is *regular* if no older slot has its address
 //!   group, and its source has supplied less than a quarter of the slots. Any other slot is *provisional*: it
@@ -12,8 +13,8 @@
 //! - **A configured peer is also dialled at learnt addresses**, under the same quotas and back-off as any
 //!   other address. The driver keeps dialling the peer's configured addresses.
 //! - **An address can change hands.** If another peer responds at an address, that peer becomes an ordinary
-//!   candidate, under the quotas of the address's source. A node does not dial the peers that it already
-//!   reaches, so a regular *sweep* probes their former addresses instead.
+//!   candidate, under the quotas of the address's source. A node does not dial its connected peers, and rarely
+//!   dials their peers (*indirect* peers), so a continuous *sweep* probes the former addresses of both.
 //! - **A peer's host names outlast its connection.** They are resolved again while the peer is disconnected.
 //!
 //! Two machines that know only each other and swap addresses need a third node, or a new invitation, to meet
@@ -44,9 +45,9 @@ const OUTBOUND_PER_SOURCE: usize = OUTBOUND / 4;
 const PROTECTED_SLOTS: usize = OUTBOUND / 2;
 /// The maximum number of concurrent dials.
 const MAX_DIALS: usize = 24;
-/// The maximum number of concurrent feeler connections that verify the addresses of responding peers.
+/// The maximum number of concurrent feeler connections that verify the addresses of connected peers.
 const MAX_PROBES: usize = 16;
-/// The minimum time between the starts of two sweeps over former addresses.
+/// The minimum time between two probes of the same former address.
 const SWEEP_PAUSE: Duration = Duration::from_secs(20);
 /// The maximum number of concurrent lookups of host names.
 const MAX_LOOKUPS: usize = 8;
@@ -128,9 +129,8 @@ pub(super) struct Selector {
     /// The outbound connections to learnt addresses, the oldest first.
     slots: Vec<Slot>,
     probes: BTreeSet<Address>,
-    /// The former addresses that the current sweep has yet to probe.
-    sweep: BTreeSet<Address>,
-    next_sweep: Duration,
+    /// The former addresses of connected and indirect peers, each with the time at which its probe is due.
+    sweep: BTreeMap<Address, Duration>,
     lookups_in_flight: usize,
     next_arbitrary_visit: Duration,
     ticks: u64,
@@ -148,7 +148,8 @@ struct Peer {
     /// When to request addresses; `None` while a request is in flight.
     request_at: Option<Duration>,
     request_pause: Duration,
-    /// The addresses of other peers in this peer's last address response, or `None` before its first response.
+    /// The addresses of other peers in this peer's last address response, or `None` if it has not responded or
+    /// has rejected a request since.
     neighbours: Option<Vec<Address>>,
     /// The peer's own addresses in its last address response.
     claimed: BTreeSet<Address>,
@@ -186,8 +187,7 @@ impl Selector {
             dials: Vec::new(),
             slots: Vec::new(),
             probes: BTreeSet::new(),
-            sweep: BTreeSet::new(),
-            next_sweep: Duration::ZERO,
+            sweep: BTreeMap::new(),
             lookups_in_flight: 0,
             next_arbitrary_visit: VISIT_PAUSE,
             ticks: 0,
@@ -216,6 +216,11 @@ impl Selector {
             }
             Event::Rejected(name) => {
                 self.schedule_request(name, now);
+                if let Some(peer) = self.peers.get_mut(&name)
+                    && !is_mutant("peers-ignore-late-rejection")
+                {
+                    peer.neighbours = None;
+                }
                 self.book.stop_advertising_and_back_off(name, now);
                 self.book.host_names.retain_announced(name, |_| false);
                 let evicted = self.slots.extract_if(.., |slot| slot.address.name == name);
@@ -324,11 +329,11 @@ impl Selector {
         if from.is_outbound {
             claimed.insert(advertiser);
         }
+        claimed.retain(|address| self.book.add(*address, advertiser));
         if let Some(peer) = self.peers.get_mut(&advertiser.name) {
             peer.neighbours = Some(neighbours);
             peer.claimed.clone_from(&claimed);
         }
-        claimed.retain(|address| self.book.add(*address, advertiser));
         if from.is_outbound {
             self.book.record_reached(advertiser);
         }
@@ -344,42 +349,57 @@ impl Selector {
         }
     }
 
-    /// Probes the next address of the current sweep, because an unknown peer may have taken it over.
+    /// Probes one former address, because an unknown peer may have taken it over.
     ///
     /// These probes do not count towards [`MAX_PROBES`], which peers behind NAT can exhaust. Their number is
     /// bounded because only one starts in each tick, and each ends within the request timeout.
     fn sweep_former_addresses(&mut self, now: Duration, actions: &mut Vec<Action>) {
-        if self.sweep.is_empty() && now >= self.next_sweep {
-            self.sweep = self.former_addresses(now);
-            self.next_sweep = now + SWEEP_PAUSE;
-        }
+        let mut former = self.former_addresses(now);
+        let due_at = |address: &Address| self.sweep.get(address).copied().unwrap_or(now);
+        self.sweep = former.iter().map(|candidate| (candidate.address, due_at(&candidate.address))).collect();
         if self.probes.len() >= MAX_PROBES && is_mutant("peers-sweep-shares-limit") {
             return;
         }
-        if let Some(address) = self.sweep.pop_first() {
+        former
+            .retain(|Candidate { address, .. }| self.sweep[address] <= now && !self.probes.contains(address));
+        // The source is chosen at random, so that the dead addresses of a few sources cannot delay all others.
+        let source_rank = self.book.random_sort_key_fn::<Group>();
+        let next = former.iter().min_by_key(|candidate| {
+            let rank =
+                if is_mutant("peers-sweep-ignores-sources") { 0 } else { source_rank(&candidate.source) };
+            (rank, self.sweep[&candidate.address])
+        });
+        if let Some(&Candidate { address, .. }) = next {
+            self.sweep.insert(address, now + SWEEP_PAUSE);
             actions.push(Action::Probe(address));
         }
     }
 
     /// Returns the stored addresses that a connected peer no longer claims, and those of indirect peers that no
     /// connected peer lists.
-    fn former_addresses(&self, now: Duration) -> BTreeSet<Address> {
+    ///
+    /// Peers that reject peer exchange are left out, because a successful probe would end their back-off and
+    /// make this node advertise them again.
+    fn former_addresses(&self, now: Duration) -> Vec<Candidate> {
         let indirect = self.indirect_peers();
         let listed: BTreeSet<Address> = self.indirect_addresses().collect();
-        let mut addresses = self.book.addresses();
-        addresses.retain(|address| match self.peers.get(&address.name) {
+        let is_former = |&Candidate { address, has_rejected, .. }: &Candidate| match self
+            .peers
+            .get(&address.name)
+        {
             Some(peer) => {
                 let has_responded = peer.neighbours.is_some();
-                has_responded && !peer.claimed.contains(address) && !is_mutant("peers-skip-former-addresses")
+                has_responded && !peer.claimed.contains(&address) && !is_mutant("peers-skip-former-addresses")
             }
             None => {
                 indirect.contains(&address.name)
-                    && !listed.contains(address)
-                    && self.may_dial(*address, now)
+                    && !listed.contains(&address)
+                    && self.may_dial(address, now)
+                    && (!has_rejected || is_mutant("peers-sweep-rejecting"))
                     && !is_mutant("peers-skip-indirect-addresses")
             }
-        });
-        addresses
+        };
+        self.book.candidates(Duration::MAX).filter(is_former).collect()
     }
 
     fn learn_unexpected_peer(&mut self, dialled: Address, found: PeerName, now: Duration) {

@@ -254,7 +254,7 @@ fn random_network(seed: u64) -> Result<(), String> {
         world.run_and_check_reconnection()?;
     }
 
-    // Many hosts know each address, so one that finds a newcomer would hide that the others do not look.
+    // Only one host can reach each newcomer. Otherwise, any host's success would hide the failures of the rest.
     for _ in 0..3 {
         let former_owner = below(size);
         let newcomer = join_at_address_of(&mut world, former_owner, below(size));

@@ -95,16 +95,6 @@ impl Uplink {
     }
 }
 
-impl Host {
-    /// Returns true if the host has received more addresses than fit in a bucket, and has neither stored nor
-    /// configured `socket` under any peer's name.
-    fn may_have_evicted(&self, socket: SocketAddr) -> bool {
-        let is_stored = self.selector.book.addresses().iter().any(|known| known.socket == socket);
-        let is_configured = self.inviter.iter().any(|address| address.socket == socket);
-        self.heard.len() > BUCKET && !is_stored && !is_configured
-    }
-}
-
 impl World {
     pub(super) fn new(seed: u64) -> Self {
         Self { hosts: Vec::new(), links: BTreeMap::new(), seed }
@@ -182,7 +172,7 @@ impl World {
             for address in host.heard.iter().copied().chain(named) {
                 let Some(found) = self.peer_at(index, address.socket) else { continue };
                 let is_outdated = found != address;
-                if !(is_outdated && host.may_have_evicted(address.socket)) {
+                if !(is_outdated && self.may_have_evicted(index, address.socket)) {
                     possible.push((index, found, is_outdated));
                 }
             }
@@ -191,10 +181,10 @@ impl World {
         self.run(60);
         let networks = self.component_labels();
         for (from, found, is_outdated) in possible {
-            let host = &self.hosts[from];
             let to = index_of(found);
-            let is_forgotten =
-                is_outdated && host.may_have_evicted(found.socket) && !host.met_unexpectedly.contains(&found);
+            let is_forgotten = is_outdated
+                && self.may_have_evicted(from, found.socket)
+                && !self.hosts[from].met_unexpectedly.contains(&found);
             if networks[from] != networks[to] && !is_forgotten && !self.hosts[to].is_attacker {
                 return Err(format!("host {from} could reach host {to}, but the networks are {networks:?}"));
             }
@@ -226,6 +216,19 @@ impl World {
         let captured =
             self.links.iter().filter(|((from, to), _)| *from == index && self.hosts[*to].is_attacker);
         captured.map(|(_, link)| link.to).collect()
+    }
+
+    /// Returns true if the host `index` has received more addresses than fit in a bucket, has not stored `socket`
+    /// under any peer's name, and does not dial it as the configured address of a disconnected peer.
+    fn may_have_evicted(&self, index: usize, socket: SocketAddr) -> bool {
+        let host = &self.hosts[index];
+        let is_stored =
+            host.selector.book.candidates(Duration::MAX).any(|known| known.address.socket == socket);
+        let is_redialled = host
+            .inviter
+            .iter()
+            .any(|address| address.socket == socket && !self.are_connected(index, index_of(*address)));
+        host.heard.len() > BUCKET && !is_stored && !is_redialled
     }
 
     fn selector(&self, index: usize, inviter: &[Address], mut book: AddressBook) -> Selector {
