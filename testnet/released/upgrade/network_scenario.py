@@ -64,6 +64,13 @@ def let_both_releases_lead(network: Network, load: Load) -> None:
             yet_to_lead.discard(leader.release)
         if not yet_to_lead:
             return
+        # A member that has waited for an election keeps a longer timeout for up to a minute (GEN-14). Under Paxos and
+        # Fast Paxos, the member that restarted last therefore tends to win, so two members of one release can keep
+        # taking turns. A restart gives the same advantage to the members that should lead next.
+        for node in network.nodes:
+            if node is not leader and node.release in yet_to_lead:
+                node.await_probe("to-stop")
+                node.restart(node.release)
         leader.await_probe("to-stop")
         leader.stop()
         load.await_progress(f"without {leader}")
