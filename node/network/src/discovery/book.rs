@@ -220,7 +220,7 @@ impl AddressBook {
         let address = Address { name: found, ..dialled };
         if let Some(bucket) = self.buckets.get_mut(&source) {
             if let Some(entry) = bucket.iter_mut().find(|entry| entry.address == address) {
-                entry.is_unexpected = true;
+                entry.is_unexpected = !is_mutant("peers-evict-stored-other-peer");
                 return;
             }
             // A host that shows a new key at each dial must not fill the bucket.

@@ -205,6 +205,25 @@ fn p2p_11_a_full_bucket_keeps_an_unexpected_peer_until_it_has_been_dialled() {
     });
 }
 
+#[test]
+fn p2p_11_a_full_bucket_keeps_an_unexpected_peer_that_it_had_already_stored() {
+    assert_fails_only_with_mutants(&["peers-evict-stored-other-peer"], || {
+        let advertiser = peer(0, 0);
+        let mut selector = selector(AddressBook::default());
+        for number in 1..BUCKET as u32 {
+            selector.book.add(peer(1, number), advertiser);
+            selector.book.record_reached(peer(1, number));
+        }
+        let dialled = peer(1, 1);
+        let found = Address { name: peer(2, 0).name, ..dialled };
+        selector.book.add(found, advertiser);
+
+        selector.handle(Event::OtherPeer { dialled, found: found.name }, Duration::ZERO);
+        selector.book.add(peer(3, 0), advertiser);
+        selector.book.sources_of(found).next().is_some()
+    });
+}
+
 /// Returns an outdated address of the inbound peer in the IP range `group`.
 fn former_address(group: u32, number: u32) -> Address {
     Address { socket: peer(group, 1 + number).socket, ..peer(group, 0) }
@@ -234,6 +253,24 @@ fn p2p_11_peers_behind_nat_do_not_delay_the_probe_of_a_former_address() {
         let mut selector = selector_with_inbound_peers(30);
         selector.book.add(former_address(0, 0), peer(0, 0));
         selector.handle(tick_with_inbound_peers(30), TICK).contains(&Action::Probe(former_address(0, 0)))
+    });
+}
+
+#[test]
+fn p2p_11_a_former_address_is_probed_every_20_seconds() {
+    assert_fails_only_with_mutants(&["peers-sweep-without-pause"], || {
+        let address = former_address(0, 0);
+        let mut selector = selector_with_inbound_peers(1);
+        selector.book.add(address, peer(0, 0));
+        let mut probed_at_seconds = Vec::new();
+        for second in 1..=60 {
+            let now = Duration::from_secs(second);
+            if selector.handle(tick_with_inbound_peers(1), now).contains(&Action::Probe(address)) {
+                probed_at_seconds.push(second);
+                selector.handle(Event::Probed { address, is_reached: false }, now);
+            }
+        }
+        probed_at_seconds == [1, 21, 41]
     });
 }
 

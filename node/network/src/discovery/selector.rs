@@ -370,7 +370,8 @@ impl Selector {
             (rank, self.sweep[&candidate.address])
         });
         if let Some(&Candidate { address, .. }) = next {
-            self.sweep.insert(address, now + SWEEP_PAUSE);
+            let pause = if is_mutant("peers-sweep-without-pause") { Duration::ZERO } else { SWEEP_PAUSE };
+            self.sweep.insert(address, now + pause);
             actions.push(Action::Probe(address));
         }
     }
