@@ -46,7 +46,7 @@ pub(super) struct Candidate {
     pub(super) source: Group,
     /// True if the last dial to this address failed.
     pub(super) has_failed: bool,
-    /// True if the peer has rejected peer exchange since it was last reached at this address.
+    /// True if the peer has rejected peer exchange since it last responded, or was last reached here.
     pub(super) has_rejected: bool,
     /// The time at which the address's back-off ended.
     pub(super) due_since: Duration,
@@ -347,6 +347,13 @@ impl AddressBook {
             entry.is_unexpected = false;
             entry.refusal_backoff = (2 * entry.refusal_backoff).clamp(BACKOFF, LONGEST_REFUSAL_BACKOFF);
             entry.retry_at = now + entry.refusal_backoff;
+        }
+    }
+
+    /// Records that a peer takes part in peer exchange again, which holds for all of its addresses.
+    pub(super) fn forget_rejections(&mut self, name: PeerName) {
+        for entry in self.buckets.values_mut().flatten().filter(|entry| entry.address.name == name) {
+            entry.refusal_backoff = Duration::ZERO;
         }
     }
 

@@ -301,6 +301,24 @@ fn p2p_11_a_connected_peer_that_begins_to_reject_peer_exchange_is_not_probed() {
 }
 
 #[test]
+fn p2p_11_an_indirect_peer_that_no_longer_rejects_peer_exchange_is_probed_again() {
+    assert_fails_only_with_mutants(&["peers-remember-rejections"], || {
+        let former = former_address(1, 0);
+        let informant = Connection { address: peer(0, 0), is_outbound: false };
+        let mut selector = selector_with_inbound_peers(1);
+        selector.book.add(former, informant.address);
+        let addresses = Addresses { own: Vec::new(), host_names: Vec::new(), others: vec![peer(1, 0)] };
+        selector.handle(Event::Responded(informant, addresses), Duration::ZERO);
+        selector.handle(Event::Rejected(former.name), Duration::ZERO);
+
+        let visit = Connection { address: peer(1, 0), is_outbound: false };
+        let addresses = Addresses { own: Vec::new(), host_names: Vec::new(), others: Vec::new() };
+        selector.handle(Event::Responded(visit, addresses), Duration::ZERO);
+        selector.handle(tick_with_inbound_peers(1), TICK).contains(&Action::Probe(former))
+    });
+}
+
+#[test]
 fn p2p_11_an_indirect_peer_that_has_rejected_peer_exchange_is_not_probed() {
     assert_fails_only_with_mutants(&["peers-sweep-rejecting"], || {
         let rejecting = former_address(1, 0);

@@ -2,7 +2,8 @@
 //!
 //! Invariant: nodes that could form one network with the addresses that they have learnt do so within a
 //! minute. The address book is bounded, so it may evict an outdated address before its new owner is found. A node
-//! tries two outdated addresses a second, so one that knows more than about a hundred needs longer.
+//! tries two outdated addresses a second, so one that knows more than about a hundred needs longer. It does not
+//! try the outdated addresses of a peer whose last response rejected peer exchange.
 //!
 //! - **Diversity is preferred, not required.** An outbound slot is *regular* if no older slot has its address
 //!   group, and its source has supplied less than a quarter of the slots. Any other slot is *provisional*: it
@@ -47,7 +48,7 @@ const PROTECTED_SLOTS: usize = OUTBOUND / 2;
 const MAX_DIALS: usize = 24;
 /// The maximum number of concurrent feeler connections that verify the addresses of connected peers.
 const MAX_PROBES: usize = 16;
-/// The minimum time between two probes of the same former address.
+/// The time between two probes of an address, for as long as it remains a former address.
 const SWEEP_PAUSE: Duration = Duration::from_secs(20);
 /// The maximum number of concurrent lookups of host names.
 const MAX_LOOKUPS: usize = 8;
@@ -212,6 +213,9 @@ impl Selector {
             }
             Event::Responded(from, addresses) => {
                 self.schedule_request(from.address.name, now);
+                if !is_mutant("peers-remember-rejections") {
+                    self.book.forget_rejections(from.address.name);
+                }
                 self.learn_addresses(from, addresses, &mut actions);
             }
             Event::Rejected(name) => {
