@@ -257,6 +257,25 @@ fn p2p_11_peers_behind_nat_do_not_delay_the_probe_of_a_former_address() {
 }
 
 #[test]
+fn p2p_11_an_unexpected_peer_is_stored_although_its_address_was_evicted_during_the_probe() {
+    assert_fails_only_with_mutants(&["peers-forget-attempts"], || {
+        let advertiser = peer(0, 0);
+        let dialled = former_address(0, 0);
+        let mut selector = selector_with_inbound_peers(1);
+        selector.book.add(dialled, advertiser);
+        assert!(selector.handle(tick_with_inbound_peers(1), TICK).contains(&Action::Probe(dialled)));
+        for number in 0..BUCKET as u32 {
+            selector.book.add(peer(1, number), advertiser);
+        }
+        assert_eq!(selector.book.sources_of(dialled).next(), None);
+
+        let found = Address { name: peer(2, 0).name, ..dialled };
+        selector.handle(Event::OtherPeer { dialled, found: found.name }, 2 * TICK);
+        selector.book.sources_of(found).eq([advertiser.group()])
+    });
+}
+
+#[test]
 fn p2p_11_a_former_address_is_probed_every_20_seconds() {
     assert_fails_only_with_mutants(&["peers-sweep-without-pause"], || {
         let address = former_address(0, 0);

@@ -50,6 +50,8 @@ const MAX_DIALS: usize = 24;
 const MAX_PROBES: usize = 16;
 /// The time between two probes of an address, for as long as it remains a former address.
 const SWEEP_PAUSE: Duration = Duration::from_secs(20);
+/// How long the source of a dialled or probed address is remembered. It exceeds the timeout of either attempt.
+const ATTEMPT_LIFETIME: Duration = Duration::from_secs(30);
 /// The maximum number of concurrent lookups of host names.
 const MAX_LOOKUPS: usize = 8;
 /// The time after which a pending dial no longer counts towards the target number of outbound peers, because
@@ -132,6 +134,8 @@ pub(super) struct Selector {
     probes: BTreeSet<Address>,
     /// The former addresses of connected and indirect peers, each with the time at which its probe is due.
     sweep: BTreeMap<Address, Duration>,
+    /// The recent dials and probes. The limits on their rates also bound this map.
+    attempts: BTreeMap<Address, Attempt>,
     lookups_in_flight: usize,
     next_arbitrary_visit: Duration,
     ticks: u64,
@@ -165,6 +169,13 @@ struct Slot {
     is_provisional: bool,
 }
 
+/// The start of a dial or a probe. The address book may evict the address, and so forget its source, before an
+/// unexpected peer responds there.
+struct Attempt {
+    source: Group,
+    since: Duration,
+}
+
 /// Counters that spread the outbound connections over many IP ranges. They record which ranges already have a
 /// connection, and how many of the connected addresses were learnt from each range.
 #[derive(Default)]
@@ -189,6 +200,7 @@ impl Selector {
             slots: Vec::new(),
             probes: BTreeSet::new(),
             sweep: BTreeMap::new(),
+            attempts: BTreeMap::new(),
             lookups_in_flight: 0,
             next_arbitrary_visit: VISIT_PAUSE,
             ticks: 0,
@@ -202,6 +214,7 @@ impl Selector {
             Event::Tick { connections, reserved } => {
                 self.ticks += 1;
                 self.reserved = reserved;
+                self.attempts.retain(|_, attempt| now < attempt.since + ATTEMPT_LIFETIME);
                 self.update_connections(&connections, now);
                 self.request_addresses(now, &mut actions);
                 self.resolve_host_names(now, &mut actions);
@@ -251,6 +264,7 @@ impl Selector {
                 self.book.add_resolved(&resolved, now, is_online);
             }
         }
+        self.record_attempts(&actions, now);
         actions
     }
 
@@ -267,6 +281,7 @@ impl Selector {
         self.slots.clear();
         self.probes.clear();
         self.sweep.clear();
+        self.attempts.clear();
         self.lookups_in_flight = 0;
     }
 
@@ -407,11 +422,23 @@ impl Selector {
         self.book.candidates(Duration::MAX).filter(is_former).collect()
     }
 
+    fn record_attempts(&mut self, actions: &[Action], now: Duration) {
+        for action in actions {
+            if let Action::Dial(address) | Action::Probe(address) = action
+                && let Some(source) = self.book.sources_of(*address).next()
+                && !is_mutant("peers-forget-attempts")
+            {
+                self.attempts.insert(*address, Attempt { source, since: now });
+            }
+        }
+    }
+
     fn learn_unexpected_peer(&mut self, dialled: Address, found: PeerName, now: Duration) {
         if found == self.local || is_mutant("peers-ignore-other-peer") {
             return;
         }
-        let source = match self.book.sources_of(dialled).next() {
+        let source_of_attempt = self.attempts.get(&dialled).map(|attempt| attempt.source);
+        let source = match self.book.sources_of(dialled).next().or(source_of_attempt) {
             Some(source) => source,
             None if self.configured.contains_key(&dialled.name) => dialled.group(),
             None => return,

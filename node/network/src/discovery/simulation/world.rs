@@ -17,6 +17,8 @@ use crate::discovery::selector::{Action, Addresses, Connection, Event, Selector,
 use crate::{Endpoint, PeerAddress, PeerName, Scope};
 
 const CLOCKS: Timeouts = Timeouts::of(false);
+/// How long a handshake with an unexpected peer takes. The address book can change in the meantime.
+const SLOW_HANDSHAKE: Duration = Duration::from_secs(4);
 
 /// How a host is attached to the internet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -282,8 +284,9 @@ impl World {
     /// Tells host `index` if its dial to `dialled` reaches another host.
     fn report_unexpected_peer(&mut self, index: usize, dialled: Address) {
         if let Some(found) = self.peer_at(index, dialled.socket).filter(|found| found.name != dialled.name) {
-            self.hosts[index].met_unexpectedly.insert(found);
-            self.hosts[index].pending.push((Duration::ZERO, Event::OtherPeer { dialled, found: found.name }));
+            let host = &mut self.hosts[index];
+            host.met_unexpectedly.insert(found);
+            host.pending.push((host.clock + SLOW_HANDSHAKE, Event::OtherPeer { dialled, found: found.name }));
         }
     }
 
