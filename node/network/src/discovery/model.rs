@@ -260,7 +260,8 @@ fn p2p_11_peers_behind_nat_do_not_delay_the_probe_of_a_former_address() {
 fn p2p_11_an_unexpected_peer_is_stored_although_its_address_was_evicted_during_the_probe() {
     assert_fails_only_with_mutants(&["peers-forget-attempts"], || {
         let advertiser = peer(0, 0);
-        let dialled = former_address(0, 0);
+        // The address is outside the advertiser's IP range, so the test tells the two possible sources apart.
+        let dialled = Address { socket: peer(3, 0).socket, ..advertiser };
         let mut selector = selector_with_inbound_peers(1);
         selector.book.add(dialled, advertiser);
         assert!(selector.handle(tick_with_inbound_peers(1), TICK).contains(&Action::Probe(dialled)));

@@ -285,7 +285,6 @@ impl World {
     fn report_unexpected_peer(&mut self, index: usize, dialled: Address) {
         if let Some(found) = self.peer_at(index, dialled.socket).filter(|found| found.name != dialled.name) {
             let host = &mut self.hosts[index];
-            host.met_unexpectedly.insert(found);
             host.pending.push((host.clock + SLOW_HANDSHAKE, Event::OtherPeer { dialled, found: found.name }));
         }
     }
@@ -344,6 +343,9 @@ impl World {
             reserved: host.inviter.iter().map(|address| address.name).collect(),
         });
         for event in events {
+            if let Event::OtherPeer { dialled, found } = &event {
+                self.hosts[index].met_unexpectedly.insert(Address { name: *found, ..*dialled });
+            }
             if let Event::Responded(from, addresses) = &event {
                 let own = addresses.own.iter().map(|&socket| Address { socket, ..from.address });
                 let others = addresses.others.iter().copied().filter(|other| other.name != name_of(index));
