@@ -74,6 +74,8 @@ fn finishing_a_repeat_keeps_open_its_cancelled_row_while_another_file_is_unfinis
         "insufficient_funds",
     );
     fixture.set_proxy_mode(ProxyMode::Forwards);
+    // While the first row is pending, the cancellation would race with it.
+    assert_eq!(fixture.balances_once_executed(), [0, 1, 0]);
     fixture.json(&format!(
         "wallet cancel --run {}",
         fixture.listed_payments()[0]["reference"].as_str().unwrap()
