@@ -34,7 +34,8 @@ ANVIL="http://127.0.0.1:$ANVIL_PORT" node compare.mjs
 LAST_BLOCK="$("$SYNOD" chain status --json --rpc "$RPC" | node -p 'JSON.parse(fs.readFileSync(0)).head.height')"
 export LAST_BLOCK
 node subsquid.cjs
-if ! python/bin/ethereumetl export_traces --start-block 0 --end-block "$LAST_BLOCK" --provider-uri "$RPC" \
+# Run the module, because the launcher that pip 23.0 writes rejects the newer parsimonious.
+if ! python/bin/python -m ethereumetl export_traces --start-block 0 --end-block "$LAST_BLOCK" --provider-uri "$RPC" \
   --output traces.csv >export.log 2>&1; then
   cat export.log >&2
   exit 1
