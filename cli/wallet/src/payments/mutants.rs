@@ -59,6 +59,10 @@ pub(super) enum Mutant {
     ReleasesSilently,
     /// Believes a first rejection under proof of work without a lookup. Breaks engine rule 1.
     RejectionIsNotLookedUp,
+    /// Believes a first rejection although a block has used the nonce. Breaks engine rule 1.
+    RejectionIgnoresBlock,
+    /// Believes a first rejection although another wallet's pending transaction has the nonce. Breaks engine rule 1.
+    RejectionIgnoresMempool,
     /// Submits a retry although another wallet's payment holds its nonce. Breaks engine rule 1.
     RetryEvicts,
     /// Never compares stored receipts with the chain. Breaks engine rule 7.
@@ -76,7 +80,7 @@ pub(super) enum Mutant {
 
 #[cfg(test)]
 impl Mutant {
-    pub(super) const ALL: [Self; 28] = [
+    pub(super) const ALL: [Self; 30] = [
         Self::UnsettledBlockFreesNonce,
         Self::UnsettledFailureFreesNonce,
         Self::ExpiryIgnoresNonce,
@@ -100,6 +104,8 @@ impl Mutant {
         Self::CancelLowestFirst,
         Self::ReleasesSilently,
         Self::RejectionIsNotLookedUp,
+        Self::RejectionIgnoresBlock,
+        Self::RejectionIgnoresMempool,
         Self::RetryEvicts,
         Self::JournalOutranksChain,
         Self::EarlyRetryIsSeparate,

@@ -4,8 +4,8 @@
 //! the next command warns, and offers to show the receipt.
 //!
 //! Under proof of work, the nodes are assumed to be the user's own. If all of them reject a transaction when
-//! it is first submitted, and none shows it in a lookup, the rejection is trusted and the payment becomes
-//! `unpaid`.
+//! it is first submitted, and a lookup shows neither it nor a transaction that may have displaced it, the
+//! rejection is trusted and the payment becomes `unpaid`.
 
 use synod_api::types::ErrorCode;
 use synod_client::node::is_transient;
@@ -77,12 +77,9 @@ impl Engine {
                 job.is_first_submission = false;
                 continue;
             }
-            let is_explained = payment.nonce >= self.view.held_below
-                || journal.slot_of(payment).inclusion.is_some()
-                || self.view.held.contains_key(&payment.nonce);
             // Ending the payment allows a retry with another nonce. That would pay twice if a node that was
-            // not heard, or that counts an unlisted transaction for this nonce, still held the transaction.
-            if is_trusted && is_complete && is_explained {
+            // not heard still held the transaction, or if a node had already relayed it.
+            if is_trusted && is_complete && !self.may_have_been_admitted(journal, payment.nonce) {
                 journal.set_ending(payment, Ending::Withdrawn);
             }
             result = result.and(Err(Stop::Rejected { payment, id, position }));
@@ -97,6 +94,18 @@ impl Engine {
             }
         }
         result
+    }
+
+    /// Returns true if a node may have admitted a transaction with this nonce that it does not show. It may count
+    /// the transaction without listing it, or a block or another wallet's transaction may have displaced it.
+    fn may_have_been_admitted(&self, journal: &Journal, nonce: u64) -> bool {
+        if journal.slot(nonce).is_some_and(|slot| slot.inclusion.is_some()) {
+            return !is_broken(Mutant::RejectionIgnoresBlock);
+        }
+        if self.foreign_transaction(journal, nonce).is_some() {
+            return !is_broken(Mutant::RejectionIgnoresMempool);
+        }
+        nonce < self.view.held_below && !self.view.held.contains_key(&nonce)
     }
 
     /// Under proof of work, the user's own nodes are trusted not to keep a new transaction that they reject.

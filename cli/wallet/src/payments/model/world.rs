@@ -28,7 +28,7 @@ pub(super) struct World {
     pub(super) is_disturbed: bool,
     /// True once a wallet has had to rely on a pruned node.
     pub(super) has_lacked_blocks: bool,
-    /// True if no further fault may happen during the running command.
+    /// True if the only further faults during the running command are replacements by an outside tool.
     is_sheltered: bool,
     /// The first invariant that an event has broken.
     pub(super) violation: Option<Violation>,
@@ -58,6 +58,10 @@ impl Event {
             Self::Crash => true,
         }
     }
+
+    fn is_outside_replacement(self) -> bool {
+        matches!(self, Self::Chain(ChainEvent::BumpOutside(_) | ChainEvent::CancelOutside(_)))
+    }
 }
 
 impl World {
@@ -80,7 +84,7 @@ impl World {
             events.push(Event::Crash);
         }
         events.extend(self.network.events().into_iter().map(Event::Chain));
-        events.retain(|event| !(self.is_sheltered && event.is_fault()));
+        events.retain(|event| !self.is_sheltered || !event.is_fault() || event.is_outside_replacement());
         events
     }
 
@@ -154,7 +158,8 @@ impl World {
         let Some(Command { action: Action::Submit(batch), .. }) = &self.command else {
             unreachable!("no command submits")
         };
-        // Under proof of work, the wallet relies on its own nodes to show a transaction that they have admitted.
+        // Under proof of work, the wallet relies on its own nodes to show a transaction that they have admitted,
+        // or the one that has displaced it.
         self.is_sheltered |= delivery == Delivery::Duplicated && !self.network.has_committee;
         let before = self.network.mempool();
         let responses =
