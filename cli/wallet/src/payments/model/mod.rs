@@ -160,6 +160,15 @@ fn the_invariants_hold_on_rare_walks_with_early_retries() {
     }
 }
 
+/// In this walk, a plain `--retry-now` resumes a retry that was reported as submitted, and times out.
+#[test]
+fn the_invariants_hold_after_an_early_retry_is_resumed() {
+    let scenario = Scenario { forms: PLAIN_AND_AGAIN.to_vec(), ..full_scenario(false) };
+    if let Some(found) = scenario.walk(299_572) {
+        panic!("{}", describe(&found));
+    }
+}
+
 /// Few commands make it likely that a payment is retried early, and that a reorganisation follows.
 #[test]
 fn the_invariants_hold_for_early_retries() {

@@ -71,6 +71,7 @@ impl User {
         let Command { journal, line, .. } = command;
         let known_count = self.intentions.len();
         self.note_early_retries(command, first_notice);
+        self.note_resumed_early_retries(command, first_notice);
         self.note_retried_retractions(command);
         self.label_payments(command);
         if line.form.cancels() {
@@ -207,6 +208,23 @@ impl User {
                 let signed = self.owners.keys().filter(|id| self.is_signed_for(retried, **id));
                 let first: Vec<_> = signed.filter(|id| nonce_of(**id) == key.nonce).copied().collect();
                 self.risked.extend(first);
+            }
+        }
+    }
+
+    /// Notes that a plain `--retry-now` resumes an early retry, even one that was reported as submitted. Until the
+    /// wallet shows a new result, repeating the command stands for that payment.
+    fn note_resumed_early_retries(&mut self, command: &Command, first_notice: usize) {
+        let Command { journal, line, .. } = command;
+        if !line.retries_now || !matches!(line.form, Form::Send(_) | Form::SendExpiring(_)) {
+            return;
+        }
+        for notice in &command.notices[first_notice..] {
+            if let Notice::Resumed(key) = notice
+                && journal.payment(*key).early_retry.is_some()
+                && let Some(resumed) = self.plain.get(&(line.home, *key))
+            {
+                self.intentions[*resumed].has_succeeded = false;
             }
         }
     }
