@@ -89,6 +89,32 @@ fn every_remedy_that_prints_a_wallet_command_is_followed() {
     assert!(arms.is_empty(), "no test follows the hints of {:?}", arms.keys());
 }
 
+#[test]
+fn a_payment_that_is_rejected_for_a_pending_rival_stays_pending_and_is_paid_once() {
+    assert_hint_can_be_followed("wait until the other transaction is in a block", || {
+        let fixture = WalletFixture::open(true);
+        let rival = sign_offline(&fixture, 1, 0);
+        let rpc = fixture.rpc.clone();
+        fixture.proxy.respond_with(move |call| {
+            if call.method == "synod_submit" {
+                call_rpc(&rpc, call.method, json!([rival]))?;
+            }
+            call.forward()
+        });
+        let line = fixture.send_command(0);
+        let stop = (line.clone(), fixture.expect_error_code(&line, "replacement_underpriced"));
+        assert!(stop.1["details"]["refused"].is_string(), "{}", stop.1);
+        StoppedCommand {
+            fixture,
+            line,
+            stop,
+            due: 1,
+            afterwards: ProxyMode::Forwards,
+            initiative: Vec::new(),
+        }
+    });
+}
+
 fn assert_hint_can_be_followed(words: &str, cause: fn() -> StoppedCommand) {
     let verdict = follow_each_offer(|| {
         let stopped_command = cause();

@@ -15,7 +15,7 @@ use crate::home::locks;
 use crate::payments::alerts::dropped_message;
 use crate::payments::diagnosis::DelayDiagnosis;
 use crate::payments::draft::Unsigned;
-use crate::payments::engine::{Notice, Stop};
+use crate::payments::engine::{Notice, RequestKind, Stop};
 use crate::payments::error::{
     PaymentError, Remedy, describe_equal_payment, describe_origin, rejection_failure,
 };
@@ -237,10 +237,24 @@ impl Payer<'_> {
         let payment = journal.payment(key);
         let mut failure = rejection_failure(&Refusal { hint: None, ..refusal.clone() });
         if journal.status(key) == Status::Pending {
+            let rival = self.engine.foreign_transaction(journal, key.nonce);
+            let retry = if rival.is_some() || journal.slot_of(key).inclusion.is_some() {
+                "waits until its nonce is irreversibly used"
+            } else {
+                "will use the same nonce"
+            };
             self.output.note(&format_args!(
-                "a node can keep a rejected transaction and execute it later, so a retry will use the same \
-                 nonce: {id}"
+                "a node can keep a rejected transaction and execute it later, so a retry {retry}: {id}"
             ));
+            // A retry never evicts another wallet's transaction, so a higher fee helps only a given transaction.
+            let is_given = self
+                .engine
+                .requests()
+                .any(|request| matches!(request.kind, RequestKind::Signed { .. } | RequestKind::Cancel(_)));
+            if refusal.code == ErrorCode::ReplacementUnderpriced && rival.is_some() && !is_given {
+                failure =
+                    failure.hint("wait until the other transaction is in a block, and repeat the request");
+            }
             let mut details =
                 refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();
             // The wallet's own errors use these field names, so the node must not be able to set them.
