@@ -91,7 +91,7 @@ fn every_remedy_that_prints_a_wallet_command_is_followed() {
 
 #[test]
 fn a_payment_that_is_rejected_for_a_pending_rival_stays_pending_and_is_paid_once() {
-    assert_hint_can_be_followed("wait until the other transaction is in a block", || {
+    assert_hint_can_be_followed("wait until the other transaction is final or settled", || {
         let fixture = WalletFixture::open(true);
         let rival = sign_offline(&fixture, 1, 0);
         let rpc = fixture.rpc.clone();

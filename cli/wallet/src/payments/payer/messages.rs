@@ -237,23 +237,25 @@ impl Payer<'_> {
         let payment = journal.payment(key);
         let mut failure = rejection_failure(&Refusal { hint: None, ..refusal.clone() });
         if journal.status(key) == Status::Pending {
-            let rival = self.engine.foreign_transaction(journal, key.nonce);
-            let retry = if rival.is_some() || journal.slot_of(key).inclusion.is_some() {
-                "waits until its nonce is irreversibly used"
+            let is_presigned = self
+                .engine
+                .requests()
+                .any(|request| matches!(request.kind, RequestKind::Signed { .. } | RequestKind::Cancel(_)));
+            let is_nonce_taken = journal.slot_of(key).inclusion.is_some()
+                || self.engine.foreign_transaction(journal, key.nonce).is_some();
+            let must_wait = is_nonce_taken && !is_presigned;
+            let retry = if must_wait {
+                "waits until the nonce is irreversibly used"
             } else {
                 "will use the same nonce"
             };
             self.output.note(&format_args!(
                 "a node can keep a rejected transaction and execute it later, so a retry {retry}: {id}"
             ));
-            // A retry never evicts another wallet's transaction, so a higher fee helps only a given transaction.
-            let is_given = self
-                .engine
-                .requests()
-                .any(|request| matches!(request.kind, RequestKind::Signed { .. } | RequestKind::Cancel(_)));
-            if refusal.code == ErrorCode::ReplacementUnderpriced && rival.is_some() && !is_given {
+            // A retry never evicts another wallet's transaction, so a higher fee would not help.
+            if must_wait && refusal.code == ErrorCode::ReplacementUnderpriced {
                 failure =
-                    failure.hint("wait until the other transaction is in a block, and repeat the request");
+                    failure.hint("wait until the other transaction is final or settled before you retry");
             }
             let mut details =
                 refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();
