@@ -4,8 +4,8 @@
 //! can print the id of a transaction that it signed, or stop the processes that it started. A second signal ends the
 //! process at once. Under `nohup`, a closed terminal is ignored.
 
-use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Once, mpsc};
 
 use synod_client::node::INTERRUPTED;
 use tokio::signal::unix::{SignalKind, signal};
@@ -19,22 +19,27 @@ pub(crate) fn flag() -> &'static AtomicBool {
     &INTERRUPTED
 }
 
-/// Starts catching SIGINT, SIGTERM and SIGHUP. Later calls have no effect.
+/// Starts catching SIGINT, SIGTERM and SIGHUP, and returns once the handlers are installed. Later calls have no effect.
 pub(crate) fn start_catching_signals() {
     ARMED.call_once(|| {
-        let listener = std::thread::Builder::new().name("interrupt".to_owned()).spawn(listen_for_signals);
+        let (installing, installed) = mpsc::sync_channel(0);
+        let thread = std::thread::Builder::new().name("interrupt".to_owned());
         // Without the listener, Ctrl-C ends the process as usual.
-        drop(listener);
+        if thread.spawn(move || listen_for_signals(installing)).is_ok() {
+            let _ = installed.recv();
+        }
     });
 }
 
-fn listen_for_signals() {
+/// Drops `installing` once the handlers are installed, or once that has failed.
+fn listen_for_signals(installing: mpsc::SyncSender<()>) {
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
     runtime.block_on(async {
         let hears_hang_up = synod_node::run::is_hangup_ignored() != Some(true);
         let signals = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
         let (Ok(mut interrupt), Ok(mut terminate)) = signals else { return };
         let mut hang_up = hears_hang_up.then(|| signal(SignalKind::hangup()).ok()).flatten();
+        drop(installing);
         loop {
             tokio::select! {
                 _ = interrupt.recv() => {}
