@@ -44,7 +44,10 @@ fn listen_for_signals(installing: mpsc::SyncSender<()>) {
             tokio::select! {
                 _ = interrupt.recv() => {}
                 _ = terminate.recv() => {}
-                Some(()) = async { hang_up.as_mut()?.recv().await } => {}
+                Some(()) = async { hang_up.as_mut()?.recv().await } => {
+                    // Both the shell and the kernel send this signal, and the second one must not end the process.
+                    hang_up = None;
+                }
             }
             if INTERRUPTED.swap(true, Ordering::Relaxed) {
                 std::process::exit(Exit::Interrupted as i32);

@@ -291,9 +291,12 @@ fn members_do_not_outlive_the_bench_however_it_ends() {
             pids = (0..4).filter_map(|node| pid(node).ok()).collect();
             pids.len() == 4
         });
-        let flag = format!("-{signal}");
-        let id = bench.id().to_string();
-        assert!(std::process::Command::new("kill").args([flag, id]).status().unwrap().success());
+        // When a terminal closes, both the shell and the kernel send SIGHUP.
+        let signal_count = if signal == "HUP" { 2 } else { 1 };
+        for _ in 0..signal_count {
+            let arguments = [format!("-{signal}"), bench.id().to_string()];
+            assert!(std::process::Command::new("kill").args(arguments).status().unwrap().success());
+        }
         let ended = bench.wait_in_time();
         assert_eq!(ended.code(), cleans_up.then_some(130), "{signal}");
         until("no member runs", || pids.iter().all(|pid| !is_process_alive(pid.trim())));
