@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use synod_api::types::{ErrorCode, Refusal};
 
 use super::payment_failures::PaymentFailure;
 use super::treasurer::{StoppedCommand, follow_each_offer};
@@ -113,6 +114,24 @@ fn a_payment_that_is_rejected_for_a_pending_rival_stays_pending_and_is_paid_once
             initiative: Vec::new(),
         }
     });
+}
+
+#[test]
+fn under_a_committee_a_rival_that_only_the_rejection_shows_gets_no_advice_to_outbid_it() {
+    let fixture = WalletFixture::open(false);
+    fixture.proxy.respond_with(|call| {
+        if call.method == "synod_submit" {
+            return Err(Refusal::new(
+                ErrorCode::ReplacementUnderpriced,
+                "another transaction has this nonce",
+            ));
+        }
+        call.forward()
+    });
+    let stderr = fixture.run(&fixture.send_command(0)).stderr;
+    assert!(stderr.contains("a retry waits until the nonce is irreversibly used"), "{stderr}");
+    assert!(stderr.contains("wait until the other transaction is final"), "{stderr}");
+    assert!(!stderr.contains("higher fee"), "{stderr}");
 }
 
 fn assert_hint_can_be_followed(words: &str, cause: fn() -> StoppedCommand) {

@@ -241,7 +241,11 @@ impl Payer<'_> {
                 .engine
                 .requests()
                 .any(|request| matches!(request.kind, RequestKind::Signed { .. } | RequestKind::Cancel(_)));
-            let is_nonce_taken = journal.slot_of(key).inclusion.is_some()
+            let slot = journal.slot_of(key);
+            // Under a committee, no lookup follows a rejection, so only its code may show the other transaction.
+            let is_outbid = refusal.code == ErrorCode::ReplacementUnderpriced && slot.attempts.len() == 1;
+            let is_nonce_taken = is_outbid
+                || slot.inclusion.is_some()
                 || self.engine.foreign_transaction(journal, key.nonce).is_some();
             let must_wait = is_nonce_taken && !is_presigned;
             let retry = if must_wait {
