@@ -1,8 +1,8 @@
 //! Turns Ctrl-C, SIGTERM and a closed terminal into a flag.
 //!
 //! Until [`start_catching_signals`] is called, these signals end the process as usual. After that they set the flag, so that a command
-//! can print the id of a transaction that it signed, or stop the processes that it started. A second signal ends the
-//! process at once. Under `nohup`, a closed terminal is ignored.
+//! can print the id of a transaction that it signed, or stop the processes that it started. A second Ctrl-C or SIGTERM ends
+//! the process at once. Under `nohup`, a closed terminal is ignored.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Once, mpsc};
@@ -40,18 +40,20 @@ fn listen_for_signals(installing: mpsc::SyncSender<()>) {
         let (Ok(mut interrupt), Ok(mut terminate)) = signals else { return };
         let mut hang_up = hears_hang_up.then(|| signal(SignalKind::hangup()).ok()).flatten();
         drop(installing);
+        let mut has_stop_request = false;
         loop {
-            tokio::select! {
-                _ = interrupt.recv() => {}
-                _ = terminate.recv() => {}
-                Some(()) = async { hang_up.as_mut()?.recv().await } => {
-                    // Both the shell and the kernel send this signal, and the second one must not end the process.
-                    hang_up = None;
-                }
-            }
-            if INTERRUPTED.swap(true, Ordering::Relaxed) {
+            // A closing terminal sends SIGHUP twice, through the shell and the kernel, so that signal is not counted.
+            let is_stop_request = tokio::select! {
+                _ = interrupt.recv() => true,
+                _ = terminate.recv() => true,
+                Some(()) = async { hang_up.as_mut()?.recv().await } => false,
+            };
+            // `synod mine` clears the flag before its last request, which another Ctrl-C then only cancels.
+            let was_interrupted = INTERRUPTED.swap(true, Ordering::Relaxed);
+            if is_stop_request && has_stop_request && was_interrupted {
                 std::process::exit(Exit::Interrupted as i32);
             }
+            has_stop_request |= is_stop_request;
         }
     });
 }

@@ -276,8 +276,9 @@ fn finalized_height(folder: &std::path::Path) -> Option<u64> {
 
 #[test]
 fn members_do_not_outlive_the_bench_however_it_ends() {
-    for (signal, cleans_up) in [("TERM", true), ("HUP", true), ("KILL", false)] {
-        if signal == "HUP" && synod_node::run::is_hangup_ignored() == Some(true) {
+    // When a terminal closes, both the shell and the kernel send SIGHUP.
+    for (signals, cleans_up) in [("TERM", true), ("HUP HUP", true), ("TERM HUP", true), ("KILL", false)] {
+        if signals.contains("HUP") && synod_node::run::is_hangup_ignored() == Some(true) {
             support::report_skipped("a benchmark's reaction to SIGHUP cannot be tested under nohup");
             continue;
         }
@@ -291,17 +292,15 @@ fn members_do_not_outlive_the_bench_however_it_ends() {
             pids = (0..4).filter_map(|node| pid(node).ok()).collect();
             pids.len() == 4
         });
-        // When a terminal closes, both the shell and the kernel send SIGHUP.
-        let signal_count = if signal == "HUP" { 2 } else { 1 };
-        for _ in 0..signal_count {
+        for signal in signals.split(' ') {
             let arguments = [format!("-{signal}"), bench.id().to_string()];
             assert!(std::process::Command::new("kill").args(arguments).status().unwrap().success());
         }
         let ended = bench.wait_in_time();
-        assert_eq!(ended.code(), cleans_up.then_some(130), "{signal}");
+        assert_eq!(ended.code(), cleans_up.then_some(130), "{signals}");
         until("no member runs", || pids.iter().all(|pid| !is_process_alive(pid.trim())));
         let files = members.join("node0/genesis.json").exists();
-        assert_eq!(files, !cleans_up, "{signal}");
+        assert_eq!(files, !cleans_up, "{signals}");
     }
 }
 
