@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Refusal};
+use synod_types::B256;
 
 use super::payment_failures::PaymentFailure;
 use super::treasurer::{StoppedCommand, follow_each_offer};
@@ -119,12 +120,14 @@ fn a_payment_that_is_rejected_for_a_pending_rival_stays_pending_and_is_paid_once
 #[test]
 fn under_a_committee_a_rival_that_only_the_rejection_shows_gets_no_advice_to_outbid_it() {
     let fixture = WalletFixture::open(false);
+    // The next payment shares the nonce of this rejected one.
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(1)));
+    fixture.expect_error_code(&fixture.send_command(1), "insufficient_funds");
     fixture.proxy.respond_with(|call| {
         if call.method == "synod_submit" {
-            return Err(Refusal::new(
-                ErrorCode::ReplacementUnderpriced,
-                "another transaction has this nonce",
-            ));
+            let refusal =
+                Refusal::new(ErrorCode::ReplacementUnderpriced, "another transaction has this nonce");
+            return Err(refusal.details(json!({"existing": B256::repeat_byte(7)})));
         }
         call.forward()
     });

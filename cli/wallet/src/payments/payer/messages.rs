@@ -242,8 +242,11 @@ impl Payer<'_> {
                 .requests()
                 .any(|request| matches!(request.kind, RequestKind::Signed { .. } | RequestKind::Cancel(_)));
             let slot = journal.slot_of(key);
-            // Under a committee, no lookup follows a rejection, so only its code may show the other transaction.
-            let is_outbid = refusal.code == ErrorCode::ReplacementUnderpriced && slot.attempts.len() == 1;
+            // Under a committee, no lookup follows a rejection, so only its details may show the other transaction.
+            let existing =
+                refusal.details.as_ref().and_then(|details| details["existing"].as_str()?.parse().ok());
+            let is_outbid = refusal.code == ErrorCode::ReplacementUnderpriced
+                && existing.is_some_and(|existing| slot.attempt_with_id(existing).is_none());
             let is_nonce_taken = is_outbid
                 || slot.inclusion.is_some()
                 || self.engine.foreign_transaction(journal, key.nonce).is_some();
