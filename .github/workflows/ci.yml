@@ -186,7 +186,7 @@ jobs:
   # The only job that may write to the repository. It must not build Synod or run the binaries.
   draft-release:
     if: github.ref_type == 'tag'
-    needs: [checks, vectors, released, archives-linux, archives-macos]
+    needs: [checks, vectors, dependencies, released, archives-linux, archives-macos]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

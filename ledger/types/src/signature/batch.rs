@@ -181,6 +181,21 @@ mod tests {
         assert!(batch_equation_holds(&terms(&claims), &mut ChaCha20Rng::seed_from_u64(1)));
     }
 
+    /// The points are the test vector of curve25519-dalek's issue 934. On processors with AVX-512 IFMA, its version
+    /// 5.0.0 adds them wrongly in the operation that the batch equation uses.
+    #[test]
+    fn the_vector_backend_computes_the_same_sum_as_plain_addition() {
+        let points = [
+            alloy_primitives::hex!("9fcf3efa6d9a76544361721c251451d40f9b8ddfb6e5fa7f2f259511cb593cdf"),
+            alloy_primitives::hex!("bf3f1a1b1eeffe7b314612bc48d227fe6b4af13d7ee2e4abe3466ecda70ba0d0"),
+            alloy_primitives::hex!("35d9a062e4f3baf9f2c050e43bd9acf67781133c5ce256e7f5abdc29419164de"),
+        ];
+        let points = points.map(|bytes| CompressedEdwardsY(bytes).decompress().expect("a valid point"));
+        let plain_sum: EdwardsPoint = points.iter().sum();
+        let vector_sum = EdwardsPoint::vartime_multiscalar_mul([Scalar::ONE; 3], points);
+        assert_eq!(vector_sum.compress(), plain_sum.compress());
+    }
+
     #[test]
     fn cry_1_two_errors_that_cancel_are_found_because_the_weights_differ() {
         let mut claims = claims([1, 1, 2, 3, 4, 5]);
