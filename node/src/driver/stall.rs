@@ -5,6 +5,9 @@
 //! [`StallDetector`]. The start and the end of every activity count as progress, so a long job that keeps finishing
 //! disk operations or blocks is never a stall. Background jobs, such as snapshots, mark nothing.
 //!
+//! A slow disk finishes a sync now and then, although the member cannot keep up. A stall on the disk therefore lasts
+//! until the thread has completed a quick sync, or until no slow operation has been pending for [`QUIET_TIME`].
+//!
 //! Time is counted in samples, so that a suspended process finds no stall when it resumes.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -15,6 +18,13 @@ use std::time::Duration;
 pub(super) const ORDERING_THREAD: &str = "ordering";
 /// The name of the thread that owns the ledger.
 pub(super) const EXECUTION_THREAD: &str = "execution";
+/// The name of the thread that reads peers' messages.
+pub(super) const WIRE_THREAD: &str = "wire";
+
+/// The longest disk operation that counts as quick.
+const QUICK_OPERATION: Duration = Duration::from_secs(2);
+/// The time after which a stall on the disk ends without a quick sync, because an idle node may never sync again.
+const QUIET_TIME: Duration = Duration::from_secs(15);
 
 /// What a thread is doing, which decides how long it may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -57,6 +67,15 @@ pub(super) fn watch_disk_operation<T>(operation: impl FnOnce() -> T) -> T {
     }
 }
 
+/// Runs one disk operation that ends with a sync. A quick sync ends the calling thread's stall on the disk.
+pub(super) fn watch_sync<T>(sync: impl FnOnce() -> T) -> T {
+    watch_disk_operation(|| {
+        let result = sync();
+        OWN_MARK.with(|mark| mark.state().note_sync());
+        result
+    })
+}
+
 /// Records that the calling thread has finished one part of its activity, such as a block.
 pub(super) fn note_progress() {
     OWN_MARK.with(|mark| mark.state().stuck_for = Duration::ZERO);
@@ -85,14 +104,17 @@ impl StallDetector {
 
     /// Returns true if a thread is stalled without which a member cannot vote or attest blocks.
     pub(super) fn blocks_consensus(&self) -> bool {
-        lock(&self.0).iter().any(|stall| [ORDERING_THREAD, EXECUTION_THREAD].contains(&stall.thread.as_str()))
+        let essential = [ORDERING_THREAD, EXECUTION_THREAD, WIRE_THREAD];
+        lock(&self.0).iter().any(|stall| essential.contains(&stall.thread.as_str()))
     }
 
     /// Examines `threads`. The caller must have slept for at least `interval` since the last sample.
     pub(super) fn sample(&self, threads: &[&Thread], interval: Duration) {
         let mut marks: Vec<_> = lock(&MARKS).iter().filter_map(Weak::upgrade).collect();
         marks.retain(|mark| threads.iter().any(|thread| thread.id() == mark.thread.id()));
-        let stalls = marks.iter().filter_map(|mark| mark.sample(interval)).collect();
+        // The threads take turns at a slow disk, so one thread's pause does not show that the disk has recovered.
+        let is_disk_slow = marks.iter().any(|mark| mark.state().has_slow_operation());
+        let stalls = marks.iter().filter_map(|mark| mark.sample(interval, is_disk_slow)).collect();
         let previous = self.current();
         *lock(&self.0) = stalls;
         match (previous, self.current()) {
@@ -125,6 +147,41 @@ struct MarkState {
     activity: Activity,
     /// The sum of the sampling intervals since the thread's last progress.
     stuck_for: Duration,
+    /// The thread's stall on the disk, which outlasts the operation that caused it.
+    disk_stall: Option<DiskStall>,
+}
+
+struct DiskStall {
+    /// The duration of the last operation that exceeded its time limit.
+    lasted: Duration,
+    /// The time since a slow operation was last pending.
+    quiet_for: Duration,
+}
+
+impl MarkState {
+    fn has_slow_operation(&self) -> bool {
+        self.activity == Activity::Disk && self.stuck_for > QUICK_OPERATION
+    }
+
+    fn note_sync(&mut self) {
+        if !self.has_slow_operation() {
+            self.disk_stall = None;
+        }
+    }
+
+    /// Begins, continues or ends the stall on the disk.
+    fn sample_disk_stall(&mut self, interval: Duration, is_disk_slow: bool) {
+        let is_on_disk = self.activity == Activity::Disk;
+        if is_on_disk && self.stuck_for > Activity::Disk.time_limit() {
+            self.disk_stall = Some(DiskStall { lasted: self.stuck_for, quiet_for: Duration::ZERO });
+            return;
+        }
+        let Some(stall) = &mut self.disk_stall else { return };
+        stall.quiet_for = if is_disk_slow { Duration::ZERO } else { stall.quiet_for + interval };
+        if stall.quiet_for >= QUIET_TIME && !is_on_disk {
+            self.disk_stall = None;
+        }
+    }
 }
 
 impl ThreadMark {
@@ -142,17 +199,22 @@ impl ThreadMark {
 
     /// Begins an activity, and returns the previous one.
     fn switch_to(&self, activity: Activity) -> Activity {
-        std::mem::replace(&mut *self.state(), MarkState { activity, stuck_for: Duration::ZERO }).activity
+        let mut state = self.state();
+        state.stuck_for = Duration::ZERO;
+        std::mem::replace(&mut state.activity, activity)
     }
 
-    fn sample(&self, interval: Duration) -> Option<Stall> {
+    fn sample(&self, interval: Duration, is_disk_slow: bool) -> Option<Stall> {
         let mut state = self.state();
         state.stuck_for = state.stuck_for.saturating_add(interval);
-        (state.stuck_for > state.activity.time_limit()).then(|| Stall {
-            thread: self.thread.name().unwrap_or_default().to_owned(),
-            is_on_disk: state.activity == Activity::Disk,
-            lasted: state.stuck_for,
-        })
+        state.sample_disk_stall(interval, is_disk_slow);
+        let lasted = match &state.disk_stall {
+            Some(stall) => stall.lasted,
+            None if state.stuck_for > state.activity.time_limit() => state.stuck_for,
+            None => return None,
+        };
+        let thread = self.thread.name().unwrap_or_default().to_owned();
+        Some(Stall { thread, is_on_disk: state.disk_stall.is_some(), lasted })
     }
 }
 
@@ -172,11 +234,40 @@ mod tests {
         detector.current().map(|stall| stall.is_on_disk)
     }
 
+    fn sync_for_20_seconds() {
+        watch_sync(|| assert_eq!([10, 10].map(stall_after)[1], Some(true)));
+    }
+
     #[test]
-    fn one_long_disk_operation_is_a_stall_until_it_ends() {
+    fn a_stall_on_the_disk_outlasts_slow_syncs_and_quick_reads_and_ends_with_a_quick_sync() {
         run_as_activity(Activity::Execution, || {
-            watch_disk_operation(|| assert_eq!([10, 10].map(stall_after), [None, Some(true)]));
-            assert_eq!(stall_after(10), None);
+            sync_for_20_seconds();
+            watch_disk_operation(|| ());
+            assert_eq!(stall_after(1), Some(true));
+            for _ in 0..10 {
+                watch_sync(|| assert_eq!([5, 5].map(stall_after), [Some(true); 2]));
+                assert_eq!(stall_after(1), Some(true));
+            }
+            watch_sync(|| assert_eq!(stall_after(1), Some(true)));
+            assert_eq!(stall_after(1), None);
+        });
+    }
+
+    #[test]
+    fn a_stall_on_the_disk_ends_after_15_seconds_without_a_pending_sync() {
+        run_as_activity(Activity::Step, sync_for_20_seconds);
+        assert_eq!([14, 1].map(stall_after), [Some(true), None]);
+    }
+
+    #[test]
+    fn a_stall_on_the_disk_continues_while_another_thread_waits_for_the_disk() {
+        run_as_activity(Activity::Step, sync_for_20_seconds);
+        with_stuck_thread(EXECUTION_THREAD, Activity::Disk, |other| {
+            let detector = StallDetector::default();
+            for _ in 0..3 {
+                detector.sample(&[&thread::current(), other], Duration::from_secs(5));
+            }
+            assert!(detector.current().is_some());
         });
     }
 
@@ -224,7 +315,7 @@ mod tests {
 
     #[test]
     fn a_longer_stall_of_another_thread_neither_blocks_consensus_nor_hides_a_stall_that_does() {
-        for name in [ORDERING_THREAD, EXECUTION_THREAD] {
+        for name in [ORDERING_THREAD, EXECUTION_THREAD, WIRE_THREAD] {
             let detector = StallDetector::default();
             with_stuck_thread("submissions", Activity::Disk, |first| {
                 detector.sample(&[first], Duration::from_secs(60));

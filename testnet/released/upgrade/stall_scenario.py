@@ -14,7 +14,8 @@ from network import Network
 from node import Node
 
 HUNG_DISK_SOURCE = Path(__file__).parents[3] / "cli/tests/fixtures/hung_disk.c"
-RECOVERY_SECONDS = 15
+# On an idle chain, a stall ends 15 s after the last slow sync.
+RECOVERY_SECONDS = 30
 
 
 def run(network: Network) -> None:

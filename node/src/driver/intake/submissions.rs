@@ -344,7 +344,9 @@ impl SubmissionThread {
             stall::note_progress();
             pool.lock().local().map(|verified| verified.transaction().clone()).collect()
         };
-        stall::run_as_activity(Activity::Disk, || self.log.record(transactions, live_bytes, live))
+        stall::run_as_activity(Activity::Step, || {
+            stall::watch_sync(|| self.log.record(transactions, live_bytes, live))
+        })
     }
 }
 

@@ -21,6 +21,7 @@ use crate::driver::clock::Clock;
 use crate::driver::intake::TransactionHandler;
 use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
+use crate::driver::stall::{self, Activity};
 use crate::network::{
     Class, Demerit, GossipId, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
 };
@@ -65,9 +66,9 @@ impl<D: TransactionHandler> PowReader<D> {
     /// # Errors
     /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
-        std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
+        std::thread::Builder::new().name(stall::WIRE_THREAD.to_owned()).spawn(move || {
             while let Some(event) = self.events.blocking_recv() {
-                self.handle_event(event);
+                stall::run_as_activity(Activity::Step, || self.handle_event(event));
             }
         })
     }

@@ -11,7 +11,7 @@ use synod_files::write::sync_folder;
 use synod_ledger::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
 
 use crate::driver::error::NodeError;
-use crate::driver::stall::watch_disk_operation;
+use crate::driver::stall::{watch_disk_operation, watch_sync};
 use crate::faults;
 
 /// Creates the directory if it is missing, and locks it.
@@ -35,7 +35,7 @@ pub(in crate::driver) fn syncs() -> u64 {
 
 fn count_sync<T>(sync: impl FnOnce() -> T) -> T {
     SYNCS.fetch_add(1, Ordering::Relaxed);
-    watch_disk_operation(sync)
+    watch_sync(sync)
 }
 
 /// A locked directory of files on the real disk. A test network may disable its syncs.
