@@ -36,6 +36,8 @@ pub const LISTEN_VARIABLES: [&str; 4] =
 /// individual values.
 pub const NODE_VARIABLES: [&str; 4] = ["SYNOD_PEERS", "SYNOD_P2P_ANNOUNCE", "SYNOD_MINE", "SYNOD_REWARD_TO"];
 const POLL: Duration = Duration::from_millis(3);
+/// How long a start waits for the peers to confirm a copied vote journal.
+const COPY_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// The state of a node's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,7 +129,7 @@ pub fn wait_ready(child: &mut Child, endpoint: &Endpoint) -> Result<(), TestnetE
         // another program.
         let listens =
             node_pid::listening_pid(&endpoint.folder).is_some_and(|pid| u32::try_from(pid) == Ok(child.id()));
-        if listens && is_up(endpoint) {
+        if listens && is_up(endpoint) && (begun.elapsed() > COPY_GRACE_PERIOD || !may_restart(endpoint)) {
             return Ok(());
         }
         if let Ok(Some(_)) = child.try_wait() {
@@ -285,6 +287,14 @@ fn is_up(endpoint: &Endpoint) -> bool {
                 && concerns.iter().any(|concern| concern.stops)
                 && concerns.iter().all(|concern| concern.code != synod_api::codes::DISK_FULL)
         })
+}
+
+/// Returns true if the node waits with a copied vote journal, because it restarts when the wait ends.
+fn may_restart(endpoint: &Endpoint) -> bool {
+    let is_waiting = |status: StatusView| {
+        status.concerns.iter().any(|concern| concern.code == synod_api::codes::JOURNAL_COPIED)
+    };
+    !is_ready(endpoint) && status(endpoint, ANSWER).is_none_or(is_waiting)
 }
 
 /// Returns true if the node is ready and reports no problem with itself or its committee. Isolation is

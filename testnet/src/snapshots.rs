@@ -24,6 +24,7 @@ use synod_files::listing;
 use synod_ledger::disk::RealDisk;
 use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};
 use synod_ledger::log::{LogOptions, Salt};
+use synod_node::driver::forget_journal_identity;
 use synod_node::home::GENESIS_FILE;
 
 use crate::atomic_replace::{Exchange, sync};
@@ -157,6 +158,13 @@ impl Testnet {
             .iter()
             .try_for_each(|path| {
                 copy(&place.join(path), &incoming.join(path), Zeros::Write, scope.is_interrupted)
+            })
+            .and_then(|()| {
+                // The members are restored together, so none has to wait for the others before it votes.
+                snapshot.nodes.iter().try_for_each(|node| {
+                    let node = incoming.join(self.folder_name()).join(node);
+                    forget_journal_identity(&node).map_err(|source| file_error(&node, source))
+                })
             })
             .and_then(|()| sync_folders(&incoming).map_err(|source| file_error(&incoming, source)));
         if let Err(error) = copied {

@@ -316,6 +316,8 @@ codes! {
         MEMBER_LAGGING = "member_lagging", "a member is connected, but stays behind the chain", documented;
         MEMBER_WITHOUT_VOTE = "member_without_vote", "another member runs, but does not vote", documented;
         NO_VOTE = "no_vote", "the member does not vote", documented;
+        JOURNAL_COPIED = "journal_copied", "the vote journal was copied or moved, so the node waits for the other members", documented;
+        JOURNAL_IDENTITY_UNSTABLE = "journal_identity_unstable", "the vote journal looks like a copy at every start", documented;
         MEMBERS_UNSEEN = "members_unseen", "a follower reaches no member, so it cannot count them", documented;
         NO_QUORUM = "no_quorum", "too few members take part", documented;
         QUORUM_LOST = "quorum_lost", "too many members have lost their vote journals for the committee to decide again", documented;

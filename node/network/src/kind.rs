@@ -70,11 +70,13 @@ pub enum Subject {
     Clock,
     /// Notices that the sender has stalled or recovered. The network layer handles them without involving the node.
     Stall,
+    /// Requests that ask a member whether it waits with a copied vote journal.
+    Waiting,
 }
 
 impl Subject {
     /// All kinds of request.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Sync,
         Self::Pool,
         Self::Members,
@@ -86,6 +88,7 @@ impl Subject {
         Self::Genesis,
         Self::Clock,
         Self::Stall,
+        Self::Waiting,
     ];
 
     /// Returns the libp2p protocol name for this kind of request.
@@ -102,6 +105,7 @@ impl Subject {
             Self::Genesis => "genesis",
             Self::Clock => "clock",
             Self::Stall => "stall",
+            Self::Waiting => "waiting",
         };
         wire_name(genesis, word)
     }
@@ -209,6 +213,7 @@ mod tests {
             "genesis",
             "clock",
             "stall",
+            "waiting",
         ]
         .map(|word| format!("/synod/abababab/{word}/1"));
         assert_eq!(subjects, expected);

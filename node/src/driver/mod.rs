@@ -72,6 +72,10 @@ pub use self::committee::seat::commands::{
     RejoinError, create_journal_for_new_key, has_vote_journal, journal_fits_genesis, note_next_key,
     prepare_rejoin,
 };
+#[doc(hidden)]
+pub use self::committee::seat::copies::identity::{
+    DirectoryIdentity, confirm_journal_identity, forget_journal_identity, unconfirmed_journal_identity,
+};
 pub use self::committee::seat::quarantine::{has_lied, is_lying, void_votes};
 pub use self::committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
 #[doc(hidden)]

@@ -4,7 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::CommitteeView;
+use synod_api::types::{CommitteeView, NoVote};
 use synod_types::address::format_address;
 use synod_types::committee::fault_model;
 use synod_types::genesis::Ordering;
@@ -56,6 +56,7 @@ impl fmt::Display for CommitteeReport {
             let height = member.height.map_or("-".to_owned(), |height| format!("block {height}"));
             let state = match (member.this_node, member.connected) {
                 _ if member.stalled => "stalled",
+                _ if member.no_vote == Some(NoVote::Copied) => "waiting",
                 (true, _) => "this node",
                 (false, true) if member.lagging => "lagging",
                 (false, true) => "connected",

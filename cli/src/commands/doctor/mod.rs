@@ -5,6 +5,7 @@
 //! determines why.
 //!
 //! - [`survey`] queries all known nodes and compares their responses.
+//! - [`final_blocks`] checks that those nodes hold the same final blocks.
 //! - [`data_directories`] reads evidence from the data directories of the local network.
 //! - [`mined`] has the checks for proof-of-work networks.
 //! - [`committee`] has the checks for committee networks.
@@ -13,6 +14,7 @@ mod cache;
 mod catalogue;
 mod committee;
 mod data_directories;
+mod final_blocks;
 mod mined;
 mod survey;
 
@@ -26,6 +28,8 @@ use synod_api::codes;
 use synod_api::diagnosis::{Answer, HASH_SPLIT, Witness, not_listed, of_network, of_wall_clock};
 use synod_api::types::{Concern, StatusView};
 
+use self::final_blocks::FinalBlocks;
+use self::survey::Survey;
 use crate::client::locate::read_testnet_endpoints;
 use crate::context::{Context, RespondingNode, has_committee};
 use crate::failure::{Exit, Failure, Outcome};
@@ -89,7 +93,8 @@ impl Doctor {
         warnings.extend(status.reach.as_ref().and_then(reachability::lost_port_warning));
         let reach = reachability::describe_reachability(status);
         let names = member_names_by_peer_id(&answering);
-        let witnesses = survey::query_all(context, &answering, &names, &mut warnings)?;
+        let Survey { witnesses, responding } = survey::query_all(context, &answering, &names, &mut warnings)?;
+        let final_blocks = final_blocks::compare(&responding);
         warnings.extend(catalogue::warnings(context, &answering, &witnesses));
         warnings.extend(cache::warnings(&witnesses));
         let now = now_seconds();
@@ -97,9 +102,10 @@ impl Doctor {
         let is_down = |name: &str| {
             witnesses.iter().any(|witness| witness.name == name && matches!(witness.answer, Answer::Nobody))
         };
-        let fork = match network_concerns.iter().find(|concern| concern.code == codes::FORK) {
-            Some(reported) => Some(reported.clone()),
-            None => data_directories::find_fork_that_stopped_a_node(context, is_down),
+        let reported_fork = network_concerns.iter().find(|concern| concern.code == codes::FORK);
+        let fork = match (reported_fork, &final_blocks) {
+            (Some(fork), _) | (None, FinalBlocks::Differ(fork)) => Some(fork.clone()),
+            (None, _) => data_directories::find_fork_that_stopped_a_node(context, is_down),
         };
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
@@ -120,6 +126,7 @@ impl Doctor {
             allowlist_rejection.cloned(),
             stopping_concern(latest, codes::STALLED),
             stopping_concern(latest, codes::DISK_FULL),
+            stopping_concern(latest, codes::JOURNAL_COPIED),
             stopping_concern(latest, codes::CLOCK),
             of_wall_clock(latest, now),
         ];
@@ -153,6 +160,11 @@ impl Doctor {
                         mined::check_health(status, now, spacing, mined::recent_block_interval(&answering))
                     })
             }
+        };
+        // A fork could hide behind a node that was not compared.
+        let examined = match &final_blocks {
+            FinalBlocks::Unknown(concern) if examined.is_ok() => Err(concern_failure(concern)),
+            _ => examined,
         };
         match examined {
             Ok(healthy) => {

@@ -23,6 +23,13 @@ const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 /// The polling interval while waiting for nodes to connect to each other.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// The responses of all known nodes.
+pub(super) struct Survey {
+    pub(super) witnesses: Vec<Witness>,
+    /// The nodes of this network that have returned their status.
+    pub(super) responding: Vec<(Node, StatusView)>,
+}
+
 /// Collects the status of every known node, retrying briefly while some nodes are disconnected from each
 /// other.
 ///
@@ -35,18 +42,18 @@ pub(super) fn query_all(
     answering: &RespondingNode,
     names: &BTreeMap<String, String>,
     warnings: &mut Vec<String>,
-) -> Outcome<Vec<Witness>> {
+) -> Outcome<Survey> {
     let nodes = nodes_to_query(context, answering)?;
     let begun = Instant::now();
     loop {
-        let (witnesses, denials) = query_statuses(&nodes, &answering.status)?;
-        let found = of_network(&witnesses, names, now_seconds());
+        let (survey, denials) = query_statuses(&nodes, &answering.status)?;
+        let found = of_network(&survey.witnesses, names, now_seconds());
         let are_apart = found
             .iter()
             .any(|concern| matches!(concern.code.as_str(), codes::APART | codes::ONE_WAY | codes::SPLIT));
         if begun.elapsed() >= CONNECT_GRACE_PERIOD || !are_apart {
             warnings.extend(denials);
-            return Ok(witnesses);
+            return Ok(survey);
         }
         std::thread::sleep(POLL_INTERVAL);
     }
@@ -71,10 +78,7 @@ fn nodes_to_query(context: &Context, answering: &RespondingNode) -> Outcome<Vec<
     Ok(nodes)
 }
 
-fn query_statuses(
-    nodes: &[(Option<String>, Located)],
-    first: &StatusView,
-) -> Outcome<(Vec<Witness>, Vec<String>)> {
+fn query_statuses(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Survey, Vec<String>)> {
     let response = std::thread::scope(|scope| {
         let ask = |node: &Located| {
             let node = Node::new(node.clone());
@@ -84,10 +88,14 @@ fn query_statuses(
         asked.into_iter().map(|thread| thread.join()).collect::<Vec<_>>()
     });
     let mut witnesses = Vec::with_capacity(nodes.len());
+    let mut responding = Vec::new();
     let mut denials = Vec::new();
     for ((name, node), response) in nodes.iter().zip(response) {
         let answer = match response {
-            Ok(Ok(status)) if status.genesis_hash == first.genesis_hash => Answer::Status(Box::new(status)),
+            Ok(Ok(status)) if status.genesis_hash == first.genesis_hash => {
+                responding.push((Node::new(node.clone()), status.clone()));
+                Answer::Status(Box::new(status))
+            }
             Ok(Err(CallError::Silent(_))) => Answer::Silence,
             Ok(Err(CallError::Unreachable(_))) => Answer::Nobody,
             Ok(Err(error @ CallError::Interrupted)) => return Err(error.into()),
@@ -109,5 +117,5 @@ fn query_statuses(
         };
         witnesses.push(Witness { name, answer });
     }
-    Ok((witnesses, denials))
+    Ok((Survey { witnesses, responding }, denials))
 }

@@ -1,7 +1,9 @@
 //! `synod node`: runs a node, or checks its configuration.
 //!
-//! [`mod@probe`] checks a running node. The subcommands [`password`] and [`token`] manage its keys and its callers.
+//! [`mod@probe`] checks a running node. The subcommands [`password`] and [`token`] manage its keys and its callers,
+//! and [`confirm_move`] its vote journal.
 
+mod confirm_move;
 mod password;
 mod probe;
 mod token;
@@ -85,6 +87,7 @@ pub(crate) struct NodeCommand {
 enum Other {
     Password(password::ChangePassword),
     Token(token::Token),
+    ConfirmMove(confirm_move::ConfirmMove),
 }
 
 #[derive(Debug, Serialize)]
@@ -108,6 +111,7 @@ impl NodeCommand {
         match self.other {
             Some(Other::Password(command)) => return command.run(context),
             Some(Other::Token(command)) => return command.run(context),
+            Some(Other::ConfirmMove(command)) => return command.run(context),
             None => {}
         }
         if let Some(kind) = self.probe {

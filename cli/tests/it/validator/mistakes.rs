@@ -191,9 +191,10 @@ fn after_a_fork_the_recovery_steps_from_doctor_bring_the_member_back() {
     net.pay(0);
     net.until_same_tip(&[0, 1, 2]);
 
-    // A majority is restored while the only witness is down, so nobody can notice.
+    // A majority is restored from disk images while the only witness is down, so nobody can notice.
     testnet(&["down"]);
     for (node, night) in nights.into_iter().enumerate() {
+        std::fs::remove_file(night.join("votes/identity.json")).unwrap();
         restore(&net, node, night);
         testnet(&["start", &node.to_string()]);
     }

@@ -4,6 +4,7 @@
 //! pure: they turn measurements into messages (*concerns*) and query no other part of the node.
 //! [`of_network`] compares the statuses of several nodes, and [`WarningTracker`] those of one node over time.
 
+mod copied_journal;
 mod follower;
 mod future_blocks;
 mod hash_split;
@@ -15,6 +16,8 @@ mod tracker;
 
 use std::collections::BTreeMap;
 
+#[doc(hidden)]
+pub use self::copied_journal::{of_copied_journal, of_unstable_journal_identity};
 use self::follower::diagnose_no_reachable_member;
 #[doc(hidden)]
 pub use self::follower::{isolated_follower_warning, unreachable_quorum_error};
@@ -239,7 +242,7 @@ struct Members<'a> {
     view: &'a CommitteeView,
     /// The number of members that are connected and vote.
     voting: usize,
-    /// The members that run but cannot vote, for example because they lost their vote journal.
+    /// The members that run but cannot vote, for example because they lost their vote journal or wait with a copy.
     lost: Vec<&'a MemberView>,
     /// Members that are not connected.
     silent: Vec<&'a MemberView>,
@@ -295,12 +298,15 @@ impl<'a> Members<'a> {
     fn diagnose_permanent_quorum_loss(&self) -> Option<Concern> {
         let members = self.view.members.len();
         let quorum = self.quorum();
-        (members - self.lost.len() < quorum).then(|| {
+        // A member that waits with a copied journal can vote again without anybody's approval.
+        let is_permanent = |member: &&MemberView| member.no_vote != Some(NoVote::Copied);
+        let lost: Vec<&MemberView> = self.lost.iter().copied().filter(is_permanent).collect();
+        (members - lost.len() < quorum).then(|| {
             let sentence = format!(
                 "{} lost the record of how {} voted and cannot vote; {quorum} of {members} members \
                  must vote, so this network can never decide again",
-                names(&self.lost),
-                pronoun_for(&self.lost),
+                names(&lost),
+                pronoun_for(&lost),
             );
             Concern::new(
                 codes::QUORUM_LOST,
@@ -383,6 +389,9 @@ impl<'a> Members<'a> {
                 names(&self.stalled)
             ));
         }
+        if let Some(waiting) = self.lost.iter().find(|member| member.no_vote == Some(NoVote::Copied)) {
+            hints.push(waiting_member_hint(waiting));
+        }
         hints.join("; ")
     }
 
@@ -446,8 +455,17 @@ fn concern_with_remedy(code: &str, sentence: String, member: &MemberView) -> Con
              fetch blocks from"
                 .to_owned()
         }
+        Remedy::Confirm => waiting_member_hint(member),
     };
     Concern { advises_rejoin: remedy == Remedy::Rejoin, ..Concern::new(code, false, sentence, hint) }
+}
+
+fn waiting_member_hint(member: &MemberView) -> String {
+    // Without `--rpc`, the CLI would add this node's address.
+    format!(
+        "{} waits for the other members; `synod doctor --rpc http://HOST:8545` with its address says how to end the wait",
+        member.name
+    )
 }
 
 fn is_member(view: &CommitteeView) -> bool {

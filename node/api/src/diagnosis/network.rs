@@ -31,8 +31,10 @@ const CHAIN_AHEAD_SECONDS: u64 = 60;
 const PAIRS: usize = 3;
 /// The codes of the health warnings that affect only one node, such as a full disk. The network diagnosis
 /// copies these warnings unchanged from each node's status.
-const OF_A_MACHINE: [&str; 6] = [
+const OF_A_MACHINE: [&str; 8] = [
     codes::STALLED,
+    codes::JOURNAL_COPIED,
+    codes::JOURNAL_IDENTITY_UNSTABLE,
     codes::DISK_FULL,
     codes::DISK_LOW,
     codes::JOB_FAILING,

@@ -30,6 +30,9 @@ pub enum NoVote {
     Behind,
     /// The vote journal (`votes/`) belongs to a network with another genesis.
     OtherNetwork,
+    /// The vote journal (`votes/`) was copied or moved. The node waits until the other members or its operator
+    /// confirm that the journal is current.
+    Copied,
     /// The node gave no reason, or a reason that only a later release knows.
     #[serde(other)]
     Unknown,
@@ -45,6 +48,8 @@ pub enum Remedy {
     Rejoin,
     /// Wait until the node has caught up with the chain.
     Wait,
+    /// Start the other members, or confirm the journal with `synod node confirm-move`.
+    Confirm,
 }
 
 impl NoVote {
@@ -63,6 +68,7 @@ impl NoVote {
         match self {
             Self::NoMember => Remedy::Replace,
             Self::Behind => Remedy::Wait,
+            Self::Copied => Remedy::Confirm,
             _ => Remedy::Rejoin,
         }
     }
@@ -79,6 +85,7 @@ impl fmt::Display for NoVote {
             Self::OtherIncarnation => "the vote journal (votes/) was made for another incarnation",
             Self::Behind => "the vote journal (votes/) is of a later epoch than the blocks",
             Self::OtherNetwork => "the vote journal (votes/) belongs to another network",
+            Self::Copied => "the vote journal (votes/) was copied or moved, and may be outdated",
             Self::Unknown => "the vote journal (votes/) is missing, or outdated as in a restored copy",
         })
     }

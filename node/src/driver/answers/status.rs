@@ -61,6 +61,7 @@ impl NodeBackend {
             Some(sync) if is_far_behind(head.height(), sync.target_height) => Vec::new(),
             _ => self.consensus_and_clock_concerns(&head, &facts, oldest, clock),
         };
+        self.add_vote_journal_concerns(&mut concerns);
         let peers = self.peer_facts();
         let isolation = diagnosis::of_isolation(&peers);
         let isolated = isolation.is_some();
@@ -206,6 +207,22 @@ impl NodeBackend {
         }
         concerns.extend(diagnosis::of_view(&self.config.name, facts));
         concerns
+    }
+
+    /// Adds the warnings about a copied vote journal. They come first, because the wait explains a missing quorum.
+    fn add_vote_journal_concerns(&self, concerns: &mut Vec<Concern>) {
+        let Some(CommitteeBackend { seat, .. }) = self.rpc_backend.committee() else { return };
+        let name = &self.config.name;
+        if seat.has_unstable_identity() {
+            concerns.insert(0, diagnosis::of_unstable_journal_identity(name));
+        }
+        let Some(copy) = seat.unconfirmed_copy() else { return };
+        let is_member = seat.is_waiting_member();
+        if is_member {
+            concerns.retain(|concern| concern.code != codes::NO_VOTE);
+        }
+        let identity = copy.identity.to_string();
+        concerns.insert(0, diagnosis::of_copied_journal(name, &identity, &copy.missing_members, is_member));
     }
 
     /// Returns true if this node can neither count the members nor receive blocks from any peer.

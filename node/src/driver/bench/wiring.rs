@@ -13,7 +13,7 @@ use synod_consensus_core::committee::{
 use synod_consensus_core::{Durable, Input, Replica};
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::genesis::Ordering;
-use synod_types::{Epoch, Genesis, Height, SecretKey};
+use synod_types::{Genesis, Height, SecretKey};
 use tokio::sync::watch;
 
 use super::calls::{ClientRequests, PAYLOAD_BYTES, RpcParts};
@@ -31,7 +31,6 @@ use crate::driver::committee::proofs::evidence::EvidenceFolder;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::VoteJournal;
 use crate::driver::committee::seat::{OpenedSeat, OwnSeat};
-use crate::driver::committee::wire::replies::CatchUpResponder;
 use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
 use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::intake::TransactionHandler;
@@ -64,7 +63,7 @@ impl BenchWiring<'_> {
         let keys = validator.cloned().map(OwnKeys::of).unwrap_or_default();
         let OpenedSeat { journal, records, signer, .. } =
             OwnSeat::new(self.config.folder.clone(), self.config.storage.sync, keys)
-                .enter_epoch(&committee)?;
+                .enter_epoch(&committee, Height(0))?;
         let (certificates, unwritten) = self.open_certificates()?;
         let rules = Rules::new(committee, signer, Arc::new(LengthValidator), &self.genesis.limits)?;
 
@@ -177,7 +176,8 @@ impl BenchWiring<'_> {
             network: self.network.clone(),
             shared_epoch,
             epochs: OneEpoch(certificates),
-            catch_up: CatchUpResponder::default(),
+            // No member can fetch blocks, so none is helped to catch up.
+            peer_events: bounded(0).0,
             contacts,
             evidence_folder: EvidenceFolder::of(folder),
             heights: PeerTable::default(),
@@ -231,13 +231,5 @@ impl EpochHistory for OneEpoch {
 
     fn tip(&self) -> Height {
         self.newest().map_or(Height(0), |newest| newest.statement.height)
-    }
-
-    fn end_of(&self, _: Epoch) -> Option<Certificate> {
-        None
-    }
-
-    fn ordering_of(&self, _: Epoch) -> Option<String> {
-        None
     }
 }

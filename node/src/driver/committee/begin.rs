@@ -141,8 +141,10 @@ impl EpochStarter {
 
     /// Starts an epoch's consensus replica from the tip of the block log.
     fn begin(&self, committee: &Committee, has_ended: bool) -> Result<StartedEpoch, NodeError> {
+        let certified = self.certificates.newest().map(|newest| newest.statement.height);
+        let stored_height = self.chain.reader().head().height().max(certified.unwrap_or_default());
         let OpenedSeat { mut journal, records, signer, previous_header } =
-            self.seat.enter_epoch(committee)?;
+            self.seat.enter_epoch(committee, stored_height)?;
         journal.syncs = self.syncs.clone();
         let reader = self.chain.reader();
         let before = self.block_with_epoch_rules(has_ended);

@@ -67,7 +67,7 @@ impl SharedEpoch {
     }
 }
 
-/// Provides the certificates and epoch information that this node sends to lagging peers.
+/// Provides this node's newest certificates and its height, without using the disk.
 pub(in crate::driver) trait EpochHistory: Send + 'static {
     /// Returns the newest finality certificate.
     fn newest(&self) -> Option<Certificate>;
@@ -84,6 +84,10 @@ pub(in crate::driver) trait EpochHistory: Send + 'static {
 
     /// Returns the height of the chain tip.
     fn tip(&self) -> Height;
+}
+
+/// Provides what a peer in an earlier epoch needs. These calls read the disk.
+pub(in crate::driver) trait EarlierEpochs: EpochHistory {
     /// Returns the certificate of an epoch's last block.
     fn end_of(&self, epoch: Epoch) -> Option<Certificate>;
     /// Returns the name of an epoch's consensus protocol.
@@ -247,7 +251,9 @@ impl EpochHistory for StoredEpochs {
     fn tip(&self) -> Height {
         self.chain.reader().head().height()
     }
+}
 
+impl EarlierEpochs for StoredEpochs {
     fn end_of(&self, epoch: Epoch) -> Option<Certificate> {
         let next = self.records().take_while(|record| record.epoch > epoch).last()?;
         let certificate = self.certificate_at(next.base)?;

@@ -20,6 +20,7 @@ use super::proofs::evidence::EvidenceFolder;
 use super::reads::LinearisableReads;
 use super::roll_call::RollCall;
 use super::seat::OwnSeat;
+use super::seat::copies::waiting_members::WaitingMembers;
 use super::seat::inquiry::InquiryLatch;
 use crate::blocking::Polled;
 use crate::diagnosis::unreachable_quorum_error;
@@ -47,6 +48,7 @@ pub(in crate::driver) struct CommitteeBackend {
     pub(in crate::driver) roll_call: RollCall,
     pub(in crate::driver) progress: OwnProgress,
     pub(in crate::driver) lag: LagTracker,
+    pub(in crate::driver) waiting_members: WaitingMembers,
     pub(in crate::driver) clocks: MemberClocks,
     pub(in crate::driver) inquiry_latch: InquiryLatch,
 }
@@ -141,6 +143,7 @@ impl CommitteeBackend {
                 if this_node { Some(self.network.name()) } else { peer_of(&current, &self.contacts, index) };
             let stalled = node.is_some_and(|node| self.network.is_stalled(node));
             let is_present = peer.is_some() && !stalled;
+            let is_waiting = peer.is_none() && node.is_some_and(|node| self.waiting_members.contains(node));
             MemberView {
                 index: index.0,
                 name: member.name.clone(),
@@ -154,6 +157,7 @@ impl CommitteeBackend {
                 votes: match (this_node, peer) {
                     (true, _) => Some(current.config.me().is_some()),
                     (false, Some(_)) => Some(true),
+                    (false, None) if is_waiting => Some(false),
                     // The member's node may be connected without having proved its membership. Use its
                     // contact record then.
                     (false, None) => contact
@@ -163,7 +167,7 @@ impl CommitteeBackend {
                 },
                 lagging: is_present && self.lag.is_lagging(&member.key),
                 clock_ahead_seconds: peer.and_then(|peer| self.clocks.ahead_seconds(peer)),
-                no_vote: if this_node { self.no_vote() } else { None },
+                no_vote: if this_node { self.no_vote() } else { is_waiting.then_some(NoVote::Copied) },
                 connected_to: contact.as_ref().and_then(|contact| contact.links.in_epoch(committee.epoch())),
                 peer_id: contact.as_ref().map(|contact| contact.peer().to_string()),
                 addresses: contact.map(|contact| contact.display_addresses()).unwrap_or_default(),

@@ -12,7 +12,7 @@ use synod_consensus_core::{
     Durable, Effect, FrameNumber, Input, Journal, Peer, Protocol as _, Replica, Time,
 };
 use synod_types::hash::sha256;
-use synod_types::{B256, BlockHash, Epoch, Position, SecretKey, Slot, UnixMillis};
+use synod_types::{B256, BlockHash, Epoch, Height, Position, SecretKey, Slot, UnixMillis};
 
 use super::*;
 use crate::driver::committee::fixture::{Four, genesis};
@@ -325,7 +325,7 @@ fn start(folder: &std::path::Path, incarnation: u32) -> OpenedSeat {
     record.members[1].incarnation = incarnation;
     let committee = Committee::new(B256::repeat_byte(1), record).unwrap();
     OwnSeat::new(folder.to_owned(), false, OwnKeys::of(SecretKey::from_seed(&[2; 32])))
-        .enter_epoch(&committee)
+        .enter_epoch(&committee, Height(0))
         .unwrap()
 }
 

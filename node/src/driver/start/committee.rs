@@ -37,14 +37,16 @@ use crate::driver::committee::proofs::evidence::EvidenceFolder;
 use crate::driver::committee::reads::LinearisableReads;
 use crate::driver::committee::roll_call::RollCall;
 use crate::driver::committee::rpc_backend::CommitteeBackend;
-use crate::driver::committee::seat::OwnSeat;
+use crate::driver::committee::seat::copies::waiting_members::WaitingMembers;
 use crate::driver::committee::seat::inquiry::{BackupInquiry, InquiryLatch};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::{SyncTimes, VoteJournal};
+use crate::driver::committee::seat::{OwnSeat, copies};
 use crate::driver::committee::wire::dissent_log::DissentLog;
 use crate::driver::committee::wire::evidence_sync::EvidenceSync;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::committee::wire::replies::CatchUpResponder;
+use crate::driver::committee::wire::reply_thread::{PEER_EVENTS, PeerEvent, ReplyThread};
 use crate::driver::committee::wire::round_trips::RoundTripProbe;
 use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
 use crate::driver::error::NodeError;
@@ -85,6 +87,7 @@ pub(in crate::driver) fn start(
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (fetches, goals) = bounded(1);
     let (queries, asked) = bounded(QUERIES);
+    let (peer_events, peer_event_queue) = bounded(PEER_EVENTS);
     let evidence_folder = EvidenceFolder::of(&config.folder);
     let execution = wiring.execution_thread(&shared_epoch, stores.ledger, inputs.answers, command_queue)?;
     let outlet = wiring.outlet(&shared_epoch, &evidence_folder, commands.clone(), fetches);
@@ -114,7 +117,11 @@ pub(in crate::driver) fn start(
     let mut threads = vec![
         execution.spawn().map_err(NodeError::System)?,
         ordering.map_err(NodeError::System)?,
-        wiring.reader(&rpc_backend, events, queries).spawn().map_err(NodeError::System)?,
+        wiring.reader(&rpc_backend, events, queries, peer_events).spawn().map_err(NodeError::System)?,
+        wiring
+            .reply_thread(&rpc_backend.shared_epoch, peer_event_queue)
+            .spawn()
+            .map_err(NodeError::System)?,
         wiring.block_server(asked).spawn().map_err(NodeError::System)?,
         wiring.block_fetcher(goals, commands.clone(), &rpc_backend).spawn().map_err(NodeError::System)?,
         wiring.certificates.spawn(unwritten, shared.stop.clone()).map_err(NodeError::System)?,
@@ -309,6 +316,7 @@ impl<'a> CommitteeWiring<'a> {
             roll_call: RollCall::default(),
             progress: OwnProgress::default(),
             lag: LagTracker::default(),
+            waiting_members: WaitingMembers::default(),
             clocks: MemberClocks::default(),
             inquiry_latch,
             contacts,
@@ -342,6 +350,8 @@ impl<'a> CommitteeWiring<'a> {
             contacts: rpc_backend.contacts.clone(),
             network: network.clone(),
             shared_epoch: rpc_backend.shared_epoch.clone(),
+            seat: self.seat.clone(),
+            waiting_members: rpc_backend.waiting_members.clone(),
             clock: self.shared.clock,
             stop: stop.clone(),
         };
@@ -372,7 +382,11 @@ impl<'a> CommitteeWiring<'a> {
         let clocks = rpc_backend.clocks.clone().run(shared_epoch.clone(), network.clone(), self.shared.clock);
         let progress =
             rpc_backend.progress.clone().run(Arc::clone(chain), self.shared.intake.clone(), status);
+        let waiting_members = rpc_backend.waiting_members.clone().run(shared_epoch.clone(), network.clone());
+        let copy_wait = copies::wait::run(self.backup_inquiry(shared_epoch));
         vec![
+            ("the task that looks for waiting members", spawn_until_stop(stop.clone(), waiting_members)),
+            ("the task that checks a copied vote journal", spawn_until_stop(stop.clone(), copy_wait)),
             ("the task that checks whether this node keeps up", spawn_until_stop(stop.clone(), progress)),
             ("the task that reads the members' clocks", spawn_until_stop(stop.clone(), clocks)),
             ("the task that looks for lagging members", spawn_until_stop(stop.clone(), lag)),
@@ -393,13 +407,14 @@ impl<'a> CommitteeWiring<'a> {
         rpc_backend: &CommitteeBackend,
         events: NetworkEvents,
         queries: Sender<(PeerName, SyncRequest, Reply)>,
+        peer_events: Sender<(PeerName, PeerEvent)>,
     ) -> CommitteeReader<Intake, StoredEpochs> {
         CommitteeReader {
             events,
             network: self.shared.network.clone(),
             shared_epoch: rpc_backend.shared_epoch.clone(),
             epochs: self.epochs.clone(),
-            catch_up: CatchUpResponder::default(),
+            peer_events,
             seats: SeatResponder::new(self.seat.clone(), self.genesis.hash(), self.shared.network.name()),
             capabilities: self.capabilities(&rpc_backend.shared_epoch),
             contacts: rpc_backend.contacts.clone(),
@@ -408,6 +423,20 @@ impl<'a> CommitteeWiring<'a> {
             transactions: self.shared.intake.clone(),
             queries,
             clock: self.shared.clock,
+        }
+    }
+
+    fn reply_thread(
+        &self,
+        shared_epoch: &SharedEpoch,
+        events: Receiver<(PeerName, PeerEvent)>,
+    ) -> ReplyThread {
+        ReplyThread {
+            events,
+            network: self.shared.network.clone(),
+            shared_epoch: shared_epoch.clone(),
+            epochs: self.epochs.clone(),
+            responder: CatchUpResponder::default(),
         }
     }
 

@@ -14,6 +14,7 @@
 //! | `guard` | always | stops the node when a thread or task has died; notices stalled threads |
 //! | `mine-N` | when mining | searches for a nonce |
 //! | `certificates` | committee | writes certificates |
+//! | `replies` | committee | sends certificates to peers that are behind |
 //! | `fetch`, `serving` | committee | fetch blocks and snapshots from peers, and serve them |
 //! | `snapshots` | always | creates snapshots, and prunes older data |
 //! | `scrubber` | always | seals, checks and repairs old segments |
@@ -25,7 +26,8 @@
 //! mempool, probe links, map ports, record the first peer, log warnings, measure free space, and read a test network's fault
 //! switches. A committee adds tasks that exchange the members' addresses, poll peers for evidence, announce this node's
 //! height and its stalls, measure latencies, check that this node keeps up, look for lagging members and wrong clocks,
-//! watch for a replacement key, and check for a restored backup. [`crate::run`]
+//! watch for a replacement key, check for a restored backup, and look for members that wait with a copied vote
+//! journal. [`crate::run`]
 //! starts the process-level threads.
 //!
 //! - [`opening`] opens the block log, and [`progress`] reports the progress of startup.

@@ -23,7 +23,7 @@ use synod_types::genesis::{Member, Ordering};
 use synod_types::hash::sha256;
 use synod_types::transaction::SignedNative;
 use synod_types::{
-    Address, Genesis, NativeTransaction, PublicKey, SecretKey, Signature, Slot, Transaction, U256,
+    Address, Genesis, Height, NativeTransaction, PublicKey, SecretKey, Signature, Slot, Transaction, U256,
     UnixMillis, VerifiedTransaction,
 };
 
@@ -241,7 +241,7 @@ impl GrowingChain {
         identity::write_plain(&folder.join(identity::VALIDATOR_KEY_FILE), &[1; 32])?;
         begin_seat(folder, &member_key(1).public())?;
         let seat = OwnSeat::new(folder.to_owned(), false, OwnKeys::of(member_key(1)));
-        let mut journal = seat.enter_epoch(&self.committee)?.journal;
+        let mut journal = seat.enter_epoch(&self.committee, Height(0))?.journal;
         let tip = self.ledger.head().height().0;
         let blocks = Limits::JOURNAL_RECORDS as u64 / 3;
         for age in (0..blocks).rev() {

@@ -8,6 +8,7 @@ use tokio::runtime::Handle;
 
 use crate::blocking::ThreadLimit;
 use crate::driver::committee::queries::{MembershipRequest, TIMEOUT, ask};
+use crate::driver::committee::seat::copies::waiting_members;
 use crate::driver::committee::seat::{OwnSeat, SeatOffer};
 use crate::network::{KeyProof, Network, PeerName, Reply, RequestError};
 use crate::rpc::types::CandidateView;
@@ -100,6 +101,11 @@ impl SeatResponder {
             let keys: Vec<SecretKey> = usable.map(|(key, _)| key).collect();
             codec::encode(&CandidateNode::own(&keys, genesis, name, tip)).into()
         });
+    }
+
+    /// Tells a peer whether this member waits with a copied vote journal.
+    pub(in crate::driver::committee) fn send_is_waiting(&self, reply: Reply) {
+        reply.send(waiting_members::response(self.seat.is_waiting_member()));
     }
 
     fn respond(&self, reply: Reply, build: impl FnOnce(&OwnSeat) -> Bytes + Send + 'static) {

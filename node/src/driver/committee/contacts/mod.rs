@@ -33,6 +33,7 @@ pub(in crate::driver) use self::book::Contacts;
 use self::statement::{ADDRESSES, ConnectedMembers};
 pub(in crate::driver) use self::task::ContactExchange;
 use super::epoch::EpochState;
+use super::seat::copies::waiting_members::WaitingMembers;
 use super::seat::keys::OwnKeys;
 use crate::config::P2pConfig;
 use crate::network::{Endpoint, Network, PeerName};
@@ -87,12 +88,18 @@ pub(super) fn peer_of(current: &EpochState, contacts: &Contacts, index: MemberIn
     current.members.peer(index).or_else(|| Some(contacts.find(&member.key)?.peer()))
 }
 
-/// Returns the set of committee members that are connected to this node, and are not stalled.
-fn connected_members(current: &EpochState, contacts: &Contacts, network: &Network) -> ConnectedMembers {
+/// Returns the set of committee members that are connected to this node, and are neither stalled nor waiting.
+fn connected_members(
+    current: &EpochState,
+    contacts: &Contacts,
+    network: &Network,
+    waiting_members: &WaitingMembers,
+) -> ConnectedMembers {
     let committee = current.committee();
     let is_present = |index: &MemberIndex| {
-        peer_of(current, contacts, *index)
-            .is_some_and(|peer| network.is_connected(peer) && !network.is_stalled(peer))
+        peer_of(current, contacts, *index).is_some_and(|peer| {
+            network.is_connected(peer) && !network.is_stalled(peer) && !waiting_members.contains(peer)
+        })
     };
     ConnectedMembers::new(committee.epoch(), committee.indexes().filter(is_present))
 }

@@ -14,6 +14,8 @@ use tokio::time::MissedTickBehavior;
 use super::{Contacts, connected_members};
 use crate::driver::clock::Clock;
 use crate::driver::committee::epoch::SharedEpoch;
+use crate::driver::committee::seat::OwnSeat;
+use crate::driver::committee::seat::copies::waiting_members::WaitingMembers;
 use crate::driver::stop::StopHandle;
 use crate::network::{Demerit, LearntPeer, Network, PeerName, RequestError, Subject};
 
@@ -34,6 +36,8 @@ pub(in crate::driver) struct ContactExchange {
     pub(in crate::driver) contacts: Contacts,
     pub(in crate::driver) network: Network,
     pub(in crate::driver) shared_epoch: SharedEpoch,
+    pub(in crate::driver) seat: OwnSeat,
+    pub(in crate::driver) waiting_members: WaitingMembers,
     pub(in crate::driver) clock: Clock,
     pub(in crate::driver) stop: StopHandle,
 }
@@ -69,8 +73,9 @@ impl ContactExchange {
     ) {
         let connected: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         let current = self.shared_epoch.current();
-        let links = connected_members(&current, &self.contacts, &self.network);
-        let votes = current.config.signer().is_some();
+        let links = connected_members(&current, &self.contacts, &self.network, &self.waiting_members);
+        // Peers take a member without a vote for one that has lost its journal, and may advise founding a new network.
+        let votes = current.config.signer().is_some() || self.seat.is_waiting_member();
         self.contacts.update(current.committee().record(), votes, links, self.clock.wall().0);
 
         asked.retain(|peer, due| due.is_none() || connected.contains(peer));

@@ -118,7 +118,7 @@ fn read_genesis(votes: &Path) -> Option<B256> {
     (note == NetworkNote::of(note.genesis)).then_some(note.genesis)
 }
 
-fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, NoVote> {
+pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, NoVote> {
     match files::read_text(path, NOTE_LIMIT) {
         Ok(text) => serde_json::from_str(&text).map(Some).map_err(|_| NoVote::Missing),
         Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => Ok(None),
@@ -126,7 +126,7 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, NoVote> {
     }
 }
 
-fn write(path: &Path, note: &impl Serialize) -> Result<(), NodeError> {
+pub(super) fn write(path: &Path, note: &impl Serialize) -> Result<(), NodeError> {
     let text = serde_json::to_string(note).expect("a note always serializes") + "\n";
     inject_write_fault()?;
     synod_files::write::replace(path, text.as_bytes()).map_err(io_error_at(path))

@@ -17,7 +17,7 @@ use synod_types::genesis::Limits;
 use synod_types::{Height, PublicKey, UnixMillis};
 
 use super::rule::{AttestationPosition, JournalMetadata, StartupBaseline, VotingFacts};
-use super::vote_journal::{JournalHeader, StoredJournal, VOTES};
+use super::vote_journal::{StoredJournal, VOTES};
 use super::{attestation_position, files, is_mutant};
 use crate::driver::clock::Clock;
 use crate::driver::error::NodeError;
@@ -71,7 +71,7 @@ impl LatestSignatures {
         }
         let mut baseline = StartupBaseline::of(header);
         if header.epoch == Some(end.committee.epoch()) && !may_lack_signed(folder, end.time, true)? {
-            baseline.height = Some(end.height.max(highest_voted_height(stored, header, &end.committee)?));
+            baseline.height = Some(end.height.max(highest_voted_height(&stored, &end.committee)?));
         }
         let mut keys = KeyPaths::of_folder(folder).validator_files()?;
         if let Some(error) = keys.unreadable.pop() {
@@ -100,15 +100,14 @@ impl LatestSignatures {
 /// Returns the greatest block height that appears in a vote journal. The journal must belong to the epoch of
 /// `committee`. Its records are specific to the consensus protocol, so they are read by replaying them into a
 /// temporary protocol instance that cannot sign.
-fn highest_voted_height(
-    stored: StoredJournal,
-    header: JournalHeader,
+pub(super) fn highest_voted_height(
+    stored: &StoredJournal,
     committee: &Committee,
 ) -> Result<Height, NodeError> {
-    let (journal, records) = stored.resume(header);
+    let records = stored.voting_records();
     let config = Config::new(committee.clone(), None, Arc::new(AlreadyChecked), &Limits::default())?;
     let clock = Clock::start();
-    let durable = Durable::proven_by(&journal);
+    let durable = Durable::proven_by(stored);
     let replica: Replica<Agreement> =
         Replica::recover(config, records, History::default(), &durable, 0, clock.now(), clock.wall());
     Ok(replica.protocol().highest_known())

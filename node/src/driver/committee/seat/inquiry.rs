@@ -4,7 +4,7 @@
 //! therefore runs an *inquiry*: it requests from each connecting peer the latest certificate that each member
 //! has signed. The node signs nothing until enough other members have responded or a timeout has passed.
 //! Later responses are checked too, as is every certificate that the protocol adopts, before the node fetches
-//! its blocks.
+//! its blocks. A node that knows its journal to be a copy waits without a timeout ([`super::copies`]).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -155,7 +155,9 @@ impl BackupInquiry {
     pub(in crate::driver) fn check_adopted_certificate(&self, certificate: &Certificate) -> bool {
         let has_own_signature =
             self.shared_epoch.current().config.me().is_some_and(|me| certificate.signatures.has(me));
-        !has_own_signature || self.check_certificates(std::slice::from_ref(certificate))
+        // A node that waits with a copied journal has no index in the protocol, but may have signed too.
+        let needs_check = has_own_signature || self.seat.is_waiting_member();
+        !needs_check || self.check_certificates(std::slice::from_ref(certificate))
     }
 
     /// Returns how much longer the startup check for a restored backup should wait, given the peers that have
@@ -203,7 +205,7 @@ impl BackupInquiry {
         began.elapsed()
     }
 
-    async fn check_response(&self, certificates: Vec<Certificate>) {
+    pub(super) async fn check_response(&self, certificates: Vec<Certificate>) {
         let inquiry = self.clone();
         if let Err(error) =
             tokio::task::spawn_blocking(move || inquiry.check_certificates(&certificates)).await

@@ -9,11 +9,13 @@
 //! - `commands` implements the operator commands that change the journal.
 //! - `inquiry` queries peers for this member's signatures, and `late_members` waits for members that connect
 //!   late.
+//! - `copies` keeps the node from voting with a copied journal until that copy is known to be current.
 //! - `attested` tracks the blocks that this process attests, and `imported` checks an archive's certificates.
 //! - `model` tests this code with a simulated operator who makes backups, restores them and rotates keys.
 
 mod attested;
 pub(in crate::driver) mod commands;
+pub(in crate::driver) mod copies;
 mod files;
 pub(in crate::driver) mod imported;
 pub(in crate::driver) mod inquiry;
@@ -29,6 +31,7 @@ pub(in crate::driver) mod vote_journal;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
@@ -36,8 +39,11 @@ use synod_consensus_core::agreement::Record;
 use synod_consensus_core::committee::{Certificate, Committee, History, Signer};
 use synod_types::address::address_of;
 use synod_types::{Address, B256, Epoch, Height, SecretKey};
+use tokio::sync::watch;
 
 use self::attested::AttestedRanges;
+use self::copies::UnconfirmedCopy;
+use self::copies::identity::unconfirmed_journal_identity;
 use self::keys::OwnKeys;
 use self::late_members::LateMembers;
 use self::rule::{
@@ -63,6 +69,9 @@ struct SeatData {
     attested: Mutex<AttestedRanges>,
     late_members: LateMembers,
     no_vote: Mutex<Option<NoVote>>,
+    /// The copied vote journal for which the node waits. The value changes only while `state` is locked.
+    copy: watch::Sender<Option<UnconfirmedCopy>>,
+    has_unstable_identity: AtomicBool,
 }
 
 #[derive(Default)]
@@ -79,6 +88,10 @@ struct SeatState {
     /// The current epoch, if the node votes in it.
     voting_epoch: Option<Epoch>,
     is_inquiring: bool,
+    /// The highest block or certificate that the node had stored at the start of the current epoch.
+    stored_height: Height,
+    /// True once this start has been counted in the note with the journal's identity.
+    has_counted_start: bool,
     /// For each of this node's validator keys, the epoch and height of the latest known block signature that
     /// this process did not make itself. Such signatures can reveal a restored backup; see [`VotingFacts`].
     seen_signatures: BTreeMap<Address, AttestationPosition>,
@@ -116,19 +129,27 @@ impl OwnSeat {
 
     /// Opens the vote journal for the epoch of `committee`. A node that may not vote gets a disposable
     /// journal instead. If the committee lists this node's replacement key rather than its current key, this
-    /// call completes the key rotation.
+    /// call completes the key rotation. `stored_height` is the highest block or certificate that the node has.
     ///
     /// The previous epoch's journal must already be closed. The call can safely be repeated after a crash.
     ///
     /// # Errors
     /// Fails if the journal or the key files cannot be read or written.
-    pub(in crate::driver) fn enter_epoch(&self, committee: &Committee) -> Result<OpenedSeat, NodeError> {
+    pub(in crate::driver) fn enter_epoch(
+        &self,
+        committee: &Committee,
+        stored_height: Height,
+    ) -> Result<OpenedSeat, NodeError> {
         let SeatData { folder, sync, keys, .. } = &*self.0;
         let key = keys.member_key(committee.record());
         let mut state = lock(&self.0.state);
         state.genesis = Some(committee.genesis());
+        state.stored_height = stored_height;
         let signer = key.clone().and_then(|key| Signer::new(committee, key));
         let opened = self.open_journal(&mut state, committee, signer)?;
+        if state.journal.is_none() {
+            self.0.copy.send_replace(None);
+        }
         key.map_or(Ok(()), |key| keys.rotate_to(&key, committee.epoch()))?;
         state.voting_epoch = opened.is_ok().then(|| committee.epoch());
         *lock(&self.0.no_vote) = opened.as_ref().err().copied();
@@ -144,7 +165,10 @@ impl OwnSeat {
     /// Call this at startup, after the vote journal has been opened.
     pub(in crate::driver) fn begin_inquiry(&self, height: Option<Height>) {
         let mut state = lock(&self.0.state);
-        state.baseline.height = height;
+        // A copy keeps the height that it had when its wait began.
+        if self.unconfirmed_copy().is_none() {
+            state.baseline.height = height;
+        }
         state.is_inquiring = true;
     }
 
@@ -229,7 +253,10 @@ impl OwnSeat {
         let state = lock(&self.0.state);
         let facts = self.voting_facts(&state);
         let is_foreign = self.journal_names_other_genesis(&state) && !is_mutant("gen-3-offer-any-genesis");
+        let is_copy =
+            unconfirmed_journal_identity(&self.0.folder).is_some() && !is_mutant("gen-3-copy-offered");
         let offer = |key: &SecretKey| match &facts {
+            _ if is_copy => SeatOffer::None,
             // A journal that was copied here during the epoch is checked only when the next epoch begins.
             // The committee must not count on it for the quorum of that epoch.
             _ if is_foreign => SeatOffer::None,
@@ -264,7 +291,7 @@ impl OwnSeat {
         let Some(signer) = signer else {
             // Read the journal anyway, because the node may be added to the committee later. A follower
             // tolerates a damaged journal.
-            if let Ok(Ok((_, facts))) = self.read_journal(state, committee.genesis())
+            if let Ok(Ok((_, facts))) = self.read_journal(state, committee)
                 && facts.current_key.is_some()
             {
                 self.bind_journal_to_key(state, &facts)?;
@@ -276,7 +303,7 @@ impl OwnSeat {
         if is_mutant("gen-3-key-creates-memory") && self.0.keys.addresses()[1] == Some(seat.key) {
             files::create_journal(&self.0.folder, JournalBinding { seat, first_epoch: epoch }, None)?;
         }
-        let (stored, mut facts) = match self.read_journal(state, committee.genesis())? {
+        let (stored, mut facts) = match self.read_journal(state, committee)? {
             Ok(read) => read,
             Err(reason) => return Ok(Err(reason)),
         };
@@ -304,6 +331,10 @@ impl OwnSeat {
             // predates the key's first vote.
             files::write_next_key_note(&self.0.folder, seat.key)?;
         }
+        // A copy may be a backup that lacks votes, and the evidence for that may be at members that are down.
+        if self.unconfirmed_copy().is_some() {
+            return Ok(Err(NoVote::Copied));
+        }
         // Resetting the journal within its epoch would erase votes that this member could then contradict.
         let (journal, records) = if previous_header.epoch == header.epoch {
             stored.resume(header)
@@ -323,8 +354,9 @@ impl OwnSeat {
     fn read_journal(
         &self,
         state: &mut SeatState,
-        genesis: B256,
+        committee: &Committee,
     ) -> Result<Result<(StoredJournal, VotingFacts), NoVote>, NodeError> {
+        let genesis = committee.genesis();
         let previous = state.journal.take();
         state.unusable_notes = None;
         let notes = match files::read_notes(&self.0.folder) {
@@ -352,6 +384,7 @@ impl OwnSeat {
         }
         state.journal = Some(JournalMetadata { header, notes });
         state.unusable_notes = None;
+        self.check_identity(state, committee, &stored)?;
         Ok(Ok((stored, self.facts_of(state, JournalMetadata::new(header, notes)))))
     }
 
@@ -383,6 +416,7 @@ impl OwnSeat {
              never contained"
         );
         state.journal = None;
+        self.abandon_wait(NoVote::Outdated);
         files::move_journal_aside(&self.0.folder)
     }
 

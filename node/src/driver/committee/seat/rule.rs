@@ -25,19 +25,27 @@
 //!
 //! # Limits
 //!
-//! The operator must always delete `votes/` after a restore, because the node cannot always detect one. If
-//! peers respond slowly at startup, the node may vote before their evidence arrives. In these cases, it never
-//! detects the restore:
+//! The operator must always delete `votes/` after a restore, because the node cannot always detect one.
 //!
+//! A copied journal does not vote before the evidence can have arrived ([`super::copies`]). A journal is not
+//! recognised as a copy if it was restored from a disk image or over the existing files, or if no node of release 0.9.0 or
+//! later had started with it before the backup. Such a node waits for its peers for only a few seconds.
+//!
+//! In these cases, no evidence reaches the node, or the node cannot recognise it:
+//!
+//! - All signers of the forgotten blocks were restored.
 //! - The member voted after the backup, but none of those signatures became part of a certificate.
+//! - Only the journal was restored, the node still has its newer blocks, and no epoch has ended since the
+//!   backup.
+//!
+//! A journal that is not recognised as a copy has further gaps:
+//!
 //! - The node syncs from peers whose certificates lack its signature, and is restarted before it meets a peer
 //!   that has one. The forgotten signatures are then on stored blocks.
 //! - The node signs its forgotten blocks again before a peer shows it the original signatures, which are
 //!   identical.
 //! - The node is the leader, proposes new blocks at the forgotten heights before any peer connects, and is
 //!   then restarted. Its journal then has entries for those heights.
-//! - Only the journal was restored, the node still has its newer blocks, and no epoch has ended since the
-//!   backup.
 //! - The node has also lost blocks after the backup, or up to a minute before it by the blocks' timestamps. A
 //!   backup of a running node can contain such a partly written log. A signature from a later epoch is still
 //!   detected.

@@ -339,3 +339,57 @@ fn gen_3_init_accepts_an_unused_journal_for_a_later_epoch_only_in_its_own_networ
     assert!(!journal_fits_genesis(machine.folder(), OTHER_GENESIS).unwrap());
     assert!(journal_fits_genesis(machine.folder(), GENESIS).unwrap());
 }
+
+#[test]
+fn gen_3_a_copy_that_starts_without_its_key_is_not_confirmed_by_the_others() {
+    let is_confirmed = || {
+        let (mut machine, key) = member();
+        machine.move_directory();
+        fs::remove_file(machine.folder().join(identity::VALIDATOR_KEY_FILE)).unwrap();
+        machine.start(&committee_with(key, 0, 2), &[]).unwrap();
+        machine.hear_witnesses(&committee_with(key, 0, 2), &other_member_keys()).unwrap();
+        !machine.has_unconfirmed_copy()
+    };
+    assert!(!is_confirmed());
+    assert!(synod_types::mutant::with("gen-3-copy-without-key", is_confirmed));
+}
+
+#[test]
+fn gen_3_the_members_of_an_earlier_epoch_cannot_confirm_a_copy() {
+    let (mut machine, key) = member();
+    machine.move_directory();
+    machine.start(&committee_with(key, 0, 1), &[]).unwrap();
+    machine.hear_witnesses(&committee_with(key, 0, 1), &other_member_keys()).unwrap();
+    machine.enter_epoch(&committee_with(key, 0, 2)).unwrap();
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::Copied));
+}
+
+#[test]
+fn gen_3_a_damaged_identity_makes_a_member_wait_and_a_missing_one_does_not() {
+    let (mut machine, key) = member();
+    let note = machine.folder().join(VOTES).join("identity.json");
+    fs::write(&note, "{").unwrap();
+    machine.start(&committee_with(key, 0, 2), &[]).unwrap();
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::Copied));
+    fs::remove_file(&note).unwrap();
+    machine.hear_witnesses(&committee_with(key, 0, 2), &[]).unwrap();
+    assert_eq!(machine.reason_not_voting(), Some(NoVote::Copied), "only a start takes the journal as intact");
+    machine.start(&committee_with(key, 0, 2), &[]).unwrap();
+    assert_eq!(machine.journal_vote_count(), Some(1));
+}
+
+#[test]
+fn the_only_member_votes_at_once_after_a_move_and_only_repeated_moves_are_reported() {
+    let mut machine = Machine::new();
+    let alone = committee(0, members(Some((machine.key().unwrap(), 0))).split_off(2));
+    let mut is_reported = Vec::new();
+    for has_moved in [false, true, false, false, false, true, true] {
+        if has_moved {
+            machine.move_directory();
+        }
+        machine.start(&alone, &[]).unwrap();
+        assert_eq!(machine.reason_not_voting(), None);
+        is_reported.push(machine.has_unstable_identity());
+    }
+    assert_eq!(is_reported, [false, false, false, false, false, false, true]);
+}

@@ -99,14 +99,19 @@ impl StoredJournal {
         }
     }
 
-    /// Resumes the journal's current epoch, and returns the voting records of that epoch.
-    pub(in crate::driver) fn resume(self, header: JournalHeader) -> (VoteJournal, Vec<Record>) {
-        let voting_record = |kept| match kept {
-            JournalEntry::Said(record) => Some(record),
+    /// Returns the voting records of the journal's current epoch.
+    pub(super) fn voting_records(&self) -> Vec<Record> {
+        let voting_record = |kept: &JournalEntry| match kept {
+            JournalEntry::Said(record) => Some(record.clone()),
             JournalEntry::Owner(_) | JournalEntry::Copy(_) | JournalEntry::Copied(..) => None,
         };
-        let journal = VoteJournal { log: self.log, header, syncs: SyncTimes::default() };
-        (journal, self.records.into_iter().filter_map(voting_record).collect())
+        self.records.iter().filter_map(voting_record).collect()
+    }
+
+    /// Resumes the journal's current epoch, and returns the voting records of that epoch.
+    pub(in crate::driver) fn resume(self, header: JournalHeader) -> (VoteJournal, Vec<Record>) {
+        let records = self.voting_records();
+        (VoteJournal { log: self.log, header, syncs: SyncTimes::default() }, records)
     }
 
     /// Resets the journal by writing a new `JournalHeader`, which discards all earlier records.
@@ -116,6 +121,12 @@ impl StoredJournal {
         let frame = Frame { number, records: vec![JournalEntry::Owner(header)], restates: true };
         self.log.write(&frame).map_err(NodeError::Memory)?;
         Ok(VoteJournal { log: self.log, header, syncs: SyncTimes::default() })
+    }
+}
+
+impl Journal for StoredJournal {
+    fn durable_through(&self) -> FrameNumber {
+        self.log.durable_through()
     }
 }
 

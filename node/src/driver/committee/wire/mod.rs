@@ -6,11 +6,14 @@
 //! messages are verified by the network task that reads them, unless the `wire` thread still has earlier
 //! messages from that member. Avoiding the thread hand-off makes payments final sooner. Votes are sent
 //! directly between members, and are never gossiped (P2P-4).
+//!
+//! The `wire` thread never uses the disk, because a hung volume would cut the node off from its peers.
 
 pub(in crate::driver) mod dissent_log;
 pub(in crate::driver) mod evidence_sync;
 pub(in crate::driver) mod outlet;
 pub(in crate::driver) mod replies;
+pub(in crate::driver) mod reply_thread;
 pub(in crate::driver) mod round_trips;
 
 use std::sync::Arc;
@@ -25,7 +28,7 @@ use synod_consensus_core::committee::{Certificate, MemberIndex, Outcome};
 use synod_consensus_core::{Input, Peer, Protocol};
 use synod_types::{Epoch, Height, codec};
 
-use self::replies::{CatchUpReply, CatchUpResponder, OwnView};
+use self::reply_thread::PeerEvent;
 use super::catch_up::queries::SyncRequest;
 use super::changes::candidates::SeatResponder;
 use super::changes::capabilities::CapabilityReporter;
@@ -41,6 +44,7 @@ use crate::driver::clock::Clock;
 use crate::driver::intake::TransactionHandler;
 use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
+use crate::driver::stall::{self, Activity};
 use crate::driver::stop::StopHandle;
 use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Reply, Subject, Topic, Verdict,
@@ -102,10 +106,10 @@ pub(in crate::driver) struct CommitteeReader<T, K> {
     pub(in crate::driver) network: Network,
     /// The current epoch's committee, its members' peer IDs, and the consensus thread's input queue.
     pub(in crate::driver) shared_epoch: SharedEpoch,
-    /// The history of earlier committees and their certificates.
+    /// The newest certificates and the chain's height.
     pub(in crate::driver) epochs: K,
-    /// Chooses the replies to peers at another height or in another epoch.
-    pub(in crate::driver) catch_up: CatchUpResponder,
+    /// The queue of the `replies` thread, which helps peers at another height or in another epoch.
+    pub(in crate::driver) peer_events: Sender<(PeerName, PeerEvent)>,
     /// The members' addresses.
     pub(in crate::driver) contacts: Contacts,
     /// Reports this node's validator keys, and whether it could vote with them.
@@ -134,14 +138,14 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         let heights = self.heights.clone();
         self.events
             .take_directly(move |from, data| try_fast_path(&shared_epoch, &heights, from, data).is_some());
-        std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
+        std::thread::Builder::new().name(stall::WIRE_THREAD.to_owned()).spawn(move || {
             while let Some(event) = self.events.blocking_recv() {
-                self.handle_event(event);
+                stall::run_as_activity(Activity::Step, || self.handle_event(event));
             }
         })
     }
 
-    fn handle_event(&mut self, event: NetworkEvent) {
+    fn handle_event(&self, event: NetworkEvent) {
         match event {
             NetworkEvent::Connected { peer, address, outbound } => {
                 tracing::info!(%peer, %address, outbound, "peer connected");
@@ -150,7 +154,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");
-                self.catch_up.remove_peer(peer);
+                self.queue_for_reply(peer, PeerEvent::Disconnected);
                 self.heights.remove_connection(peer);
                 let current = self.shared_epoch.current();
                 if let Some(member) = current.members.remove_peer(peer) {
@@ -186,6 +190,9 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
                 self.respond(from, reply, self.transactions.on_mempool_request(&data));
+            }
+            NetworkEvent::Request { subject: Subject::Waiting, reply, .. } => {
+                self.seats.send_is_waiting(reply)
             }
             NetworkEvent::Request { subject: Subject::Clock, reply, .. } => {
                 reply.send(peer_clock::response(self.clock));
@@ -263,26 +270,14 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             let introduction = Introduction::new(current.committee(), signer, self.network.name());
             send(&self.network, peer, Class::Vote, &DirectMessage::Introduction(introduction));
         }
-        // A power failure may have left the peer with the last block, but without its certificate. The peer's
-        // height does not show that, and a follower may be its only source.
-        if let Some(certificate) = self.epochs.newest() {
-            self.send_certificate(peer, certificate);
-        }
+        self.queue_for_reply(peer, PeerEvent::Met);
     }
 
-    /// Sends a finality certificate to a peer. The message uses the format of the consensus protocol that ran
-    /// in the certificate's epoch, because the peer may still be in that epoch and run an older release.
-    fn send_certificate(&self, peer: PeerName, certificate: Certificate) {
-        let epoch = certificate.statement.position.epoch;
-        let current = self.shared_epoch.current();
-        let own = || current.committee().record().ordering.clone();
-        let ordering =
-            if epoch == current.epoch() { own() } else { self.epochs.ordering_of(epoch).unwrap_or_else(own) };
-        let message = Message::certified(&ordering, certificate);
-        send(&self.network, peer, Class::Vote, &DirectMessage::Ordering { epoch, message });
+    fn queue_for_reply(&self, peer: PeerName, event: PeerEvent) {
+        let _ = self.peer_events.try_send((peer, event));
     }
 
-    fn on_direct_message(&mut self, from: PeerName, data: &[u8]) {
+    fn on_direct_message(&self, from: PeerName, data: &[u8]) {
         let current = self.shared_epoch.current();
         match codec::decode::<DirectMessage, WIRE_LIMIT>(data) {
             Ok(DirectMessage::Introduction(introduction)) => {
@@ -291,7 +286,8 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             // Slots and ballots restart in each epoch, so an unsigned vote of another epoch would be counted
             // for an unrelated proposal.
             Ok(DirectMessage::Ordering { epoch, message }) if epoch != current.epoch() => {
-                self.on_other_epoch(from, epoch, message.as_certified(), &current);
+                let received = message.as_certified().cloned();
+                self.queue_for_reply(from, PeerEvent::OtherEpoch { epoch, received });
             }
             Ok(DirectMessage::Ordering { message, .. }) if message.as_certified().is_some() => {
                 self.on_certificate(from, message, &current);
@@ -337,9 +333,10 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         }
     }
 
-    fn on_introduction(&mut self, from: PeerName, introduction: &Introduction, current: &EpochState) {
+    fn on_introduction(&self, from: PeerName, introduction: &Introduction, current: &EpochState) {
         if introduction.epoch != current.epoch() {
-            return self.on_other_epoch(from, introduction.epoch, None, current);
+            return self
+                .queue_for_reply(from, PeerEvent::OtherEpoch { epoch: introduction.epoch, received: None });
         }
         match current.members.register_introduction(from, introduction) {
             Ok(Some(member)) => {
@@ -360,40 +357,13 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         }
     }
 
-    /// Handles a message from a peer in a different epoch, by helping whichever node is behind to catch up.
-    /// `received` is the certificate in that message, if any.
-    fn on_other_epoch(
-        &mut self,
-        from: PeerName,
-        epoch: Epoch,
-        received: Option<&Certificate>,
-        current: &EpochState,
-    ) {
-        let own = OwnView { epoch: current.epoch(), history: &self.epochs, now: Instant::now() };
-        let replies = self.catch_up.on_other_epoch(from, epoch, received, &own);
-        self.send_replies(from, replies);
-    }
-
-    fn on_position(&mut self, from: PeerName, epoch: Epoch, height: Height, current: &EpochState) {
+    fn on_position(&self, from: PeerName, epoch: Epoch, height: Height, current: &EpochState) {
         self.heights.record_height(from, height);
         // The protocol sees no message of a later epoch, and could take that member's silence for a slow link.
         if epoch > current.epoch() && current.members.member(from).is_some() {
             current.ordering.send(Input::Done(Outcome::Superseded));
         }
-        let own = OwnView { epoch: current.epoch(), history: &self.epochs, now: Instant::now() };
-        let replies = self.catch_up.on_position(from, epoch, height, &own);
-        self.send_replies(from, replies);
-    }
-
-    fn send_replies(&self, peer: PeerName, replies: Vec<CatchUpReply>) {
-        for reply in replies {
-            match reply {
-                CatchUpReply::Position { epoch, height } => {
-                    send(&self.network, peer, Class::Vote, &DirectMessage::Where { epoch, height });
-                }
-                CatchUpReply::Certificate(certificate) => self.send_certificate(peer, certificate),
-            }
-        }
+        self.queue_for_reply(from, PeerEvent::Position { epoch, height });
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use synod_consensus_core::committee::Certificate;
 use synod_types::{Epoch, Height};
 
-use crate::driver::committee::epoch::EpochHistory;
+use crate::driver::committee::epoch::EarlierEpochs;
 use crate::network::PeerName;
 
 /// The minimum interval between certificates sent to the same lagging peer.
@@ -28,7 +28,7 @@ pub(super) enum CatchUpReply {
 /// What this node knows at the moment when a message arrives.
 pub(super) struct OwnView<'a> {
     pub(super) epoch: Epoch,
-    pub(super) history: &'a dyn EpochHistory,
+    pub(super) history: &'a dyn EarlierEpochs,
     pub(super) now: Instant,
 }
 
@@ -83,9 +83,9 @@ impl CatchUpResponder {
         if self.take_permit(peer, epoch, own.now) { vec![own.position()] } else { Vec::new() }
     }
 
-    /// Forgets a peer that has disconnected.
-    pub(super) fn remove_peer(&mut self, peer: PeerName) {
-        self.replied_at.remove(&peer);
+    /// Forgets the peers that have disconnected.
+    pub(super) fn retain_peers(&mut self, is_connected: impl Fn(PeerName) -> bool) {
+        self.replied_at.retain(|peer, _| is_connected(*peer));
     }
 
     /// Helps a peer that is still in the earlier `epoch` with the certificate of that epoch's last block. Also
@@ -129,6 +129,7 @@ mod tests {
     use synod_types::{B256, BlockHash, Position, Slot};
 
     use super::*;
+    use crate::driver::committee::epoch::EpochHistory;
 
     const PEER: PeerName = PeerName::from_bytes([1; 32]);
     const EPOCH_LENGTH: u64 = 3;
@@ -204,7 +205,9 @@ mod tests {
         fn tip(&self) -> Height {
             Height(self.tip)
         }
+    }
 
+    impl EarlierEpochs for Node {
         fn end_of(&self, epoch: Epoch) -> Option<Certificate> {
             (epoch < self.epoch()).then(|| self.certificate((epoch.0 + 1) * EPOCH_LENGTH))
         }

@@ -18,6 +18,10 @@ use crate::driver::committee::seat::commands::{
     RejoinError, begin_seat, create_journal_for_new_key, has_vote_journal, journal_fits_genesis,
     note_next_key, prepare_rejoin,
 };
+use crate::driver::committee::seat::copies::identity::{
+    confirm_journal_identity, forget_journal_identity, unconfirmed_journal_identity,
+};
+use crate::driver::committee::seat::copies::rule::{MemberState, Witnesses};
 use crate::driver::committee::seat::files::NETWORK_NOTE;
 use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
 use crate::driver::committee::seat::keys::OwnKeys;
@@ -49,11 +53,20 @@ pub(super) struct Backup {
 /// How much of a backup an operator restores.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Restore {
+    /// All files are copied into a new directory.
     All,
+    /// The whole disk is restored from an image, so the node cannot tell that its journal is a copy.
+    DiskImage,
     WithoutVotes,
     Keys,
     /// Only the keys are restored, into a data directory that `synod init` has just created.
     KeysIntoNewFolder,
+}
+
+impl Restore {
+    pub(super) fn has_votes(self) -> bool {
+        matches!(self, Self::All | Self::DiskImage)
+    }
 }
 
 /// How a member's keys and journal get into the data directory of a new network.
@@ -143,18 +156,57 @@ impl Machine {
     pub(super) fn restore(&mut self, backup: &Backup, how: Restore) {
         self.node = None;
         self.folder = empty_folder();
-        let has_blocks = matches!(how, Restore::All | Restore::WithoutVotes);
+        let has_blocks = how.has_votes() || how == Restore::WithoutVotes;
         self.reached = if has_blocks { backup.reached } else { (Epoch(0), Height(0)) };
         if how == Restore::KeysIntoNewFolder {
             self.init();
         }
         for (name, bytes) in
-            backup.files.iter().filter(|(name, _)| how == Restore::All || !name.starts_with(VOTES))
+            backup.files.iter().filter(|(name, _)| how.has_votes() || !name.starts_with(VOTES))
         {
             let path = self.folder().join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             synod_files::write::write_private(&path, bytes, synod_files::write::Existing::Replace).unwrap();
         }
+        if how == Restore::DiskImage {
+            forget_journal_identity(self.folder()).unwrap();
+        }
+    }
+
+    /// Moves the stopped node's data directory to another file system.
+    pub(crate) fn move_directory(&mut self) {
+        self.restore(&self.back_up(), Restore::All);
+    }
+
+    /// Returns true if the node knows that its journal is a copy, or would notice that at its next start.
+    pub(crate) fn has_unconfirmed_copy(&self) -> bool {
+        unconfirmed_journal_identity(self.folder()).is_some()
+    }
+
+    /// Simulates `synod node confirm-move`.
+    pub(crate) fn confirm_move(&self) -> Result<(), NodeError> {
+        let identity = unconfirmed_journal_identity(self.folder());
+        identity.map_or(Ok(()), |identity| confirm_journal_identity(self.folder(), &identity))
+    }
+
+    /// Simulates a round of the wait in which the `voters` have responded without evidence.
+    pub(crate) fn hear_witnesses(
+        &mut self,
+        committee: &Committee,
+        voters: &[SecretKey],
+    ) -> Result<(), NodeError> {
+        let mut witnesses = Witnesses::default();
+        for voter in voters {
+            witnesses.record(voter.public(), MemberState::Voting);
+        }
+        let node = self.node.take().unwrap();
+        let starts_again = node.seat.end_wait_if_due(committee, &witnesses)?;
+        self.node = Some(node);
+        if starts_again { self.start(committee, &[]) } else { Ok(()) }
+    }
+
+    pub(crate) fn has_unstable_identity(&self) -> bool {
+        self.node.as_ref().unwrap().seat.has_unstable_identity()
     }
 
     pub(crate) fn lose_votes(&mut self) {
@@ -270,7 +322,7 @@ impl Machine {
     pub(crate) fn start(&mut self, committee: &Committee, shown: &[Certificate]) -> Result<(), NodeError> {
         self.stop();
         let seat = OwnSeat::new(self.folder().to_owned(), false, self.keys());
-        let opened = seat.enter_epoch(committee)?;
+        let opened = seat.enter_epoch(committee, self.reached.1)?;
         seat.begin_inquiry(opened.previous_header.map(|_| self.reached.1));
         self.node = Some(Node { seat: seat.clone(), opened });
         self.receive_certificates(committee, shown).map(|()| seat.end_backup_check())
@@ -291,7 +343,7 @@ impl Machine {
     pub(crate) fn enter_epoch(&mut self, committee: &Committee) -> Result<(), NodeError> {
         let seat = self.node.take().unwrap().seat;
         self.reached = (committee.epoch(), committee.record().base);
-        self.node = Some(Node { opened: seat.enter_epoch(committee)?, seat });
+        self.node = Some(Node { opened: seat.enter_epoch(committee, self.reached.1)?, seat });
         Ok(())
     }
 

@@ -1,8 +1,8 @@
 //! A randomised model test in which a simulated operator manages one member. It runs the node's real code for
 //! keys, journals and committee changes, without threads or networking.
 //!
-//! The operator makes backups, restores them, loses the journal, rotates keys, leaves and returns, imports
-//! archives, and moves to a new network. Steps may be killed between two writes. Peers replay every
+//! The operator makes backups, restores them, moves the data directory, loses the journal, rotates keys, leaves and
+//! returns, imports archives, and moves to a new network. Steps may be killed between two writes. Peers replay every
 //! attestation that the member ever signed, sometimes only after the member has caught up. The model checks
 //! these properties:
 //!
@@ -13,10 +13,12 @@
 //! - Following the advice of `synod doctor` restores the vote.
 //!
 //! The limits listed in `rule.rs` are not modelled: every vote is attested, `votes/` is never restored
-//! on its own, and a restored node keeps running until its peers have responded.
+//! on its own, and a node that cannot know that it was restored keeps running until its peers have responded. The other
+//! members are always intact here; [`restored_committees`] explores copies of several members.
 #![allow(clippy::unwrap_used)]
 
 mod machine;
+mod restored_committees;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -29,7 +31,7 @@ use synod_types::{B256, Epoch, Height, PublicKey, SecretKey};
 use self::machine::{Backup, CarryOver, Restore};
 pub(super) use self::machine::{Machine, attestation};
 use crate::driver::error::NodeError;
-use crate::rpc::types::Remedy;
+use crate::rpc::types::{NoVote, Remedy};
 
 pub(super) const GENESIS: B256 = B256::repeat_byte(1);
 const NAME: &str = "ours";
@@ -52,6 +54,13 @@ enum Step {
     /// The node starts, catches up and votes before any peer has responded to its check for a restored
     /// backup. The responses arrive afterwards.
     StartBeforePeers,
+    /// A node with a copied journal starts, and catches up from one member that has no evidence against it. The other
+    /// member is down.
+    StartBesideOneMember,
+    /// The data directory is copied to another file system while the node is stopped.
+    Move,
+    /// `synod node confirm-move`, which the operator runs only if no backup was restored.
+    ConfirmMove,
     Import,
     /// `synod init --state` makes a new network with this member's key.
     NewNetwork(CarryOver),
@@ -88,6 +97,16 @@ const TASKS: &[&[Step]] = {
         &[Restore(self::Restore::All)],
         &[StartBeforePeers],
         &[BackUp, Start, Vote, Restore(self::Restore::All), StartBeforePeers],
+        &[BackUp, Start, Vote, Restore(self::Restore::DiskImage), StartBeforePeers],
+        &[Restore(self::Restore::DiskImage), Start, Vote],
+        &[Restore(self::Restore::DiskImage), Import, Start],
+        &[Start, BackUp, Vote, Restore(self::Restore::All), StartBesideOneMember, StartBesideOneMember, Vote],
+        &[StartBesideOneMember],
+        &[Move],
+        &[Move, Start, Vote],
+        &[Move, StartBesideOneMember, OtherChange, Vote],
+        &[Move, StartBesideOneMember, ConfirmMove],
+        &[ConfirmMove],
         &[Import, Start],
         &[Restore(self::Restore::All), Import, Start],
         &[NewNetwork(CarryOver::Init), Start],
@@ -204,6 +223,19 @@ impl World {
         match step {
             Step::Start => return self.start(),
             Step::StartBeforePeers => return self.start_before_peers(),
+            Step::StartBesideOneMember => return self.start_beside_one_member(),
+            Step::Move => {
+                WRITES_LEFT.set(u64::MAX);
+                self.machine.move_directory();
+            }
+            Step::ConfirmMove if self.is_restored => {}
+            Step::ConfirmMove => {
+                self.machine.confirm_move()?;
+                if self.machine.is_running() {
+                    self.machine.hear_witnesses(&self.epochs[self.machine.reached().0.0 as usize], &[])?;
+                    return self.check();
+                }
+            }
             Step::Import => self.machine.import(&self.epochs, &self.attestations, self.tip)?,
             Step::NewNetwork(how) => return self.move_to_new_network(how),
             Step::Stop => self.machine.stop(),
@@ -212,7 +244,7 @@ impl World {
             Step::Restore(how) => {
                 let newest = &self.backups[self.backups.len().saturating_sub(2)..];
                 let Some(backup) = self.random.pick(newest) else { return Ok(()) };
-                self.is_restored = how == Restore::All;
+                self.is_restored = how.has_votes();
                 self.owed = None;
                 WRITES_LEFT.set(u64::MAX);
                 self.machine.restore(backup, how);
@@ -291,16 +323,31 @@ impl World {
 
     fn start_before_peers(&mut self) -> Result<(), Failed> {
         WRITES_LEFT.set(u64::MAX);
-        self.machine.start(&self.epochs[self.machine.reached().0.0 as usize], &[])?;
-        while let Some(next) = self.epochs.get(self.machine.reached().0.0 as usize + 1) {
-            self.machine.enter_epoch(next)?;
-        }
-        self.machine.fetch(self.tip);
+        self.start_and_fetch()?;
         self.vote();
         if self.is_restored {
             self.owed = None;
         }
         self.replay_attestations()
+    }
+
+    fn start_beside_one_member(&mut self) -> Result<(), Failed> {
+        if !self.machine.has_unconfirmed_copy() {
+            return Ok(());
+        }
+        self.start_and_fetch()?;
+        self.machine.hear_witnesses(self.epochs.last().unwrap(), &other_member_keys()[..1])?;
+        self.check()
+    }
+
+    /// Starts the node, which fetches all blocks without seeing any of its own signatures.
+    fn start_and_fetch(&mut self) -> Result<(), Failed> {
+        self.machine.start(&self.epochs[self.machine.reached().0.0 as usize], &[])?;
+        while let Some(next) = self.epochs.get(self.machine.reached().0.0 as usize + 1) {
+            self.machine.enter_epoch(next)?;
+        }
+        self.machine.fetch(self.tip);
+        Ok(())
     }
 
     fn move_to_new_network(&mut self, how: CarryOver) -> Result<(), Failed> {
@@ -342,9 +389,10 @@ impl World {
         }
     }
 
-    /// Simulates a peer that connects and replays all of the member's attestations.
+    /// Simulates the other members, which connect and replay all of the member's attestations.
     fn replay_attestations(&mut self) -> Result<(), Failed> {
         self.machine.receive_certificates(self.epochs.last().unwrap(), &self.attestations)?;
+        self.machine.hear_witnesses(self.epochs.last().unwrap(), &other_member_keys())?;
         self.check()
     }
 
@@ -355,6 +403,13 @@ impl World {
                 remembered == self.promises.get(&epoch).copied().unwrap_or(0),
                 "the node votes, and has forgotten promises: the chain can fork",
             ),
+            None if self.machine.reason_not_voting() == Some(NoVote::Copied) => {
+                let offers_vote = self.machine.key().and_then(|key| self.machine.offered_incarnation(&key));
+                ensure(
+                    offers_vote.is_none() || !self.machine.has_unconfirmed_copy(),
+                    "the node waits, but claims to be ready",
+                )
+            }
             None => ensure(self.owed != Some(epoch), "the node was ready or intact, and does not vote"),
         }
     }
@@ -369,7 +424,7 @@ impl World {
             let advice: &[Step] = match self.machine.advice() {
                 Some(Remedy::Replace) => &[Step::NextKey, Step::Replace],
                 Some(Remedy::Rejoin) => &[Step::Rejoin, Step::Submit],
-                Some(Remedy::Wait) | None => &[],
+                Some(Remedy::Wait | Remedy::Confirm) | None => &[],
             };
             advice.iter().try_for_each(|step| self.apply_step(*step))?;
         }
@@ -429,6 +484,10 @@ fn gen_3_the_model_kills_each_mutant() {
         "gen-3-init-any-journal",
         "gen-3-unused-any-genesis",
         "gen-3-same-binding",
+        "gen-3-copy-votes-at-once",
+        "gen-3-copy-recorded-early",
+        "gen-3-copy-baseline-follows",
+        "gen-3-copy-offered",
     ] {
         let is_found = synod_types::mutant::with(mutant, || (0..200).any(|seed| run(seed).is_err()));
         assert!(is_found, "{mutant} survives");
