@@ -192,6 +192,12 @@ impl Network {
         !link.cut && !is_parted
     }
 
+    /// True if two nodes can reach each other in both directions.
+    pub(crate) fn connects(&self, one: usize, other: usize) -> bool {
+        let is_cut = |from: usize, to: usize| self.links[from * self.nodes + to].cut;
+        !is_cut(one, other) && !is_cut(other, one) && !self.is_partitioned(one, other)
+    }
+
     /// Cuts or restores the one-way link between two nodes.
     pub fn cut(&mut self, from: usize, to: usize, cut: bool) {
         self.links[from * self.nodes + to].cut = cut;

@@ -39,6 +39,8 @@ pub(crate) mod rules;
 pub(crate) mod stage;
 pub mod succession;
 pub mod timeout;
+#[doc(hidden)]
+pub mod timestamps;
 
 #[allow(deprecated)]
 pub use crate::deprecated::committee::{attestation, evidence, pace, pace::Surroundings, signatures};

@@ -9,5 +9,6 @@ pub mod epaxos;
 pub mod fast_paxos;
 pub mod paxos;
 pub mod pbft;
+pub mod timestamps;
 pub mod timing;
 pub mod zab;

@@ -60,7 +60,7 @@ pub trait Chain: Sized {
 /// The parameters with which a simulated node builds a transaction batch to propose.
 #[derive(Debug, Clone, Copy)]
 pub struct Wanted {
-    /// The node's wall clock.
+    /// The payload's timestamp, which is the node's wall clock unless that clock is ahead (GEN-23).
     pub wall: UnixMillis,
     /// Distinguishes payloads that are otherwise equal, such as two made at the same time.
     pub salt: u64,

@@ -39,6 +39,9 @@ impl<C: Chain> World<C> {
             Fault::PowerCut if self.random.chance(300_000) => {
                 self.count_coverage("power cut");
                 (0..self.processes.len()).for_each(|at| self.crash(at));
+                if self.swarm.has(Fault::Clock) {
+                    self.pause_all_members();
+                }
             }
             Fault::Pause => {
                 let pause = self.random.between(50, 6_000);
@@ -198,7 +201,8 @@ impl<C: Chain> World<C> {
             (true, false) => 4_000,
             (false, _) => 200,
         };
-        self.processes[at].clock_ms = self.random.between(0, 2 * reach) as i64 - reach as i64;
+        let offset_ms = self.random.between(0, 2 * reach) as i64 - reach as i64;
+        self.set_clock(at, offset_ms);
     }
 
     /// Picks new attacks for the Byzantine members, and new connections for twins (two processes that share
@@ -323,7 +327,8 @@ impl<C: Chain> World<C> {
             self.network.slow_down(DELTA_MS * 1000 / 16);
         }
         for at in self.core.clone() {
-            self.processes[at].clock_ms = self.random.between(0, 9_000) as i64 - 4_500;
+            let offset_ms = self.random.between(0, 9_000) as i64 - 4_500;
+            self.set_clock(at, offset_ms);
             self.processes[at].paused_until = now;
             self.processes[at].hangs_until = now;
             self.processes[at].sync_us = self.processes[at].sync_us.min(5_000);

@@ -4,7 +4,7 @@
 use std::cell::OnceCell;
 use std::rc::Rc;
 
-use synod_types::mutant;
+use synod_types::{UnixMillis, mutant};
 
 use super::application::{Chain, Node, Waiting, Wanted};
 use super::limits::backlog_limit;
@@ -31,6 +31,7 @@ impl<C: Chain> World<C> {
         let has_ended = self.load_epoch_from_disk(at);
         let config = self.config(at);
         self.processes[at].start(config, has_ended, seed, now, wall);
+        self.start_clock_reader(at);
         self.check_votes_survived_restart(at);
         for transaction in self.submitted.keys() {
             self.processes[at].node.hear(transaction, now);
@@ -439,6 +440,7 @@ impl<C: Chain> World<C> {
         }
         let height = self.processes[at].node.length();
         self.check_block(at, height);
+        self.note_block_time(at, body.first_chunk().map(|time| UnixMillis(u64::from_be_bytes(*time))));
         // The real driver also reports an epoch's end before the block is durable.
         self.notify_if_epoch_ended(at, position);
         if mutant!("sto-1-ack-before-sync") {
@@ -465,7 +467,9 @@ impl<C: Chain> World<C> {
     pub(super) fn assemble_payload(&mut self, at: usize, max_bytes: usize, max_transactions: usize) {
         // In a real node, the thread that executes blocks also makes payloads.
         let is_executing = self.execution_us > 0 && self.processes[at].syncing.is_some();
-        if is_executing || self.processes[at].hangs_until > self.scheduler.now() {
+        let is_busy = is_executing || self.processes[at].hangs_until > self.scheduler.now();
+        let stamp = if is_busy { None } else { self.choose_timestamp(at) };
+        let Some(wall) = stamp else {
             let again = Event::Assemble {
                 process: at as u8,
                 run: self.processes[at].run,
@@ -473,8 +477,7 @@ impl<C: Chain> World<C> {
                 max_transactions,
             };
             return self.scheduler.schedule(self.scheduler.now().plus_us(10_000), again);
-        }
-        let wall = self.wall_clock(at);
+        };
         let salt = self.random.next_u64();
         let process = &mut self.processes[at];
         let lie = process.liar.as_ref().and_then(Lies::lie);
@@ -485,6 +488,9 @@ impl<C: Chain> World<C> {
         let offer = if is_empty { process.node.empty_payload(wanted) } else { process.node.assemble(wanted) };
         if let (Some(meter), Some(offer)) = (&mut self.meter, &offer) {
             meter.record_proposed(offer, self.scheduler.now());
+        }
+        if offer.is_some() {
+            self.note_payload_time(at, wall);
         }
         self.inputs.push_back((at, Input::Done(Outcome::Assembled(offer))));
     }

@@ -12,6 +12,7 @@
 pub mod application;
 mod bpcon;
 mod chaos;
+mod clocks;
 mod drive;
 mod epaxos;
 mod epochs;
@@ -60,9 +61,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
 use alloy_primitives::{B256, Bytes};
-use synod_types::{Epoch, Height, SecretKey, UnixMillis};
+use synod_types::{Epoch, Height, SecretKey};
 
 use self::application::{Chain, Node};
+use self::clocks::ClockHistory;
 use self::figures::Meter;
 use self::model::ModelChain;
 use self::models::Trial;
@@ -195,6 +197,7 @@ struct World<C: Chain> {
     twins: Option<(usize, [u64; 2])>,
     inputs: VecDeque<(usize, Input<C::Ordering>)>,
     observer: Observer,
+    clocks: ClockHistory,
     /// The protocol-specific invariant checker of each epoch.
     judges: BTreeMap<Epoch, <C::Ordering as Simulated>::Judge>,
     coverage: BTreeMap<&'static str, u64>,
@@ -352,6 +355,7 @@ impl<C: Chain> World<C> {
             chain,
             seed: options.seed,
             observer: Observer::default(),
+            clocks: ClockHistory::default(),
             judges: BTreeMap::new(),
             committee,
             committees: RefCell::default(),
@@ -532,12 +536,6 @@ impl<C: Chain> World<C> {
             process.power_cut(&mut self.random);
         }
         (0..self.processes.len()).for_each(|at| self.start(at));
-    }
-
-    /// Returns the wall-clock time of a process, including its clock skew.
-    fn wall_clock(&self, process: usize) -> UnixMillis {
-        let shown = (EPOCH_MS + self.scheduler.now().0 / 1000) as i64 + self.processes[process].clock_ms;
-        UnixMillis(shown.max(0) as u64)
     }
 
     fn is_honest(&self, member: MemberIndex) -> bool {

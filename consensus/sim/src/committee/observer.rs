@@ -11,6 +11,7 @@
 //! - A7: no data structure grows beyond its limit.
 //! - A10: after a power failure, a member still remembers all votes and promises that it has sent.
 //! - A12, A14: equal heights have equal hashes, even after the log has been replayed.
+//! - A16: the chain's time stays with the majority's clocks ([`super::clocks`]).
 //! - GEN-22: after a power failure, a node learns a restored certificate that covers its last block.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use synod_types::{BlockHash, Epoch, Height, Position, UnixMillis};
 
 use super::application::Node;
+use super::clocks::ClockReader;
 use super::epochs::Memory;
 use super::ordering::Simulated;
 use super::sync::Fetching;
@@ -51,6 +52,7 @@ pub(super) struct Process<N, P: Simulated> {
     pub(super) node: N,
     /// The offset of the process's wall clock from true time, in milliseconds.
     pub(super) clock_ms: i64,
+    pub(super) clock_reader: ClockReader,
     /// A counter that increases whenever the simulated process crashes or starts. Scheduled events carry it,
     /// so that events from before a restart are ignored.
     pub(super) run: u32,
@@ -98,6 +100,7 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
             replica: None,
             node,
             clock_ms: 0,
+            clock_reader: ClockReader::new(UnixMillis(0), Time(0)),
             run: 0,
             wake: None,
             paused_until: Time(0),

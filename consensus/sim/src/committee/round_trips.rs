@@ -20,6 +20,8 @@ impl<C: Chain> World<C> {
             if process.replica.is_none() || process.paused_until > now {
                 continue;
             }
+            self.read_member_clocks(at);
+            let process = &self.processes[at];
             let others = process.committee.indexes().filter(|member| *member != process.member);
             let members = others.filter_map(|member| self.reach(at, member)).collect();
             let measurements = Measurements { sync_ms: process.sync_us / 1_000, members };

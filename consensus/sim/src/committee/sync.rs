@@ -89,6 +89,7 @@ impl<C: Chain> World<C> {
         if !process.node.install(&bodies[..count], last_hash) {
             return self.count_coverage("lying sync seen through");
         }
+        self.note_fetched_block_time(at);
         self.end_fetch(at, if count < missing { "blocks partly fetched" } else { "blocks fetched" });
         self.collect_node_reports(at);
     }

@@ -137,6 +137,47 @@ fn assert_invariants_hold_under_crashes(subject: Subject, count: u64) {
     }
 }
 
+/// Returns runs in which clocks jump, and in which single members and all members restart.
+fn runs_with_wrong_clocks(subject: Subject) -> Options {
+    Options { only: Some(vec![Fault::Clock, Fault::Crash, Fault::PowerCut]), ..Options::of(subject, 0) }
+}
+
+const COMMITTEE_SUBJECTS: [Subject; 7] = [
+    Subject::Pbft,
+    Subject::Bpcon,
+    Subject::Paxos,
+    Subject::FastPaxos,
+    Subject::Zab,
+    Subject::EPaxos,
+    Subject::Switching,
+];
+
+#[test]
+fn a16_the_chains_time_stays_with_the_majority_of_clocks_under_every_ordering() {
+    for subject in COMMITTEE_SUBJECTS {
+        let range = run_without_violation(&runs_with_wrong_clocks(subject), seeds(10));
+        for name in ["fast clock capped", "long pause"] {
+            assert!(
+                range.coverage.contains_key(name),
+                "{subject:?}: {name} never happened: {:?}",
+                range.coverage
+            );
+        }
+    }
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn a16_fails_under_every_ordering_if_proposers_trust_only_their_own_clocks_or_only_the_chain() {
+    for subject in COMMITTEE_SUBJECTS {
+        for id in ["gen-23-own-clock", "gen-23-majority-ignored"] {
+            let prey = crate::mutants::caught_by_simulation(id, "");
+            let outcome = hunt(&prey, &runs_with_wrong_clocks(subject), &run, |tried| tried < 60);
+            assert_eq!(outcome.oracle.as_deref(), Some("A16"), "{subject:?}: {id}");
+        }
+    }
+}
+
 /// Every deliberate bug in Fast Paxos is caught.
 #[cfg(feature = "mutants")]
 #[test]

@@ -3,7 +3,7 @@
 
 use crate::committee::stress;
 use crate::mutants::{Caught, Mutant, caught_by, caught_by_simulation};
-use synod_consensus_core::drills::paxos;
+use synod_consensus_core::drills::{paxos, timestamps};
 use synod_consensus_core::paxos::Paxos;
 
 /// All mutants (deliberate bugs) that the Multi-Paxos tests must detect.
@@ -111,6 +111,67 @@ pub const MUTANTS: &[Mutant] = &[
         "payloads are not sized by what the links have carried",
         "GEN-15",
         stress::low_bandwidth_links_carry_each_payload_once::<Paxos>
+    ),
+    caught_by_simulation("gen-23-own-clock", "a proposer stamps its own clock, however fast it is"),
+    caught_by!(
+        "gen-23-half-suffices",
+        "half of the clocks can move the chain's time",
+        "GEN-23",
+        timestamps::only_a_majority_of_clocks_moves_the_time
+    ),
+    caught_by!(
+        "gen-23-majority-ignored",
+        "the chain's time never catches up after a pause",
+        "GEN-23",
+        timestamps::the_first_payload_after_a_pause_has_the_right_time
+    ),
+    caught_by!(
+        "gen-23-absent-clock-counts",
+        "the clock of a disconnected member still counts",
+        "GEN-23",
+        timestamps::a_disconnected_members_clock_does_not_count
+    ),
+    caught_by!(
+        "gen-23-readings-never-expire",
+        "the clock of a silent member counts for ever",
+        "GEN-23",
+        timestamps::an_old_reading_does_not_count
+    ),
+    caught_by!(
+        "gen-23-jump-keeps-readings",
+        "a clock that has been corrected confirms the jump of another",
+        "GEN-23",
+        timestamps::a_reading_from_before_a_jump_does_not_count
+    ),
+    caught_by!(
+        "gen-23-chain-time-stands",
+        "a slow clock stops the time of an idle chain",
+        "GEN-23",
+        timestamps::a_slow_clock_does_not_stop_an_idle_chains_time
+    ),
+    caught_by!(
+        "gen-23-decisions-take-no-time",
+        "a slow clock stops the time of a busy chain",
+        "GEN-23",
+        timestamps::a_slow_clock_does_not_stop_a_busy_chains_time
+    ),
+    caught_by!(
+        "gen-23-drift-adds-up",
+        "a fast monotonic clock gains time with every block",
+        "GEN-23",
+        timestamps::a_fast_quartz_gains_nothing_over_a_year
+    ),
+    caught_by!(
+        "gen-24-never-postpones",
+        "the first payload after a pause has the time before the pause",
+        "GEN-24",
+        timestamps::the_first_payload_after_a_pause_has_the_right_time
+    ),
+    caught_by!(
+        "gen-24-waits-for-clocks",
+        "members that do not report their clocks stop the chain",
+        "GEN-24",
+        timestamps::unknown_clocks_do_not_stop_the_chain
     ),
     caught_by!(
         "gen-17-no-heartbeat",

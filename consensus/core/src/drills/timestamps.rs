@@ -1,0 +1,120 @@
+//! Contains the drills for the timestamps of payloads (GEN-23, GEN-24).
+
+use synod_types::UnixMillis;
+
+use crate::committee::timestamps::{LEAD_MS, READING_LIFETIME_MS, Timestamps};
+use crate::time::Time;
+
+/// The true time at which each drill starts.
+const START_MS: u64 = 1_700_000_000_000;
+const DAY_MS: u64 = 86_400_000;
+const YEAR_MS: u64 = 365 * DAY_MS;
+
+/// Half of the clocks cannot move the chain's time, but a majority can, and so can a committee's only member.
+pub fn only_a_majority_of_clocks_moves_the_time() -> bool {
+    let fast = time(YEAR_MS);
+    let stamp = |others: &[UnixMillis]| member_that_reads(others).stamp(others.len() + 1, at(0), fast);
+    stamp(&[time(0)]) == Some(time(LEAD_MS))
+        && stamp(&[UnixMillis(u64::MAX), time(0), time(0)]) == Some(time(LEAD_MS))
+        && stamp(&[fast, time(0)]) == Some(fast)
+        && stamp(&[]) == Some(fast)
+}
+
+/// The proposer's clock is fast, and the only other member with a fast clock leaves.
+pub fn a_disconnected_members_clock_does_not_count() -> bool {
+    let mut member = member_that_reads(&[time(0), time(YEAR_MS)]);
+    member.update(&[0], at(0), time(YEAR_MS));
+    member.stamp(3, at(0), time(YEAR_MS)) == Some(time(LEAD_MS))
+}
+
+/// The proposer's clock is fast, and the only other member with a fast clock no longer responds.
+pub fn an_old_reading_does_not_count() -> bool {
+    let mut member = member_that_reads(&[time(0), time(YEAR_MS)]);
+    let now = at(READING_LIFETIME_MS);
+    member.record_reading(0, time(READING_LIFETIME_MS), now);
+    member.stamp(3, now, time(YEAR_MS)) == Some(time(READING_LIFETIME_MS + LEAD_MS))
+}
+
+/// One member corrects its fast clock, and the proposer's clock jumps ahead before it has read that clock again.
+pub fn a_reading_from_before_a_jump_does_not_count() -> bool {
+    let mut member = member_that_reads(&[time(0), time(YEAR_MS)]);
+    member.update(&[0, 1], at(0), time(0));
+    member.update(&[0, 1], at(0), time(YEAR_MS));
+    member.record_reading(0, time(0), at(0));
+    member.stamp(3, at(0), time(YEAR_MS)) == Some(time(LEAD_MS))
+}
+
+/// The only other clock is a year behind, and the chain has been idle for a minute.
+pub fn a_slow_clock_does_not_stop_an_idle_chains_time() -> bool {
+    let mut member = member_that_reads(&[slow(0)]);
+    member.record_reading(0, slow(60_000), at(60_000));
+    member.stamp(2, at(60_000), time(60_000)) >= Some(time(59_900))
+}
+
+/// The only other clock is a year behind, and each payload is built as soon as its parent is decided.
+pub fn a_slow_clock_does_not_stop_a_busy_chains_time() -> bool {
+    let mut member = member_that_reads(&[slow(0)]);
+    let mut stamp = time(0);
+    for ms in (0..=10_000).step_by(100) {
+        member.record_parent(stamp, at(ms));
+        stamp = member.stamp(2, at(ms), time(ms)).unwrap_or_default();
+        member.record_proposal(stamp, at(ms));
+    }
+    stamp >= time(9_900)
+}
+
+/// The proposer's wall clock and monotonic clock both gain 100 parts per million, and it builds a block every day.
+pub fn a_fast_quartz_gains_nothing_over_a_year() -> bool {
+    let mut member = member_that_reads(&[time(0), time(0)]);
+    (1..=365).map(|day| day * DAY_MS).all(|true_ms| {
+        let own_ms = true_ms + true_ms / 10_000;
+        member.record_reading(0, time(true_ms), at(own_ms));
+        member.record_reading(1, time(true_ms), at(own_ms));
+        let stamp = member.stamp(3, at(own_ms), time(own_ms)).unwrap_or_default();
+        member.record_proposal(stamp, at(own_ms));
+        member.record_parent(stamp, at(own_ms));
+        (time(true_ms)..=time(true_ms + LEAD_MS)).contains(&stamp)
+    })
+}
+
+/// All members restart after a year, and the first one has a pending transaction before it knows another clock.
+pub fn the_first_payload_after_a_pause_has_the_right_time() -> bool {
+    let mut member = member_that_reads(&[]);
+    let alone = member.stamp(3, at(60_000), time(YEAR_MS));
+    member.update(&[0], at(60_000), time(YEAR_MS));
+    let connected = member.stamp(3, at(60_000), time(YEAR_MS));
+    member.record_reading(0, time(YEAR_MS), at(60_000));
+    [alone, connected, member.stamp(3, at(60_000), time(YEAR_MS))] == [None, None, Some(time(YEAR_MS))]
+}
+
+/// The other members are connected, but never report their clocks.
+pub fn unknown_clocks_do_not_stop_the_chain() -> bool {
+    let mut member = member_that_reads(&[]);
+    let right = member.stamp(3, at(0), time(0));
+    member.update(&[0, 1], at(0), time(YEAR_MS));
+    let fast = member.stamp(3, at(1_000), time(YEAR_MS));
+    right == Some(time(0)) && fast.is_some_and(|stamp| stamp <= time(1_000))
+}
+
+/// Returns a member whose last block has the starting time, and that has just read these clocks of other members.
+fn member_that_reads(clocks: &[UnixMillis]) -> Timestamps<usize> {
+    let mut member = Timestamps::new(time(0), at(0));
+    // A later update with any of the drills' clocks is then no jump ahead.
+    member.update(&Vec::from_iter(0..clocks.len()), at(0), time(YEAR_MS));
+    for (other, clock) in clocks.iter().enumerate() {
+        member.record_reading(other, *clock, at(0));
+    }
+    member
+}
+
+fn at(ms: u64) -> Time {
+    Time(0).plus_ms(ms)
+}
+
+fn time(ms: u64) -> UnixMillis {
+    UnixMillis(START_MS + ms)
+}
+
+fn slow(ms: u64) -> UnixMillis {
+    UnixMillis(START_MS - YEAR_MS + ms)
+}
