@@ -3,6 +3,7 @@
 mod access;
 mod backup;
 mod clean_stop;
+mod clocks;
 mod copies;
 mod damage;
 mod ethereum_tools;

@@ -16,9 +16,10 @@ use synod_types::address::address_of;
 use synod_types::committee::EpochRecord;
 use synod_types::transaction::Body;
 use synod_types::{
-    Address, B256, Block, BlockHash, Height, Position, Transaction, UnixMillis, VerifiedTransaction,
+    Address, B256, Block, BlockHash, Epoch, Height, Position, Transaction, UnixMillis, VerifiedTransaction,
 };
 
+use super::clocks::MemberClocks;
 use super::epoch::SharedEpoch;
 use super::payload::checked::CheckedPayloads;
 use super::payload::{InvalidPayload, clamp_time_to_parent, payload_of, payload_room, read_decided};
@@ -50,6 +51,8 @@ pub(in crate::driver) enum CommitteeTask {
     /// Builds a proposal without transactions, for an empty block on an idle chain. The proposal is returned
     /// to the consensus thread as `Assembled`.
     Heartbeat,
+    /// Tries again to build the proposal that was postponed because its timestamp was unknown (GEN-24).
+    ResumeProposal,
     /// Appends certified blocks that were fetched from peers. The reply is sent once they are durable.
     Install { blocks: Vec<Block>, reply: Sender<Result<(), ExecutionError>> },
     /// Signals that fetching blocks has finished. The ledger responds with `Installed`, which reports its new
@@ -78,6 +81,11 @@ pub(in crate::driver) struct CommitteeExecutor {
     pub(in crate::driver) shared_epoch: SharedEpoch,
     pub(in crate::driver) checked: CheckedPayloads,
     pub(in crate::driver) filter: Option<SelectionFilter>,
+    /// Chooses the timestamps of this node's payloads.
+    pub(in crate::driver) clocks: MemberClocks,
+    /// The request for a proposal that has no timestamp yet, and the epoch in which it was made. The consensus
+    /// thread makes one request at a time.
+    pub(in crate::driver) postponed: Option<(Epoch, CommitteeTask)>,
 }
 
 type CommitteeContext = LedgerContext<Agreement>;
@@ -97,7 +105,8 @@ impl LedgerWorker for CommitteeExecutor {
                 self.append(position, &body, digest, context)
             }
             CommitteeTask::Assemble { max_bytes, max_transactions } => {
-                let payload = self.assemble(max_bytes, max_transactions, context);
+                let Some(time) = self.timestamp_or_postpone(task) else { return Ok(()) };
+                let payload = self.assemble(time, max_bytes, max_transactions, context);
                 let is_given = payload.is_some();
                 context.send_result(Input::Done(Outcome::Assembled(payload)));
                 // The protocol subtracts this payload from the last reported demand, which may already
@@ -109,9 +118,11 @@ impl LedgerWorker for CommitteeExecutor {
                 Ok(())
             }
             CommitteeTask::Heartbeat => {
+                let Some(time) = self.timestamp_or_postpone(task) else { return Ok(()) };
                 let (proposer, fee_recipient) = self.proposer_and_fee_recipient();
-                let payload = payload_of(context.clock.wall(), proposer, fee_recipient, &[]);
+                let payload = payload_of(time, proposer, fee_recipient, &[]);
                 if let Some(payload) = &payload {
+                    self.clocks.record_proposal(time);
                     // An empty block takes a height too, which brings deadlines closer.
                     context.intake.pool.mark_proposed(payload.digest(), &Selection::default());
                 }
@@ -119,6 +130,13 @@ impl LedgerWorker for CommitteeExecutor {
                 context.intake.demand.report();
                 Ok(())
             }
+            CommitteeTask::ResumeProposal => match self.postponed.take() {
+                // The replica of a later epoch has not made this request.
+                Some((epoch, task)) if epoch == self.shared_epoch.current().epoch() => {
+                    self.carry_out(task, context)
+                }
+                _ => Ok(()),
+            },
             CommitteeTask::Install { blocks, reply } => {
                 context.intake.execution.start(Instant::now());
                 let signatures = Arc::clone(&context.intake.signatures);
@@ -148,6 +166,15 @@ impl LedgerWorker for CommitteeExecutor {
 }
 
 impl CommitteeExecutor {
+    /// Returns the timestamp for the proposal that `task` requests. If there is none yet, keeps the task for
+    /// [`CommitteeTask::ResumeProposal`].
+    fn timestamp_or_postpone(&mut self, task: CommitteeTask) -> Option<UnixMillis> {
+        let current = self.shared_epoch.current();
+        let time = self.clocks.stamp(&current);
+        self.postponed = if time.is_none() { Some((current.epoch(), task)) } else { None };
+        time
+    }
+
     /// Returns the proposer address and the fee recipient for this node's payloads.
     fn proposer_and_fee_recipient(&self) -> (Address, Address) {
         let proposer = self.keys.public().map(|key| address_of(&key)).unwrap_or_default();
@@ -222,6 +249,7 @@ impl CommitteeExecutor {
         let has_one = context.intake.demand.has_one_proposer();
         let proposer = self.proposer_of(&extended.executed);
         context.intake.route.set(if has_one { proposer } else { None });
+        self.clocks.record_parent(extended.executed.time());
         self.note_epoch_end(&extended.executed, context);
         context.note_appended(&extended.executed, Some(position));
         if let Some(digest) = digest {
@@ -261,6 +289,7 @@ impl CommitteeExecutor {
 
     fn assemble(
         &mut self,
+        time: UnixMillis,
         max_bytes: usize,
         max_transactions: usize,
         context: &CommitteeContext,
@@ -270,10 +299,9 @@ impl CommitteeExecutor {
         if self.shared_epoch.current().epoch() != self.record.epoch {
             return None;
         }
-        // A block's time is never earlier than its parent's, but the payload carries this node's own clock
-        // time. Otherwise, if wrong clocks had put the parent far into the future, all members would reject
-        // new payloads until that time (PBFT-2).
-        let time = context.clock.wall();
+        // A block's time is never earlier than its parent's, but the payload's timestamp is not raised to it.
+        // Otherwise, if wrong clocks had put the parent far into the future, all members would reject new
+        // payloads until that time (PBFT-2).
         let base_fee = context.ledger.base_fee_at(time.max(context.ledger.head().time()));
         let whole = BlockCapacity::within(&context.ledger.next_rules().limits);
         let room = payload_room(whole, max_bytes, max_transactions);
@@ -288,6 +316,7 @@ impl CommitteeExecutor {
         let selection = Selection::new(selected, context.ledger.rules().chain_id);
         let payload = payload_of(time, proposer, fee_recipient, selection.transactions())?;
         context.intake.pool.mark_proposed(payload.digest(), &selection);
+        self.clocks.record_proposal(time);
         let transactions = selection.into_transactions();
         self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions });
         Some(payload)
@@ -302,6 +331,7 @@ impl CommitteeExecutor {
         for block in blocks {
             self.ensure_known_ordering(block.transactions.iter().map(Transaction::body), context)?;
             let executed = context.ledger.append(block, checked)?;
+            self.clocks.record_parent(executed.time());
             self.note_epoch_end(&executed, context);
             context.note_appended(&executed, None);
         }

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::{Committee, MemberIndex, Signer};
 use synod_types::{Epoch, Signature};
+use tokio::sync::Notify;
 
 use crate::network::PeerName;
 
@@ -52,6 +53,7 @@ impl Introduction {
 pub(in crate::driver) struct MemberPeers {
     committee: Committee,
     table: Arc<Mutex<MemberTable>>,
+    introduced: Arc<Notify>,
 }
 
 #[derive(Debug, Default)]
@@ -75,7 +77,7 @@ pub(super) enum IntroductionError {
 
 impl MemberPeers {
     pub(super) fn new(committee: Committee) -> Self {
-        Self { committee, table: Arc::default() }
+        Self { committee, table: Arc::default(), introduced: Arc::default() }
     }
 
     fn table(&self) -> MutexGuard<'_, MemberTable> {
@@ -105,7 +107,13 @@ impl MemberPeers {
         }
         table.peers.insert(member, peer);
         table.members.insert(peer, member);
+        self.introduced.notify_one();
         Ok(Some(member))
+    }
+
+    /// Waits until a member has introduced itself since the previous call. Only one task may call this.
+    pub(super) async fn next_introduction(&self) {
+        self.introduced.notified().await;
     }
 
     /// Removes a disconnected peer, and returns its member index if it was a member.

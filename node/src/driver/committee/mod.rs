@@ -16,7 +16,7 @@
 //! - [`changes`] supports changes of the members, the protocol and the rules.
 //! - [`roll_call`] finds out which other members are able to vote right now.
 //! - [`behind`] decides whether this node is behind the chain.
-//! - [`lag`] finds the members that stay behind the chain, and [`clocks`] compares their clocks.
+//! - [`lag`] finds the members that stay behind the chain, and [`clocks`] reads their clocks.
 //! - [`reads`] implements linearisable reads, and [`rpc_backend`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;

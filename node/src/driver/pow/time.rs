@@ -14,13 +14,11 @@ use synod_types::UnixMillis;
 use super::peer_clocks::PeerClocks;
 use crate::diagnosis;
 use crate::driver::chain::SharedChain;
-use crate::driver::clock::Clock;
+use crate::driver::clock::{Clock, JumpDetector};
 use crate::rpc::types::Concern;
 
 /// How often the clock is checked for a jump.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// The smallest clock jump that triggers a new mining template, in milliseconds.
-const JUMP_MS: u64 = 2_000;
 
 /// Returns a warning if the local clock is too far behind the chain to mine a valid block on the tip.
 pub(in crate::driver) fn chain_ahead_warning(
@@ -55,14 +53,12 @@ pub(super) fn mining_resumes_at(chain: &SharedChain, now: UnixMillis) -> Option<
 /// Requests a new mining template whenever the wall clock jumps. Mining may be waiting for the next valid
 /// block timestamp, and the timer for that wait is monotonic, so it does not notice the jump.
 pub(in crate::driver) async fn watch_clock_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
-    let offset_ms = || clock.wall().0.saturating_sub(clock.now().0 / 1_000);
-    let mut known_offset = offset_ms();
+    let mut jumps = JumpDetector::new(clock);
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let offset = offset_ms();
         let demand = Input::Demand { oldest_since: None, turn_since: None, bytes: 0 };
-        if offset.abs_diff(known_offset) >= JUMP_MS && ordering.try_send(demand).is_ok() {
-            known_offset = offset;
+        if jumps.has_jumped() && ordering.try_send(demand).is_ok() {
+            jumps.reset();
         }
     }
 }

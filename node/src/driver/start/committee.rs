@@ -95,7 +95,7 @@ pub(in crate::driver) fn start(
     let status = ordering.status.subscribe();
     let rpc_backend = wiring.rpc_backend(shared_epoch, evidence_folder, inquiry_latch.clone());
 
-    let mut tasks = wiring.spawn_tasks(&rpc_backend, status.clone());
+    let mut tasks = wiring.spawn_tasks(&rpc_backend, status.clone(), commands.clone());
     let ordering = match config.p2p.attack {
         None => {
             let inquiry = wiring.backup_inquiry(&rpc_backend.shared_epoch).run(waiting);
@@ -152,6 +152,7 @@ struct CommitteeWiring<'a> {
     epochs: StoredEpochs,
     checked: CheckedPayloads,
     syncs: SyncTimes,
+    clocks: MemberClocks,
     began_empty: bool,
 }
 
@@ -181,6 +182,7 @@ impl<'a> CommitteeWiring<'a> {
             epochs,
             checked,
             syncs,
+            clocks: MemberClocks::new(shared.clock, shared.chain.reader().head().time()),
             began_empty,
         })
     }
@@ -229,6 +231,8 @@ impl<'a> CommitteeWiring<'a> {
                 shared_epoch: shared_epoch.clone(),
                 checked: self.checked.clone(),
                 filter: self.config.p2p.attack.and_then(liar::selection_filter),
+                clocks: self.clocks.clone(),
+                postponed: None,
             },
             commands,
             stop: self.shared.stop.clone(),
@@ -317,7 +321,7 @@ impl<'a> CommitteeWiring<'a> {
             progress: OwnProgress::default(),
             lag: LagTracker::default(),
             waiting_members: WaitingMembers::default(),
-            clocks: MemberClocks::default(),
+            clocks: self.clocks.clone(),
             inquiry_latch,
             contacts,
             seat: self.seat.clone(),
@@ -344,6 +348,7 @@ impl<'a> CommitteeWiring<'a> {
         &self,
         rpc_backend: &CommitteeBackend,
         status: watch::Receiver<Status>,
+        commands: Sender<LedgerCommand<CommitteeTask>>,
     ) -> Vec<(&'static str, AbortHandle)> {
         let NodeHandles { chain, network, stop, .. } = self.shared;
         let exchange = ContactExchange {
@@ -379,7 +384,8 @@ impl<'a> CommitteeWiring<'a> {
         let shared_epoch = &rpc_backend.shared_epoch;
         let lag =
             rpc_backend.lag.clone().run(shared_epoch.clone(), Arc::clone(chain), self.shared.peers.clone());
-        let clocks = rpc_backend.clocks.clone().run(shared_epoch.clone(), network.clone(), self.shared.clock);
+        let resume = move || commands.try_send(LedgerCommand::Task(CommitteeTask::ResumeProposal)).is_ok();
+        let clocks = self.clocks.clone().run(shared_epoch.clone(), network.clone(), resume);
         let progress =
             rpc_backend.progress.clone().run(Arc::clone(chain), self.shared.intake.clone(), status);
         let waiting_members = rpc_backend.waiting_members.clone().run(shared_epoch.clone(), network.clone());
