@@ -11,6 +11,7 @@ use synod_types::mutant;
 
 use super::pow;
 use super::report::{Options, Report};
+use synod_consensus_core::drills::settling;
 use synod_consensus_core::pow::Work;
 
 /// A deliberate bug, and how it is caught.
@@ -104,6 +105,18 @@ pub const MUTANTS: &[Mutant] = &[
     caught_by_simulation("pow-9-rewind-too-little", "a rewind stops one block early"),
     caught_by_simulation("pow-11-stale-template", "the miner keeps its template when the tip changes"),
     caught_by_simulation("pow-14-silent-reversal", "settled blocks are undone without an event"),
+    caught_by!(
+        "pow-20-settles-alone",
+        "an isolated miner settles its own blocks",
+        "POW-20",
+        settling::blocks_mined_in_isolation_settle_only_after_it
+    ),
+    caught_by!(
+        "pow-20-hold-outlives-its-blocks",
+        "blocks that replace held ones count as settled",
+        "POW-20",
+        settling::a_reorganisation_lowers_the_held_heights
+    ),
     caught_by_simulation("sto-1-ack-before-sync", "a block counts as executed before its sync"),
 ];
 

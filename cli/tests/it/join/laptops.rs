@@ -231,6 +231,50 @@ fn the_terminals_of_node_and_join_say_when_a_warning_begins_and_ends() {
 }
 
 #[test]
+fn an_isolated_miner_settles_no_block_until_it_has_caught_up_with_a_peer_or_is_solo() {
+    let ann = Laptop::founder("--difficulty 2 --settled-depth 2");
+    let mut node = ann.start_node();
+    let settled_heights = || {
+        let block = call_rpc(&ann.rpc(), "eth_getBlockByNumber", json!(["finalized", false])).unwrap();
+        let finalized = u64::from_str_radix(&block["number"].as_str().unwrap()[2..], 16).unwrap();
+        [finalized, ann.status()["settled_height"].as_u64().unwrap()]
+    };
+    let is_held = || ann.person.home.folder().join("node/held.json").exists();
+    let stop_only_peer = |peer: Node| {
+        until("the end of the previous hold", || !is_held());
+        drop(peer);
+        until("the hold", || ann.status()["isolated"] == true && is_held());
+    };
+    ann.mine(3, 0);
+    until("settling without any peer so far", || settled_heights() == [2; 2]);
+
+    let ben = Laptop::new();
+    let friend = ben.join(&ann);
+    ben.person.until_status(|status| status["settled_height"] == 2);
+    until("the record of the peer", || ann.person.home.folder().join("node/peers.seen").exists());
+    stop_only_peer(friend);
+    ann.mine(6, 0);
+    assert_eq!((settled_heights(), &ann.status()["safe_height"]), ([2; 2], &json!(0)));
+    assert_eq!(call_rpc(&ann.rpc(), "synod_block", json!([4])).unwrap()["settled"], false);
+    drop(node);
+    assert_eq!(ann.person.home.run(&["chain", "export", "node", "chain.synod", "--json"]).json()["last"], 2);
+    node = ann.start_node();
+    assert_eq!(settled_heights(), [2; 2], "after a restart");
+
+    let friend = ben.start_node();
+    until("settling with a peer", || settled_heights() == [8; 2]);
+    stop_only_peer(friend);
+    ann.mine(1, 0);
+    drop(node);
+    let path = ann.person.home.folder().join("node/node.toml");
+    let mut settings: toml::Table = fs::read_to_string(&path).unwrap().parse().unwrap();
+    settings["p2p"].as_table_mut().unwrap().insert("solo".to_owned(), true.into());
+    fs::write(path, settings.to_string()).unwrap();
+    let _node = ann.start_node();
+    until("settling with p2p.solo", || settled_heights() == [9; 2]);
+}
+
+#[test]
 fn uptime_adds_up_across_restarts_to_settle_blocks_and_the_export_ends_at_the_settled_height() {
     let ann = Laptop::founder("--difficulty 20000 --half-life 240 --settled-depth 8");
     let mut node = ann.start_node();

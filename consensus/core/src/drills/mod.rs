@@ -9,6 +9,7 @@ pub mod epaxos;
 pub mod fast_paxos;
 pub mod paxos;
 pub mod pbft;
+pub mod settling;
 pub mod timestamps;
 pub mod timing;
 pub mod zab;

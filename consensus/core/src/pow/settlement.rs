@@ -20,6 +20,7 @@
 //! settled height.
 
 mod estimates;
+mod hold;
 
 use std::collections::VecDeque;
 
@@ -27,6 +28,8 @@ use alloy_primitives::U256;
 use synod_types::genesis::ProofOfWork as Parameters;
 use synod_types::{Header, Height, UnixMillis, mutant};
 
+#[doc(hidden)]
+pub use self::hold::ReportedHeights;
 use super::compact::Work;
 use super::header::work_of;
 use crate::time::Time;

@@ -3,8 +3,8 @@
 //!
 //! Isolation is only reported. It never stops the node, because the other nodes may be gone permanently.
 //!
-//! Outside test networks, `--wait final` waits until the node has reconnected and caught up with one peer, or
-//! until its peers have had about 10 s to prove that they have more work.
+//! Outside test networks, a miner settles no further block, and `--wait final` waits, until the node has reconnected
+//! and caught up with one peer, or until its peers have had about 10 s to prove that they have more work.
 //!
 //! The first node of a new network is not isolated until another node has joined. The status reports
 //! `isolated` and a concern with that code. `synod doctor` fails with it on a mined network, and warns under
@@ -51,6 +51,12 @@ pub fn of_isolation(facts: &PeerFacts) -> Option<Concern> {
         format!("this node is isolated: it has no peer, so {consequence}"),
         hint,
     ))
+}
+
+/// Returns true if a proof-of-work node may be on a branch that no other node has: the node is isolated, or it has
+/// peers but has not caught up with any of them.
+pub fn may_be_on_own_branch(facts: &PeerFacts, has_caught_up: bool) -> bool {
+    facts.is_mined && (of_isolation(facts).is_some() || facts.connected > 0 && !has_caught_up)
 }
 
 #[cfg(test)]

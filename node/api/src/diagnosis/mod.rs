@@ -24,6 +24,8 @@ pub use self::follower::{isolated_follower_warning, unreachable_quorum_error};
 #[doc(hidden)]
 pub use self::future_blocks::{PeersOnClock, of_future_blocks, with_data_directory};
 pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
+#[doc(hidden)]
+pub use self::isolation::may_be_on_own_branch;
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
 use self::member_clocks::diagnose_member_clocks;
 #[allow(deprecated)]

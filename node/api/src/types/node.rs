@@ -10,7 +10,7 @@ use super::block::BlockSummary;
 use super::peer::{LinkView, ReachView};
 use super::reorganisation::ReorganisationView;
 use super::text;
-use crate::diagnosis::{PEER_AHEAD, PRIVATE_BRANCH, PeerFacts, of_isolation};
+use crate::diagnosis::{PEER_AHEAD, PRIVATE_BRANCH, PeerFacts, may_be_on_own_branch, of_isolation};
 
 /// The result of `synod_status`: the node's identity, chain tip, peers and health.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,13 +174,17 @@ impl StatusView {
     /// Returns a warning if the node is isolated from its peers. Releases up to 0.4.0 do not report
     /// isolation, so it is also derived from the peer counts.
     pub fn isolation(&self) -> Option<Concern> {
-        of_isolation(&PeerFacts {
+        of_isolation(&self.peer_facts())
+    }
+
+    fn peer_facts(&self) -> PeerFacts {
+        PeerFacts {
             connected: self.peers,
             configured: self.configured_peers,
             has_had_peers: self.isolated,
             is_solo: self.facts.contains_key(Self::SOLO),
             is_mined: self.ordering == Ordering::Pow.name(),
-        })
+        }
     }
 
     /// Returns true if a proof-of-work node may be on a fork that no other node has, so that even its deeply
@@ -188,8 +192,7 @@ impl StatusView {
     /// until it has caught up with at least one peer, or the peers have failed to prove more work.
     pub fn may_be_on_own_branch(&self) -> bool {
         let has_caught_up = self.facts.get("caught_up_with_peers").is_none_or(|count| count != "0");
-        self.ordering == Ordering::Pow.name()
-            && (self.isolation().is_some() || self.peers > 0 && !has_caught_up)
+        may_be_on_own_branch(&self.peer_facts(), has_caught_up)
     }
 
     /// Returns a warning if the network may not share a proof-of-work node's newest blocks: the node is isolated,

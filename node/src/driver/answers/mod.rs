@@ -17,6 +17,7 @@
 //! - [`metrics`] and [`health`] collect the values for `/metrics`.
 //! - [`probes`] decides `/ready` and the probes below it.
 //! - [`peer_history`] records whether the node has ever had a peer.
+//! - [`own_branch`] keeps an isolated miner from reporting its blocks as settled.
 //! - [`warning_log`] logs the status's warnings.
 
 mod accounts;
@@ -32,6 +33,7 @@ mod health;
 mod history;
 mod metrics;
 pub(super) mod not_ready;
+mod own_branch;
 mod peer_history;
 mod pending;
 mod probes;
@@ -46,5 +48,6 @@ pub(super) use any_backend::AnyBackend;
 pub(super) use backend::{NodeBackend, OrderingBackend, RequestProof};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};
+pub(super) use own_branch::hold_settling_on_own_branch;
 pub(super) use peer_history::{MARKER_FILE as PEERS_SEEN_FILE, PeerHistory};
 pub(super) use warning_log::log_warnings;

@@ -156,7 +156,7 @@ impl NodeBackend {
         }
     }
 
-    fn peer_facts(&self) -> PeerFacts {
+    pub(super) fn peer_facts(&self) -> PeerFacts {
         let is_mined = self.rpc_backend.mining().is_some();
         // The only node of a test network has a peer during `testnet reorg`, and must not miss it afterwards.
         let is_lone_test_miner =

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_consensus_core::committee::{Certificate, Succession};
+use synod_consensus_core::pow::settlement::ReportedHeights;
 use synod_files::write::sync_folder;
 use synod_ledger::disk::{FileLock, RealDisk};
 use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip};
@@ -29,6 +30,7 @@ use crate::driver::inspect::logs::{
 use crate::driver::storage::archive_file::{
     ArchiveError, ArchiveReader, BLOCK, CERTIFICATE, encode_entry, encode_header, failed,
 };
+use crate::driver::storage::held;
 use crate::driver::storage::watched::WatchedFiles;
 use crate::home::{is_locked, read_genesis};
 
@@ -179,8 +181,9 @@ impl ExportSource {
         let mut settled = Height(tip);
         let mut unreadable_header = None;
         if certificates.is_none() {
-            let (_, settlement) = WatchedFiles::open(folder, genesis, &read_headers(folder, &blocks));
-            settled = settlement.heights().settled;
+            let headers = read_headers(folder, &blocks);
+            let (_, settlement) = WatchedFiles::open(folder, genesis, &headers);
+            settled = ReportedHeights::new(settlement.heights(), held::read(folder, &headers)).get().settled;
             if settlement.height().0 < tip {
                 unreadable_header = Some(Height(settlement.height().0 + 1));
             }

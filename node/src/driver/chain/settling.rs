@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockW
 
 use alloy_primitives::U256;
 use synod_consensus_core::pow::Target;
-use synod_consensus_core::pow::settlement::{SettledHeights, Settlement};
+use synod_consensus_core::pow::settlement::{ReportedHeights, SettledHeights, Settlement};
 use synod_ledger::Reader;
 use synod_types::{Header, Height};
 use tokio::sync::watch;
@@ -18,6 +18,7 @@ use super::SharedChain;
 use crate::driver::clock::Clock;
 use crate::driver::storage::block_log::SharedBlocks;
 use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::held;
 use crate::driver::storage::watched::WatchedFiles;
 use crate::rpc::backend::Tips;
 
@@ -36,15 +37,17 @@ pub(super) enum SettlementRule {
 pub(super) struct PowSettlement {
     /// Covers all appended blocks, even before they are durable.
     settlement: RwLock<Settlement>,
-    /// The heights as of the last commit.
-    reported: Mutex<SettledHeights>,
+    /// The heights as of the last commit, or as of the time when the node lost its peers.
+    reported: Mutex<ReportedHeights>,
+    /// While settling is held, the height of the last block that a peer is known to have.
+    shared_height: AtomicU64,
     watched_files: Mutex<WatchedFiles>,
     /// The median timestamp of the last blocks as of the last commit, in Unix seconds.
     median_time: AtomicU64,
 }
 
 impl PowSettlement {
-    fn reported(&self) -> MutexGuard<'_, SettledHeights> {
+    fn reported(&self) -> MutexGuard<'_, ReportedHeights> {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -63,8 +66,14 @@ impl PowSettlement {
     /// Applies the rule to the chain in `reader`, whose `headers` begin at height 1.
     pub(super) fn open(reader: &Reader<SharedBlocks<NodeDisk>>, headers: &[Header], folder: &Path) -> Self {
         let (watched_files, settlement) = WatchedFiles::open(folder, reader.genesis(), headers);
+        let mut reported = ReportedHeights::new(settlement.heights(), held::read(folder, headers));
+        // The miner may find a block before the node knows whether it has peers.
+        if !reader.genesis().testnet {
+            reported.hold();
+        }
         Self {
-            reported: Mutex::new(settlement.heights()),
+            reported: Mutex::new(reported),
+            shared_height: AtomicU64::new(0),
             settlement: RwLock::new(settlement),
             watched_files: Mutex::new(watched_files),
             median_time: AtomicU64::new(0),
@@ -86,12 +95,9 @@ impl SharedChain {
         let SettlementRule::Mined(mined) = &self.settling else { return };
         mined.settlement_mut().rewind(height);
         mined.watched_files().note_rewind();
-        // The remaining blocks need not be durable yet, so no height may rise here.
         let left = mined.settlement().heights();
-        let mut reported = mined.reported();
-        reported.safe = reported.safe.min(left.safe);
-        reported.settled = reported.settled.min(left.settled);
-        reported.settled_by_work = reported.settled_by_work.min(left.settled_by_work);
+        mined.reported().rewind(left);
+        mined.shared_height.fetch_min(height.0, Atomic::AcqRel);
     }
 
     /// Records that all appended blocks are durable, and notifies subscribers. Only the thread that owns the
@@ -101,7 +107,8 @@ impl SharedChain {
         if let SettlementRule::Mined(mined) = &self.settling {
             // Only this thread takes the write lock, so the read lock delays nobody while the disk is busy.
             mined.watched_files().store(&mined.settlement(), |height| self.hash_at(height));
-            *mined.reported() = mined.settlement().heights();
+            let heights = mined.settlement().heights();
+            mined.reported().commit(heights);
         }
         self.update_median_time();
         self.publish();
@@ -152,7 +159,7 @@ impl SharedChain {
     /// Returns the height of the last settled block.
     pub(in crate::driver) fn settled_height(&self) -> Height {
         match &self.settling {
-            SettlementRule::Mined(mined) => mined.reported().settled.min(self.durable_height()),
+            SettlementRule::Mined(mined) => mined.reported().get().settled.min(self.durable_height()),
             // The other members can certify a block before this node has synced it. A power failure would then
             // take a block from this node that it has reported as final.
             SettlementRule::Certified(height) => {
@@ -164,7 +171,7 @@ impl SharedChain {
     /// Returns the height of the last settled block, without those that proof of work has settled only by time.
     pub(in crate::driver) fn firmly_settled_height(&self) -> Height {
         match &self.settling {
-            SettlementRule::Mined(mined) => mined.reported().settled_by_work.min(self.durable_height()),
+            SettlementRule::Mined(mined) => mined.reported().get().settled_by_work.min(self.durable_height()),
             SettlementRule::Certified(_) => self.settled_height(),
         }
     }
@@ -172,9 +179,46 @@ impl SharedChain {
     /// Returns the height of the `safe` block, which under a committee is the last certified block.
     pub(in crate::driver) fn safe_height(&self) -> Height {
         match &self.settling {
-            SettlementRule::Mined(mined) => mined.reported().safe.min(self.durable_height()),
+            SettlementRule::Mined(mined) => mined.reported().get().safe.min(self.durable_height()),
             SettlementRule::Certified(_) => self.settled_height(),
         }
+    }
+
+    /// Returns the heights up to which snapshots may be made and blocks may be pruned. While settling is held, these
+    /// include the deep blocks that a peer has, so that a node also prunes during a long download.
+    pub(in crate::driver) fn maintenance_heights(&self) -> SettledHeights {
+        let mut heights = SettledHeights {
+            safe: self.safe_height(),
+            settled: self.settled_height(),
+            settled_by_work: self.firmly_settled_height(),
+        };
+        if let SettlementRule::Mined(mined) = &self.settling {
+            let shared = self.durable_height().min(Height(mined.shared_height.load(Atomic::Acquire)));
+            let of_chain = mined.reported().of_chain();
+            heights.settled = heights.settled.max(of_chain.settled.min(shared));
+            heights.settled_by_work = heights.settled_by_work.max(of_chain.settled_by_work.min(shared));
+        }
+        heights
+    }
+
+    /// Keeps a mined chain's safe and settled heights from rising, and returns them (POW-20). A peer is known to have
+    /// the chain up to `shared_height`. Never waits for the disk.
+    pub(in crate::driver) fn hold_settling(&self, shared_height: Height) -> Option<SettledHeights> {
+        let SettlementRule::Mined(mined) = &self.settling else { return None };
+        mined.shared_height.store(shared_height.0, Atomic::Release);
+        Some(mined.reported().hold())
+    }
+
+    /// True between [`Self::hold_settling`] and [`Self::release_settling`].
+    pub(in crate::driver) fn is_settling_held(&self) -> bool {
+        matches!(&self.settling, SettlementRule::Mined(mined) if mined.reported().is_held())
+    }
+
+    /// Lets the safe and settled heights follow the chain again, and notifies subscribers.
+    pub(in crate::driver) fn release_settling(&self) {
+        let SettlementRule::Mined(mined) = &self.settling else { return };
+        mined.reported().release();
+        self.publish();
     }
 
     /// Estimates for how many seconds of mining some blocks will have the settled depth, but lack the work. Returns

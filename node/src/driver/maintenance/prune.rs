@@ -27,7 +27,11 @@ impl SnapshotMaker {
         let reader = self.chain.reader().clone();
         let usable = self.usable_snapshots();
         // A reorganisation cannot go below pruned blocks, and blocks with little work on top may yet be replaced.
-        let limit = self.chain.firmly_settled_height().min(Height(reader.checkpoint().0.saturating_sub(1)));
+        let limit = self
+            .chain
+            .maintenance_heights()
+            .settled_by_work
+            .min(Height(reader.checkpoint().0.saturating_sub(1)));
         // Never prune beyond the second-newest verified snapshot, so that one damaged snapshot is survivable.
         let second_snapshot = usable.iter().nth_back(1).copied().unwrap_or_default();
         let unwanted = allowed.blocks.min(limit).min(second_snapshot);

@@ -123,7 +123,7 @@ impl SnapshotMaker {
     fn create_due_snapshot(&self) -> Result<(), JobError> {
         let done = self.snapshots.newest().map_or(Height(0), |newest| newest.height());
         let Some(due) = self.due_height(done) else { return Ok(()) };
-        let settled = self.chain.settled_height();
+        let settled = self.chain.maintenance_heights().settled;
         if self.committee.as_ref().is_some_and(|committee| committee.is_too_early_for(due)) {
             return Ok(());
         }
@@ -175,7 +175,7 @@ impl SnapshotMaker {
     /// Returns the height of the settled block at which the next snapshot is due, if any.
     fn due_height(&self, done: Height) -> Option<Height> {
         let every = self.config.sync.snapshot_every;
-        let settled = self.chain.settled_height();
+        let settled = self.chain.maintenance_heights().settled;
         let regular = Height(settled.0.checked_div(every)? * every);
         let since = self.chain.blocks().sealed()?.summaries(|all| {
             let newer = all.iter().rev().take_while(|segment| segment.low > done.0);

@@ -63,7 +63,7 @@ use self::opening::{StartupContext, peer_addresses};
 use self::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers};
 use self::progress::StartupProgress;
 use self::servers::NodeServers;
-use super::answers::{NodeBackend, PeerHistory, log_warnings};
+use super::answers::{NodeBackend, PeerHistory, hold_settling_on_own_branch, log_warnings};
 use super::chain::SharedChain;
 use super::clock::Clock;
 use super::committee::changes::allowlist;
@@ -326,6 +326,9 @@ impl<'a> Startup<'a> {
     fn spawn_background_tasks(&self, shared: &NodeHandles, backend: &Arc<NodeBackend>) {
         spawn_until_stop(self.stop.clone(), log_warnings(Arc::downgrade(backend)));
         spawn_until_stop(self.stop.clone(), backend.peer_history.clone().record_first_peer());
+        if !self.genesis.ordering.has_committee() && !self.genesis.testnet {
+            spawn_until_stop(self.stop.clone(), hold_settling_on_own_branch(Arc::downgrade(backend)));
+        }
         let network = &shared.network;
         let chain = Arc::downgrade(&shared.chain);
         let height = move || chain.upgrade().map(|chain| chain.reader().head().height()).unwrap_or_default();

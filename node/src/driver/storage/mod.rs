@@ -10,6 +10,7 @@
 //! - [`records`] stores the consensus protocol's journal.
 //! - [`archive_file`] defines the archive format.
 //! - [`watched`] stores the blocks that a miner has settled by time, and [`watch_progress`] the time of later blocks.
+//! - [`held`] stores the last settled blocks of a miner that may be on its own branch.
 //! - [`set_aside`] lists the future blocks that the operator has dropped.
 //! - [`jobs`] tracks failing background jobs.
 
@@ -19,6 +20,7 @@ pub(super) mod cut;
 pub(super) mod disk;
 pub(super) mod floor;
 pub(super) mod headers;
+pub(super) mod held;
 pub(super) mod jobs;
 pub(super) mod log_copy;
 pub(super) mod lost_blocks;

@@ -5,8 +5,7 @@
 //!
 //! As in anvil, `trace_replayBlockTransactions` omits a contract's calls to precompiles unless they carry a
 //! value. The other methods include those calls, so a call's `traceAddress` can differ between methods. On a
-//! node that started from a snapshot, `trace_filter` without `fromBlock` covers only the blocks that the node
-//! has.
+//! node that started from a snapshot, `trace_filter` without `fromBlock` fails, because it starts at `earliest`.
 //!
 //! # Differences from anvil 1.7
 //!
