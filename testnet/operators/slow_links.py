@@ -233,6 +233,7 @@ def snapshot() -> Network:
     size = sum(file.stat().st_size for file in Path("net/ann/snapshots").glob(f"{height}.*"))
     network.prepare_joiner()
     network.joiner.set("sync", "snapshot_beyond", "5")
+    network.joiner.set("storage", "keep", '"30 days"')
     network.slow_down_joiner()
     measure_node(network.joiner, size, SLOW_KBIT, lambda: any(Path("eve/node/snapshots").glob("*.manifest")))
     return network

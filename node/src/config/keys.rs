@@ -117,8 +117,8 @@ keys! {
         "", "";
     sync.snapshot_every:
         "the number of blocks between state snapshots; 0 disables snapshots", "", "";
-    sync.snapshot_beyond: "the chain length, in blocks, from which a new node starts from a peer's snapshot", "", "";
-    sync.full_history: "download and keep the whole chain instead of starting from a snapshot", "", "";
+    sync.snapshot_beyond: "the chain length, in blocks, from which a new node that prunes starts from a peer's snapshot", "", "";
+    sync.full_history: "never start from a snapshot, even if no peer has the missing blocks", "", "";
     storage.sync: "sync each write to disk before relying on it; `false` is allowed only on test networks", "", "";
     storage.cache: "the size of the in-memory cache for accounts, storage slots, code and the state tree", "", "";
     storage.keep:

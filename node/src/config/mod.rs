@@ -224,9 +224,9 @@ pub struct MiningConfig {
 pub struct SyncConfig {
     /// The number of blocks between two snapshots of the state; 0 turns snapshots off.
     pub snapshot_every: u64,
-    /// A new node starts from a peer's state snapshot only if that lets it skip at least this many blocks.
+    /// A new node that prunes prefers a state snapshot if that lets it skip at least this many blocks.
     pub snapshot_beyond: u64,
-    /// True to download and keep the whole chain instead of starting from a snapshot.
+    /// True to never start from a snapshot, even if no peer has the missing blocks.
     pub full_history: bool,
 }
 

@@ -1,5 +1,5 @@
-//! Tests real nodes that join late. They start from a state snapshot instead of executing all blocks, and
-//! report which blocks they lack.
+//! Tests real nodes that join late. If they prune, or if no peer has the blocks, they start from a state snapshot,
+//! and report which blocks they lack.
 
 use serde_json::{Value, json};
 
@@ -15,7 +15,8 @@ pub(crate) fn base_height(net: &Net, node: usize) -> Option<u64> {
     serde_json::from_slice::<Value>(&asked.stdout).ok()?["base_height"].as_u64()
 }
 
-/// Test networks have few blocks. So a node makes a snapshot every 4 blocks, and uses one if it is 4 blocks behind.
+/// Test networks have few blocks. So a node makes a snapshot every 4 blocks, and prefers one if it prunes and is 4
+/// blocks behind.
 pub(crate) fn use_short_snapshot_interval(net: &Net, node: usize) {
     let path = net.folder(node).join("node.toml");
     let text = std::fs::read_to_string(&path).unwrap();
@@ -24,6 +25,14 @@ pub(crate) fn use_short_snapshot_interval(net: &Net, node: usize) {
         .replace("snapshot_beyond = 10000", "snapshot_beyond = 4");
     assert_ne!(small, text);
     std::fs::write(path, small).unwrap();
+}
+
+/// Enables pruning, so that the node prefers a snapshot. The node keeps more blocks than a test makes.
+pub(crate) fn enable_pruning(net: &Net, node: usize) {
+    let path = net.folder(node).join("node.toml");
+    let text = std::fs::read_to_string(&path).unwrap();
+    assert!(text.contains("[storage]"));
+    std::fs::write(path, text.replace("[storage]", "[storage]\nkeep = \"100000 blocks\"")).unwrap();
 }
 
 /// Any of these nodes may serve the snapshot, and a node that has only an older one serves that.
@@ -44,7 +53,7 @@ fn balance(net: &Net, node: usize) -> Value {
 }
 
 #[test]
-fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_history() {
+fn a_pruning_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_history() {
     let (net, _) = Net::up(&[]);
     for node in 0..4 {
         net.json(&["testnet", "stop", &node.to_string()]);
@@ -58,6 +67,7 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     net.until("the fifth votes", || status(&net, 4)["facts"]["votes"] == "true");
     net.json(&["testnet", "stop", "4"]);
     use_short_snapshot_interval(&net, 4);
+    enable_pruning(&net, 4);
     while net.head(0).0 < 10 {
         net.pay(0);
     }
@@ -103,6 +113,7 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
         net.json(&["testnet", "stop", &node.to_string()]);
     }
     delete_node_directories(&net, 3, &["blocks", "index", "certificates", "snapshots"]);
+    enable_pruning(&net, 3);
     let path = net.folder(3).join("node.toml");
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(path, text.replace("snapshot_beyond = 4", "snapshot_beyond = 1000000")).unwrap();
@@ -116,6 +127,48 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     net.pay(0);
     net.until_same_tip(&[0, 1, 2, 3, 4]);
     assert_eq!(balance(&net, 3), balance(&net, 0));
+}
+
+/// Returns a committee in which only node0 has block 1, node1 has begun at a snapshot, and node2 is stopped and has no
+/// blocks. No node except node1 prunes.
+fn committee_with_one_whole_chain() -> Net {
+    let (net, _) = Net::up(&["--ordering", "paxos"]);
+    net.json(&["testnet", "down"]);
+    (0..3).for_each(|node| use_short_snapshot_interval(&net, node));
+    enable_pruning(&net, 1);
+    net.json(&["testnet", "up"]);
+    while net.head(0).0 < 10 {
+        net.pay(0);
+    }
+    until_all_have_snapshot_8(&net, &[0]);
+    for node in [1, 2] {
+        net.json(&["testnet", "stop", &node.to_string()]);
+        delete_node_directories(&net, node, &["blocks", "index", "certificates", "snapshots", "votes"]);
+    }
+    net.json(&["testnet", "start", "1"]);
+    net.until("the snapshot at node1", || base_height(&net, 1) == Some(8));
+    net.until_same_tip(&[0, 1]);
+    net
+}
+
+#[test]
+fn a_member_that_does_not_prune_fetches_all_blocks_if_one_peer_has_them() {
+    let net = committee_with_one_whole_chain();
+    net.json(&["testnet", "start", "2"]);
+    net.until_same_tip(&[0, 1, 2]);
+    assert_eq!(base_height(&net, 2), Some(0));
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_member_that_does_not_prune_retries_an_absent_member_before_it_uses_a_snapshot() {
+    let net = committee_with_one_whole_chain();
+    net.json(&["testnet", "stop", "0"]);
+    net.json(&["testnet", "start", "2"]);
+    net.until("the snapshot at node2", || base_height(&net, 2) == Some(8));
+    net.until_same_tip(&[1, 2]);
+    let log = std::fs::read_to_string(net.folder(2).join("logs/node.log")).unwrap();
+    assert!(log.contains("retries the silent and unconnected members"), "{log}");
 }
 
 #[test]
@@ -135,6 +188,7 @@ fn members_under_crash_tolerant_protocols_also_sync_from_a_snapshot() {
         // The member loses its blocks and certificates, and keeps its votes.
         net.json(&["testnet", "stop", "2"]);
         delete_node_directories(&net, 2, &["blocks", "index", "certificates"]);
+        enable_pruning(&net, 2);
         // With its floor it would fetch all blocks again.
         std::fs::remove_file(net.folder(2).join("floor")).unwrap();
         net.json(&["testnet", "start", "2"]);

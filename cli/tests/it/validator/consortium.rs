@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::node::snapshots::{base_height, use_short_snapshot_interval};
+use crate::node::snapshots::{base_height, enable_pruning, use_short_snapshot_interval};
 use crate::support::net::Net;
 use crate::support::ran;
 
@@ -182,6 +182,7 @@ fn a_follower_that_was_off_catches_up_from_unknown_peers_by_blocks_and_by_snapsh
         net.json(&["testnet", "stop", node]);
     }
 
+    enable_pruning(&net, 3);
     let folder = net.0.path().join("testnet/node3");
     let settings = std::fs::read_to_string(folder.join("node.toml")).unwrap();
     for (beyond, first_block) in [("1000000", 0), ("4", 8)] {

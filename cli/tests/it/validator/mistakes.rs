@@ -169,6 +169,7 @@ fn a_member_that_was_offline_keeps_its_blocks_when_it_syncs_from_a_snapshot() {
     for lost in ["blocks", "index", "certificates", "snapshots", "votes"] {
         std::fs::remove_dir_all(net.folder(1).join(lost)).unwrap();
     }
+    crate::node::snapshots::enable_pruning(&net, 1);
     all("start", &["1"]);
     net.until("the peer's jump", || crate::node::snapshots::base_height(&net, 1) == Some(16));
     net.until_same_tip(&[0, 1]);

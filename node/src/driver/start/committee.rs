@@ -463,6 +463,7 @@ impl<'a> CommitteeWiring<'a> {
         rpc_backend: &CommitteeBackend,
     ) -> BlockFetcher {
         BlockFetcher {
+            prunes: self.config.storage.prunes(),
             began_empty: self.began_empty,
             certificates: self.certificates.clone(),
             folder: self.config.folder.clone(),

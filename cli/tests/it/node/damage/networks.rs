@@ -85,7 +85,10 @@ fn configure(net: &Net, nodes: usize) {
             fs::read_to_string(&path).unwrap().replace("snapshot_every = 10000", "snapshot_every = 50");
         let text = match node {
             2 => text.replace("[storage]", "[storage]\nkeep = \"380 blocks\""),
-            3 => text.replace("snapshot_beyond = 10000", "snapshot_beyond = 50"),
+            // Only a node that prunes prefers a snapshot. This one keeps more blocks than the network has.
+            3 => text
+                .replace("snapshot_beyond = 10000", "snapshot_beyond = 50")
+                .replace("[storage]", "[storage]\nkeep = \"100000 blocks\""),
             _ => text,
         };
         fs::write(path, text).unwrap();

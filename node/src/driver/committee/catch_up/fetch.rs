@@ -9,18 +9,20 @@
 //! Near the tip, the node saves the round trip for headers: it requests the blocks at once, and follows their
 //! own hashes down from the certificate ([`super::unverified`]).
 //!
-//! An empty node that is far behind first downloads a snapshot ([`super::snapshot_sync`]) and restarts from
-//! it. A node that already has blocks does so only if no peer has the missing blocks, and moves its own
-//! blocks to `history/`.
+//! If no peer has the missing blocks, the node downloads a snapshot ([`super::snapshot_sync`]), moves its own
+//! blocks to `history/`, and restarts. A snapshot is the last resort because it leaves a gap in the history. If
+//! every member used one after an outage or with a new disk, eventually none would have all blocks. The node
+//! therefore first retries for a while if a member is silent or not connected, because that member may have the
+//! blocks. With `sync.full_history`, a node never uses a snapshot.
 //!
-//! A snapshot is the last resort because it leaves a gap in the history. If every member used one after an
-//! outage, eventually none might have all blocks. With `sync.full_history`, a node never uses one.
+//! A node that prunes would delete the old blocks anyway. It does not retry, and it prefers a snapshot if it is
+//! empty and far behind.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, select};
@@ -52,6 +54,10 @@ use crate::network::{Demerit, Network, PeerName};
 
 /// The delay before retrying a request with all peers.
 const PAUSE: Duration = Duration::from_millis(300);
+/// How long a node that does not prune retries silent and unconnected members before it uses a snapshot.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause between two of those attempts.
+const HISTORY_PAUSE: Duration = Duration::from_secs(1);
 /// A node that lacks at most this many blocks requests them without their headers.
 const NEAR_BLOCKS: u64 = 64;
 /// Peers relay a certificate before they hold its block. Near the tip, such peers are queried again after each of
@@ -74,6 +80,8 @@ pub(in crate::driver) struct BlockFetcher {
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
     /// The settings that decide when to sync from a snapshot.
     pub(in crate::driver) sync: SyncConfig,
+    /// True if the node prunes old blocks.
+    pub(in crate::driver) prunes: bool,
     /// True if the node had neither blocks nor snapshots at startup.
     pub(in crate::driver) began_empty: bool,
     pub(in crate::driver) certificates: CertificateStore<NodeDisk>,
@@ -116,6 +124,8 @@ struct FetchPeers {
     early: BTreeSet<PeerName>,
     /// The lowest height still stored by any peer that has pruned the requested blocks.
     pruned: Option<Height>,
+    /// Those of the failed peers that have pruned the requested blocks.
+    pruning: BTreeSet<PeerName>,
 }
 
 impl BlockFetcher {
@@ -160,14 +170,15 @@ impl BlockFetcher {
         if !is_retry && !is_routine {
             tracing::info!(%from, to = %height, "fetching certified blocks");
         }
-        match self.fetch_with_retries(goal, unverified) {
+        match self.fetch_from_any_member(goal, unverified) {
             Err(BlockFetchError::Pruned(kept)) if self.sync.full_history => tracing::error!(
                 %height, %kept, "sync.full_history asks for the whole chain, but no connected peer has it: connect \
                      to a peer with the whole chain, or set sync.full_history to false"
             ),
             Err(BlockFetchError::Pruned(kept)) => {
                 tracing::warn!(%height, %kept, "no connected peer has the blocks that this node lacks");
-                if self.restart_from_snapshot(from, 1) {
+                // The attempts may have fetched some of the blocks.
+                if self.restart_from_snapshot(self.chain.reader().head().height(), 1) {
                     return;
                 }
             }
@@ -184,8 +195,8 @@ impl BlockFetcher {
         let _ = self.commands.send(LedgerCommand::Task(CommitteeTask::FetchEnded));
     }
 
-    /// Returns true if this node has no chain data yet, and is far enough behind to sync from a snapshot. The
-    /// distance relies on the heights that peers announce. A false height is harmless, because it can only
+    /// Returns true if this node prunes, has no chain data yet, and is far enough behind to sync from a snapshot.
+    /// The distance relies on the heights that peers announce. A false height is harmless, because it can only
     /// cause an unnecessary snapshot request.
     fn should_sync_from_snapshot(&self, from: Height, goal: Height) -> bool {
         let highest_reported =
@@ -196,7 +207,7 @@ impl BlockFetcher {
         let has_certified =
             || self.certificates.covering(Height(1)).is_some_and(|first| first.statement.height <= from);
         let is_empty = self.began_empty && !has_certified();
-        is_empty && !self.sync.full_history && ahead >= self.sync.snapshot_beyond
+        self.prunes && is_empty && ahead >= self.sync.snapshot_beyond
     }
 
     /// Downloads a snapshot at least `spared` blocks above `from`, and restarts the node from it. Returns
@@ -230,16 +241,71 @@ impl BlockFetcher {
         }
     }
 
-    /// Fetches the blocks up to `goal`. Near the tip, waits briefly for peers that are about to have them.
-    fn fetch_with_retries(
+    /// Fetches the blocks up to `goal`. If peers have pruned them, retries while another member may still have them,
+    /// until no block has arrived for [`HISTORY_TIMEOUT`].
+    fn fetch_from_any_member(
         &self,
         goal: &Certificate,
         unverified: &mut UnverifiedBlocks,
     ) -> Result<(), BlockFetchError> {
-        let mut sources = FetchPeers { goal: goal.statement.height, ..FetchPeers::default() };
+        let mut stuck: Option<(Height, Instant)> = None;
+        loop {
+            let mut sources = FetchPeers { goal: goal.statement.height, ..FetchPeers::default() };
+            let fetched = self.fetch_with_retries(goal, &mut sources, unverified);
+            let would_use_snapshot =
+                matches!(fetched, Err(BlockFetchError::Pruned(_))) && !self.sync.full_history;
+            if !would_use_snapshot || self.prunes || self.have_all_pruned(&sources.pruning) {
+                return fetched;
+            }
+            let tip = self.chain.reader().head().height();
+            match stuck {
+                Some((height, since)) if height == tip && since.elapsed() >= HISTORY_TIMEOUT => {
+                    return fetched;
+                }
+                Some((height, _)) if height == tip => {}
+                _ => {
+                    tracing::info!(
+                        height = %tip,
+                        "no peer has sent the next blocks, and some have pruned them: the node retries the silent and \
+                         unconnected members for {} s before it uses a snapshot",
+                        HISTORY_TIMEOUT.as_secs()
+                    );
+                    stuck = Some((tip, Instant::now()));
+                }
+            }
+            if !self.pause(HISTORY_PAUSE) {
+                return Err(BlockFetchError::Stopping);
+            }
+        }
+    }
+
+    /// Returns true if `pruning` contains every other member, and every connected or configured peer.
+    ///
+    /// The members of a later epoch do not introduce themselves to this node. They are unknown, so the result is false
+    /// if the committee has changed since this node's tip.
+    fn have_all_pruned(&self, pruning: &BTreeSet<PeerName>) -> bool {
+        let current = self.shared_epoch.current();
+        let mut others = current.committee().indexes().filter(|member| Some(*member) != current.config.me());
+        others.all(|member| current.members.peer(member).is_some_and(|peer| pruning.contains(&peer)))
+            && self.network.links().iter().all(|link| pruning.contains(&link.name))
+    }
+
+    /// Sleeps for `duration`. Returns `false` if the node is stopping.
+    fn pause(&self, duration: Duration) -> bool {
+        let waited = self.stop.signal().recv_timeout(duration);
+        !waited.is_err_and(|error| error.is_disconnected())
+    }
+
+    /// Fetches the blocks up to `goal`. Near the tip, waits briefly for peers that are about to have them.
+    fn fetch_with_retries(
+        &self,
+        goal: &Certificate,
+        sources: &mut FetchPeers,
+        unverified: &mut UnverifiedBlocks,
+    ) -> Result<(), BlockFetchError> {
         let mut pauses_ms = EARLY_RETRIES_MS.into_iter();
         loop {
-            let Err(ended) = self.fetch(goal, &mut sources, unverified) else { return Ok(()) };
+            let Err(ended) = self.fetch(goal, sources, unverified) else { return Ok(()) };
             // This keeps the buffer within two responses.
             unverified.clear();
             let may_retry = matches!(ended, BlockFetchError::NobodyLeft | BlockFetchError::Pruned(_))
@@ -398,6 +464,7 @@ impl BlockFetcher {
                 },
                 Some(SyncResponse::Pruned(kept)) => {
                     sources.pruned = Some(sources.pruned.map_or(kept, |lowest| lowest.min(kept)));
+                    sources.pruning.insert(peer);
                 }
                 Some(SyncResponse::None) if has_announced(peer) => {
                     sources.early.insert(peer);
@@ -437,8 +504,7 @@ impl SnapshotPeers for BlockFetcher {
     }
 
     fn pause_before_retry(&self) -> bool {
-        let waited = self.stop.signal().recv_timeout(PAUSE);
-        !waited.is_err_and(|error| error.is_disconnected())
+        self.pause(PAUSE)
     }
 }
 
