@@ -177,6 +177,16 @@ pub(crate) fn lowest_stored_height(base: Height) -> Height {
     if base == Height(0) { base } else { Height(base.0.saturating_add(1)) }
 }
 
+/// Returns the RPC error for a pruned block. `kept` is the height of the oldest stored block.
+pub(crate) fn pruned_block_error(kept: Height) -> Refusal {
+    Refusal::new(
+        ErrorCode::Pruned,
+        format!("{}: this node keeps blocks from height {kept} on", ErrorCode::Pruned.as_str()),
+    )
+    .hint("query a node that has the whole chain")
+    .details(serde_json::json!({ "first_height": kept }))
+}
+
 /// The node operations that the RPC server needs.
 pub trait Backend: Send + Sync + 'static {
     // In-memory methods, which never block.

@@ -6,7 +6,7 @@ use synod_types::{Block, BlockHash, Height, Receipt};
 
 use super::backend::NodeBackend;
 use super::refusals;
-use crate::rpc::backend::lowest_stored_height;
+use crate::rpc::backend::{lowest_stored_height, pruned_block_error};
 use crate::rpc::types::{BlockReference, BlockView, Refusal};
 
 impl NodeBackend {
@@ -43,7 +43,7 @@ impl NodeBackend {
         let end = from.0.saturating_add(u64::from(count)).min(tip.0.saturating_add(1));
         let mut headers = Vec::new();
         if let Some(kept) = self.oldest_kept_height().filter(|kept| from < *kept && end > from.0.max(1)) {
-            return Err(refusals::pruned(kept));
+            return Err(pruned_block_error(kept));
         }
         for height in from.0..end {
             let header = self.chain.reader().header_at(Height(height)).map_err(refusals::internal)?;
@@ -91,7 +91,7 @@ impl NodeBackend {
     /// Returns the RPC error for a block that is pruned or unknown.
     fn missing_block_error(&self, reference: &BlockReference) -> Refusal {
         match (self.oldest_kept_height(), reference) {
-            (Some(kept), BlockReference::Height(height)) if *height < kept => refusals::pruned(kept),
+            (Some(kept), BlockReference::Height(height)) if *height < kept => pruned_block_error(kept),
             (Some(kept), BlockReference::Hash(_)) => {
                 let refusal = refusals::no_block(reference);
                 let message = format!("{} from height {kept} on; earlier blocks are pruned", refusal.message);

@@ -16,6 +16,7 @@ use super::backend::NodeBackend;
 use super::console::ConsoleTracer;
 use super::refusals;
 use crate::rpc::Trial;
+use crate::rpc::backend::pruned_block_error;
 use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
 use crate::rpc::types::{
     BlockReference, CallView, CodeView, ConsoleOutput, ErrorCode, EstimateView, HaltKind, LogItem, LogView,
@@ -347,7 +348,7 @@ fn logs_error(error: LogsError) -> Refusal {
     match error {
         LogsError::NotIndexed(_) => Refusal::new(ErrorCode::NotReady, error.to_string())
             .hint("query recent blocks, or try again in a few seconds"),
-        LogsError::Pruned(kept) => refusals::pruned(kept),
+        LogsError::Pruned(kept) => pruned_block_error(kept),
         LogsError::Store(_) | LogsError::History(_) => refusals::internal(error),
     }
 }

@@ -5,7 +5,7 @@
 use std::fmt::Display;
 
 use synod_ledger::NoState;
-use synod_types::{BlockHash, Height};
+use synod_types::BlockHash;
 
 use crate::driver::intake::SubmitError;
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
@@ -21,16 +21,6 @@ pub(super) fn internal(error: impl Display) -> Refusal {
 pub(super) fn no_block(reference: &BlockReference) -> Refusal {
     Refusal::new(ErrorCode::NotFound, format!("there is no block {reference}"))
         .hint("`synod chain status` shows the height of the tip")
-}
-
-/// Returns the RPC error for a pruned block. `kept` is the height of the oldest stored block.
-pub(super) fn pruned(kept: Height) -> Refusal {
-    Refusal::new(
-        ErrorCode::Pruned,
-        format!("{}: this node keeps blocks from height {kept} on", ErrorCode::Pruned.as_str()),
-    )
-    .hint("query a node that has the whole chain")
-    .details(serde_json::json!({ "first_height": kept }))
 }
 
 /// Returns the RPC error for a state query at a block that is no longer on the best chain.

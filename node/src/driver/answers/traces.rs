@@ -7,6 +7,7 @@ use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
 use super::contracts::{log_view, revert_or_halt_reason, saturating_u32};
+use crate::rpc::backend::pruned_block_error;
 use crate::rpc::catalogue::precompile_at;
 use crate::rpc::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
 use crate::rpc::{Traced, Trial};
@@ -83,7 +84,7 @@ impl NodeBackend {
         let watched = self.run_within_rpc_limits(|bounds| self.chain.reader().trace(&id, tracer, bounds))?;
         watched.ok_or_else(|| {
             if let Some(kept) = self.oldest_kept_height() {
-                let pruned = super::refusals::pruned(kept);
+                let pruned = pruned_block_error(kept);
                 return Refusal {
                     message: format!("this transaction is unknown, or {}", pruned.message),
                     ..pruned

@@ -7,7 +7,7 @@ use super::refusals;
 use crate::driver::intake::{AcceptedSubmission, SubmitError};
 use crate::driver::views;
 use crate::mempool::{Listed, Waiting};
-use crate::rpc::backend::Pending;
+use crate::rpc::backend::{Pending, pruned_block_error};
 use crate::rpc::query_limits::POOL_PAGE;
 use crate::rpc::types::{
     PoolEntry, PoolView, Refusal, SubmitOutcome, SubmitView, TransactionStatus, TransactionStatusView,
@@ -100,7 +100,7 @@ impl NodeBackend {
             answer.replaced_by = pool.replaced_by(id);
             if let Some(kept) = self.oldest_kept_height() {
                 // The transaction may be in a block that this node does not have.
-                answer.reason = Some(refusals::pruned(kept).message);
+                answer.reason = Some(pruned_block_error(kept).message);
             }
         }
         Ok(answer)

@@ -14,7 +14,7 @@ use synod_types::{BlockHash, Height};
 use super::receipt::LogAnswer;
 use super::reference::Reference;
 use super::request::{Filter, Search, reversed_range_error};
-use crate::rpc::backend::Backend;
+use crate::rpc::backend::{Backend, pruned_block_error};
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
 
@@ -110,12 +110,19 @@ pub(super) fn too_many_results_error(words: &str) -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, words).hint("ask for fewer blocks")
 }
 
-/// Returns the first and last height of a block range, or an error if the range is reversed.
+/// Returns the first and last height of a block range, or an error if the range is reversed or if it begins at
+/// `earliest` on a node that lacks early blocks.
 pub(super) fn resolve_range<B: Backend>(
     backend: &B,
     from: Reference,
     to: Reference,
 ) -> Result<(Height, Height), Refusal> {
+    // A search from `earliest` asks for the whole chain. Without this check, it would silently omit the blocks below
+    // the lowest one that this node has.
+    let lowest = backend.heights().0;
+    if from == Reference::Earliest && lowest > Height(0) {
+        return Err(pruned_block_error(lowest));
+    }
     // Resolve `from` before `to`, so that a block that arrives in between cannot invert the range.
     let from = height_of(backend, from.resolve_pending_as_latest(backend))?;
     let to = height_of(backend, to.resolve_pending_as_latest(backend))?;

@@ -185,6 +185,30 @@ async fn blocks_that_the_node_lacks_are_refused_and_not_answered_as_empty() {
     assert_eq!((&earliest["transactionsRoot"], &earliest["receiptsRoot"]), (&empty, &empty));
 }
 
+#[tokio::test]
+async fn a_search_from_earliest_fails_with_4444_on_a_node_that_lacks_early_blocks() {
+    let (_server, mock, address) = serve_with(Mock::from_snapshot_at(1), |_| {}).await;
+    mock.add_best_branch(0, 3, 1, &[]);
+    let mut http = Http::connect(address).await;
+    let range = |to: &str| json!([{ "fromBlock": "earliest", "toBlock": to }]);
+    let filter = http.result("eth_newFilter", range("latest")).await;
+    for (method, params) in [
+        ("eth_getLogs", range("latest")),
+        ("eth_getLogs", range("earliest")),
+        ("eth_getFilterLogs", json!([filter])),
+        ("trace_filter", range("latest")),
+        ("trace_filter", json!([{}])),
+    ] {
+        let error = &http.call(method, params.clone()).await["error"];
+        assert_eq!(error["code"], 4444, "{method} {params}: {error}");
+        assert!(
+            error["message"].as_str().unwrap().contains("from height 2 on"),
+            "{method} {params}: {error}"
+        );
+    }
+    assert_eq!(http.result("eth_getLogs", json!([{ "fromBlock": "0x2" }])).await, json!([]));
+}
+
 /// The bytes of a transaction as a tool signs it.
 fn raw(nonce: u64) -> String {
     raw_with_tip(nonce, 10)
