@@ -2,7 +2,8 @@
 //!
 //! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
 //!
-//! - [`run`] runs a node as a process. `allocator` returns a stopped node's memory before a restart.
+//! - [`run`] runs a node as a process, which `signals` stops. `allocator` returns a stopped node's memory before a
+//!   restart.
 //! - [`config`], [`home`], [`identity`], [`keyfile`] and [`logging`] handle the configuration, the data
 //!   directory, the keys and the log.
 //! - [`driver`] contains the threads that own consensus and the ledger, and connects them to the other
@@ -42,6 +43,8 @@ pub mod port_mapping;
 pub mod rpc;
 pub mod run;
 mod serving;
+#[doc(hidden)]
+pub mod signals;
 mod tasks;
 #[doc(hidden)]
 pub mod test_time;

@@ -15,7 +15,6 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use tokio::runtime::{Handle, Runtime};
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
 use crate::allocator;
@@ -25,6 +24,7 @@ use crate::home;
 use crate::identity::Password;
 use crate::logging::{self, LoggingError};
 use crate::serving::descriptors;
+use crate::signals::StopSignals;
 
 /// How long the tasks of a stopped node may take to end before the node restarts.
 const LINGERING: Duration = Duration::from_secs(10);
@@ -64,8 +64,8 @@ pub enum RunError {
     Forked(String),
 }
 
-/// Runs a node until SIGTERM, SIGINT or a fatal error. A second signal exits the process immediately, and so
-/// does a shutdown that is not complete 4.5 s after the first signal.
+/// Runs a node until SIGTERM, SIGINT, SIGHUP or a fatal error. A second SIGTERM or SIGINT exits the process
+/// immediately, and so does a shutdown that is not complete 4.5 s after the first signal.
 ///
 /// `password` decrypts the node's keys if they are encrypted.
 ///
@@ -227,16 +227,20 @@ impl Starter {
     }
 }
 
-/// Installs the signal handlers, and returns a channel that becomes true on the first SIGTERM or SIGINT. A
-/// second signal exits the process, and so does the shutdown deadline while the channel has a receiver.
+/// Installs the signal handlers, and returns a channel that becomes true on the first signal. A second
+/// SIGTERM or SIGINT exits the process, and so does the shutdown deadline while the channel has a receiver.
 fn install_shutdown_handlers() -> Result<watch::Receiver<bool>, RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let mut signals = runtime.block_on(async { Signals::new() })?;
+    let mut signals = runtime.block_on(async { StopSignals::listen() })?;
     let (asked, receiver) = watch::channel(false);
     std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
-        runtime.block_on(signals.next());
+        runtime.block_on(signals.receive());
         asked.send_replace(true);
-        let code = runtime.block_on(wait_for_forced_exit(signals.next(), SHUTDOWN_DEADLINE, &asked));
+        let code = runtime.block_on(wait_for_forced_exit(
+            signals.wait_for_immediate_exit(),
+            SHUTDOWN_DEADLINE,
+            &asked,
+        ));
         logging::flush(LAST_LINES_AT_ONCE);
         std::process::exit(code);
     })?;
@@ -270,11 +274,11 @@ pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
     logging::start(&config.log, Some(log_file))?;
     let runtime = config.runtime()?;
     let reason = runtime.block_on(async {
-        let mut signals = Signals::new()?;
+        let mut signals = StopSignals::listen()?;
         let member = Box::pin(BenchMember::start(config)).await?;
         let stop = member.stopper();
         let waiting = tokio::spawn(async move {
-            signals.next().await;
+            signals.receive().await;
             stop();
         });
         let stop = member.stopper();
@@ -294,53 +298,6 @@ pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
         Reason::Forked(reason) => Err(RunError::Forked(reason)),
         Reason::Asked | Reason::Again => Ok(()),
     }
-}
-
-/// The listeners for the signals that stop the node: SIGTERM, SIGINT and SIGHUP.
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-    /// The listener for SIGHUP, which a closing terminal sends. It is `None` if the process may be running
-    /// under `nohup`, where that signal must stay ignored.
-    hangup: Option<Signal>,
-}
-
-impl Signals {
-    fn new() -> std::io::Result<Self> {
-        let hangup =
-            if is_hangup_ignored() == Some(false) { Some(signal(SignalKind::hangup())?) } else { None };
-        Ok(Self {
-            hangup,
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-        })
-    }
-
-    /// Waits for the next signal, and returns its conventional exit code (128 plus the signal number).
-    async fn next(&mut self) -> i32 {
-        tokio::select! {
-            _ = self.terminate.recv() => 128 + SignalKind::terminate().as_raw_value(),
-            _ = self.interrupt.recv() => 128 + SignalKind::interrupt().as_raw_value(),
-            Some(()) = async { self.hangup.as_mut()?.recv().await } => {
-                // Both the shell and the kernel send this signal, and a second one must not abort the shutdown.
-                self.hangup = None;
-                128 + SignalKind::hangup().as_raw_value()
-            }
-        }
-    }
-}
-
-/// Returns whether this process ignores SIGHUP, as it does under `nohup`, or `None` if the system does not say.
-#[doc(hidden)]
-pub fn is_hangup_ignored() -> Option<bool> {
-    let Ok(status) = std::fs::read_to_string("/proc/self/status") else {
-        // A child process inherits an ignored signal, and then survives it.
-        let shell = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).output().ok()?;
-        return Some(shell.status.success());
-    };
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
-    // SIGHUP is signal 1, which has the lowest bit.
-    Some(u64::from_str_radix(mask.trim(), 16).ok()? & 1 == 1)
 }
 
 #[cfg(test)]

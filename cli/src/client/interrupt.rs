@@ -1,14 +1,14 @@
 //! Turns Ctrl-C, SIGTERM and a closed terminal into a flag.
 //!
 //! Until [`start_catching_signals`] is called, these signals end the process as usual. After that they set the flag, so that a command
-//! can print the id of a transaction that it signed, or stop the processes that it started. A second Ctrl-C or SIGTERM ends
-//! the process at once. Under `nohup`, a closed terminal is ignored.
+//! can print the id of a transaction that it signed, or stop the processes that it started. [`synod_node::signals`] decides
+//! which signal ends the process at once.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Once, mpsc};
 
 use synod_client::node::INTERRUPTED;
-use tokio::signal::unix::{SignalKind, signal};
+use synod_node::signals::{StopRequest, StopSignals};
 
 use crate::failure::Exit;
 
@@ -35,25 +35,15 @@ pub(crate) fn start_catching_signals() {
 fn listen_for_signals(installing: mpsc::SyncSender<()>) {
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
     runtime.block_on(async {
-        let hears_hang_up = synod_node::run::is_hangup_ignored() != Some(true);
-        let signals = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
-        let (Ok(mut interrupt), Ok(mut terminate)) = signals else { return };
-        let mut hang_up = hears_hang_up.then(|| signal(SignalKind::hangup()).ok()).flatten();
+        let Ok(mut signals) = StopSignals::listen() else { return };
         drop(installing);
-        let mut has_stop_request = false;
         loop {
-            // A closing terminal sends SIGHUP twice, through the shell and the kernel, so that signal is not counted.
-            let is_stop_request = tokio::select! {
-                _ = interrupt.recv() => true,
-                _ = terminate.recv() => true,
-                Some(()) = async { hang_up.as_mut()?.recv().await } => false,
-            };
+            let request = signals.receive().await;
             // `synod mine` clears the flag before its last request, which another Ctrl-C then only cancels.
             let was_interrupted = INTERRUPTED.swap(true, Ordering::Relaxed);
-            if is_stop_request && has_stop_request && was_interrupted {
+            if was_interrupted && matches!(request, StopRequest::Immediate { .. }) {
                 std::process::exit(Exit::Interrupted as i32);
             }
-            has_stop_request |= is_stop_request;
         }
     });
 }

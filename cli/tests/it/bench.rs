@@ -278,7 +278,7 @@ fn finalized_height(folder: &std::path::Path) -> Option<u64> {
 fn members_do_not_outlive_the_bench_however_it_ends() {
     // When a terminal closes, both the shell and the kernel send SIGHUP.
     for (signals, cleans_up) in [("TERM", true), ("HUP HUP", true), ("TERM HUP", true), ("KILL", false)] {
-        if signals.contains("HUP") && synod_node::run::is_hangup_ignored() == Some(true) {
+        if signals.contains("HUP") && synod_node::signals::is_hangup_ignored() == Some(true) {
             support::report_skipped("a benchmark's reaction to SIGHUP cannot be tested under nohup");
             continue;
         }

@@ -36,8 +36,8 @@ use crate::wallet::password::PasswordSource;
 
 /// Run a node
 ///
-/// The node runs until SIGINT or SIGTERM, then flushes its data to disk and exits with code 0 within 5
-/// seconds. A second signal ends it immediately. If the node detects a fork, it exits with code 8, and
+/// The node runs until SIGINT, SIGTERM or SIGHUP, then flushes its data to disk and exits with code 0 within 5
+/// seconds. A second SIGINT or SIGTERM ends it immediately. If the node detects a fork, it exits with code 8, and
 /// restarting does not help.
 ///
 /// Settings come from the configuration file that `synod init` creates. Environment variables

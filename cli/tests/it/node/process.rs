@@ -133,6 +133,22 @@ fn a_second_signal_ends_a_node_at_once() {
     assert!((0..3).any(|_| is_cut_short_by_a_second_signal(&single)), "the node always ended gracefully");
 }
 
+#[test]
+fn sighup_together_with_sigterm_or_ctrl_c_does_not_abort_the_clean_stop() {
+    let single = SingleNode::new(&[]);
+    for stop in ["-TERM", "-INT"] {
+        let mut node = single.start(|command| {
+            command.stderr(Stdio::null());
+        });
+        single.until_status(|status| status["ready"] == true);
+        // The pause makes both signals arrive before the node can react to either.
+        for name in ["-STOP", stop, "-HUP", "-CONT"] {
+            signal(&node, name);
+        }
+        assert_eq!(node.0.wait_in_time().code(), Some(0), "{stop}");
+    }
+}
+
 fn is_cut_short_by_a_second_signal(single: &SingleNode) -> bool {
     let mut node = single.start(|command| {
         command.stderr(Stdio::piped());
