@@ -49,11 +49,8 @@ pub struct Started {
 
 /// The time limit for newly started nodes to connect to each other.
 const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(5);
-/// The maximum number of attempts to start a node whose port is taken during startup.
-const PORT_ATTEMPTS: usize = 3;
-
-/// A node that failed to become ready, and its error.
-type Failed<'a> = (&'a Endpoint, TestnetError);
+/// The maximum number of attempts to start nodes whose ports are taken during startup.
+const PORT_ATTEMPTS: usize = 12;
 
 /// The process state of one node, as `synod testnet status` shows it.
 #[derive(Debug, Clone, Serialize)]
@@ -213,14 +210,16 @@ impl Testnet {
         let mut moved = Vec::new();
         for attempt in 1.. {
             moved.extend(Self::replace_taken_ports(folder, &mut endpoints)?);
-            self.start_proxy(folder)?;
-            let (ready, failed) = self.start_stopped(&endpoints, left_out)?;
-            started.extend(ready);
-            let Some((node, error)) = failed else { break };
-            // The ports were free a moment ago, but the system may have given one to an outgoing connection since.
-            let is_taken = ports::has_port_conflict(node, endpoints.has_miners());
-            if !(is_taken && attempt < PORT_ATTEMPTS && matches!(error, TestnetError::Died { .. })) {
-                return Err(error);
+            let outcome = self
+                .start_proxy(folder)
+                .and_then(|()| self.start_stopped(&endpoints, left_out, &mut started));
+            match outcome {
+                // The ports were free a moment ago, but another network or an outgoing connection may have taken one.
+                Err(error) if ports::is_conflict(&error) && attempt < PORT_ATTEMPTS => ports::back_off(),
+                outcome => {
+                    outcome?;
+                    break;
+                }
             }
         }
         paused.map_or(Ok(()), Err)?;
@@ -229,27 +228,27 @@ impl Testnet {
         Ok(Started { started, created, ready_ms: milliseconds(begun.elapsed()), moved, endpoints })
     }
 
-    /// Starts the stopped nodes, and waits for all of them. Returns the names of the nodes that became ready,
-    /// and the first failure.
-    fn start_stopped<'a>(
+    /// Starts the stopped nodes, waits for all of them, and adds those that became ready to `started`. Returns the first
+    /// failure.
+    fn start_stopped(
         &self,
-        endpoints: &'a Endpoints,
+        endpoints: &Endpoints,
         left_out: &[String],
-    ) -> Result<(Vec<String>, Option<Failed<'a>>), TestnetError> {
+        started: &mut Vec<String>,
+    ) -> Result<(), TestnetError> {
         let mut children: Vec<(Child, &Endpoint)> = Vec::new();
         let wanted = endpoints.nodes.iter().filter(|node| !left_out.contains(&node.name));
         for node in wanted.filter(|node| process::running_pid(node).is_none()) {
             children.push((process::start(&self.synod, node)?, node));
         }
-        let mut ready = Vec::with_capacity(children.len());
-        let mut failed = None;
+        let mut outcome = Ok(());
         for (child, node) in &mut children {
             match process::wait_ready(child, node) {
-                Ok(()) => ready.push(node.name.clone()),
-                Err(error) => failed = failed.or(Some((*node, error))),
+                Ok(()) => started.push(node.name.clone()),
+                Err(error) => outcome = outcome.and(Err(error)),
             }
         }
-        Ok((ready, failed))
+        outcome
     }
 
     /// Finds new ports for stopped nodes whose ports other programs use.

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
+use std::time::Duration;
 
 use serde::Serialize;
 use synod_node::network::listen;
@@ -57,9 +58,19 @@ impl Ports {
     }
 }
 
-/// Returns true if another program is using any address of this stopped node.
-pub(crate) fn has_port_conflict(node: &Endpoint, has_miners: bool) -> bool {
-    addresses(node, has_miners).any(|address| listen::bind(address).is_err())
+/// Returns true if a node or the proxy did not start because one of its ports was in use. Only the process's own message
+/// shows that: the port may be free again, because a competing network has given up on it too.
+pub(crate) fn is_conflict(error: &TestnetError) -> bool {
+    let (TestnetError::Died { tail: message, .. } | TestnetError::Proxy(message)) = error else {
+        return false;
+    };
+    message.contains(&std::io::Error::from(rustix::io::Errno::ADDRINUSE).to_string())
+}
+
+/// Pauses for a random time of up to half a second, so that two networks do not choose the same ports again.
+pub(crate) fn back_off() {
+    let milliseconds = getrandom::u64().unwrap_or_default() % 500;
+    std::thread::sleep(Duration::from_millis(milliseconds));
 }
 
 /// Returns a node's listen addresses. The getwork address is included only if `has_miners` is set.

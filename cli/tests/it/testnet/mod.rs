@@ -2,5 +2,6 @@
 
 mod attack;
 mod faults;
+mod ports;
 mod random_commands;
 mod restore;
