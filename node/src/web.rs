@@ -10,6 +10,7 @@
 //!
 //! A node with [access tokens](crate::rpc::tokens) requires a token for the explorer and for `/metrics`.
 //! Health probes need no token, but without one they omit the reason and the warnings.
+//! Under a host name that a web page may have rebound, they do the same, and `/metrics` is rejected.
 //! Their responses state the node's instance id in the header [`INSTANCE_HEADER`].
 //!
 //! The node starts this server first, so that monitoring can follow a long startup. The server is meant for
@@ -20,6 +21,7 @@
 //! committee therefore cannot become ready alone, and a script that starts members in turn waits for
 //! `/ready/started`.
 
+mod monitors;
 pub(crate) mod openmetrics;
 mod page;
 mod vitals;
@@ -32,7 +34,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -44,6 +46,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tower::ServiceExt;
 
+use self::monitors::MonitorHosts;
 pub use self::page::{NAMES_FILE, Page};
 use self::vitals::Vitals;
 use crate::config::{Config, web_port_advice};
@@ -160,9 +163,13 @@ pub struct WebServer {
     accepting: AbortHandle,
 }
 
-/// The node's instance id, if it could store one.
+/// The names by which monitors know the node.
 #[derive(Clone)]
-struct Instance(Option<String>);
+struct Identity {
+    /// The node's instance id, if it could store one.
+    instance_id: Option<String>,
+    hosts: MonitorHosts,
+}
 
 /// The data sources of `/metrics` and `/ready`.
 #[derive(Clone)]
@@ -194,7 +201,7 @@ impl WebServer {
             Slots::new("web", connections, connections),
             page,
             None,
-            Instance(None),
+            Identity { instance_id: None, hosts: MonitorHosts::new(listen, &[]) },
             Registry::default(),
             watch::Sender::new(Pages { registry, readiness, probes: None }),
         )
@@ -208,7 +215,7 @@ impl WebServer {
         instance_id: Option<String>,
         readiness: Readiness,
     ) -> Result<Self, WebError> {
-        let tokens = config.rpc.tokens_file.clone().map(|path| Arc::new(Tokens::new(path)));
+        let tokens = Tokens::of_node(config.rpc.tokens_file.as_deref(), &config.rpc.default_tokens_file);
         let pages = watch::Sender::new(Pages { registry: Arc::default(), readiness, probes: None });
         let free_bytes = poll_free_bytes(&config.folder);
         let mut vitals = Registry::default();
@@ -216,7 +223,9 @@ impl WebServer {
         let limits = ConnectionLimits::new(shares.web, shares.web, shares.web_queue);
         let slots = Slots::with_limits("web", limits, config.rpc.proxies());
         let page = Page::of(config, testnet);
-        Self::open(config.web.listen, slots, page, tokens, Instance(instance_id), vitals, pages)
+        let identity =
+            Identity { instance_id, hosts: MonitorHosts::new(config.web.listen, &config.rpc.hosts) };
+        Self::open(config.web.listen, slots, page, tokens, identity, vitals, pages)
     }
 
     fn open(
@@ -224,7 +233,7 @@ impl WebServer {
         slots: Arc<Slots>,
         page: Option<Page>,
         tokens: Option<Arc<Tokens>>,
-        instance: Instance,
+        identity: Identity,
         vitals: Registry,
         pages: watch::Sender<Pages>,
     ) -> Result<Self, WebError> {
@@ -239,7 +248,7 @@ impl WebServer {
             .route("/metrics", get(metrics).layer(Extension(Arc::new(vitals))))
             .route("/health", get(health))
             .route("/ready", get(ready))
-            .route_layer(Extension(instance))
+            .route_layer(Extension(identity))
             .with_state(pages.subscribe())
             .merge(match page.clone() {
                 Some(page) => page.routes(),
@@ -298,11 +307,27 @@ fn unauthorized() -> Response {
     response
 }
 
+/// Builds the HTTP 403 response for a `Host` header that is not a name of this node.
+fn foreign_host() -> Response {
+    let advice = "the request's Host is not a name of this node: call it by its address or by localhost, or add the \
+                  name to rpc.hosts in node.toml\n";
+    (StatusCode::FORBIDDEN, advice).into_response()
+}
+
+fn host(headers: &HeaderMap) -> &str {
+    headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
+}
+
 async fn metrics(
     State(pages): State<watch::Receiver<Pages>>,
     Extension(vitals): Extension<Arc<Registry>>,
+    Extension(identity): Extension<Identity>,
     pass: Option<Extension<Pass>>,
+    headers: HeaderMap,
 ) -> Response {
+    if !identity.hosts.accepts(&headers) {
+        return foreign_host();
+    }
     if pass.is_none() {
         return unauthorized();
     }
@@ -326,9 +351,10 @@ async fn health() -> &'static str {
 
 async fn ready(
     State(pages): State<watch::Receiver<Pages>>,
-    Extension(Instance(instance_id)): Extension<Instance>,
+    Extension(Identity { instance_id, hosts }): Extension<Identity>,
     probe: Option<Extension<Probe>>,
     pass: Option<Extension<Pass>>,
+    headers: HeaderMap,
 ) -> Response {
     let Pages { readiness, probes, .. } = pages.borrow().clone();
     let view = match (probes, probe) {
@@ -336,7 +362,7 @@ async fn ready(
         _ => readiness(),
     };
     let view = match view {
-        view if pass.is_some() => view,
+        view if pass.is_some() && hosts.accepts(&headers) => view,
         view => ReadyView { reason: view.reason.map(|_| WITHHELD_REASON.to_owned()), warnings: Vec::new() },
     };
     let status = if view.reason.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
@@ -443,8 +469,12 @@ mod tests {
     const CONNECTIONS: usize = 8;
 
     async fn fetch(address: SocketAddr, path: &str) -> String {
+        fetch_as(address, "localhost", path).await
+    }
+
+    async fn fetch_as(address: SocketAddr, host: &str, path: &str) -> String {
         let mut stream = TcpStream::connect(address).await.unwrap();
-        let head = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+        let head = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
         stream.write_all(head.as_bytes()).await.unwrap();
         let mut reply = String::new();
         stream.read_to_string(&mut reply).await.unwrap();
@@ -516,6 +546,19 @@ mod tests {
             let answer = fetch(server.address(), path).await;
             assert!(answer.starts_with("HTTP/1.1 503") && answer.ends_with("\r\nnot ready\n"), "{answer}");
             assert!(answer.contains("\r\nsynod-instance: c0ffee\r\n"), "{answer}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_foreign_host_name_gets_the_verdicts_but_neither_metrics_nor_reasons() {
+        let server = start(Arc::new(|| ReadyView::not_yet("oslo is down"))).await;
+        let fetch = |path| fetch_as(server.address(), "other.example:9100", path);
+        let metrics = fetch("/metrics").await;
+        assert!(metrics.starts_with("HTTP/1.1 403") && metrics.contains("rpc.hosts"), "{metrics}");
+        assert!(fetch("/health").await.starts_with("HTTP/1.1 200"));
+        for path in ["/ready"].into_iter().chain(Probe::ALL.map(Probe::path)) {
+            let response = fetch(path).await;
+            assert!(response.starts_with("HTTP/1.1 503") && !response.contains("oslo"), "{response}");
         }
     }
 

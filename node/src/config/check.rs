@@ -160,7 +160,7 @@ impl Config {
             warnings.push(warning.to_owned());
         }
         if !genesis.testnet && !self.rpc.listen.ip().is_loopback() {
-            let danger = match self.rpc.tokens_file {
+            let danger = match self.rpc.find_tokens_file() {
                 Some(_) => "their tokens travel unencrypted: listen on loopback, behind a proxy with TLS",
                 None => "anybody there may use this node, unless `synod node token` has named its callers",
             };
@@ -169,7 +169,7 @@ impl Config {
         }
         warnings.extend(self.storage.warnings());
         warnings.extend(memory_limit().and_then(|bytes| self.storage.cache_warning(bytes)));
-        warnings.extend(self.rpc.tokens_file.as_deref().and_then(Tokens::warning));
+        warnings.extend(self.rpc.find_tokens_file().and_then(Tokens::warning));
         let catalogue = self.rpc.catalogue.as_deref().map(crate::catalogue_file::read);
         warnings.extend(catalogue.and_then(Result::err).map(|problem| problem.warning));
         warnings

@@ -51,8 +51,8 @@ keys! {
          `*` allows all", "--rpc-cors", "";
     rpc.hosts: "the host names under which the RPC may be called, in addition to `localhost` and IP addresses",
         "--rpc-host", "SYNOD_RPC_HOSTS";
-    rpc.tokens_file: "the file that lists the callers with an [access token](access.md); if unset, no token is \
-         required", "", "";
+    rpc.tokens_file: "the file that lists the callers with an [access token](access.md); if unset, a `tokens.txt` \
+         beside `node.toml` applies once it appears", "", "";
     rpc.catalogue: "the file with a team's [catalogue of ABIs](contracts.md#share-a-catalogue-with-a-team), \
          which the explorer and the CLI then use", "", "";
     rpc.trusted_proxies: "the IP addresses or subnets of [reverse proxies](access.md#a-proxy-on-another-machine) that \

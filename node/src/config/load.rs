@@ -11,6 +11,7 @@ use super::threads::{self, THREADS_VARIABLE};
 use super::{Config, Settings};
 use crate::files::{self, FileError};
 use crate::getwork::Password;
+use crate::rpc::tokens::DefaultTokensFile;
 
 /// The maximum size of `node.toml`. A file with every setting and 256 peers has about 40,000 bytes.
 pub(super) const FILE_LIMIT: usize = 1024 * 1024;
@@ -96,6 +97,7 @@ impl Config {
         config.folder = base.join(&config.folder).components().collect();
         config.rpc.catalogue = config.rpc.catalogue.map(|file| base.join(file));
         config.rpc.tokens_file = config.rpc.tokens_file.map(|file| base.join(file));
+        config.rpc.default_tokens_file = DefaultTokensFile::in_folder(base);
         config.keys.resolve(base);
         config.apply_environment(variable)?;
         config.normalise();

@@ -44,6 +44,7 @@ pub use self::storage::{Keep, Size, StorageConfig};
 pub use self::threads::{THREADS_VARIABLE, parse_threads, threads_from_environment};
 use crate::address_text;
 use crate::getwork::GetworkConfig;
+use crate::rpc::tokens::DefaultTokensFile;
 
 /// The complete configuration of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,6 +180,23 @@ pub struct RpcConfig {
     /// loopback. Only `synod testnet up` sets this; it is not read from the file.
     #[serde(skip)]
     pub unlock_test_accounts: bool,
+    /// The `tokens.txt` beside the configuration file, which applies if `tokens_file` is not set.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub default_tokens_file: DefaultTokensFile,
+}
+
+impl RpcConfig {
+    /// Returns the tokens file that applies: the configured one, or else an existing `tokens.txt`. Reads the disk.
+    #[doc(hidden)]
+    pub fn find_tokens_file(&self) -> Option<&Path> {
+        self.tokens_file.as_deref().or_else(|| self.default_tokens_file.find())
+    }
+
+    /// Returns true if the running node requires tokens by now. Does not read the disk.
+    pub(crate) fn requires_tokens(&self) -> bool {
+        self.tokens_file.is_some() || self.default_tokens_file.has_appeared()
+    }
 }
 
 /// The `[web]` section of `node.toml`, which configures the server for metrics, health checks and the
@@ -291,6 +309,7 @@ impl Default for RpcConfig {
             calls_per_second: None,
             native_as_type_2: false,
             unlock_test_accounts: false,
+            default_tokens_file: DefaultTokensFile::default(),
         }
     }
 }

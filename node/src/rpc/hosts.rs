@@ -45,7 +45,7 @@ fn is_listed(name: &str, listed: &[String]) -> bool {
 }
 
 /// Returns the host name or IP address in a `Host` value, without the port and without a trailing dot.
-fn host_without_port(host: &str) -> &str {
+pub(crate) fn host_without_port(host: &str) -> &str {
     let host = host.trim();
     let name = match host.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),

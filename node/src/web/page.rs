@@ -23,8 +23,9 @@ use axum::{Extension, Router};
 use jsonrpsee::server::HttpBody;
 use synod_types::Address;
 
+use super::host;
 use crate::blocking::ThreadLimit;
-use crate::config::Config;
+use crate::config::{Config, RpcConfig};
 use crate::rpc::hosts;
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::tokens::Pass;
@@ -149,8 +150,8 @@ const EXPLORED: [(&str, &str); 4] = [
 /// The configuration and state of the node's block explorer.
 #[derive(Debug, Clone)]
 pub struct Page {
-    /// The accepted `Host` names, in addition to `localhost` and IP addresses.
-    hosts: Arc<[String]>,
+    /// The RPC's settings, which give the accepted `Host` names, and say whether tokens are required.
+    rpc_settings: Arc<RpcConfig>,
     /// Whether a browser on this machine may send transactions.
     sends: bool,
     /// The RPC URL that the explorer offers to browser wallets on this machine.
@@ -166,12 +167,17 @@ impl Page {
     /// Creates the explorer from a node's configuration. Returns `None` if the explorer is disabled.
     pub fn of(config: &Config, testnet: bool) -> Option<Self> {
         let sends = testnet && (config.web.listen.ip().is_loopback() || config.rpc.unlock_test_accounts);
-        let hosts = config.rpc.hosts.clone().into();
-        // Offer no RPC URL if tokens are required, because the explorer cannot pass its token to a wallet.
-        let rpc = if config.rpc.tokens_file.is_none() { local_rpc_url(config.rpc.listen) } else { None };
+        let rpc_settings = Arc::new(config.rpc.clone());
+        let rpc = local_rpc_url(config.rpc.listen);
         let names = config.folder.join("..").join(NAMES_FILE);
-        let page =
-            Self { hosts, sends, rpc, names, names_reader: ThreadLimit::new(1), calls: Arc::default() };
+        let page = Self {
+            rpc_settings,
+            sends,
+            rpc,
+            names,
+            names_reader: ThreadLimit::new(1),
+            calls: Arc::default(),
+        };
         config.web.has_page().then_some(page)
     }
 
@@ -243,18 +249,12 @@ pub(super) async fn explorer_disabled() -> (StatusCode, &'static str) {
     )
 }
 
-fn host(headers: &HeaderMap) -> &str {
-    headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
-}
-
 /// Middleware that rejects unknown host names, cross-origin requests and unauthenticated visitors.
 async fn check_access(State(page): State<Page>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let is_own = |origin: &HeaderValue| hosts::is_origin_of(origin.as_bytes(), host(headers));
-    let mut response = if !hosts::is_accepted_host(host(headers), &page.hosts) {
-        let advice = "the request's Host is not a name of this node: call it by its address or by localhost, or add \
-                      the name to rpc.hosts in node.toml\n";
-        (StatusCode::FORBIDDEN, advice).into_response()
+    let mut response = if !hosts::is_accepted_host(host(headers), &page.rpc_settings.hosts) {
+        super::foreign_host()
     } else if headers.get(header::ORIGIN).is_some_and(|origin| !is_own(origin)) {
         (StatusCode::FORBIDDEN, "other web pages may not use the explorer\n").into_response()
     } else if request.extensions().get::<Pass>().is_none() {
@@ -275,7 +275,9 @@ async fn standard_declarations() -> impl IntoResponse {
 }
 
 async fn settings(State(page): State<Page>, headers: HeaderMap) -> impl IntoResponse {
-    let rpc = if hosts::is_loopback(host(&headers)) { page.rpc.as_ref() } else { None };
+    // Offer no RPC URL if tokens are required, because the explorer cannot pass its token to a wallet.
+    let offers_rpc = hosts::is_loopback(host(&headers)) && !page.rpc_settings.requires_tokens();
+    let rpc = if offers_rpc { page.rpc.as_ref() } else { None };
     let text = serde_json::json!({ "sends": page.may_send_transactions(&headers), "rpc": rpc }).to_string();
     ([(header::CONTENT_TYPE, "application/json")], text)
 }

@@ -140,7 +140,7 @@ impl NodeCommand {
         config.web.page = config.web.page.or(self.page.then_some(true));
         config.check().map_err(|error| failure(&error.into()))?;
         Node::check(&config).map_err(|error| failure(&error.into()))?;
-        if context.access.has_token_file() && config.rpc.tokens_file.is_none() {
+        if context.access.has_token_file() && config.rpc.find_tokens_file().is_none() {
             context.output.warning(
                 "this node admits everybody: --rpc-token-file is for its clients, and `synod node token NAME` guards it",
             );

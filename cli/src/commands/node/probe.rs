@@ -80,7 +80,7 @@ pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>)
 
 /// Returns the token to send, if the node requires tokens and the user has one for its RPC or its web address.
 fn access_token(context: &Context, config: &Config) -> Option<Credentials> {
-    config.rpc.tokens_file.as_ref()?;
+    config.rpc.find_tokens_file()?;
     let web = reachable_address(config.web.listen);
     let own_urls = [reachable_address(config.rpc.listen), web].map(|address| Url::at(address, "/"));
     let token = match context.token_for(|url| own_urls.iter().any(|own| own.is_same_node(url))) {

@@ -5,30 +5,33 @@ use std::fs::{File, Permissions};
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::client::{HttpError, RequestTimeout, Url, encode_request, http};
 use synod_api::codes;
 use synod_api::token::PREFIX;
-use synod_files::write::{Durability, Existing, replace_with, write_private};
+use synod_files::write::{Existing, replace_shared_with, write_private};
 use synod_node::config::Config;
 use synod_node::files::{FileError, read_text};
 use synod_node::home;
-use synod_node::rpc::tokens::{self, TokensFile};
+use synod_node::rpc::tokens::{self, DefaultTokensFile, TokensFile};
 
+use crate::client::local_address::{local_url, reachable_address};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::shell_quote;
 use crate::ownership::copy_owner;
 
-/// The default name of the tokens file, used when `rpc.tokens_file` is not set yet.
-const USUAL_FILE: &str = "tokens.txt";
+/// How long the command waits for a running node to notice its first token.
+const ENFORCEMENT_TIMEOUT: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(20);
 
 /// Create or revoke an access token for the node's RPC and explorer
 ///
 /// The token is shown only once; the node stores only its hash. Creating the first token sets rpc.tokens_file
-/// in node.toml, and the node requires a token after its next restart. Later changes take effect without a
-/// restart.
+/// in node.toml. Every change takes effect without a restart, and the first token locks out all other callers.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod node token alice --config acme/paris/node.toml --out alice.token\n  synod node token alice --withdraw\n  synod node token --list"
@@ -61,8 +64,8 @@ struct CreatedToken<'a> {
     token: Option<&'a str>,
     out: Option<&'a Path>,
     tokens_file: &'a Path,
-    /// True if the running node was started without `rpc.tokens_file`, and must be restarted to require
-    /// tokens.
+    /// True if the running node was not seen to require tokens after its first token. Releases up to 0.8.0 need a
+    /// restart for that.
     restart_needed: bool,
 }
 
@@ -94,13 +97,14 @@ impl Token {
         // No environment variable affects the tokens, so an invalid one must not stop this command.
         let config = Config::read_with_env(&self.config, |_| None)
             .map_err(|error| config_failure(error.to_string()))?;
-        let is_set = config.rpc.tokens_file.is_some();
-        if !is_set && (self.list || self.withdraw) {
-            let message =
-                format!("{} has no rpc.tokens_file: the node admits everybody", self.config.display());
-            return Err(Failure::failed(codes::NO_TOKENS, message).hint("`synod node token NAME` sets it"));
+        let found = config.rpc.find_tokens_file();
+        if found.is_none() && (self.list || self.withdraw) {
+            let message = format!("{} has no tokens file: the node admits everybody", self.config.display());
+            return Err(
+                Failure::failed(codes::NO_TOKENS, message).hint("`synod node token NAME` creates one")
+            );
         }
-        let path = config.rpc.tokens_file.clone().unwrap_or_else(|| self.config.with_file_name(USUAL_FILE));
+        let path = found.map_or_else(|| self.config.with_file_name(DefaultTokensFile::NAME), Path::to_owned);
         let mut file = match TokensFile::read(&path) {
             Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => {
                 TokensFile::default()
@@ -152,8 +156,8 @@ impl Token {
             replace_file_keeping_owner(&self.config, settings, &config.folder)?;
             context.output.note(format_args!("set rpc.tokens_file in {}", self.config.display()));
         }
-        let restart_needed =
-            settings.is_some() && config.folder.join("lock").exists() && home::is_locked(&config.folder);
+        let is_running = config.folder.join("lock").exists() && home::is_locked(&config.folder);
+        let restart_needed = settings.is_some() && is_running && !wait_until_token_required(config);
         let out = self.out.as_deref();
         let token = self.out.is_none().then_some(token.as_str());
         context.output.result(&CreatedToken { name, token, out, tokens_file: path, restart_needed });
@@ -161,7 +165,11 @@ impl Token {
             context.output.note(format_args!("This is the token of {name}. It is not shown again."));
         }
         if restart_needed {
-            context.output.warning("restart the node: until then it admits everybody");
+            context.output.warning(format_args!(
+                "the node was not seen to demand a token at {}; if it runs release 0.8.0 or older, restart it, \
+                 because it admits everybody until then",
+                local_url(config.rpc.listen)
+            ));
         }
         Ok(())
     }
@@ -182,11 +190,28 @@ impl Token {
 
     /// Returns the text of `node.toml` with `rpc.tokens_file` added.
     fn config_text_with_tokens_file(&self) -> Outcome<String> {
-        Config::text_with_tokens_file(&self.config, USUAL_FILE).map_err(|error| {
-            Failure::usage(codes::CONFIG, format!("cannot set rpc.tokens_file: {error}"))
-                .hint(format!("add tokens_file = {USUAL_FILE:?} to the section rpc, and run this again"))
+        Config::text_with_tokens_file(&self.config, DefaultTokensFile::NAME).map_err(|error| {
+            Failure::usage(codes::CONFIG, format!("cannot set rpc.tokens_file: {error}")).hint(format!(
+                "add tokens_file = {:?} to the section rpc, and run this again",
+                DefaultTokensFile::NAME
+            ))
         })
     }
+}
+
+/// Waits until the running node rejects a request without a token. Returns false on timeout.
+fn wait_until_token_required(config: &Config) -> bool {
+    let url = Url::at(reachable_address(config.rpc.listen), "/");
+    let request = encode_request(1, "net_version", serde_json::json!([]));
+    let begun = Instant::now();
+    while begun.elapsed() < ENFORCEMENT_TIMEOUT {
+        let response = http::post(&url, &request, RequestTimeout::of(ENFORCEMENT_TIMEOUT));
+        if matches!(response, Err(HttpError::Unauthorized)) {
+            return true;
+        }
+        std::thread::sleep(PAUSE);
+    }
+    false
 }
 
 fn config_failure(message: String) -> Failure {
@@ -214,7 +239,7 @@ fn replace_file_keeping_owner(path: &Path, text: &str, folder: &Path) -> Outcome
     };
     // Replace the target of a symbolic link, not the link itself.
     let target = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    replace_with(&target, Durability::Synced, fill).map(drop).map_err(|error| {
+    replace_shared_with(&target, fill).map_err(|error| {
         Failure::file(path, &error)
             .hint("run this command as the node's user, and check that the directory is writable")
     })

@@ -13,7 +13,7 @@ use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
-use crate::config::Config;
+use crate::config::{Config, RpcConfig};
 use crate::driver::clock::Clock;
 use crate::driver::peers::PeerTable;
 use crate::driver::views;
@@ -45,7 +45,7 @@ const WITHOUT_CHAIN: [&str; 12] = [
 pub(in crate::driver) struct RepairBackend {
     name: String,
     configured_peers: usize,
-    has_tokens: bool,
+    rpc_settings: RpcConfig,
     genesis: Arc<Genesis>,
     head: BlockSummary,
     peer: PeerName,
@@ -72,7 +72,7 @@ impl RepairBackend {
         Self {
             name: config.name.clone(),
             configured_peers: config.p2p.peers.len(),
-            has_tokens: config.rpc.tokens_file.is_some(),
+            rpc_settings: config.rpc.clone(),
             genesis: Arc::new(genesis.clone()),
             head,
             peer,
@@ -151,7 +151,7 @@ impl Backend for RepairBackend {
             mining: None,
             syncing: None,
             started_at: self.started_at,
-            tokens: self.has_tokens,
+            tokens: self.rpc_settings.requires_tokens(),
             test_time: self.genesis.testnet.then(|| Clock::start().test_time()),
             cache: None,
             ready: false,

@@ -117,7 +117,7 @@ impl NodeBackend {
             clock,
             syncing,
             started_at: self.started_at,
-            tokens: self.config.rpc.tokens_file.is_some(),
+            tokens: self.config.rpc.requires_tokens(),
             test_time: genesis.testnet.then(|| self.clock.test_time()),
             cache: Some(self.cache_view()),
         };

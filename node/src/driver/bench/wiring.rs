@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use super::calls::{ClientRequests, PAYLOAD_BYTES, RpcParts};
 use super::log::{self, Appender};
 use super::outlet::BenchOutlet;
-use crate::config::Config;
+use crate::config::{Config, RpcConfig};
 use crate::driver::clock::Clock;
 use crate::driver::committee::catch_up::serving::QUERIES;
 use crate::driver::committee::changes::candidates::SeatResponder;
@@ -170,7 +170,7 @@ impl BenchWiring<'_> {
                 self.genesis,
                 shared_epoch.clone(),
                 self.network.clone(),
-                false,
+                RpcConfig::default(),
             ),
             events,
             network: self.network.clone(),

@@ -340,7 +340,7 @@ impl<'a> CommitteeWiring<'a> {
             self.genesis,
             shared_epoch.clone(),
             self.shared.network.clone(),
-            self.config.rpc.tokens_file.is_some(),
+            self.config.rpc.clone(),
         )
     }
 

@@ -4,7 +4,7 @@
 //! client that sends faster than the node responds is therefore slowed by TCP back-pressure instead of being
 //! rejected. jsonrpsee's own loop is not used, because it reads without a limit.
 //!
-//! The connection closes when its access token is revoked.
+//! The connection closes when its access token is revoked, or when the node begins to require one.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use super::client::{Http, Reply, Socket, refusal, request};
 use super::mock::Mock;
 use super::serve_with;
 use crate::rpc::limits::{Rate, TrustedProxies};
-use crate::rpc::tokens::{Pass, Tokens, TokensFile};
+use crate::rpc::tokens::{DefaultTokensFile, Pass, Tokens, TokensFile};
 use crate::rpc::types::ErrorCode;
 use crate::rpc::{RpcConfig, RpcServer};
 
@@ -179,4 +179,26 @@ async fn an_authenticated_session_stays_revoked_when_its_token_is_restored() {
     std::fs::write(&saved, file.text()).unwrap();
     assert!(!pass.is_valid().await);
     assert!(admit().await.is_valid().await);
+}
+
+#[tokio::test]
+async fn a_deleted_default_file_reopens_no_server_of_the_same_process() {
+    let folder = tempfile::tempdir().unwrap();
+    let default = DefaultTokensFile::in_folder(folder.path());
+    let admit = async |tokens: Option<Arc<Tokens>>| {
+        Pass::authenticate(tokens.as_ref(), &HeaderMap::new(), [127, 0, 0, 1].into()).await
+    };
+    let tokens = Tokens::of_node(None, &default);
+    let pass = admit(tokens.clone()).await.unwrap();
+    assert!(pass.is_valid().await);
+
+    let file = folder.path().join("tokens.txt");
+    std::fs::write(&file, "").unwrap();
+    tokio::time::timeout(crate::testing::DEADLINE, pass.wait_until_revoked()).await.unwrap();
+    std::fs::remove_file(&file).unwrap();
+    assert!(admit(tokens).await.is_none());
+    assert!(
+        admit(Tokens::of_node(None, &default)).await.is_none(),
+        "a node restarts within its process after a full disk"
+    );
 }

@@ -1,4 +1,4 @@
-//! Parses and edits the file named by `rpc.tokens_file`, which has one line `NAME sha256:HASH` per access
+//! Parses and edits the tokens file, which has one line `NAME sha256:HASH` per access
 //! token.
 //!
 //! Tokens are random, so an unsalted hash is enough to protect them from anyone who reads the file. Messages

@@ -1,5 +1,5 @@
-//! Access control with tokens. If `rpc.tokens_file` is set, only the callers in that [file](TokensFile) may
-//! use the node, regardless of their address.
+//! Access control with tokens. If `rpc.tokens_file` is set, or once `tokens.txt` has appeared beside `node.toml`,
+//! only the callers in that [file](TokensFile) may use the node, regardless of their address.
 //!
 //! Each request checks whether the file has changed, so adding or revoking a token takes effect immediately.
 //! If the file is missing or unreadable, all callers are rejected. One blocking thread makes the check for all
@@ -11,6 +11,7 @@
 //! A token has 192 random bits. Behind a proxy on the same machine, every connection comes from loopback, so
 //! with tokens, loopback callers need one too and lose their higher limits.
 
+mod default_file;
 mod file;
 
 use std::net::IpAddr;
@@ -23,6 +24,8 @@ use std::time::{Duration, Instant};
 use hyper::header::{self, HeaderMap, HeaderValue};
 use synod_types::B256;
 
+#[doc(hidden)]
+pub use self::default_file::DefaultTokensFile;
 pub use self::file::{LIMIT, TokensFile, is_name};
 use crate::blocking;
 use crate::serving::authorization;
@@ -40,6 +43,8 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct Tokens {
     path: PathBuf,
+    /// The file without which every caller is admitted. `None` if tokens are required from the start.
+    awaited: Option<DefaultTokensFile>,
     /// Locked during a check of the file, which limits the checks to one thread.
     last: Arc<tokio::sync::Mutex<Reading>>,
     in_force: Mutex<ListInForce>,
@@ -72,14 +77,15 @@ type Stamp = (u64, u64, i64, i64);
 pub(crate) struct Pass {
     /// The client whose limits the request counts against.
     pub(crate) client: Client,
-    /// The caller's token, if the node requires tokens.
-    token: Option<Arc<AcceptedToken>>,
+    /// The caller's access, unless the node can never require tokens.
+    access: Option<Arc<GrantedAccess>>,
 }
 
 #[derive(Debug)]
-struct AcceptedToken {
+struct GrantedAccess {
     list: Arc<Tokens>,
-    hash: B256,
+    /// The hash of the caller's token. A caller may have none while the node requires none.
+    hash: Option<B256>,
     was_revoked: AtomicBool,
 }
 
@@ -88,7 +94,23 @@ impl Tokens {
     pub fn new(path: PathBuf) -> Self {
         let reading = Reading::of(&path);
         let in_force = Mutex::new(ListInForce { file: Arc::clone(&reading.file), checking_since: None });
-        Self { path, last: Arc::new(tokio::sync::Mutex::new(reading)), in_force }
+        Self { path, awaited: None, last: Arc::new(tokio::sync::Mutex::new(reading)), in_force }
+    }
+
+    /// Loads a node's callers, or starts watching for `tokens.txt` if the node has no tokens yet. Reads the disk, so
+    /// only startup may call this.
+    pub(crate) fn of_node(configured: Option<&Path>, default: &DefaultTokensFile) -> Option<Arc<Self>> {
+        if let Some(path) = configured.or_else(|| default.find()) {
+            return Some(Arc::new(Self::new(path.to_owned())));
+        }
+        let path = default.path()?.to_owned();
+        let tokens = Arc::new(Self { awaited: Some(default.clone()), ..Self::new(path) });
+        crate::tasks::spawn(default.clone().poll(Arc::downgrade(&tokens)));
+        Some(tokens)
+    }
+
+    fn are_required(&self) -> bool {
+        self.awaited.as_ref().is_none_or(DefaultTokensFile::has_appeared)
     }
 
     /// Returns a warning if the tokens file at `path` is unreadable, malformed or empty.
@@ -96,7 +118,8 @@ impl Tokens {
         Reading::of(path).warning
     }
 
-    async fn caller_of(self: &Arc<Self>, hash: &B256) -> Option<Client> {
+    async fn caller_of(self: &Arc<Self>, hash: Option<B256>) -> Option<Client> {
+        let hash = hash?;
         let arrived = Instant::now();
         let is_hung =
             self.lock_active_list().checking_since.is_some_and(|since| since.elapsed() >= CHECK_TIMEOUT);
@@ -105,7 +128,7 @@ impl Tokens {
             let _ = tokio::time::timeout(CHECK_TIMEOUT, self.wait_for_reload_after(arrived)).await;
         }
         let file = Arc::clone(&self.lock_active_list().file);
-        file.caller_of(hash).map(Client::Named)
+        file.caller_of(&hash).map(Client::Named)
     }
 
     /// Waits for a check of the file that began after `arrived`. An earlier check could miss a revocation.
@@ -149,8 +172,8 @@ impl Reading {
         let read = TokensFile::read(path);
         let warning = match &read {
             Ok(file) => file.warning(path),
-            Err(error) if path.exists() => Some(format!("rpc.tokens_file admits nobody: {error}")),
-            Err(error) => Some(format!("rpc.tokens_file admits nobody: {error}; {}", file::MAKE_ONE)),
+            Err(error) if path.exists() => Some(format!("the tokens file admits nobody: {error}")),
+            Err(error) => Some(format!("the tokens file admits nobody: {error}; {}", file::MAKE_ONE)),
         };
         Self { at: Instant::now(), checked_at, stamp, file: Arc::new(read.unwrap_or_default()), warning }
     }
@@ -161,34 +184,37 @@ fn file_change_stamp(path: &Path) -> Option<Stamp> {
 }
 
 impl Pass {
-    /// Authenticates a request, and returns `None` if its token is missing or unknown. Without `tokens`,
-    /// every request is accepted and identified by its IP address.
+    /// Authenticates a request, and returns `None` if its token is missing or unknown. While the node requires no
+    /// tokens, every request is accepted and identified by its IP address.
     pub(crate) async fn authenticate(
         tokens: Option<&Arc<Tokens>>,
         headers: &HeaderMap,
         address: IpAddr,
     ) -> Option<Self> {
-        let Some(tokens) = tokens else { return Some(Self { client: address.into(), token: None }) };
-        let hash = file::hash(&authorization::token(headers.get(header::AUTHORIZATION)?.as_bytes())?);
-        let client = tokens.caller_of(&hash).await?;
-        let token = AcceptedToken { list: Arc::clone(tokens), hash, was_revoked: AtomicBool::new(false) };
-        Some(Self { client, token: Some(Arc::new(token)) })
+        let Some(tokens) = tokens else { return Some(Self { client: address.into(), access: None }) };
+        let token =
+            headers.get(header::AUTHORIZATION).and_then(|value| authorization::token(value.as_bytes()));
+        let hash = token.map(|token| file::hash(&token));
+        let client = if tokens.are_required() { tokens.caller_of(hash).await? } else { address.into() };
+        let access = GrantedAccess { list: Arc::clone(tokens), hash, was_revoked: AtomicBool::new(false) };
+        Some(Self { client, access: Some(Arc::new(access)) })
     }
 
-    /// Returns false once the caller's token has been found revoked, even if the file lists it again. A WebSocket
-    /// that has dropped a call must close, or its client would wait for the response for ever.
+    /// Returns false once the caller has been found without a valid token, even if the file lists its token again. A
+    /// WebSocket that has dropped a call must close, or its client would wait for the response for ever.
     pub(crate) async fn is_valid(&self) -> bool {
-        let Some(token) = &self.token else { return true };
-        if token.list.caller_of(&token.hash).await.is_none() {
-            token.was_revoked.store(true, Ordering::Relaxed);
+        let Some(access) = &self.access else { return true };
+        if access.list.are_required() && access.list.caller_of(access.hash).await.is_none() {
+            access.was_revoked.store(true, Ordering::Relaxed);
         }
-        !token.was_revoked.load(Ordering::Relaxed)
+        !access.was_revoked.load(Ordering::Relaxed)
     }
 
-    /// Resolves when the caller's token is revoked. Never resolves if the node requires no tokens.
+    /// Resolves when the caller's token is revoked, or when the node begins to require a token that the caller lacks.
     pub(crate) async fn wait_until_revoked(&self) {
-        if self.token.is_none() {
-            return std::future::pending().await;
+        let Some(access) = &self.access else { return std::future::pending().await };
+        if let Some(awaited) = &access.list.awaited {
+            awaited.wait_until_appeared().await;
         }
         while self.is_valid().await {
             tokio::time::sleep(RECHECK).await;

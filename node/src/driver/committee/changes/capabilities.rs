@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::Genesis;
 use synod_types::rules::{Amendment, NodeId, Settings};
 
+use crate::config::RpcConfig;
 use crate::driver::committee::epoch::SharedEpoch;
 use crate::driver::committee::queries::{MembershipRequest, ask};
 use crate::network::{Network, PeerInfo, PeerName, RequestError};
@@ -40,7 +41,7 @@ pub(in crate::driver) struct CapabilityReporter {
     shared_epoch: SharedEpoch,
     network: Network,
     rules: Vec<String>,
-    has_tokens: bool,
+    rpc_settings: RpcConfig,
 }
 
 impl CapabilityReporter {
@@ -48,9 +49,9 @@ impl CapabilityReporter {
         genesis: &Genesis,
         shared_epoch: SharedEpoch,
         network: Network,
-        has_tokens: bool,
+        rpc_settings: RpcConfig,
     ) -> Self {
-        Self { shared_epoch, network, rules: Amendment::known_names(&Settings::of(genesis)), has_tokens }
+        Self { shared_epoch, network, rules: Amendment::known_names(&Settings::of(genesis)), rpc_settings }
     }
 
     pub(in crate::driver::committee) fn report(&self) -> CapabilityReport {
@@ -70,7 +71,7 @@ impl CapabilityReporter {
         CapabilityReport {
             rules: self.rules.clone(),
             followers: followers.collect(),
-            has_tokens: self.has_tokens,
+            has_tokens: self.rpc_settings.requires_tokens(),
         }
         .bounded()
     }
