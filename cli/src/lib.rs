@@ -163,6 +163,7 @@ pub fn run() -> ExitCode {
         Err(exit) => return exit,
     };
     let mut rpc = synod.options.rpc;
+    let access = synod.options.access.with_named_nodes(&rpc);
     let names_no_node = rpc.iter().all(String::is_empty);
     let prefers_local_node = names_no_node && synod.command.queries_local_node();
     let may_need_local_node =
@@ -170,8 +171,7 @@ pub fn run() -> ExitCode {
     if prefers_local_node {
         rpc.extend(LocalNode::of_wallet().and_then(LocalNode::running_url));
     }
-    let context =
-        Context::new(Output::new(synod.options.json), rpc, synod.options.access, synod.options.checking);
+    let context = Context::new(Output::new(synod.options.json), rpc, access, synod.options.checking);
     if let Some(warning) = home::Home::tilde_directory_warning() {
         context.output.warning(warning);
     }

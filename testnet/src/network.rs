@@ -425,7 +425,11 @@ impl Testnet {
         if let Some(home) = self.root.parent() {
             command.env("SYNOD_HOME", home);
         }
-        command.envs(self.tokens.as_ref().map(|(file, _)| ("SYNOD_RPC_TOKEN_FILE", file)));
+        // Without `SYNOD_RPC`, the command would take another node's token for that of this network.
+        match &self.tokens {
+            Some((file, by_name)) if !by_name.is_empty() => command.env("SYNOD_RPC_TOKEN_FILE", file),
+            _ => command.env_remove("SYNOD_RPC_TOKEN_FILE"),
+        };
         let output = command.output().map_err(|error| failed(error.to_string()))?;
         if output.status.success() {
             return Ok(());

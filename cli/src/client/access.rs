@@ -1,4 +1,13 @@
 //! Authentication between the CLI and nodes: the CLI's RPC tokens, and the TLS certificates that it trusts.
+//!
+//! A token goes only to the node to which the user has assigned it, because that node's operator could use the token
+//! anywhere else. A line `URL TOKEN` names its node. A *lone* token, which has no URL, belongs to:
+//!
+//! 1. the node in `SYNOD_RPC`, if the token file comes from the environment too;
+//! 2. otherwise, the node in `--rpc` or `SYNOD_RPC`;
+//! 3. otherwise, the user's own nodes on this machine, or the only node among a command's arguments.
+//!
+//! If such a list has several nodes, the token's node is unknown, and the token is sent to none.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -29,16 +38,31 @@ pub(crate) struct Access {
     /// PEM file with the certificates to trust for https://, instead of the system's certificates
     #[arg(long, global = true, env = "SYNOD_RPC_CA", value_name = "FILE", display_order = 101)]
     rpc_ca: Option<OsString>,
+    /// The nodes that the user has named together with the token file.
+    #[arg(skip)]
+    named_nodes: Vec<Url>,
     #[arg(skip)]
     tokens: OnceLock<Outcome<Vec<TokenLine>>>,
     #[arg(skip)]
     roots: OnceLock<Outcome<Roots>>,
 }
 
-/// A line of the token file: the node's URL and its token. A token without a URL applies to every node.
+/// A line of the token file: the node's URL and its token. A lone token has no URL.
 type TokenLine = (Option<Url>, Credentials);
 
 impl Access {
+    /// Notes the nodes in `--rpc` or `SYNOD_RPC`, which decide where a lone token may go.
+    pub(crate) fn with_named_nodes(mut self, rpc: &[String]) -> Self {
+        // `--rpc` overrides `SYNOD_RPC`, and must not take the token that was exported for that variable's node.
+        if self.rpc_token_file == std::env::var_os("SYNOD_RPC_TOKEN_FILE") {
+            self.named_nodes = distinct_urls(std::env::var("SYNOD_RPC").unwrap_or_default().split(','));
+        }
+        if self.named_nodes.is_empty() {
+            self.named_nodes = distinct_urls(rpc.iter().map(String::as_str));
+        }
+        self
+    }
+
     /// Returns true if the user specified a token file.
     pub(crate) fn has_token_file(&self) -> bool {
         non_empty_path(self.rpc_token_file.as_ref()).is_some()
@@ -49,36 +73,80 @@ impl Access {
         non_empty_path(self.rpc_token_file.as_ref())
     }
 
-    /// Adds the token and the trusted certificates to `url`. A token in the URL takes precedence over the
-    /// token file.
+    /// Adds the token and the trusted certificates to `url`, which is a node of `--rpc` or one of the user's own
+    /// nodes. A token in the URL takes precedence over the token file.
     ///
     /// # Errors
-    /// Fails if either file is unreadable or invalid, or if the token would cross a network unencrypted.
-    pub(crate) fn apply(&self, mut url: Url) -> Outcome<Url> {
+    /// Fails if [`Self::token_for`] fails, if the certificates are unreadable or invalid, or if the token would cross a
+    /// network unencrypted.
+    pub(crate) fn apply(&self, url: Url) -> Outcome<Url> {
+        self.apply_with(url, true)
+    }
+
+    /// Like [`Self::apply`], but for one of several addresses among a command's arguments.
+    pub(crate) fn apply_to_one_of_several(&self, url: Url) -> Outcome<Url> {
+        self.apply_with(url, false)
+    }
+
+    fn apply_with(&self, mut url: Url, is_default_node: bool) -> Outcome<Url> {
         if let Some(path) = non_empty_path(self.rpc_ca.as_ref())
             && url.is_secure()
         {
             url = url.with_roots(self.roots.get_or_init(|| read_roots(&path)).clone()?);
         }
         if !url.has_credentials()
-            && let Some(token) = self.token_for(|node| node.is_same_node(&url))?
+            && let Some(token) = self.find_token(|node| node.is_same_node(&url), is_default_node)?
         {
             url = url.with_credentials(token);
         }
         if url.would_expose_credentials() { Err(unencrypted_token_failure(&url)) } else { Ok(url) }
     }
 
-    /// Returns the token file's token for the node whose URLs `is_node` accepts, or else its token for every node.
+    /// Returns the token file's token for the user's own node, whose URLs `is_node` accepts.
     ///
     /// # Errors
-    /// Fails if the file is unreadable or invalid.
+    /// Fails if the file is unreadable or invalid, or if its lone token may belong to this node or to another.
     pub(crate) fn token_for(&self, is_node: impl Fn(&Url) -> bool) -> Outcome<Option<Credentials>> {
+        self.find_token(is_node, true)
+    }
+
+    /// Returns a node's token. `is_default_node` says whether the node gets a lone token if the user has named no node.
+    fn find_token(
+        &self,
+        is_node: impl Fn(&Url) -> bool,
+        is_default_node: bool,
+    ) -> Outcome<Option<Credentials>> {
         let Some(path) = self.token_file() else { return Ok(None) };
         let lines = self.tokens.get_or_init(|| read_tokens(&path)).as_ref().map_err(Failure::clone)?;
-        let own = lines.iter().find(|(node, _)| node.as_ref().is_some_and(&is_node));
-        let line = own.or_else(|| lines.iter().find(|(node, _)| node.is_none()));
-        Ok(line.map(|(_, token)| token.clone()))
+        if let Some((_, own)) = lines.iter().find(|(node, _)| node.as_ref().is_some_and(&is_node)) {
+            return Ok(Some(own.clone()));
+        }
+        let Some((_, lone)) = lines.iter().find(|(node, _)| node.is_none()) else { return Ok(None) };
+        match &self.named_nodes[..] {
+            [] => Ok(is_default_node.then(|| lone.clone())),
+            [only] => Ok(is_node(only).then(|| lone.clone())),
+            several if several.iter().any(&is_node) => Err(unassigned_token_failure(&path)),
+            _ => Ok(None),
+        }
     }
+}
+
+/// Parses a list of addresses, and omits the repeated ones. The command reports the invalid ones when it uses them.
+fn distinct_urls<'a>(addresses: impl Iterator<Item = &'a str>) -> Vec<Url> {
+    let mut urls: Vec<Url> = addresses.filter_map(|address| Url::parse(address).ok()).collect();
+    urls.sort_by_key(Url::to_string);
+    urls.dedup_by_key(|url| url.to_string());
+    urls
+}
+
+fn unassigned_token_failure(path: &Path) -> Failure {
+    let message = format!(
+        "the token in {} was not sent: it has no URL, and --rpc or SYNOD_RPC lists several nodes, which must not see \
+         each other's tokens",
+        path.display()
+    );
+    Failure::usage(codes::BAD_TOKEN_FILE, message)
+        .hint("write the token's line as `URL TOKEN`, with the URL of its node; repeat the line for each node that shares it")
 }
 
 impl synod_client::node::Authorize for Access {

@@ -23,8 +23,10 @@ pub(super) fn unauthorized_failure(url: &Url) -> Failure {
         )
     } else {
         Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} demands a token")).hint(
-            "pass your token with --rpc-token-file FILE; the node's operator creates one with `synod \
-                 node token NAME`",
+            format!(
+                "pass your token with --rpc-token-file FILE, and if you use several nodes, write its line as `{url} \
+                 TOKEN`; the node's operator creates one with `synod node token NAME`"
+            ),
         )
     }
 }

@@ -63,7 +63,8 @@ pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>)
     }
     if body.trim() == WITHHELD_REASON {
         let hint = if reachable_address(web).ip().is_loopback() {
-            "to see the reason, set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with a valid token"
+            "to see the reason, set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with a valid token, \
+             and unset SYNOD_RPC if it names another address"
         } else {
             "the reason needs a token, which is sent only over loopback: run `synod doctor` instead"
         };

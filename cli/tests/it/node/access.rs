@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
 use synod_api::client::{HttpError, Url, WebSocket, http};
+use synod_node::rpc::tokens::TokensFile;
 
 use crate::support::browser::Browser;
 use crate::support::deadline::{RunInTime, WaitInTime, request_timeout};
@@ -29,10 +30,8 @@ impl TokenProtectedNode {
         let mut guarded = Self { net, token: String::new(), rpc: port("rpc"), web: port("web") };
         assert_eq!(guarded.net.json(&["chain", "status"])["tokens"], false);
         let made = guarded.node_token(&["alice"]);
-        assert_eq!(made["restart_needed"], true);
+        assert_eq!(made["restart_needed"], false);
         guarded.token = made["token"].as_str().unwrap().to_owned();
-        guarded.net.json(&["testnet", "stop", "node0"]);
-        guarded.net.json(&["testnet", "start", "node0"]);
         guarded.net.until("a ready node", || guarded.get("", "/ready").starts_with("HTTP/1.1 200"));
         guarded
     }
@@ -103,6 +102,68 @@ fn requests_with_a_wrong_access_token_are_rejected() {
     assert!(matches!(page.receive(request_timeout()), Err(HttpError::Broken(_))));
     assert!(node.get(&right, "/metrics").starts_with("HTTP/1.1 401"));
     assert_eq!(node.files_containing_token(), "");
+}
+
+#[test]
+fn a_tokens_file_is_enforced_from_its_appearance_until_a_restart_without_it() {
+    let (net, _) = Net::up(&["--nodes", "1", "--ordering", "paxos"]);
+    let url = Url::parse(&net.rpc(0)).unwrap();
+    let mut socket = WebSocket::open(&url, request_timeout()).unwrap();
+    let mut tokens = TokensFile::default();
+    let with_token = net.rpc(0).replace("//", &format!("//{}@", *tokens.add("alice").unwrap()));
+    let file = net.folder(0).join("tokens.txt");
+    synod_files::write::replace(&file, tokens.text().as_bytes()).unwrap();
+
+    assert!(matches!(socket.receive(request_timeout()), Err(HttpError::Broken(_))));
+    assert_eq!(net.error(&["chain", "status"])["code"], "unauthorized");
+    assert_eq!(net.json(&["chain", "status", "--rpc", &with_token])["tokens"], true);
+    let config = net.folder(0).join("node.toml");
+    assert_eq!(
+        net.json(&["node", "token", "--list", "--config", config.to_str().unwrap()])["callers"],
+        json!(["alice"])
+    );
+
+    let restart = || {
+        net.json(&["testnet", "stop", "0"]);
+        net.json(&["testnet", "start", "0"]);
+    };
+    restart();
+    std::fs::remove_file(&file).unwrap();
+    assert_eq!(net.error(&["chain", "status"])["code"], "unauthorized");
+    restart();
+    assert_eq!(net.json(&["chain", "status"])["tokens"], false);
+}
+
+#[test]
+fn a_token_without_a_url_goes_only_to_the_one_node_that_was_named_with_it() {
+    let node = TokenProtectedNode::new();
+    let home = Home::new();
+    std::fs::write(home.folder().join("token"), &node.token).unwrap();
+    // The node accepts the token at both addresses, so a success shows that the token was sent.
+    let own = format!("http://{}", node.rpc);
+    let other = format!("https://localhost:{}", tls::proxy(node.rpc.clone()));
+    let run = |line: &str, environment: &[(&str, &str)]| {
+        let mut command = home.command(&["--json", "--rpc-ca", tls::CERTIFICATE, "chain"]);
+        support::ran(command.args(line.split(' ')).envs(environment.iter().copied()).output_in_time())
+    };
+    let file = ("SYNOD_RPC_TOKEN_FILE", "token");
+    let exported = [file, ("SYNOD_RPC", &own)];
+
+    run("status", &exported).json();
+    run(&format!("status --rpc {other}"), &[file]).json();
+    run(&format!("audit {other} {} --rpc-token-file token", node.file("")), &[]).json();
+    assert_eq!(run(&format!("status --rpc {other}"), &exported).error_code(1), "unauthorized");
+    for command in ["diff", "audit"] {
+        for environment in [&exported[..], &[file]] {
+            assert_eq!(run(&format!("{command} {other} {own}"), environment).error_code(1), "unauthorized");
+        }
+    }
+    let both = format!("status --rpc {other},{own} --rpc-token-file token");
+    assert_eq!(run(&both, &[]).error_code(2), "bad_token_file");
+
+    std::fs::write(home.folder().join("token"), format!("{own} {0}\n{other} {0}", node.token)).unwrap();
+    run(&both, &[]).json();
+    run(&format!("diff {other} {own}"), &exported).json();
 }
 
 #[test]
@@ -236,7 +297,9 @@ fn access_tokens_can_be_created_replaced_and_revoked() {
     std::fs::write(home.folder().join("node.toml"), "# ours\n[rpc] # here\ncors = []").unwrap();
     assert_eq!(token(&["--list"]).error_code(1), "no_tokens");
     assert_eq!(token(&["al", "--out", "tokens.txt"]).error_code(2), "usage");
+    std::fs::write(home.folder().join("node.toml.new"), "# a draft").unwrap();
     let shown = home.run(&["node", "token", "al"]).stdout;
+    assert_eq!(read("node.toml.new"), "# a draft");
     assert!(shown.starts_with("synod_token_") && shown.lines().count() == 1, "{shown}");
     assert_eq!(read("node.toml"), "# ours\n[rpc] # here\ntokens_file = \"tokens.txt\"\ncors = []\n");
     assert_eq!(token(&["al"]).error_code(1), "caller_exists");
