@@ -6,7 +6,7 @@ use clap::Arg;
 use crate::node_flags::queries_node;
 
 /// The flags that `-h` omits in every command.
-pub(super) const RARE: [&str; 8] = [
+pub(super) const RARE: [&str; 9] = [
     "rpc-token-file",
     "rpc-ca",
     "checked",
@@ -14,6 +14,7 @@ pub(super) const RARE: [&str; 8] = [
     "gas-limit",
     "valid-until",
     "overwrite",
+    "keep-follower",
     "member-password-file",
 ];
 

@@ -27,6 +27,7 @@ use synod_types::PublicKey;
 
 use self::rejoin::Rejoin;
 use crate::committee::change::{self, CurrentCommittee};
+use crate::committee::leaving::LeavingNodes;
 use crate::committee::options::ChangeOptions;
 use crate::committee::ready;
 use crate::context::Context;
@@ -77,11 +78,15 @@ pub(crate) struct Add {
 }
 
 /// Remove a member from the committee
+///
+/// On a closed network, the same change takes the member's node off the allowlist.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod validator remove node4")]
 pub(crate) struct Remove {
     /// Name of the member (3 is short for node3)
     name: String,
+    #[command(flatten)]
+    leaving: LeavingNodes,
     #[command(flatten)]
     options: ChangeOptions,
 }
@@ -118,9 +123,10 @@ impl Validator {
                 let key = key.map(|key| key.to_string()).unwrap_or_default();
                 (format!("add {} {key}", change::expand_node_number(name)), options)
             }
-            Self::Remove(Remove { name, options }) => {
-                (format!("remove {}", change::expand_node_number(name)), options)
-            }
+            Self::Remove(Remove { name, leaving, options }) => (
+                format!("remove {}{}", change::expand_node_number(name), leaving.canonical_argument()),
+                options,
+            ),
             Self::Rejoin(Rejoin { name, options, .. }) => {
                 (format!("rejoin {}", change::expand_node_number(name)), options)
             }
@@ -153,8 +159,9 @@ impl Remove {
         let current = CurrentCommittee::fetch(context)?;
         let at = current.member_index(&self.name)?;
         let mut members = current.record.members.clone();
-        let name = members.remove(at).name;
-        let change = current.build_change(members)?;
-        self.options.sign_and_submit(context, current, change, &format!("remove {name}"))
+        let mut what = format!("remove {}", members.remove(at).name);
+        let mut change = current.build_change(members)?;
+        self.leaving.deny(context, &current, &mut change, &mut what)?;
+        self.options.sign_and_submit(context, current, change, &what)
     }
 }

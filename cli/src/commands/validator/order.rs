@@ -10,6 +10,7 @@ use synod_types::genesis::Ordering;
 use crate::committee::change::{self, CurrentCommittee};
 
 use crate::choice::committee_ordering_parser;
+use crate::committee::leaving::LeavingNodes;
 use crate::committee::options::ChangeOptions;
 use crate::committee::ready;
 use crate::context::Context;
@@ -35,7 +36,8 @@ pub(crate) struct Order {
     /// Also remove this member; can be repeated
     #[arg(long, value_name = "NAME")]
     remove: Vec<String>,
-
+    #[command(flatten)]
+    leaving: LeavingNodes,
     #[command(flatten)]
     options: ChangeOptions,
 }
@@ -46,7 +48,8 @@ impl Order {
     pub(super) fn canonical_arguments_and_options(&mut self) -> (String, &mut ChangeOptions) {
         let add = self.add.join(",");
         let remove = self.remove.join(",");
-        (format!("order {} --add {add} --remove {remove}", self.ordering.name()), &mut self.options)
+        let keep = self.leaving.canonical_argument();
+        (format!("order {} --add {add} --remove {remove}{keep}", self.ordering.name()), &mut self.options)
     }
 
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
@@ -72,8 +75,8 @@ impl Order {
             what += &format!(", add {}", escape_line(&new.name));
             members.push(new);
         }
-        let change = current.build_change_with_ordering(name, members)?;
-
+        let mut change = current.build_change_with_ordering(name, members)?;
+        self.leaving.deny(context, &current, &mut change, &mut what)?;
         self.options.sign_and_submit(context, current, change, &what)
     }
 }

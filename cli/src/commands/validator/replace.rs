@@ -18,6 +18,7 @@ use synod_node::identity::{self, KeyPaths};
 use synod_types::{Epoch, PublicKey, SecretKey};
 
 use crate::committee::change::{self, CurrentCommittee};
+use crate::committee::leaving::LeavingNodes;
 use crate::committee::options::ChangeOptions;
 use crate::committee::ready;
 use crate::context::Context;
@@ -34,7 +35,8 @@ use crate::wallet::password::PasswordSource;
 ///
 /// If the member still has its data directory, generate the new key with `synod validator key FOLDER --next`;
 /// a running node then switches keys without downtime. Otherwise, `synod init FOLDER --genesis genesis.json`
-/// creates a new data directory and prints its key.
+/// creates a new data directory and prints its key. On a closed network, the change then takes the old node off the
+/// allowlist.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod validator replace node3\n  synod validator replace acme --key 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29 --out change.json"
@@ -46,6 +48,8 @@ pub(crate) struct Replace {
     /// data directory]
     #[arg(long, value_name = "KEY", value_parser = parse_key)]
     key: Option<PublicKey>,
+    #[command(flatten)]
+    leaving: LeavingNodes,
     #[command(flatten)]
     options: ChangeOptions,
 }
@@ -90,13 +94,13 @@ impl Replace {
             .hint("generate a new key on the member's machine with `synod validator key FOLDER --next`"));
         }
         members[at] = ready::joining_member_entry(context, &current, &name, key)?;
-        let change = current.build_change(members)?;
-        self.options.sign_and_submit(
-            context,
-            current,
-            change,
-            &format!("replace the key of {}", escape_line(&name)),
-        )
+        let mut change = current.build_change(members)?;
+        let mut what = format!("replace the key of {}", escape_line(&name));
+        // Without `--key`, the key was generated in the member's own data directory, so the node stays.
+        if self.key.is_some() {
+            self.leaving.deny(context, &current, &mut change, &mut what)?;
+        }
+        self.options.sign_and_submit(context, current, change, &what)
     }
 }
 

@@ -51,6 +51,7 @@ pub(in crate::committee) fn review(
     };
     if let Some(amended) = amended {
         review.settings = amended.after.settings.clone();
+        review.nodes.retain(|name, _| amended.after.register.nodes.contains_key(name));
     }
     let mut warnings = review.warnings("mint first, or keep the fees lower");
     warnings.extend(amended.and_then(Amended::submitter_warning));

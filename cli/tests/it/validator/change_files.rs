@@ -114,11 +114,48 @@ fn of_two_racing_submitters_of_a_mint_one_is_told_it_was_made_and_both_can_submi
     validator_json(&net, "allow account dev8 --from dev5");
 }
 
+fn listed_nodes(net: &Net) -> Vec<String> {
+    let rules = net.json(&["chain", "rules"]);
+    rules["nodes"].as_array().unwrap().iter().map(|node| node["name"].as_str().unwrap().to_owned()).collect()
+}
+
 #[test]
-fn each_step_of_a_removal_warns_that_the_leaving_member_stays_on_the_allowlist() {
+fn each_step_of_a_removal_from_a_closed_network_shows_that_the_node_is_denied() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--closed"]);
+    validator_json(&net, "allow node 1");
     validator_json(&net, "allow node 2");
     for step in ["remove 2 --out change.json", "sign change.json", "submit change.json"] {
+        let output = retry_until_ready(|| validator(&net, &format!("{step} --json")));
+        assert_eq!(output.json()["what"], "remove node2, deny the node node2", "{output:?}");
+        assert!(!output.stderr.contains("still listed"), "{output:?}");
+    }
+    assert_eq!(listed_nodes(&net), ["node1"]);
+    net.until("the disconnection", || net.json(&["chain", "status", "--rpc", &net.rpc(2)])["peers"] == 0);
+}
+
+#[test]
+fn a_switch_or_a_replacement_denies_only_the_nodes_that_leave() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--closed"]);
+    net.join();
+    validator_json(&net, "allow node 1");
+    validator_json(&net, "allow node 2");
+    let next = net.json(&["validator", "key", net.folder(1).to_str().unwrap(), "--next"]);
+    let same_node = format!("replace 1 --key {} --out same.json --overwrite", next["key"].as_str().unwrap());
+    net.until("the next key", || validator_json(&net, &same_node)["what"] == "replace the key of node1");
+
+    let other_key =
+        synod_node::identity::open_validator(&net.folder(3), true, None).unwrap().unwrap().public();
+    validator_json(&net, &format!("replace 1 --key {other_key}"));
+    assert_eq!(listed_nodes(&net), ["node2", "node3"]);
+    validator_json(&net, "order zab --remove 2");
+    assert_eq!(listed_nodes(&net), ["node3"]);
+}
+
+#[test]
+fn each_step_of_a_removal_that_keeps_the_follower_warns_that_it_stays_on_the_allowlist() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--closed"]);
+    validator_json(&net, "allow node 2");
+    for step in ["remove 2 --keep-follower --out change.json", "sign change.json", "submit change.json"] {
         let output = validator(&net, step);
         assert!(output.code == 0 && output.stderr.contains("synod validator deny node node2"), "{output:?}");
     }
