@@ -45,7 +45,8 @@ pub(crate) struct Check {
 /// same command every night maintains a backup of the chain.
 ///
 /// Exit code 6 means that some settled blocks could not be read or verified, or that the archive's last block is
-/// not on the node's chain.
+/// not on the node's chain. Without --from or --after, it also means that the archive cannot restore a chain,
+/// because it lacks block 1. The blocks that were written are kept.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain export /var/lib/synod chain.synod\n  synod chain export node0 june.synod --after may.synod"
@@ -72,6 +73,8 @@ pub(crate) struct Export {
 /// Only the genesis in the data directory is trusted: each certificate or proof of work is verified, and each
 /// block is executed. If the node lacks the start of the chain, those blocks are also restored from the
 /// archives.
+///
+/// Exit code 6 means that an archive is truncated or invalid. The blocks that were imported are kept.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain import /var/lib/synod chain.synod\n  synod chain import node3 may.synod june.synod"
@@ -301,15 +304,24 @@ impl Export {
                 context.output.note(message);
             }
         }
-        if exported.first > Height(1) && !is_partial {
-            context.output.warning(format!(
-                "this archive begins at block {}, so it cannot restore a chain alone",
-                exported.first
-            ));
-        }
-        context.output.result(&StoredChainReport(exported));
-        Ok(())
+        let exported = StoredChainReport(exported);
+        context.output.result(&exported);
+        if is_partial { Ok(()) } else { require_restorable(exported.0.first, &self.folder, &self.archive) }
     }
+}
+
+/// Fails if an archive that should hold the whole chain has a `first` block above block 1.
+fn require_restorable(first: Height, folder: &Path, archive: &Path) -> Outcome<()> {
+    if first <= Height(1) {
+        return Ok(());
+    }
+    let message = format!("the archive begins at block {first}, so it cannot restore a chain");
+    Err(Failure::new(Exit::Verification, codes::INCOMPLETE_ARCHIVE, message).hint(format!(
+        "export to a new file from a node that has block 1; if this part is all that you need, run: synod chain \
+         export {} {} --from {first}",
+        shell_quote(folder.display()),
+        shell_quote(archive.display())
+    )))
 }
 
 /// Says how to continue a backup whose archive ends on another branch. `is_longer` is true if the archive is longer
@@ -362,19 +374,21 @@ impl Import {
                  chain without voting until you run `synod validator rejoin`",
             );
         }
-        if imported.is_cut {
-            context.output.warning(
-                "the last archive is incomplete, so its end was skipped; export to it again to complete \
-                 it",
-            );
-        }
         if imported.lacks_beginning {
             context.output.warning(
                 "older blocks can be restored only starting at block 1: add the archive that begins \
                  there",
             );
         }
-        context.output.result(&StoredChainReport(imported));
+        let imported = StoredChainReport(imported);
+        context.output.result(&imported);
+        if imported.0.is_cut {
+            let message = "an archive is truncated, so the blocks at its end were not imported";
+            return Err(Failure::new(Exit::Verification, codes::INCOMPLETE_ARCHIVE, message).hint(
+                "`synod chain check ARCHIVE` shows whether an archive is complete; use another copy of the truncated one, \
+                 or export to it again, and repeat the import",
+            ));
+        }
         Ok(())
     }
 }

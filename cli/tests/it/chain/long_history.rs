@@ -24,7 +24,7 @@ pub(crate) fn call(url: &str, method: &str, params: Value) -> Value {
 }
 
 /// An archive's entries, each with its five first and eight last bytes.
-fn archive_entries(archive: &[u8]) -> Vec<&[u8]> {
+pub(super) fn archive_entries(archive: &[u8]) -> Vec<&[u8]> {
     let mut rest = &archive[44..];
     let next = || rest.split_off(..13 + u32::from_be_bytes(rest.get(1..5)?.try_into().unwrap()) as usize);
     std::iter::from_fn(next).collect()
@@ -152,7 +152,8 @@ fn a_pruning_node_reports_what_it_lacks_and_restores_old_blocks_from_archives() 
     net.assert_fails_with(&["chain", "check", text(&second)], "is truncated");
     let reversed = net.synod(&["chain", "export", "node0", text(&second), "--from", "5", "--to", "2"]);
     assert_eq!(reversed.status.code(), Some(2));
-    let last = net.json(&["chain", "export", "node0", text(&second)])["last"].clone();
+    let last =
+        net.json(&["chain", "export", "node0", text(&second), "--after", text(&first)])["last"].clone();
     ["blocks", "index", "certificates"]
         .iter()
         .for_each(|lost| std::fs::remove_dir_all(net.folder(1).join(lost)).unwrap());

@@ -1,5 +1,6 @@
 //! Tests `synod chain`.
 
+mod archives;
 mod audit;
 pub(crate) mod long_history;
 mod pruned;

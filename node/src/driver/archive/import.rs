@@ -107,7 +107,7 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     let folder = home.folder();
     let genesis = home.genesis();
     let config = Config::read(&folder.join("node.toml")).map_err(node_error)?;
-    let archives = Archives::sorted_by_first_block(paths, genesis.hash(), config.threads())?;
+    let archives = Archives::sorted_by_first_block(paths, genesis, config.threads())?;
     let log = open_own_log(&config, genesis, &mut |_| {})?;
     let stores = open_stores(&config, genesis, log, &StopHandle::new())?;
     let certificates =
@@ -215,13 +215,21 @@ struct VerifiedArchives {
 struct Archives {
     paths: Vec<PathBuf>,
     genesis: B256,
+    /// True if a complete archive ends with a certificate.
+    has_committee: bool,
     first: Height,
     /// The number of threads that verify the signatures in the archives.
     threads: usize,
 }
 
 impl Archives {
-    fn sorted_by_first_block(paths: &[PathBuf], genesis: B256, threads: usize) -> Result<Self, ArchiveError> {
+    fn sorted_by_first_block(
+        paths: &[PathBuf],
+        genesis: &Genesis,
+        threads: usize,
+    ) -> Result<Self, ArchiveError> {
+        let has_committee = genesis.ordering.has_committee();
+        let genesis = genesis.hash();
         let mut found = Vec::new();
         for path in paths {
             let first =
@@ -234,10 +242,16 @@ impl Archives {
         }
         found.sort();
         let first = found.first().map_or(Height(u64::MAX), |(first, _)| *first);
-        Ok(Self { paths: found.into_iter().map(|(_, path)| path).collect(), genesis, first, threads })
+        Ok(Self {
+            paths: found.into_iter().map(|(_, path)| path).collect(),
+            genesis,
+            has_committee,
+            first,
+            threads,
+        })
     }
 
-    /// Calls `each` for every entry of every archive. Returns true if the last file is truncated.
+    /// Calls `each` for every entry of every archive. Returns true if any archive is truncated.
     fn for_each_entry(
         &self,
         mut each: impl FnMut(ArchiveEntry) -> Result<(), ArchiveError>,
@@ -245,10 +259,12 @@ impl Archives {
         let mut is_cut = false;
         for path in &self.paths {
             let mut archive = ArchiveReader::open(path, self.genesis)?;
+            let mut ends_with_block = false;
             while let Some(entry) = archive.next()? {
+                ends_with_block = matches!(entry, ArchiveEntry::Block(_));
                 each(entry)?;
             }
-            is_cut = archive.is_cut;
+            is_cut |= archive.is_cut || (self.has_committee && ends_with_block);
         }
         Ok(is_cut)
     }

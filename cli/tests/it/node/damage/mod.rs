@@ -244,7 +244,10 @@ impl Oracle {
     fn restore_from_backup(net: &Net, own: &Path, archive: &Path) {
         let [first, empty] = ["first.synod", "empty"].map(|name| net.0.path().join(name));
         [&first, &empty].into_iter().for_each(|path| remove(path));
-        let exported = net.json(&["chain", "export", text(own), text(archive)]);
+        // The export fails if the node lacks block 1, but keeps the other blocks.
+        let exported = net.synod(&["chain", "export", "--json", text(own), text(archive)]);
+        let exported: Value =
+            serde_json::from_slice(&exported.stdout).unwrap_or_else(|_| panic!("{exported:?}"));
         net.json(&["chain", "export", "node0", text(&first), "--to", &exported["first"].to_string()]);
         fs::create_dir(&empty).unwrap();
         ["node.toml", "genesis.json"].iter().for_each(|name| copy(&own.join(name), &empty.join(name)));
