@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_api::client::{Credentials, Url};
+use synod_files::listing;
 use synod_files::write::{Existing, write_public};
 use synod_node::config::{Config, ConfigError};
 use synod_node::driver::begin_seat;
@@ -196,18 +197,22 @@ impl Folder {
     }
 
     /// Removes the files of a test network whose creation or deletion was interrupted. To avoid destroying a
-    /// chain by accident, nodes with stored blocks are removed only if [`Folder::clear`] had already begun to
+    /// chain by accident, snapshots and nodes with stored blocks are removed only if [`Folder::clear`] had already begun to
     /// delete the network.
     ///
     /// # Errors
-    /// Fails with [`TestnetError::Damaged`] if the nodes have a chain but `network.json` is missing.
+    /// Fails with [`TestnetError::Damaged`] if a chain exists but `network.json` is missing.
     pub fn clear_leftovers(&self) -> Result<(), TestnetError> {
         let has_chain = self.node_folders().iter().any(|folder| folder.join("blocks").exists());
-        if has_chain && !self.root.join(DELETED_FILE).exists() {
-            let problem = "it is missing, although the nodes have a chain".to_owned();
+        if (has_chain || self.has_snapshots()) && !self.root.join(DELETED_FILE).exists() {
+            let problem = "it is missing, although the network has a chain or snapshots".to_owned();
             return Err(TestnetError::Damaged { path: self.root.join("network.json"), problem });
         }
         self.clear()
+    }
+
+    pub(crate) fn has_snapshots(&self) -> bool {
+        listing::read_dir(self.root.join(SNAPSHOTS)).is_ok_and(|mut entries| entries.next().is_some())
     }
 
     /// Writes all files of a planned network.
@@ -571,6 +576,10 @@ mod tests {
         drop(folder);
         let (folder, _) = create_network_folder(root.path());
         std::fs::remove_file(root.path().join("network.json")).expect("there");
+        let snapshot = root.path().join("snapshots/deployed");
+        std::fs::create_dir_all(&snapshot).expect("made");
+        assert!(matches!(folder.clear_leftovers(), Err(TestnetError::Damaged { .. })));
+        std::fs::remove_dir(&snapshot).expect("kept");
         folder.clear_leftovers().expect("no node ever ran");
         assert!(!root.path().join("node0").exists());
     }

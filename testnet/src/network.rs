@@ -451,7 +451,7 @@ impl Testnet {
     /// Fails if a node does not stop, or if a file cannot be removed.
     pub fn remove(&self) -> Result<(), TestnetError> {
         let folder = Folder::lock(&self.root)?;
-        if !folder.has_network() && folder.nodes_at_hand().is_empty() {
+        if !folder.has_network() && folder.nodes_at_hand().is_empty() && !folder.has_snapshots() {
             return Err(TestnetError::NoNetwork(self.root.clone()));
         }
         self.stop_all(&folder, true)?;

@@ -275,7 +275,12 @@ impl Testnet {
         Ok(self.root().join(SNAPSHOTS).join(name))
     }
 
-    fn snapshot_names(&self) -> Result<Vec<String>, TestnetError> {
+    /// Returns the names of all snapshots, including those that cannot be restored.
+    ///
+    /// # Errors
+    /// Fails if the snapshot directory cannot be read.
+    #[doc(hidden)]
+    pub fn snapshot_names(&self) -> Result<Vec<String>, TestnetError> {
         let folder = self.root().join(SNAPSHOTS);
         let failed = |source| file_error(&folder, source);
         let mut names = Vec::new();

@@ -25,6 +25,7 @@ use super::to_failure;
 use crate::client::local_node::switch_network_command;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::output::count;
 use crate::testnet_errors::reset_hint;
 use crate::wallet::network::Pin;
 
@@ -48,10 +49,12 @@ pub(crate) struct Up {
     container: ContainerFlags,
 }
 
-/// Delete the network and its snapshots, and start a new one
+/// Delete the network, and start a new one
 ///
 /// This command takes the flags of `synod testnet up`. An omitted flag keeps the old network's value instead
 /// of the default, except for --seed. If there is no network yet, the command creates one.
+///
+/// Snapshots belong to their network, so the command asks before it deletes a network that has any.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet reset\n  synod testnet reset --ordering pow --faults\n  synod testnet reset --only"
@@ -60,6 +63,9 @@ pub(crate) struct Reset {
     /// Delete the network without starting a new one
     #[arg(long, conflicts_with = "Flags")]
     only: bool,
+    /// Delete the network's snapshots without asking
+    #[arg(long, short)]
+    yes: bool,
     #[command(flatten)]
     flags: Flags,
 }
@@ -229,6 +235,7 @@ fn stop_started_nodes(testnet: &Testnet, started: &Started) -> Outcome<()> {
 
 impl Reset {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        self.confirm_loss_of_snapshots(testnet, context)?;
         if self.only || !testnet.is_running() {
             Listen::store(testnet.root(), None).map_err(to_failure)?;
         }
@@ -256,6 +263,26 @@ impl Reset {
         warn_of_differences(&self.flags, &started, context);
         context.output.result(&Renewed { started, before, changed_flags: self.flags.changed_flags(&old) });
         Ok(())
+    }
+
+    fn confirm_loss_of_snapshots(&self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        if self.yes {
+            return Ok(());
+        }
+        let names = testnet.snapshot_names().map_err(to_failure)?;
+        if names.is_empty() {
+            return Ok(());
+        }
+        let snapshots = format!("{} ({})", count(names.len() as u64, "snapshot"), names.join(", "));
+        match context.confirm(&format!("Delete the network together with {snapshots}?"), false) {
+            Err(failure) if failure.code() == codes::CONFIRMATION_NEEDED => {
+                let message = format!("nothing was reset, because that would also delete {snapshots}");
+                Err(Failure::usage(codes::CONFIRMATION_NEEDED, message).hint(
+                    "add --yes to delete the snapshots too, or set another SYNOD_HOME for the new network",
+                ))
+            }
+            confirmed => confirmed,
+        }
     }
 }
 

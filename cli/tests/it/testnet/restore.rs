@@ -96,7 +96,11 @@ fn restoring_a_network_snapshot_is_all_or_nothing() {
     let id = started["endpoints"]["chain_id"].as_u64().unwrap();
     assert_eq!(chain["chainId"], format!("{id:#x}"));
     assert_eq!(chain["rpcUrls"][0], format!("{}/{id}", net.rpc(0)));
-    net.json(&["testnet", "reset", "--only"]);
+    for reset in [&["testnet", "reset"][..], &["testnet", "reset", "--only"]] {
+        assert_eq!(net.assert_fails_with(reset, "1 snapshot (funded)")["code"], "confirmation_needed");
+        assert!(snapshots.join("funded").exists());
+    }
+    net.json(&["testnet", "reset", "--only", "--yes"]);
     assert!(!snapshots.exists());
 }
 
