@@ -155,6 +155,31 @@ impl KeyPaths {
         Ok(())
     }
 
+    /// Checks that `password` opens the identity key, if that key exists.
+    pub(crate) fn check_identity_password(
+        &self,
+        testnet: bool,
+        password: Option<&Password>,
+    ) -> Result<(), IdentityError> {
+        open_at(self.identity_key(), testnet, password).map(drop)
+    }
+
+    /// Checks that `password` opens the validator key in use, or else its replacement. A missing key is an error only if
+    /// the key `is_needed`.
+    pub(crate) fn check_validator_key(
+        &self,
+        testnet: bool,
+        password: Option<&Password>,
+        is_needed: bool,
+    ) -> Result<(), IdentityError> {
+        let files = self.validator_files()?;
+        match files.current.as_ref().or(files.pending.first()) {
+            Some(file) => file.open(testnet, password).map(drop),
+            None if is_needed => Err(IdentityError::Missing(self.validator())),
+            None => Ok(()),
+        }
+    }
+
     fn check_identity_key(&self, testnet: bool) -> Result<(), IdentityError> {
         let path = self.identity_key();
         match read(&path)? {

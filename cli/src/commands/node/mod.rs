@@ -5,6 +5,7 @@
 
 mod confirm_move;
 mod password;
+mod paths;
 mod probe;
 mod token;
 
@@ -53,7 +54,7 @@ pub(crate) struct NodeCommand {
     /// The node's configuration file; relative paths in it are resolved from the file's directory
     #[arg(long, value_name = "FILE", default_value = "node.toml")]
     config: PathBuf,
-    /// Check whether the node would start, without starting it
+    /// Check whether the node would start, without starting it; needs the password of encrypted keys
     #[arg(long)]
     check: bool,
     /// Check whether this data directory's node is ready; exits with 0 if it is, 1 if it is not, and 4 if it does not
@@ -151,7 +152,20 @@ impl NodeCommand {
                 "everybody may read the miners' password in {path}; run `chmod 600 {path}`"
             ));
         }
+        if let Some(log_file) = &self.log_file {
+            paths::require_harmless_log_file(log_file, &self.config, &config)?;
+        }
+        let sealed = KeyPaths::of(&config)
+            .needs_password()
+            .map_err(|error| failure(&NodeError::from(error).into()))?;
+        let password = sealed.then(|| self.password.read_existing("the node's key")).transpose()?;
         if self.check {
+            Node::check_keys_and_blocks(&config, password.as_ref())
+                .map_err(|error| failure(&error.into()))?;
+            self.log_file
+                .iter()
+                .chain([&config.folder])
+                .try_for_each(|path| paths::require_writable(path))?;
             let mut checked = ConfigCheckReport::new(&self.config, &config, &genesis);
             if home::is_locked(&config.folder) {
                 checked.warnings.push(
@@ -170,10 +184,6 @@ impl NodeCommand {
             context.output.result(&checked);
             return Ok(());
         }
-        let sealed = KeyPaths::of(&config)
-            .needs_password()
-            .map_err(|error| failure(&NodeError::from(error).into()))?;
-        let password = sealed.then(|| self.password.read_existing("the node's key")).transpose()?;
         if let Err(failure) =
             local_node::update(genesis.hash(), &config.folder, &local_url(config.rpc.listen))
         {

@@ -80,7 +80,9 @@ fn a_port_that_the_test_network_holds_is_freed_by_the_hint() {
     founder.run(&format!("init ours --difficulty 2 {}", founder.listen)).json();
     let config = founder.home.folder().join("ours/node.toml").display().to_string();
     let taken = net.rpc(0).replace("http://", "");
-    let check = ["node", "--check", "--config", &config, "--rpc-listen", &taken];
+    let password = founder.home.folder().join("password").display().to_string();
+    let check =
+        ["node", "--check", "--config", &config, "--password-file", &password, "--rpc-listen", &taken];
     let hint = net.error(&check)["hint"].to_string();
     net.json(&words(hint.split('`').nth(1).unwrap())[1..]);
     net.json(&check);

@@ -2,6 +2,7 @@
 
 mod access;
 mod backup;
+mod check;
 mod clean_stop;
 mod clocks;
 mod copies;

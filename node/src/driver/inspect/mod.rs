@@ -5,6 +5,7 @@
 //! - [`stored`] reads the blocks and certificates for an audit.
 //! - [`logs`] opens the logs read-only, and [`check`] checks them.
 //! - [`auxiliary_files`] checks the index and the small files.
+//! - [`before_start`] finds the faults in the keys and blocks that would stop a start.
 //!
 //! These modules need a stopped node:
 //!
@@ -13,6 +14,7 @@
 
 mod auxiliary_files;
 mod balances;
+mod before_start;
 mod check;
 pub(super) mod logs;
 mod state;
