@@ -6,6 +6,8 @@
 
 use std::fmt::Write as _;
 
+use crate::output_file::OutputKind;
+
 /// The labels of a chart.
 pub(crate) struct ChartLabels {
     /// The plural noun for what the chart's throughput counts, such as "transfers".
@@ -47,12 +49,21 @@ struct Panel {
     high: i32,
 }
 
+const STYLE: &str = "<style>text{fill:#222}.axis{stroke:#222;fill:none}.grid{stroke:#8884;fill:none}\
+                     @media (prefers-color-scheme:dark){text{fill:#ddd}.axis{stroke:#ddd}}</style>";
+
+/// The file that `--svg` names.
+pub(crate) const FILE: OutputKind = OutputKind {
+    flag: "--svg",
+    name: "a chart of synod",
+    is_own: |text| text.starts_with("<svg ") && text.contains(STYLE),
+};
+
 /// Renders the chart as an SVG document.
 pub(crate) fn draw(series: &[Series], words: &ChartLabels) -> String {
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" font-family=\"sans-serif\" font-size=\"13\">\n\
-         <style>text{{fill:#222}}.axis{{stroke:#222;fill:none}}.grid{{stroke:#8884;fill:none}}\
-         @media (prefers-color-scheme:dark){{text{{fill:#ddd}}.axis{{stroke:#ddd}}}}</style>\n"
+         {STYLE}\n"
     );
     let rates = |point: &Point| vec![point.per_second];
     let times = |point: &Point| vec![point.p50_ms, point.p99_ms];

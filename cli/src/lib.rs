@@ -26,6 +26,7 @@ mod node_flags;
 mod node_start;
 mod notices;
 mod output;
+mod output_file;
 mod ownership;
 mod paying;
 mod progress;

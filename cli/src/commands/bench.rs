@@ -17,11 +17,12 @@ mod transfers;
 mod vm;
 
 use std::fmt::{self, Display};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_api::codes;
+use synod_files::listing;
 use synod_ledger::bench::{self, ApplyLoad};
 use synod_ledger::disk::RealDisk;
 use synod_ledger::log::bench::{LogLoad, Percentiles};
@@ -212,6 +213,9 @@ impl Display for Figures {
 }
 
 /// A benchmark's working directory. It is deleted on drop unless the user specified it.
+///
+/// A benchmark overwrites and deletes files such as `blocks/`, so it never works among existing files. In a directory that
+/// is not empty, it gets a temporary subdirectory.
 struct Scratch {
     path: PathBuf,
     ours: bool,
@@ -219,11 +223,21 @@ struct Scratch {
 
 impl Scratch {
     fn new(named: Option<PathBuf>) -> Outcome<Self> {
-        let ours = named.is_none();
-        let path =
-            named.unwrap_or_else(|| std::env::temp_dir().join(format!("synod-bench-{}", std::process::id())));
+        let Some(path) = named else { return Self::temporary_in(&std::env::temp_dir()) };
         std::fs::create_dir_all(&path).map_err(|error| Failure::file(&path, &error))?;
-        Ok(Self { path, ours })
+        let is_empty =
+            listing::read_dir(&path).map_err(|error| Failure::file(&path, &error))?.next().is_none();
+        if is_empty { Ok(Self { path, ours: false }) } else { Self::temporary_in(&path) }
+    }
+
+    fn temporary_in(parent: &Path) -> Outcome<Self> {
+        let mut path = parent.join(format!("synod-bench-{}", std::process::id()));
+        // A killed benchmark with the same process id may have left its directory.
+        while path.symlink_metadata().is_ok() {
+            path.add_extension("new");
+        }
+        std::fs::create_dir(&path).map_err(|error| Failure::file(&path, &error))?;
+        Ok(Self { path, ours: true })
     }
 
     /// Creates the subdirectory `name` and opens it as log storage.
@@ -237,7 +251,7 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if self.ours {
-            // Cleanup is best effort: leftovers stay in the system's temporary directory.
+            // Cleanup is best effort: leftovers affect no later benchmark.
             let _ = std::fs::remove_dir_all(&self.path);
         }
     }

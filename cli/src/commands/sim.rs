@@ -459,7 +459,7 @@ impl fmt::Display for Costs {
 
 fn write_report(path: &Path, saved: &SavedSearch) -> Outcome<()> {
     let text = serde_json::to_string_pretty(saved).expect("reports serialize");
-    synod_files::write::replace(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))
+    crate::output_file::save(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))
 }
 
 fn violation_failure(found: usize, first: &str) -> Failure {

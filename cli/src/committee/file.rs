@@ -15,11 +15,11 @@ use synod_types::committee::{CHANGE_LIMIT, CommitteeChange, Member, SignedChange
 use super::amend::consequences::Amended;
 use super::change::{CurrentCommittee, bad_change_failure, ordering_of};
 use super::change_status::{failure_unless_pending, is_for_other_network};
-use super::saving::save;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::{quote_if_ambiguous, shell_quote};
+use crate::output_file::save;
 
 /// The summary printed after a change file has been written.
 #[derive(Debug, Serialize)]

@@ -16,5 +16,4 @@ pub(crate) mod leaving;
 mod mints;
 pub(crate) mod options;
 pub(crate) mod ready;
-mod saving;
 pub(crate) mod submission;

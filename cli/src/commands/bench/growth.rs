@@ -109,13 +109,15 @@ impl Growth {
         if let Some((part, folder)) = self.part.zip(self.folder.as_deref()) {
             return self.run_part(part, folder, progress);
         }
-        let scratch = Scratch::new(self.folder.clone())?;
-        let folder = scratch.path.as_path();
-        let rpc = unused().map_err(bench_failure)?;
-        if listing::read_dir(&folder).is_ok_and(|mut files| files.next().is_some()) {
+        if let Some(folder) = &self.folder
+            && listing::read_dir(folder).is_ok_and(|mut files| files.next().is_some())
+        {
             return Err(Failure::usage(codes::NOT_EMPTY, format!("{} is not empty", folder.display()))
                 .hint("specify a new directory"));
         }
+        let scratch = Scratch::new(self.folder.clone())?;
+        let folder = scratch.path.as_path();
+        let rpc = unused().map_err(bench_failure)?;
         let cache = self.cache.map(|size| format!("storage.cache = \"{size}\"\n")).unwrap_or_default();
         let p2p = unused().map_err(bench_failure)?;
         let web = unused().map_err(bench_failure)?;

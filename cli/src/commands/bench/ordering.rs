@@ -237,6 +237,9 @@ impl OrderingBench {
     /// # Errors
     /// Fails if the members do not start, or send an invalid response.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
+        if let Some(path) = &self.svg {
+            crate::chart::FILE.require_replaceable(path)?;
+        }
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
         if self.all {

@@ -6,16 +6,20 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::codes;
 use synod_api::types::ProofView;
 use synod_client::check::proofs;
+use synod_client::proof_file::ProofFile;
 use synod_types::address::format_address;
 use synod_types::{BlockHash, Bytes, Height, TransactionId};
 
 use crate::context::{Context, Session};
-use crate::failure::{Failure, Outcome};
+use crate::failure::Outcome;
 use crate::output::shell_quote;
+use crate::output_file::OutputKind;
 use crate::wallet::values::parse_id;
+
+const PROOF_FILE: OutputKind =
+    OutputKind { flag: "--out", name: "a proof", is_own: |text| ProofFile::parse(text).is_ok() };
 
 /// Fetch a proof of an account's balance or of a payment, for `synod chain verify`
 #[derive(Debug, Args)]
@@ -30,7 +34,7 @@ pub(crate) struct Proof {
     /// Prove this transaction and its receipt instead of a balance
     #[arg(long, value_name = "ID", value_parser = parse_id, conflicts_with = "account")]
     payment: Option<TransactionId>,
-    /// Write the proof to this file instead of standard output
+    /// Write the proof to this file instead of standard output; only an earlier proof is replaced
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -75,11 +79,7 @@ impl Proof {
             context.output.text(&text);
             return Ok(());
         };
-        if path.is_file() && synod_node::identity::address_in(&path).is_ok_and(|key| key.is_some()) {
-            let message = format!("{} holds a key, and will not be replaced", path.display());
-            return Err(Failure::failed(codes::EXISTS, message).hint("choose another file with --out"));
-        }
-        std::fs::write(&path, text).map_err(|error| Failure::file(&path, &error))?;
+        PROOF_FILE.write(&path, &text)?;
         // A certificate can be verified from the genesis. Without one, the verifier must trust a block hash.
         let trust = match proof.certificate {
             Some(_) => {

@@ -12,7 +12,7 @@ use synod_consensus::sim::committee::regions::{Load, Measured, REGIONS, measure}
 use super::violation_failure;
 use crate::chart::{self, ChartLabels};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
+use crate::failure::Outcome;
 
 /// The protocols in which every validator can propose. Their speed depends on how often concurrent payments
 /// conflict, so they are measured at several conflict rates.
@@ -76,6 +76,9 @@ impl Regions {
     /// # Errors
     /// Fails with exit code 7 if a simulation violates a protocol invariant.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        if let Some(path) = &self.svg {
+            chart::FILE.require_replaceable(path)?;
+        }
         let progress = context.output.progress("measuring");
         let payments = self.payments as usize;
         let mut found = RegionsReport { regions: REGIONS, orderings: Vec::new(), interference: Vec::new() };
@@ -105,7 +108,7 @@ impl Regions {
         }
         drop(progress);
         if let Some(path) = &self.svg {
-            std::fs::write(path, found.to_svg()).map_err(|error| Failure::file(path, &error))?;
+            chart::FILE.write(path, &found.to_svg())?;
         }
         context.output.result(&found);
         Ok(())

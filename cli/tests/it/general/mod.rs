@@ -4,4 +4,5 @@ mod errors;
 mod harmless_advice;
 mod hints;
 mod macos;
+mod mistyped_files;
 mod newcomer;

@@ -14,7 +14,7 @@ use super::other_systems::{OtherSystemResult, format_comparison};
 use super::{Load, OrderingBench, OrderingResult, PAYLOAD, StepResult};
 use crate::chart::{self, ChartLabels};
 use crate::commands::bench::{DiskSync, Figures, Scratch};
-use crate::failure::{Failure, Outcome};
+use crate::failure::Outcome;
 use crate::progress::Progress;
 
 /// The explanation, shown to the user, of why the table has no row for proof of work.
@@ -58,7 +58,7 @@ impl OrderingBench {
                 .into_iter()
                 .chain(beside.iter().map(OtherSystemResult::series))
                 .collect();
-            std::fs::write(path, chart::draw(&lines, &WORDS)).map_err(|error| Failure::file(path, &error))?;
+            chart::FILE.write(path, &chart::draw(&lines, &WORDS))?;
         }
         let left_out = others.into_iter().map(|ordering| LeftOut { ordering, reason: NO_MINING }).collect();
         let result = AllResult { orderings, beside, left_out, disk };

@@ -11,6 +11,18 @@ use synod_consensus::sim::scene::Story;
 use super::{diagram, player};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::output_file::OutputKind;
+
+const DIAGRAM_FILE: OutputKind = OutputKind {
+    flag: "--svg",
+    name: "a diagram of synod",
+    is_own: |text| text.starts_with("<svg ") && text.contains("\n<rect class=\"paper\" "),
+};
+const PAGE_FILE: OutputKind = OutputKind {
+    flag: "--html",
+    name: "a page of synod",
+    is_own: |text| include_str!("player.html").lines().take(6).eq(text.lines().take(6)),
+};
 
 #[derive(Debug, Args)]
 pub(in crate::commands::sim) struct Pictures {
@@ -68,10 +80,10 @@ impl Pictures {
         if self.svg.is_some() && self.svg == self.html {
             return Err(Failure::usage(codes::FILE, "--svg and --html need two files"));
         }
-        let svg = self.svg.iter().map(|path| (path, diagram::draw(&stories[0])));
-        for (path, text) in svg.chain(self.html.iter().map(|path| (path, player::standalone_page(stories)))) {
-            synod_files::write::replace(path, text.as_bytes())
-                .map_err(|error| Failure::file(path, &error))?;
+        let svg = self.svg.iter().map(|path| (DIAGRAM_FILE, path, diagram::draw(&stories[0])));
+        let html = self.html.iter().map(|path| (PAGE_FILE, path, player::standalone_page(stories)));
+        for (kind, path, text) in svg.chain(html) {
+            kind.write(path, &text)?;
             context.output.note(format_args!("wrote {}", path.display()));
         }
         Ok(())

@@ -1,17 +1,55 @@
-//! Saves a change file, so that neither a power cut nor a full disk destroys the signatures collected in it.
+//! Writes the files that users name in flags such as `--out`.
+//!
+//! A mistyped name must not destroy a key or a backup, so a command replaces only its own kind of file. Neither a power
+//! cut nor a full disk destroys the earlier contents, such as the signatures collected in a change file.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use synod_api::codes;
+use synod_files::read::read_text;
 use synod_files::write::replace_shared_with;
 
+use crate::failure::{Failure, Outcome};
 use crate::ownership::copy_owner;
+
+/// The size of the largest file that can be an earlier output of a command.
+const LENGTH_LIMIT: usize = 256 * 1024 * 1024;
+
+/// A kind of text file that a command writes, and may therefore replace.
+pub(crate) struct OutputKind {
+    /// The flag that names the file.
+    pub(crate) flag: &'static str,
+    /// The kind's name with its article, such as `a proof`.
+    pub(crate) name: &'static str,
+    /// Returns true if a text is of this kind.
+    pub(crate) is_own: fn(&str) -> bool,
+}
+
+impl OutputKind {
+    /// Fails if `path` holds anything other than this kind of output. A slow command calls this before its work.
+    pub(crate) fn require_replaceable(&self, path: &Path) -> Outcome<()> {
+        let has_contents = path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0);
+        if !has_contents || read_text(path, LENGTH_LIMIT).is_ok_and(|text| (self.is_own)(&text)) {
+            return Ok(());
+        }
+        let message =
+            format!("{} holds something other than {}, and will not be replaced", path.display(), self.name);
+        Err(Failure::failed(codes::EXISTS, message).hint(format!("choose another file with {}", self.flag)))
+    }
+
+    /// Writes `text` to `path`, unless that would replace another kind of file.
+    pub(crate) fn write(&self, path: &Path, text: &str) -> Outcome<()> {
+        self.require_replaceable(path)?;
+        save(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))
+    }
+}
 
 /// Writes `contents` to `path` durably, and atomically if the file can be replaced. An existing file keeps its
 /// owner, its mode and its links.
-pub(super) fn save(path: &Path, contents: &[u8]) -> io::Result<()> {
+pub(crate) fn save(path: &Path, contents: &[u8]) -> io::Result<()> {
     if path.is_symlink() && !path.exists() {
         // Create the link's target, so that the target is replaced instead of the link.
         File::create(path)?;
