@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use synod_api::types::{CommitteeView, MemberView};
+use synod_api::types::{CommitteeView, MemberView, NoVote};
 
 use crate::failure::Outcome;
 use crate::output::escape_line;
@@ -42,8 +42,10 @@ pub(crate) fn lasting_disconnection_warnings(
 /// if no member has reported its connections. Stalled members are skipped, because the reports omit them.
 pub(crate) fn disconnection_warnings(view: &CommitteeView) -> Vec<String> {
     let running = running_members(view);
+    // Other members leave a stalled or waiting member out of their reports, even if they are connected to it.
+    let is_reported = |member: &&MemberView| !member.stalled && member.no_vote != Some(NoVote::Copied);
     let members: Vec<&MemberView> =
-        view.members.iter().filter(|member| running.contains(&member.index) && !member.stalled).collect();
+        view.members.iter().filter(|member| running.contains(&member.index)).filter(is_reported).collect();
     let pairs = members
         .iter()
         .enumerate()

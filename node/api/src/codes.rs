@@ -325,6 +325,7 @@ codes! {
         VIEW_CHANGE = "view_change", "the committee is changing its leader", documented;
         ALONE_IN_VIEW = "alone_in_view", "a member is in a later view than the others", documented;
         FORK = "fork", "nodes have different final blocks";
+        NOT_COMPARED = "not_compared", "a node's final blocks cannot be compared with those of the other nodes";
         HASH_SPLIT = "hash_split", "members computed different hashes for one block", documented;
         NOBODY_MINES = "nobody_mines", "no block arrives, and no miner is working";
         MINER_IDLE = "miner_idle", "the node's miner is enabled, but does not search";

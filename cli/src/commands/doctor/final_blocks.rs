@@ -20,8 +20,8 @@ pub(super) enum FinalBlocks {
     Unknown(Concern),
 }
 
-/// Compares the final blocks of nodes that have returned these statuses.
-pub(super) fn compare(nodes: &[(Node, StatusView)]) -> FinalBlocks {
+/// Compares the final blocks of nodes that have returned these statuses. The `rejecting` nodes have returned none.
+pub(super) fn compare(nodes: &[(Node, StatusView)], rejecting: &[String]) -> FinalBlocks {
     // A node that waits for disk space or a repair serves no blocks, like a node that is down.
     let serves_chain =
         |status: &StatusView| status.facts.get("serves_chain").is_none_or(|fact| fact != "false");
@@ -30,7 +30,16 @@ pub(super) fn compare(nodes: &[(Node, StatusView)]) -> FinalBlocks {
         height: status.settled_height,
         hash_at: Box::new(move |height| hash_at(node, status, height)),
     });
-    compare_chains(chains.collect(), nodes.iter().any(|(_, status)| has_committee(status)))
+    let compared = compare_chains(chains.collect(), nodes.iter().any(|(_, status)| has_committee(status)));
+    match rejecting.first() {
+        Some(address) if compared == FinalBlocks::Agree => {
+            let sentence =
+                format!("the final blocks of {address} cannot be compared, because it rejected the request");
+            let hint = "try again if that node is busy, and otherwise give the CLI its token, or leave it out of --rpc";
+            FinalBlocks::Unknown(Concern::new(codes::NOT_COMPARED, false, sentence, hint))
+        }
+        _ => compared,
+    }
 }
 
 /// One node's final blocks.
@@ -87,7 +96,7 @@ fn uncompared_concern(height: Height, name: &str) -> Concern {
     );
     let hint =
         format!("try again when {name} has caught up, or add a node that has the whole chain to --rpc");
-    Concern::new(codes::PRUNED, false, sentence, hint)
+    Concern::new(codes::NOT_COMPARED, false, sentence, hint)
 }
 
 #[cfg(test)]

@@ -93,8 +93,9 @@ impl Doctor {
         warnings.extend(status.reach.as_ref().and_then(reachability::lost_port_warning));
         let reach = reachability::describe_reachability(status);
         let names = member_names_by_peer_id(&answering);
-        let Survey { witnesses, responding } = survey::query_all(context, &answering, &names, &mut warnings)?;
-        let final_blocks = final_blocks::compare(&responding);
+        let Survey { witnesses, responding, rejecting } =
+            survey::query_all(context, &answering, &names, &mut warnings)?;
+        let final_blocks = final_blocks::compare(&responding, &rejecting);
         warnings.extend(catalogue::warnings(context, &answering, &witnesses));
         warnings.extend(cache::warnings(&witnesses));
         let now = now_seconds();

@@ -28,6 +28,8 @@ pub(super) struct Survey {
     pub(super) witnesses: Vec<Witness>,
     /// The nodes of this network that have returned their status.
     pub(super) responding: Vec<(Node, StatusView)>,
+    /// The nodes that run, but have rejected the request.
+    pub(super) rejecting: Vec<String>,
 }
 
 /// Collects the status of every known node, retrying briefly while some nodes are disconnected from each
@@ -89,6 +91,7 @@ fn query_statuses(nodes: &[(Option<String>, Located)], first: &StatusView) -> Ou
     });
     let mut witnesses = Vec::with_capacity(nodes.len());
     let mut responding = Vec::new();
+    let mut rejecting = Vec::new();
     let mut denials = Vec::new();
     for ((name, node), response) in nodes.iter().zip(response) {
         let answer = match response {
@@ -106,10 +109,14 @@ fn query_statuses(nodes: &[(Option<String>, Located)], first: &StatusView) -> Ou
             }
             Ok(Err(CallError::Denied(failure))) => {
                 denials.push(format!("{failure}; {}", failure.next_step().unwrap_or_default()));
+                rejecting.push(node.url.to_string());
                 continue;
             }
             // A node that rejects a status request is merely busy.
-            Ok(Err(CallError::Refused(_))) | Err(_) => continue,
+            Ok(Err(CallError::Refused(_))) | Err(_) => {
+                rejecting.push(node.url.to_string());
+                continue;
+            }
         };
         let name = match &answer {
             Answer::Status(status) => status.name.clone(),
@@ -117,5 +124,5 @@ fn query_statuses(nodes: &[(Option<String>, Located)], first: &StatusView) -> Ou
         };
         witnesses.push(Witness { name, answer });
     }
-    Ok((Survey { witnesses, responding }, denials))
+    Ok((Survey { witnesses, responding, rejecting }, denials))
 }

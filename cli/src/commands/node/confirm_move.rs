@@ -9,7 +9,9 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_node::config::Config;
-use synod_node::driver::{confirm_journal_identity, has_vote_journal, unconfirmed_journal_identity};
+use synod_node::driver::{
+    DirectoryIdentity, confirm_journal_identity, has_vote_journal, unconfirmed_journal_identity,
+};
 use synod_node::home;
 
 use crate::context::Context;
@@ -57,7 +59,9 @@ impl ConfirmMove {
                 "a member without a journal must rejoin; see \"Replace a lost disk\" in docs/recovery.md",
             ));
         }
-        let Some(identity) = unconfirmed_journal_identity(&config.folder) else { return Ok(None) };
+        let Some(identity) = unconfirmed_journal_identity(&config.folder) else {
+            return self.require_own_identity(config).map(|()| None);
+        };
         if self.identity != Some(identity.to_string()) {
             let sentence = match &self.identity {
                 Some(_) => {
@@ -74,14 +78,28 @@ impl ConfirmMove {
         confirm_journal_identity(&config.folder, &identity).map_err(|error| failure(&error.into()))?;
         Ok(Some(identity.to_string()))
     }
+
+    /// Rejects the identity of another directory, which suggests that the command runs in the original of the copy.
+    fn require_own_identity(&self, config: &Config) -> Outcome<()> {
+        let own = DirectoryIdentity::of_journal(&config.folder).map_err(|error| failure(&error.into()))?;
+        if self.identity.as_ref().is_none_or(|given| *given == own.to_string()) {
+            return Ok(());
+        }
+        let sentence = format!(
+            "the vote journal of {} in this directory is no copy, and has another identity",
+            config.name
+        );
+        Err(Failure::failed(codes::JOURNAL_COPIED, sentence)
+            .hint("run the command in the directory of the waiting node"))
+    }
 }
 
 impl fmt::Display for Confirmation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match (&self.confirmed, self.is_running) {
             (None, _) => "✓ the vote journal needs no confirmation",
-            (Some(_), true) => "✓ the move is confirmed, and the running node stops waiting",
-            (Some(_), false) => "✓ the move is confirmed, and the node will not wait at its next start",
+            (Some(_), true) => "✓ the move is confirmed, and the running node stops waiting; now delete the original's votes/",
+            (Some(_), false) => "✓ the move is confirmed, and the node will not wait at its next start; now delete the original's votes/",
         })
     }
 }

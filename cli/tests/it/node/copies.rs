@@ -50,7 +50,7 @@ fn gen_3_a_restored_member_waits_for_the_only_witness_and_counts_as_absent() {
     let net = three_paxos_members();
     restore_beside_lagging_member(&net, |_| ());
 
-    net.until_probe_fails(1, "voting", "may be outdated: it waits for node0");
+    net.until_probe_fails(1, "voting", "may be outdated: it waits for node0 (no response)");
     assert_eq!(net.ordering_fact(1, "votes"), "false");
     net.until_probe_fails(2, "to-stop", "node1 does not vote");
     net.until("the advice", || doctor(&net, 2).stderr.contains("node1 waits for the other members"));

@@ -5,19 +5,20 @@ use crate::codes;
 use crate::types::Concern;
 
 /// Returns the health warning for the node `name`, whose vote journal is an unconfirmed copy with this `identity`.
-/// `missing_members` have not responded yet, or have no vote journal.
+/// `missing_members` describes the members that have not confirmed the copy.
 pub fn of_copied_journal(name: &str, identity: &str, missing_members: &[String], is_member: bool) -> Concern {
+    let consequence = if is_member { "does not vote" } else { "could not vote if it joined the committee" };
     let mut sentence = format!(
-        "{name} does not vote, because its vote journal (votes/) was copied or moved, and may be outdated"
+        "{name} {consequence}, because its vote journal (votes/) was copied or moved, and may be outdated"
     );
     if !missing_members.is_empty() {
         let missing: Vec<&str> = missing_members.iter().map(String::as_str).collect();
         sentence.push_str(&format!(": it waits for {}", join_names(&missing)));
     }
     let hint = format!(
-        "start the other members, and the wait ends by itself. If you have only moved the data directory of {name}, and the \
-         original has not run since, run `synod node confirm-move {identity}` in that directory. If you have restored a \
-         backup, see \"Restore a machine from a backup\" in docs/recovery.md"
+        "the wait ends by itself when {name} reaches a quorum of other members that vote. If you have only moved its data \
+         directory, and the original has not run since, run `synod node confirm-move {identity}` in the new directory. If \
+         you have restored a backup, see \"Restore a machine from a backup\" in docs/recovery.md"
     );
     Concern::new(codes::JOURNAL_COPIED, is_member, sentence, hint)
 }
@@ -25,9 +26,9 @@ pub fn of_copied_journal(name: &str, identity: &str, missing_members: &[String],
 /// Returns the health warning for the node `name`, whose vote journal has looked like a copy at several recent starts.
 pub fn of_unstable_journal_identity(name: &str) -> Concern {
     let sentence = format!(
-        "the identity of the vote journal (votes/) of {name} changes at every start, so each start waits for the other members"
+        "the identity of the vote journal (votes/) of {name} has changed at its last two starts, and each such start waits for the other members"
     );
-    let hint = "keep the data directory on a file system that preserves inodes and creation times, such as ext4 or XFS, and \
-                do not copy the directory before a start";
+    let hint = "unless you have moved the data directory twice, the identity changes at every start: keep the directory on \
+                a file system that preserves inodes and creation times, such as ext4 or XFS, and do not copy it before a start";
     Concern::new(codes::JOURNAL_IDENTITY_UNSTABLE, false, sentence, hint)
 }

@@ -82,7 +82,9 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     concerns.extend(members.diagnose_lagging_members());
     // If no quorum can ever form again, no member can rejoin.
     if stops.as_ref().is_none_or(|stop| stop.code != codes::QUORUM_LOST) {
-        concerns.extend(members.diagnose_non_voting_members());
+        let (waiting, others): (Vec<_>, Vec<_>) = members.lost.iter().partition(|member| is_waiting(member));
+        concerns.extend(diagnose_non_voting_members(&others));
+        concerns.extend(diagnose_non_voting_members(&waiting));
     }
     concerns.extend(diagnose_member_clocks(facts.view));
     stops.into_iter().chain(concerns).collect()
@@ -301,8 +303,7 @@ impl<'a> Members<'a> {
         let members = self.view.members.len();
         let quorum = self.quorum();
         // A member that waits with a copied journal can vote again without anybody's approval.
-        let is_permanent = |member: &&MemberView| member.no_vote != Some(NoVote::Copied);
-        let lost: Vec<&MemberView> = self.lost.iter().copied().filter(is_permanent).collect();
+        let lost: Vec<&MemberView> = self.lost.iter().copied().filter(|member| !is_waiting(member)).collect();
         (members - lost.len() < quorum).then(|| {
             let sentence = format!(
                 "{} lost the record of how {} voted and cannot vote; {quorum} of {members} members \
@@ -333,15 +334,14 @@ impl<'a> Members<'a> {
             if !self.stalled.is_empty() {
                 causes.push(format!("Stalled: {}", names(&self.stalled)));
             }
-            let without = if self.lost.is_empty() {
-                String::new()
-            } else {
-                format!("; {} cannot vote", names(&self.lost))
-            };
+            let mut causes = causes.join(". ");
+            if !self.lost.is_empty() {
+                let separator = if causes.is_empty() { "" } else { "; " };
+                causes.push_str(&format!("{separator}{} cannot vote", names(&self.lost)));
+            }
             let sentence = format!(
-                "{} of {members} members take part, but {quorum} are needed: no payment becomes final. {}{without}",
+                "{} of {members} members take part, but {quorum} are needed: no payment becomes final. {causes}",
                 self.voting,
-                causes.join(". "),
             );
             let hint = self.hint(
                 "start the missing members (`synod testnet up` on a local network); `synod chain validators` \
@@ -391,7 +391,7 @@ impl<'a> Members<'a> {
                 names(&self.stalled)
             ));
         }
-        if let Some(waiting) = self.lost.iter().find(|member| member.no_vote == Some(NoVote::Copied)) {
+        if let Some(waiting) = self.lost.iter().find(|member| is_waiting(member)) {
             hints.push(waiting_member_hint(waiting));
         }
         hints.join("; ")
@@ -424,21 +424,26 @@ impl<'a> Members<'a> {
             more => format!("can lose {more} more"),
         }
     }
+}
 
-    /// Returns a health warning about committee members that are running but do not vote. If this node is
-    /// such a member, the warning names only this node.
-    fn diagnose_non_voting_members(&self) -> Option<Concern> {
-        let own = self.lost.iter().find(|member| member.this_node);
-        let member = own.or(self.lost.first())?;
-        let who = match own {
-            Some(own) => format!("this node is member {} and does", own.name),
-            None if self.lost.len() == 1 => format!("{} does", member.name),
-            None => format!("{} do", names(&self.lost)),
-        };
-        let sentence = format!("{who} not vote: {}", member.no_vote.unwrap_or(NoVote::Unknown));
-        let code = if own.is_some() { codes::NO_VOTE } else { codes::MEMBER_WITHOUT_VOTE };
-        Some(concern_with_remedy(code, sentence, member))
-    }
+/// Returns a health warning about committee members that are running but do not vote. If this node is such a member,
+/// the warning names only this node.
+fn diagnose_non_voting_members(members: &[&MemberView]) -> Option<Concern> {
+    let own = members.iter().find(|member| member.this_node);
+    let member = own.or(members.first())?;
+    let who = match own {
+        Some(own) => format!("this node is member {} and does", own.name),
+        None if members.len() == 1 => format!("{} does", member.name),
+        None => format!("{} do", names(members)),
+    };
+    let sentence = format!("{who} not vote: {}", member.no_vote.unwrap_or(NoVote::Unknown));
+    let code = if own.is_some() { codes::NO_VOTE } else { codes::MEMBER_WITHOUT_VOTE };
+    Some(concern_with_remedy(code, sentence, member))
+}
+
+/// Returns true if the member waits with a copied vote journal.
+fn is_waiting(member: &MemberView) -> bool {
+    member.no_vote == Some(NoVote::Copied)
 }
 
 /// Returns a health warning whose hint explains how the member can vote again.

@@ -29,11 +29,11 @@
 //!
 //! A copied journal does not vote before the evidence can have arrived ([`super::copies`]). A journal is not
 //! recognised as a copy if it was restored from a disk image or over the existing files, or if no node of release 0.9.0 or
-//! later had started with it before the backup. Such a node waits for its peers for only a few seconds.
+//! later had started with it before the backup. Neither is the original of a moved directory. Such a node waits for its peers for only a few seconds.
 //!
 //! In these cases, no evidence reaches the node, or the node cannot recognise it:
 //!
-//! - All signers of the forgotten blocks were restored.
+//! - All signers of the forgotten blocks were restored, or the member was the only one at the time of the backup.
 //! - The member voted after the backup, but none of those signatures became part of a certificate.
 //! - Only the journal was restored, the node still has its newer blocks, and no epoch has ended since the
 //!   backup.

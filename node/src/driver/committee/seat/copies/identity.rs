@@ -28,7 +28,10 @@ pub struct DirectoryIdentity(String);
 
 impl DirectoryIdentity {
     /// Returns the identity of the vote journal in the data directory `folder`.
-    pub(super) fn of_journal(folder: &Path) -> Result<Self, NodeError> {
+    ///
+    /// # Errors
+    /// Fails if there is no journal, or on an I/O error.
+    pub fn of_journal(folder: &Path) -> Result<Self, NodeError> {
         let votes = folder.join(VOTES);
         let metadata = votes.metadata().map_err(failed(&votes))?;
         // Some file systems store no creation time.

@@ -25,7 +25,7 @@ use synod_consensus_core::Journal;
 use synod_consensus_core::committee::Committee;
 use synod_types::address::address_of;
 use synod_types::committee::Member;
-use synod_types::{Epoch, PublicKey, SecretKey};
+use synod_types::{Epoch, Height, PublicKey, SecretKey};
 
 use self::identity::{CopyBaseline, DirectoryIdentity, IdentityNote, confirm_journal_identity};
 use self::rule::Witnesses;
@@ -39,10 +39,12 @@ use crate::rpc::types::NoVote;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::driver) struct UnconfirmedCopy {
     pub(in crate::driver) identity: DirectoryIdentity,
-    /// The names of the other members that do not count as witnesses yet.
+    /// The other members that do not count as witnesses yet, each with the reason.
     pub(in crate::driver) missing_members: Vec<String>,
     /// The epoch that the node is in.
     epoch: Epoch,
+    /// The highest block that the copy had stored or voted on when its wait began.
+    baseline: Height,
 }
 
 impl OwnSeat {
@@ -108,8 +110,9 @@ impl OwnSeat {
         if stored_note.as_ref() != Some(&note) {
             note.write(folder)?;
         }
+        let baseline = note.baseline.map(|baseline| baseline.height).unwrap_or_default();
         let missing_members = no_witnesses.missing_members(committee, self.own_key_in(committee));
-        let copy = UnconfirmedCopy { identity, missing_members, epoch: committee.epoch() };
+        let copy = UnconfirmedCopy { identity, missing_members, epoch: committee.epoch(), baseline };
         self.0.copy.send_replace(is_copy.then_some(copy));
         Ok(())
     }

@@ -9,13 +9,15 @@
 //! - If every other member is a witness, all remaining signers have responded. Without this case, a committee whose
 //!   members have all moved would never vote again.
 //!
-//! A member that has lost its vote journal is never a witness, because it may have lost the evidence with it.
+//! Two kinds of member are no witnesses, because they may have lost the evidence. The first has lost its vote journal.
+//! The second has a block that the copy never had, but no certificate for it: certificates are written in the
+//! background, so a crash can lose the certificate of a final block.
 
 use std::collections::BTreeMap;
 
 use synod_consensus_core::committee::Committee;
-use synod_types::PublicKey;
 use synod_types::committee::Member;
+use synod_types::{Height, PublicKey};
 
 use crate::driver::committee::seat::is_mutant;
 
@@ -29,16 +31,37 @@ pub(in crate::driver::committee::seat) enum MemberState {
     WithoutJournal,
 }
 
-/// The members that have responded in one epoch, by their validator keys.
+/// A member's response that holds no evidence against the copy.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::driver::committee::seat) struct Response {
+    pub(in crate::driver::committee::seat) state: MemberState,
+    /// The height of the member's last block.
+    pub(in crate::driver::committee::seat) height: Height,
+    /// The height of the member's newest certificate.
+    pub(in crate::driver::committee::seat) certified: Height,
+}
+
+/// The members that have responded in one epoch.
 #[derive(Debug, Clone, Default)]
-pub(in crate::driver::committee::seat) struct Witnesses(BTreeMap<PublicKey, MemberState>);
+pub(in crate::driver::committee::seat) struct Witnesses {
+    /// The highest block that the copy had stored or voted on when its wait began.
+    baseline: Height,
+    responses: BTreeMap<PublicKey, Response>,
+}
 
 impl Witnesses {
+    pub(in crate::driver::committee::seat) fn new(baseline: Height) -> Self {
+        Self { baseline, responses: BTreeMap::new() }
+    }
+
     /// Records the latest response of a member of the epoch.
-    pub(in crate::driver::committee::seat) fn record(&mut self, member: PublicKey, state: MemberState) {
-        if state != MemberState::WithoutJournal || is_mutant("gen-3-copy-any-witness") {
-            self.0.insert(member, state);
+    pub(in crate::driver::committee::seat) fn record(&mut self, member: PublicKey, mut response: Response) {
+        // The copy has signed nothing since the member's first response. Later blocks must not count, because the
+        // newest block of a busy chain may never have a certificate yet.
+        if let Some(earlier) = self.responses.get(&member) {
+            response.height = response.height.min(earlier.height);
         }
+        self.responses.insert(member, response);
     }
 
     /// Returns true if the wait may end. `own_key` is `None` if this node is not a member.
@@ -47,20 +70,35 @@ impl Witnesses {
         committee: &Committee,
         own_key: Option<PublicKey>,
     ) -> bool {
-        let is_voting = |member: &&Member| match self.0.get(&member.key) {
-            Some(state) => *state == MemberState::Voting || is_mutant("gen-3-copy-any-quorum"),
-            None => false,
+        let is_voting = |member: &&Member| match self.witness_state(member) {
+            Ok(state) => state == MemberState::Voting || is_mutant("gen-3-copy-any-quorum"),
+            Err(_) => false,
         };
         let has_voting_quorum =
             other_members(committee, own_key).filter(is_voting).count() >= committee.quorum();
-        let have_all_responded = self.missing_members(committee, own_key).is_empty();
+        let have_all_responded =
+            other_members(committee, own_key).all(|member| self.witness_state(member).is_ok());
         has_voting_quorum || (have_all_responded && !is_mutant("gen-3-copy-needs-quorum"))
     }
 
-    /// Returns the names of the other members that are not witnesses.
+    /// Describes each other member that is not a witness.
     pub(super) fn missing_members(&self, committee: &Committee, own_key: Option<PublicKey>) -> Vec<String> {
-        let missing = other_members(committee, own_key).filter(|member| !self.0.contains_key(&member.key));
-        missing.map(|member| member.name.clone()).collect()
+        let describe =
+            |member: &Member| Some(format!("{} ({})", member.name, self.witness_state(member).err()?));
+        other_members(committee, own_key).filter_map(describe).collect()
+    }
+
+    /// Returns the state of a witness, or the reason why the member is none.
+    fn witness_state(&self, member: &Member) -> Result<MemberState, &'static str> {
+        let response = self.responses.get(&member.key).ok_or("no response")?;
+        if response.state == MemberState::WithoutJournal && !is_mutant("gen-3-copy-any-witness") {
+            return Err("has no vote journal");
+        }
+        if response.height > response.certified.max(self.baseline) && !is_mutant("gen-3-copy-ignores-blocks")
+        {
+            return Err("has a later block without a certificate");
+        }
+        Ok(response.state)
     }
 }
 

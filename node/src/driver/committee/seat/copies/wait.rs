@@ -8,7 +8,7 @@ use synod_types::Epoch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::rule::{MemberState, Witnesses};
+use super::rule::{MemberState, Response, Witnesses};
 use super::waiting_members::{connected_member_keys, request_is_waiting};
 use crate::blocking;
 use crate::driver::committee::epoch::EpochState;
@@ -22,20 +22,17 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// Collects witnesses whenever the vote journal is an unconfirmed copy, until the future is dropped.
 pub(in crate::driver) async fn run(inquiry: BackupInquiry) {
-    let mut copy = inquiry.seat.0.copy.subscribe();
+    let mut copies = inquiry.seat.0.copy.subscribe();
     let mut witnesses = Witnesses::default();
     let mut waiting_for = None;
     loop {
-        let identity = match copy.wait_for(Option::is_some).await {
-            Ok(copy) => copy.as_ref().map(|copy| copy.identity.clone()),
-            Err(_) => return,
-        };
+        let Ok(Some(copy)) = copies.wait_for(Option::is_some).await.map(|copy| copy.clone()) else { return };
         let current = inquiry.shared_epoch.current();
         // A response says nothing about another epoch or another journal.
-        let subject = Some((current.epoch(), identity));
+        let subject = Some((current.epoch(), copy.identity, copy.baseline));
         if waiting_for != subject {
             waiting_for = subject;
-            witnesses = Witnesses::default();
+            witnesses = Witnesses::new(copy.baseline);
         }
         run_round(&inquiry, &current, &mut witnesses).await;
         sleep(PAUSE).await;
@@ -53,14 +50,14 @@ async fn run_round(inquiry: &BackupInquiry, current: &EpochState, witnesses: &mu
     while !end_wait_if_due(inquiry, current, witnesses).await
         && let Some(response) = requests.join_next().await
     {
-        if let Ok(Some((key, state))) = response {
-            witnesses.record(key, state);
+        if let Ok(Some((key, response))) = response {
+            witnesses.record(key, response);
         }
     }
 }
 
-/// Returns the state of a member in `epoch`, after its certificates have been checked for evidence.
-async fn query_member(inquiry: &BackupInquiry, peer: PeerName, epoch: Epoch) -> Option<MemberState> {
+/// Returns the response of a member in `epoch`, after its certificates have been checked for evidence.
+async fn query_member(inquiry: &BackupInquiry, peer: PeerName, epoch: Epoch) -> Option<Response> {
     let network = &inquiry.network;
     let status = timeout(TIMEOUT, network.query_unshared(peer, Subject::Sync, status_request())).await;
     let status = decode_status(network, peer, &status.ok()?.ok()?)?;
@@ -73,8 +70,10 @@ async fn query_member(inquiry: &BackupInquiry, peer: PeerName, epoch: Epoch) -> 
     };
     // The certificates are requested last, so that they cover everything that the member had in that state.
     let certificates = request_latest_signatures(network, peer).await.ok()?;
+    let certified =
+        certificates.iter().map(|certificate| certificate.statement.height).max().unwrap_or_default();
     inquiry.check_response(certificates).await;
-    (status.epoch == epoch).then_some(state)
+    (status.epoch == epoch).then_some(Response { state, height: status.height, certified })
 }
 
 /// Returns true if the node is about to restart or stop.

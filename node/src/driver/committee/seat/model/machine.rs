@@ -21,7 +21,7 @@ use crate::driver::committee::seat::commands::{
 use crate::driver::committee::seat::copies::identity::{
     confirm_journal_identity, forget_journal_identity, unconfirmed_journal_identity,
 };
-use crate::driver::committee::seat::copies::rule::{MemberState, Witnesses};
+use crate::driver::committee::seat::copies::rule::{MemberState, Response, Witnesses};
 use crate::driver::committee::seat::files::NETWORK_NOTE;
 use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
 use crate::driver::committee::seat::keys::OwnKeys;
@@ -197,7 +197,9 @@ impl Machine {
     ) -> Result<(), NodeError> {
         let mut witnesses = Witnesses::default();
         for voter in voters {
-            witnesses.record(voter.public(), MemberState::Voting);
+            let height = self.reached.1;
+            witnesses
+                .record(voter.public(), Response { state: MemberState::Voting, height, certified: height });
         }
         let node = self.node.take().unwrap();
         let starts_again = node.seat.end_wait_if_due(committee, &witnesses)?;
