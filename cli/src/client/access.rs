@@ -5,7 +5,7 @@
 //!
 //! 1. the node in `SYNOD_RPC`, if the token file comes from the environment too;
 //! 2. otherwise, the node in `--rpc` or `SYNOD_RPC`;
-//! 3. otherwise, the user's own nodes on this machine, or the only node among a command's arguments.
+//! 3. otherwise, the user's own nodes on this machine.
 //!
 //! If such a list has several nodes, the token's node is unknown, and the token is sent to none.
 
@@ -83,8 +83,8 @@ impl Access {
         self.apply_with(url, true)
     }
 
-    /// Like [`Self::apply`], but for one of several addresses among a command's arguments.
-    pub(crate) fn apply_to_one_of_several(&self, url: Url) -> Outcome<Url> {
+    /// Like [`Self::apply`], but for an address among a command's arguments, which may be another organisation's.
+    pub(crate) fn apply_to_argument(&self, url: Url) -> Outcome<Url> {
         self.apply_with(url, false)
     }
 

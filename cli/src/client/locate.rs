@@ -106,16 +106,11 @@ fn parse_rpc_address(text: &str) -> Outcome<Located> {
 }
 
 /// Resolves the name of a test network node (`node2` or just `2`), or the address of any node. Returns a
-/// display name and the node. `is_only` is true if the command has no other node among its arguments.
+/// display name and the node.
 ///
 /// # Errors
 /// Fails if `text` is neither a known name nor an address, or if `endpoints.json` is damaged.
-pub(crate) fn locate_named(
-    text: &str,
-    is_only: bool,
-    home: &Home,
-    access: &Access,
-) -> Outcome<(String, Located)> {
+pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<(String, Located)> {
     let full =
         if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("node{text}") } else { text.to_owned() };
     let nodes = read_testnet_endpoints(home)?.map(|endpoints| endpoints.nodes).unwrap_or_default();
@@ -135,7 +130,7 @@ pub(crate) fn locate_named(
         Failure::usage(codes::BAD_RPC, format!("{:?}: {problem}", without_credentials(text)))
     })?;
     let how_to_start = "check the address, and that the node is running".to_owned();
-    let url = if is_only { access.apply(url)? } else { access.apply_to_one_of_several(url)? };
+    let url = access.apply_to_argument(url)?;
     Ok((without_credentials(text), Located { url, how_to_start }))
 }
 

@@ -24,8 +24,8 @@ pub(super) fn unauthorized_failure(url: &Url) -> Failure {
     } else {
         Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} demands a token")).hint(
             format!(
-                "pass your token with --rpc-token-file FILE, and if you use several nodes, write its line as `{url} \
-                 TOKEN`; the node's operator creates one with `synod node token NAME`"
+                "get a token from this node's operator, who creates one with `synod node token NAME`. Write the line `{url} \
+                 TOKEN` to a file, and pass that file with --rpc-token-file FILE"
             ),
         )
     }

@@ -5,7 +5,6 @@ mod compare;
 mod source;
 
 use std::fmt;
-use std::path::Path;
 
 use clap::Args;
 use serde::Serialize;
@@ -105,10 +104,8 @@ struct AccusedMember {
 impl Audit {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("reading certificates");
-        let is_only =
-            self.nodes.iter().filter(|node| !Source::is_data_directory(Path::new(node))).count() == 1;
         let mut sources: Vec<Source> =
-            self.nodes.iter().map(|node| Source::open(node, is_only, context)).collect::<Outcome<_>>()?;
+            self.nodes.iter().map(|node| Source::open(node, context)).collect::<Outcome<_>>()?;
         if let Some(other) = sources.iter().find(|source| source.genesis_hash() != sources[0].genesis_hash())
         {
             let names = format!("{} and {} belong to different networks", sources[0].name, other.name);

@@ -151,7 +151,7 @@ fn a_token_without_a_url_goes_only_to_the_one_node_that_was_named_with_it() {
 
     run("status", &exported).json();
     run(&format!("status --rpc {other}"), &[file]).json();
-    run(&format!("audit {other} {} --rpc-token-file token", node.file("")), &[]).json();
+    assert_eq!(run(&format!("audit {other} {}", node.file("")), &[file]).error_code(1), "unauthorized");
     assert_eq!(run(&format!("status --rpc {other}"), &exported).error_code(1), "unauthorized");
     for command in ["diff", "audit"] {
         for environment in [&exported[..], &[file]] {

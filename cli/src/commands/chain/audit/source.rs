@@ -27,24 +27,20 @@ enum Kind {
 }
 
 impl Source {
-    pub(super) fn is_data_directory(path: &Path) -> bool {
-        path.join(GENESIS_FILE).is_file()
-    }
-
     /// Opens the data directory or connects to the node that `text` identifies. If a node of the local
-    /// network does not respond, its data directory is read instead. `is_only` is true if the audit has no
-    /// other node.
+    /// network does not respond, its data directory is read instead.
     ///
     /// # Errors
     /// Fails if `text` is neither a data directory nor a node, or if the network has no committee.
-    pub(super) fn open(text: &str, is_only: bool, context: &Context) -> Outcome<Self> {
-        if Self::is_data_directory(Path::new(text)) {
+    pub(super) fn open(text: &str, context: &Context) -> Outcome<Self> {
+        let is_folder = |path: &Path| path.join(GENESIS_FILE).is_file();
+        if is_folder(Path::new(text)) {
             return Self::read(text.to_owned(), Path::new(text));
         }
         let home = context.home()?;
-        let (name, located) = locate_named(text, is_only, &home, &context.access)?;
+        let (name, located) = locate_named(text, &home, &context.access)?;
         let folder = home.testnet().join(&name);
-        if Self::is_data_directory(&folder) && !located.url.accepts_connections() {
+        if is_folder(&folder) && !located.url.accepts_connections() {
             return Self::read(name, &folder);
         }
         let node = Node::new(located);

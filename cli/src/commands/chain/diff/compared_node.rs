@@ -32,7 +32,7 @@ pub(super) enum CompareError {
 
 impl ComparedNode {
     pub(super) fn new(text: &str, context: &Context) -> Outcome<Self> {
-        let (name, located) = locate_named(text, false, &context.home()?, &context.access)?;
+        let (name, located) = locate_named(text, &context.home()?, &context.access)?;
         let node = Node::new(located);
         let status = node.status()?;
         Ok(Self { name, status, node })
