@@ -2,6 +2,7 @@
 //!
 //! A member that joined a closed network has an entry in the node allowlist, and the ledger keeps that entry when the
 //! member leaves. The change that removes the member therefore also denies the node, in an amendment that its signers see.
+//! A founding member has no entry, so it gets one if its node is to stay as a follower.
 
 use std::time::{Duration, Instant};
 
@@ -10,13 +11,13 @@ use synod_api::codes;
 use synod_api::types::{ListedNodeView, MemberView};
 use synod_types::PublicKey;
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange};
-use synod_types::rules::{Amendment, Terms};
+use synod_types::rules::{Amendment, NodeId, Terms};
 
 use super::amend::descriptions;
 use super::change::CurrentCommittee;
 use crate::context::Context;
-use crate::failure::Outcome;
-use crate::output::escape_line;
+use crate::failure::{Failure, Outcome};
+use crate::output::{escape_line, shell_quote};
 
 /// The time allowed for a running node to load and announce its next key.
 const NEXT_KEY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,8 +37,9 @@ impl LeavingNodes {
         if self.keep_follower { " --keep-follower" } else { "" }
     }
 
-    /// Adds a `deny_node` amendment to `change` for each listed node of a member that leaves, and appends those
-    /// amendments to the description `what`. Does nothing on an open network, or with `--keep-follower`.
+    /// Adds a `deny_node` amendment to `change` for each listed node of a member that leaves or, with `--keep-follower`,
+    /// an `allow_node` amendment for each unlisted one. Appends those amendments to the description `what`. Does nothing
+    /// on an open network.
     pub(crate) fn deny(
         self,
         context: &Context,
@@ -50,7 +52,7 @@ impl LeavingNodes {
             Err(failure) if failure.code() == codes::OLD_RELEASE => return Ok(()),
             rules => rules?,
         };
-        if self.keep_follower || !rules.settings.closed || rules.nodes.is_empty() {
+        if !rules.settings.closed {
             return Ok(());
         }
         let mut amendments = Vec::new();
@@ -58,11 +60,14 @@ impl LeavingNodes {
             if change.members.iter().any(|staying| staying.key == member.key) {
                 continue;
             }
+            if self.keep_follower {
+                amendments.extend(entry_for_follower(&member, &rules.nodes)?);
+                continue;
+            }
             let successor = change.members.iter().find(|next| next.name == member.name);
-            let entries =
-                entries_of(&member.name, member.peer_id.as_deref(), successor.is_some(), &rules.nodes);
+            let entries = entries_of(&member.name, member.peer_id.as_deref(), &rules.nodes);
             if entries.is_empty() {
-                warn_if_node_is_unknown(context, &member);
+                warn_if_node_is_unknown(context, &member, &rules.nodes);
             } else if !successor.is_some_and(|next| is_next_key_of_same_node(current, &member, next.key)) {
                 amendments.extend(entries.into_iter().map(|name| Amendment::DenyNode(name.to_owned())));
             }
@@ -75,23 +80,31 @@ impl LeavingNodes {
     }
 }
 
-/// Returns the names of the allowlist's entries that have a leaving member's peer id or its name. If the member
-/// `is_replaced`, an entry with its name and another peer id belongs to its new node.
-fn entries_of<'a>(
-    name: &str,
-    peer_id: Option<&str>,
-    is_replaced: bool,
-    listed: &'a [ListedNodeView],
-) -> Vec<&'a str> {
-    let name_decides = !is_replaced || peer_id.is_none();
-    let is_own = |entry: &&ListedNodeView| {
-        peer_id == Some(&entry.peer_id.to_string()) || (name_decides && entry.name == name)
-    };
+/// Returns the names of the allowlist's entries that have a leaving member's peer id or its name. The peer id alone is
+/// not enough, because the member announces it, and may still hold the key of an earlier one.
+fn entries_of<'a>(name: &str, peer_id: Option<&str>, listed: &'a [ListedNodeView]) -> Vec<&'a str> {
+    let is_own = |entry: &&ListedNodeView| peer_id == Some(&entry.peer_id.to_string()) || entry.name == name;
     listed.iter().filter(is_own).map(|entry| entry.name.as_str()).collect()
 }
 
-fn warn_if_node_is_unknown(context: &Context, member: &MemberView) {
-    if member.peer_id.is_none() {
+/// Returns the amendment that lists a leaving member's node, unless the node is listed already.
+fn entry_for_follower(member: &MemberView, listed: &[ListedNodeView]) -> Outcome<Option<Amendment>> {
+    let name = &member.name;
+    match member.peer_id.as_deref().and_then(|id| id.parse::<NodeId>().ok()) {
+        Some(id) if listed.iter().any(|entry| entry.peer_id == id) => Ok(None),
+        Some(id) => Ok(Some(Amendment::AllowNode(name.clone(), id))),
+        None if listed.iter().any(|entry| entry.name == *name) => Ok(None),
+        None => {
+            let message =
+                format!("{} has not announced its peer id, so its node cannot be kept", escape_line(name));
+            Err(Failure::failed(codes::NOT_READY, message)
+                .hint(format!("first run `synod validator allow node {} --peer ID`", shell_quote(name))))
+        }
+    }
+}
+
+fn warn_if_node_is_unknown(context: &Context, member: &MemberView, listed: &[ListedNodeView]) {
+    if member.peer_id.is_none() && !listed.is_empty() {
         context.output.warning(format_args!(
             "{} has not announced its peer id; if `synod chain rules` lists its node under another name, deny that \
              node too",
@@ -119,21 +132,19 @@ fn is_next_key_of_same_node(current: &CurrentCommittee, member: &MemberView, key
 #[cfg(test)]
 mod tests {
     use synod_types::Height;
-    use synod_types::rules::NodeId;
 
     use super::*;
 
     #[test]
-    fn a_leaving_member_loses_the_entries_with_its_peer_id_or_name_but_its_successor_keeps_the_name() {
+    fn a_leaving_member_loses_the_entries_with_its_peer_id_or_name() {
         let listed = [("auditor", 1), ("lyon", 2), ("office", 3)].map(|(name, id)| ListedNodeView {
             name: name.to_owned(),
             peer_id: NodeId([id; 32]),
             since: Height(1),
         });
         let office = NodeId([3; 32]).to_string();
-        assert_eq!(entries_of("lyon", Some(&office), false, &listed), ["lyon", "office"]);
-        assert_eq!(entries_of("lyon", Some(&office), true, &listed), ["office"]);
-        assert_eq!(entries_of("lyon", None, true, &listed), ["lyon"]);
-        assert!(entries_of("oslo", None, false, &listed).is_empty());
+        assert_eq!(entries_of("lyon", Some(&office), &listed), ["lyon", "office"]);
+        assert_eq!(entries_of("lyon", None, &listed), ["lyon"]);
+        assert!(entries_of("oslo", None, &listed).is_empty());
     }
 }

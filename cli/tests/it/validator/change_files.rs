@@ -152,6 +152,16 @@ fn a_switch_or_a_replacement_denies_only_the_nodes_that_leave() {
 }
 
 #[test]
+fn a_founding_member_that_stays_as_a_follower_is_added_to_the_allowlist() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--closed"]);
+    net.until("the peer id", || net.json(&["chain", "validators"])["members"][2]["peer_id"].is_string());
+    validator_json(&net, "remove 2 --keep-follower");
+    assert_eq!(listed_nodes(&net), ["node2"]);
+    net.pay(0);
+    net.until_same_tip(&[0, 2]);
+}
+
+#[test]
 fn each_step_of_a_removal_that_keeps_the_follower_warns_that_it_stays_on_the_allowlist() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--closed"]);
     validator_json(&net, "allow node 2");
