@@ -374,23 +374,34 @@ impl Import {
                  chain without voting until you run `synod validator rejoin`",
             );
         }
-        if imported.lacks_beginning {
-            context.output.warning(
-                "older blocks can be restored only starting at block 1: add the archive that begins \
-                 there",
-            );
+        if imported.lacks_beginning && imported.newer > 0 {
+            context.output.warning(format_args!("{LACKS_BEGINNING}: {ADD_FIRST_ARCHIVE}"));
         }
         let imported = StoredChainReport(imported);
         context.output.result(&imported);
-        if imported.0.is_cut {
-            let message = "an archive is truncated, so the blocks at its end were not imported";
-            return Err(Failure::new(Exit::Verification, codes::INCOMPLETE_ARCHIVE, message).hint(
-                "`synod chain check ARCHIVE` shows whether an archive is complete; use another copy of the truncated one, \
-                 or export to it again, and repeat the import",
-            ));
-        }
-        Ok(())
+        require_complete_import(&imported.0)
     }
+}
+
+const LACKS_BEGINNING: &str = "older blocks can be restored only starting at block 1";
+const ADD_FIRST_ARCHIVE: &str = "add the archive that begins there";
+
+/// Fails if an archive was truncated, or if the archives could restore nothing.
+fn require_complete_import(imported: &Imported) -> Outcome<()> {
+    let incomplete = |message| Failure::new(Exit::Verification, codes::INCOMPLETE_ARCHIVE, message);
+    let use_other_copy = "`synod chain check ARCHIVE` shows what an archive holds; use another copy of the archive, or \
+                          export to it again, and repeat the import";
+    if imported.is_cut {
+        let message = "an archive is truncated, so the blocks at its end were not imported";
+        return Err(incomplete(message).hint(use_other_copy));
+    }
+    if imported.height == Height(0) {
+        return Err(incomplete("the archives hold no block").hint(use_other_copy));
+    }
+    if imported.lacks_beginning && imported.newer == 0 {
+        return Err(incomplete(LACKS_BEGINNING).hint(ADD_FIRST_ARCHIVE));
+    }
+    Ok(())
 }
 
 impl fmt::Display for StoredChainReport<Imported> {

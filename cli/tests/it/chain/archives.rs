@@ -26,6 +26,8 @@ fn the_import_of_a_truncated_archive_fails_and_keeps_the_complete_blocks() {
     };
     let last_certificate = archive_entries(&bytes).last().unwrap().len();
 
+    // Only the archive's header is left.
+    import_cut(archive_entries(&bytes).iter().map(|entry| entry.len()).sum(), &[]);
     import_cut(1, &[]);
     // This cut is inside block 3, in the archive that is read first.
     import_cut(last_certificate + 1, &[text(&part)]);

@@ -94,9 +94,10 @@ pub fn export_chain(
     // Resume after the output file's last verified block, or else after the archive given in
     // `selection.after`.
     let before = own.and_then(|own| own.last).or(other.and_then(|other| other.last));
-    let from = before.map_or(selection.from.unwrap_or(blocks.heights().start).max(Height(1)), |last| {
-        Height(last.height.0 + 1)
-    });
+    // An empty earlier archive ends before block 1. Starting at a pruned node's first block would leave a gap.
+    let first = if selection.after.is_some() { Height(1) } else { blocks.heights().start };
+    let from =
+        before.map_or(selection.from.unwrap_or(first).max(Height(1)), |last| Height(last.height.0 + 1));
     if selection
         .from
         .is_some_and(|wanted| wanted.max(Height(1)) != own.and_then(|own| own.first).unwrap_or(from))
