@@ -324,8 +324,15 @@ impl Testnet {
         let folder = self.lock_to_start()?;
         let node = folder.add_node()?;
         let mut child = process::start(&self.synod, &node)?;
-        process::wait_ready(&mut child, &node)?;
-        Ok(node)
+        match process::wait_ready(&mut child, &node) {
+            // Another network has taken a port. Start the node as `up` does, which moves it to free ports.
+            Err(error) if ports::is_conflict(&error) => {
+                let mut left_out = stopped_nodes(&folder.endpoints()?);
+                left_out.retain(|name| *name != node.name);
+                find(self.start_all(&folder, false, &left_out)?.endpoints, &node.name)
+            }
+            ready => ready.map(|()| node),
+        }
     }
 
     /// Starts one node, unless it is already running.
@@ -507,6 +514,12 @@ fn stop_proxy(folder: &Folder, network: &mut Network) -> Result<(), TestnetError
     // If the proxy was killed earlier, its node faults are still in effect.
     proxy::forget(folder.root());
     folder.write_network(network)
+}
+
+pub(crate) fn stopped_nodes(endpoints: &Endpoints) -> Vec<String> {
+    let stopped =
+        endpoints.nodes.iter().filter(|node| crate::node_pid::listening_pid(&node.folder).is_none());
+    stopped.map(|node| node.name.clone()).collect()
 }
 
 fn find(endpoints: Endpoints, name: &str) -> Result<Endpoint, TestnetError> {

@@ -31,7 +31,7 @@ use crate::atomic_replace::{Exchange, sync};
 use crate::copying::{Zeros, copy, ensure_space_for_restore, sizes, sync_folders};
 use crate::error::TestnetError;
 use crate::folder::{Endpoints, Folder, SNAPSHOTS, file_error, read_json, write_json};
-use crate::network::{Started, Testnet};
+use crate::network::{Started, Testnet, stopped_nodes};
 use crate::plan::MOST_NODES;
 use crate::process;
 
@@ -368,12 +368,6 @@ impl Testnet {
 
 /// The files that describe the network as a whole, which every snapshot must contain.
 const NETWORK_FILES: [&str; 3] = [GENESIS_FILE, "endpoints.json", "network.json"];
-
-fn stopped_nodes(endpoints: &Endpoints) -> Vec<String> {
-    let stopped =
-        endpoints.nodes.iter().filter(|node| crate::node_pid::listening_pid(&node.folder).is_none());
-    stopped.map(|node| node.name.clone()).collect()
-}
 
 /// Returns the chain height in a copied data directory. Opening the block log modifies the copy, in the same
 /// way as the node's next start would.

@@ -31,4 +31,8 @@ fn a_node_is_started_again_while_it_loses_a_port_that_is_free_again_afterwards()
     let testnet = Testnet::new(&program, &net.0.path().join("testnet"));
     assert_eq!(testnet.up(&testnet.options().unwrap()).unwrap().started, ["node0"]);
     assert!(fs::read_to_string(program.with_extension("starts")).unwrap().lines().count() >= 5);
+
+    // The next start finds that port taken by node0.
+    fs::write(program.with_extension("starts"), "\n\n\n").unwrap();
+    assert_eq!(testnet.join().unwrap().name, "node1");
 }
