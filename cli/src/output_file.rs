@@ -11,6 +11,8 @@ use std::path::Path;
 use synod_api::codes;
 use synod_files::read::read_text;
 use synod_files::write::replace_shared_with;
+use synod_node::driver::archive_network;
+use synod_node::identity;
 
 use crate::failure::{Failure, Outcome};
 use crate::ownership::copy_owner;
@@ -45,6 +47,13 @@ impl OutputKind {
         self.require_replaceable(path)?;
         save(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))
     }
+}
+
+/// Returns true if `path` holds a key or an archive of the chain, which may be the only copy.
+pub(crate) fn is_key_or_archive(path: &Path) -> bool {
+    // Reading a pipe or a terminal would block.
+    path.is_file()
+        && (identity::address_in(path).is_ok_and(|key| key.is_some()) || archive_network(path).is_ok())
 }
 
 /// Writes `contents` to `path` durably, and atomically if the file can be replaced. An existing file keeps its

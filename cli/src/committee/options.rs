@@ -3,13 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use synod_api::codes;
 use synod_types::committee::{CommitteeChange, SignedChange};
 
 use super::change::{self, Approvers, CurrentCommittee};
 use super::submission::SubmissionOptions;
 use super::{file, ready};
 use crate::context::Context;
-use crate::failure::Outcome;
+use crate::failure::{Failure, Outcome};
+use crate::output_file::is_key_or_archive;
 
 /// The flags shared by all commands that create a committee change.
 #[derive(Debug, Args)]
@@ -40,6 +42,11 @@ impl ChangeOptions {
         // switch is the exception, and is rejected immediately.
         let is_binding = self.out.is_none() || change::ordering_of(&change) != current.record.ordering;
         let mut signed = match &self.out {
+            Some(path) if is_key_or_archive(path) => {
+                let message =
+                    format!("{} holds a key or an archive, and will not be replaced", path.display());
+                return Err(Failure::failed(codes::EXISTS, message).hint("choose another file with --out"));
+            }
             Some(path) if !self.overwrite => file::prepare_change_keeping_signatures(path, &current, change)?,
             _ => SignedChange::new(change),
         };

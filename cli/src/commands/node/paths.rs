@@ -5,11 +5,11 @@ use std::path::Path;
 use rustix::fs::{Access, access};
 use synod_api::codes;
 use synod_node::config::Config;
-use synod_node::driver::archive_network;
 use synod_node::home::GENESIS_FILE;
-use synod_node::identity::{self, KeyPaths};
+use synod_node::identity::KeyPaths;
 
 use crate::failure::{Failure, Outcome};
+use crate::output_file::is_key_or_archive;
 
 /// Fails if `--log-file` names a key, an archive, or a file that the node reads. Log lines would ruin such a file, and
 /// the rotation would delete it in the end.
@@ -23,8 +23,7 @@ pub(super) fn require_harmless_log_file(log_file: &Path, config_file: &Path, con
     inputs.extend(config.rpc.find_tokens_file().map(Path::to_owned));
     inputs.extend(config.rpc.catalogue.clone());
     let is_input = inputs.iter().any(|input| input.canonicalize().is_ok_and(|input| input == target));
-    let is_key = identity::address_in(&target).is_ok_and(|key| key.is_some());
-    if is_input || is_key || archive_network(&target).is_ok() {
+    if is_input || is_key_or_archive(&target) {
         let message = format!("{} is not a log, and log lines would ruin it", log_file.display());
         return Err(Failure::failed(codes::EXISTS, message).hint("choose another file with --log-file"));
     }

@@ -99,7 +99,10 @@ impl Token {
             .map_err(|error| config_failure(error.to_string()))?;
         let found = config.rpc.find_tokens_file();
         if found.is_none() && (self.list || self.withdraw) {
-            let message = format!("{} has no tokens file: the node admits everybody", self.config.display());
+            let message = format!(
+                "{} has no tokens file, so the node starts without requiring tokens",
+                self.config.display()
+            );
             return Err(
                 Failure::failed(codes::NO_TOKENS, message).hint("`synod node token NAME` creates one")
             );

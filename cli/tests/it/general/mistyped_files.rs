@@ -27,6 +27,9 @@ fn proofs_and_logs_replace_no_archive_and_no_file_of_a_node() {
         assert_is_kept(&net, "chain proof dev0 --out", file);
         assert_is_kept(&net, &format!("node --config {} --log-file", config.display()), file);
     }
+    for file in [&archive, &key] {
+        assert_is_kept(&net, "validator set block_bytes=1MiB --overwrite --out", file);
+    }
     for account in ["dev0", "dev1"] {
         net.json(&["chain", "proof", account, "--out", proof.to_str().unwrap()]);
     }
