@@ -67,7 +67,7 @@ fn the_doctor_finds_a_fork_between_chains_of_different_lengths() {
     let net = three_paxos_members();
     // Without its identity, the backup is as undetectable as a disk image.
     restore_beside_lagging_member(&net, |backup| {
-        std::fs::remove_file(backup.join("votes/identity.json")).unwrap()
+        std::fs::remove_file(backup.join("votes/identity.json")).unwrap();
     });
     for _ in 0..2 {
         net.json(&["wallet", "send", "--from", "dev3", "--to", "dev4", "1", "--again", "--rpc", &net.rpc(2)]);

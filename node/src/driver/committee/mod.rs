@@ -11,6 +11,7 @@
 //! - [`wire`] sends and verifies messages, and [`input_queue`] passes them to consensus.
 //! - [`payload`] encodes and validates payloads, and [`execution`] turns them into blocks.
 //! - [`seat`] manages this node's keys and vote journal, and [`queries`] queries peers about who may vote.
+//! - [`copy_wait`] asks the other members to confirm a copied vote journal.
 //! - [`proofs`] stores certificates and evidence.
 //! - [`catch_up`] fetches and serves blocks and snapshots.
 //! - [`changes`] supports changes of the members, the protocol and the rules.
@@ -25,6 +26,7 @@ pub(super) mod catch_up;
 pub(super) mod changes;
 pub(super) mod clocks;
 pub(super) mod contacts;
+pub(super) mod copy_wait;
 pub(super) mod epoch;
 pub(super) mod execution;
 #[cfg(test)]

@@ -27,6 +27,7 @@ use crate::driver::committee::changes::capabilities::CapabilityReporter;
 use crate::driver::committee::changes::readiness::ReadinessSurvey;
 use crate::driver::committee::clocks::MemberClocks;
 use crate::driver::committee::contacts::{ContactExchange, Contacts, OwnContact};
+use crate::driver::committee::copy_wait;
 use crate::driver::committee::epoch::{EpochState, SharedEpoch, StoredEpochs};
 use crate::driver::committee::execution::{CommitteeExecutor, CommitteeTask};
 use crate::driver::committee::lag::LagTracker;
@@ -37,11 +38,11 @@ use crate::driver::committee::proofs::evidence::EvidenceFolder;
 use crate::driver::committee::reads::LinearisableReads;
 use crate::driver::committee::roll_call::RollCall;
 use crate::driver::committee::rpc_backend::CommitteeBackend;
+use crate::driver::committee::seat::OwnSeat;
 use crate::driver::committee::seat::copies::waiting_members::WaitingMembers;
 use crate::driver::committee::seat::inquiry::{BackupInquiry, InquiryLatch};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::{SyncTimes, VoteJournal};
-use crate::driver::committee::seat::{OwnSeat, copies};
 use crate::driver::committee::wire::dissent_log::DissentLog;
 use crate::driver::committee::wire::evidence_sync::EvidenceSync;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
@@ -389,7 +390,7 @@ impl<'a> CommitteeWiring<'a> {
         let progress =
             rpc_backend.progress.clone().run(Arc::clone(chain), self.shared.intake.clone(), status);
         let waiting_members = rpc_backend.waiting_members.clone().run(shared_epoch.clone(), network.clone());
-        let copy_wait = copies::wait::run(self.backup_inquiry(shared_epoch));
+        let copy_wait = copy_wait::run(self.backup_inquiry(shared_epoch));
         vec![
             ("the task that looks for waiting members", spawn_until_stop(stop.clone(), waiting_members)),
             ("the task that checks a copied vote journal", spawn_until_stop(stop.clone(), copy_wait)),

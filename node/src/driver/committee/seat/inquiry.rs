@@ -205,7 +205,7 @@ impl BackupInquiry {
         began.elapsed()
     }
 
-    pub(super) async fn check_response(&self, certificates: Vec<Certificate>) {
+    pub(in crate::driver::committee) async fn check_response(&self, certificates: Vec<Certificate>) {
         let inquiry = self.clone();
         if let Err(error) =
             tokio::task::spawn_blocking(move || inquiry.check_certificates(&certificates)).await

@@ -192,7 +192,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
                 self.respond(from, reply, self.transactions.on_mempool_request(&data));
             }
             NetworkEvent::Request { subject: Subject::Waiting, reply, .. } => {
-                self.seats.send_is_waiting(reply)
+                self.seats.send_is_waiting(reply);
             }
             NetworkEvent::Request { subject: Subject::Clock, reply, .. } => {
                 reply.send(peer_clock::response(self.clock));

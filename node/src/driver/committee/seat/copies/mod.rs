@@ -5,7 +5,7 @@
 //! The wait has no timeout, and ends in one of three ways:
 //!
 //! - A peer shows a signature that the copy does not account for. The journal is moved aside, and the member must rejoin.
-//! - Enough members respond without such evidence ([`rule`], [`wait`]).
+//! - Enough members respond without such evidence ([`rule`]).
 //! - The operator confirms that the directory was only moved.
 //!
 //! Only in the last two cases is the new identity recorded. A waiting member then restarts within its process, and votes.
@@ -15,8 +15,7 @@
 //! the copy had at first is therefore stored until the wait ends.
 
 pub(in crate::driver) mod identity;
-pub(super) mod rule;
-pub(in crate::driver) mod wait;
+pub(in crate::driver::committee) mod rule;
 pub(in crate::driver) mod waiting_members;
 
 use std::sync::atomic::Ordering;
@@ -26,6 +25,7 @@ use synod_consensus_core::committee::Committee;
 use synod_types::address::address_of;
 use synod_types::committee::Member;
 use synod_types::{Epoch, Height, PublicKey, SecretKey};
+use tokio::sync::watch;
 
 use self::identity::{CopyBaseline, DirectoryIdentity, IdentityNote, confirm_journal_identity};
 use self::rule::Witnesses;
@@ -44,13 +44,20 @@ pub(in crate::driver) struct UnconfirmedCopy {
     /// The epoch that the node is in.
     epoch: Epoch,
     /// The highest block that the copy had stored or voted on when its wait began.
-    baseline: Height,
+    pub(in crate::driver::committee) baseline: Height,
 }
 
 impl OwnSeat {
     /// Returns the copy for which this node waits, if any. Does not use the disk.
     pub(in crate::driver) fn unconfirmed_copy(&self) -> Option<UnconfirmedCopy> {
         self.0.copy.borrow().clone()
+    }
+
+    /// Returns a receiver of the changes of [`Self::unconfirmed_copy`].
+    pub(in crate::driver::committee) fn watch_unconfirmed_copy(
+        &self,
+    ) -> watch::Receiver<Option<UnconfirmedCopy>> {
+        self.0.copy.subscribe()
     }
 
     /// Returns true if only the wait keeps this member from voting. Does not use the disk.
@@ -122,7 +129,7 @@ impl OwnSeat {
     ///
     /// # Errors
     /// Fails if the new identity cannot be recorded.
-    pub(super) fn end_wait_if_due(
+    pub(in crate::driver::committee) fn end_wait_if_due(
         &self,
         committee: &Committee,
         witnesses: &Witnesses,

@@ -23,7 +23,7 @@ use crate::driver::committee::seat::is_mutant;
 
 /// The state of a member that has responded without evidence against the copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::driver::committee::seat) enum MemberState {
+pub(in crate::driver::committee) enum MemberState {
     Voting,
     /// The member's own vote journal is an unconfirmed copy.
     Waiting,
@@ -33,29 +33,29 @@ pub(in crate::driver::committee::seat) enum MemberState {
 
 /// A member's response that holds no evidence against the copy.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::driver::committee::seat) struct Response {
-    pub(in crate::driver::committee::seat) state: MemberState,
+pub(in crate::driver::committee) struct Response {
+    pub(in crate::driver::committee) state: MemberState,
     /// The height of the member's last block.
-    pub(in crate::driver::committee::seat) height: Height,
+    pub(in crate::driver::committee) height: Height,
     /// The height of the member's newest certificate.
-    pub(in crate::driver::committee::seat) certified: Height,
+    pub(in crate::driver::committee) certified: Height,
 }
 
 /// The members that have responded in one epoch.
 #[derive(Debug, Clone, Default)]
-pub(in crate::driver::committee::seat) struct Witnesses {
+pub(in crate::driver::committee) struct Witnesses {
     /// The highest block that the copy had stored or voted on when its wait began.
     baseline: Height,
     responses: BTreeMap<PublicKey, Response>,
 }
 
 impl Witnesses {
-    pub(in crate::driver::committee::seat) fn new(baseline: Height) -> Self {
+    pub(in crate::driver::committee) fn new(baseline: Height) -> Self {
         Self { baseline, responses: BTreeMap::new() }
     }
 
     /// Records the latest response of a member of the epoch.
-    pub(in crate::driver::committee::seat) fn record(&mut self, member: PublicKey, mut response: Response) {
+    pub(in crate::driver::committee) fn record(&mut self, member: PublicKey, mut response: Response) {
         // The copy has signed nothing since the member's first response. Later blocks must not count, because the
         // newest block of a busy chain may never have a certificate yet.
         if let Some(earlier) = self.responses.get(&member) {
@@ -65,7 +65,7 @@ impl Witnesses {
     }
 
     /// Returns true if the wait may end. `own_key` is `None` if this node is not a member.
-    pub(in crate::driver::committee::seat) fn suffice(
+    pub(in crate::driver::committee) fn suffice(
         &self,
         committee: &Committee,
         own_key: Option<PublicKey>,

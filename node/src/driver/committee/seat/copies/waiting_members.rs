@@ -54,7 +54,10 @@ pub(in crate::driver) fn response(is_waiting: bool) -> Bytes {
 }
 
 /// Returns whether a peer waits, or `None` if it does not respond.
-pub(super) async fn request_is_waiting(network: &Network, peer: PeerName) -> Option<bool> {
+pub(in crate::driver::committee) async fn request_is_waiting(
+    network: &Network,
+    peer: PeerName,
+) -> Option<bool> {
     match timeout(TIMEOUT, network.request_about(peer, Subject::Waiting, Bytes::new())).await.ok()? {
         Ok(bytes) => Some(bytes == response(true)),
         Err(RequestError::Unsupported) => Some(false),
@@ -63,7 +66,10 @@ pub(super) async fn request_is_waiting(network: &Network, peer: PeerName) -> Opt
 }
 
 /// Returns each connected peer that has proved that it holds a member's key, with that key.
-pub(super) fn connected_member_keys(network: &Network, current: &EpochState) -> Vec<(PeerName, PublicKey)> {
+pub(in crate::driver::committee) fn connected_member_keys(
+    network: &Network,
+    current: &EpochState,
+) -> Vec<(PeerName, PublicKey)> {
     let is_member = |key: &PublicKey| current.committee().record().find(key).is_some();
     let peers = network.peers().into_iter();
     peers.filter_map(|peer| Some((peer.name, peer.keys.into_iter().find(is_member)?))).collect()

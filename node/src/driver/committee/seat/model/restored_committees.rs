@@ -62,7 +62,7 @@ impl ModelMember {
 }
 
 fn committee_of(size: u8, ordering: &str, model: FaultModel) -> Committee {
-    let member = |index| Member::new(&format!("member{index}"), SecretKey::from_seed(&[index; 32]).public());
+    let member = |index| Member::new(format!("member{index}"), SecretKey::from_seed(&[index; 32]).public());
     let members = (0..size).map(member).collect();
     let record =
         EpochRecord { epoch: Epoch(0), ordering: ordering.to_owned(), model, base: Height(0), members };

@@ -1,4 +1,4 @@
-//! Queries the other members for as long as this node waits with a copied vote journal.
+//! Queries the other members for as long as this node waits with a copied vote journal ([`super::seat::copies`]).
 //!
 //! Members are recognised by the keys that they prove on connection, because a waiting member sends no introduction.
 
@@ -8,13 +8,13 @@ use synod_types::Epoch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::rule::{MemberState, Response, Witnesses};
-use super::waiting_members::{connected_member_keys, request_is_waiting};
+use super::epoch::EpochState;
+use super::queries::{TIMEOUT, request_latest_signatures};
+use super::reads::{decode_status, status_request};
+use super::seat::copies::rule::{MemberState, Response, Witnesses};
+use super::seat::copies::waiting_members::{connected_member_keys, request_is_waiting};
+use super::seat::inquiry::BackupInquiry;
 use crate::blocking;
-use crate::driver::committee::epoch::EpochState;
-use crate::driver::committee::queries::{TIMEOUT, request_latest_signatures};
-use crate::driver::committee::reads::{decode_status, status_request};
-use crate::driver::committee::seat::inquiry::BackupInquiry;
 use crate::network::{PeerName, Subject};
 
 /// The pause between two rounds of requests.
@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// Collects witnesses whenever the vote journal is an unconfirmed copy, until the future is dropped.
 pub(in crate::driver) async fn run(inquiry: BackupInquiry) {
-    let mut copies = inquiry.seat.0.copy.subscribe();
+    let mut copies = inquiry.seat.watch_unconfirmed_copy();
     let mut witnesses = Witnesses::default();
     let mut waiting_for = None;
     loop {
