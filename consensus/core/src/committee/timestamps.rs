@@ -15,7 +15,7 @@
 //! the other clocks, a long pause looks the same as its own clock being fast. A payload with the parent's time would
 //! let a transaction pass a deadline that ended during the pause. The member therefore postpones such a payload while
 //! it is not connected to a majority, without which the payload could not be decided anyway. A connected member
-//! counts once it has reported its clock, and at the latest after one second, so no clock can stop the chain.
+//! counts once it has reported its clock, and at the latest after 10 s, so no clock can stop the chain.
 
 use std::collections::BTreeMap;
 
@@ -29,8 +29,9 @@ pub const READING_INTERVAL_MS: u64 = 5_000;
 pub const READING_LIFETIME_MS: u64 = 3 * READING_INTERVAL_MS;
 /// How far a timestamp may be ahead of the majority's clocks, in milliseconds.
 pub const LEAD_MS: u64 = 10_000;
-/// The time that a newly connected member has to report its clock, in milliseconds.
-const FIRST_READING_MS: u64 = 1_000;
+/// The time that a newly connected member has to report its clock, in milliseconds. A member that can vote needs one
+/// round trip. The limit is much longer, because the machines of a suspended committee resume at different moments.
+pub const FIRST_READING_MS: u64 = 10_000;
 /// A monotonic clock may run fast too. One part in this many of its time is not counted, which exceeds the error of
 /// any working quartz. Otherwise that error would add up from block to block.
 const DRIFT_DIVISOR: u64 = 1_000;

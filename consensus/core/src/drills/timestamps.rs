@@ -2,7 +2,7 @@
 
 use synod_types::UnixMillis;
 
-use crate::committee::timestamps::{LEAD_MS, READING_LIFETIME_MS, Timestamps};
+use crate::committee::timestamps::{FIRST_READING_MS, LEAD_MS, READING_LIFETIME_MS, Timestamps};
 use crate::time::Time;
 
 /// The true time at which each drill starts.
@@ -82,9 +82,9 @@ pub fn the_first_payload_after_a_pause_has_the_right_time() -> bool {
     let mut member = member_that_reads(&[]);
     let alone = member.stamp(3, at(60_000), time(YEAR_MS));
     member.update(&[0], at(60_000), time(YEAR_MS));
-    let connected = member.stamp(3, at(60_000), time(YEAR_MS));
-    member.record_reading(0, time(YEAR_MS), at(60_000));
-    [alone, connected, member.stamp(3, at(60_000), time(YEAR_MS))] == [None, None, Some(time(YEAR_MS))]
+    let connected = member.stamp(3, at(65_000), time(YEAR_MS));
+    member.record_reading(0, time(YEAR_MS), at(65_000));
+    [alone, connected, member.stamp(3, at(65_000), time(YEAR_MS))] == [None, None, Some(time(YEAR_MS))]
 }
 
 /// The other members are connected, but never report their clocks.
@@ -92,8 +92,8 @@ pub fn unknown_clocks_do_not_stop_the_chain() -> bool {
     let mut member = member_that_reads(&[]);
     let right = member.stamp(3, at(0), time(0));
     member.update(&[0, 1], at(0), time(YEAR_MS));
-    let fast = member.stamp(3, at(1_000), time(YEAR_MS));
-    right == Some(time(0)) && fast.is_some_and(|stamp| stamp <= time(1_000))
+    let fast = member.stamp(3, at(FIRST_READING_MS), time(YEAR_MS));
+    right == Some(time(0)) && fast.is_some_and(|stamp| stamp <= time(FIRST_READING_MS))
 }
 
 /// Returns a member whose last block has the starting time, and that has just read these clocks of other members.
