@@ -235,7 +235,7 @@ impl Driver {
 
     fn open_request_stream(&mut self, peer: PeerName, opening: Opening) {
         let is_about_catching_up =
-            matches!(opening.subject, Subject::Sync | Subject::Membership | Subject::Seats);
+            matches!(opening.subject, Subject::Sync | Subject::Base | Subject::Membership | Subject::Seats);
         let may_hear = |link: &Link| link.is_up() && (is_about_catching_up || !link.is_sync_only());
         let row = self.peers.find(&peer).filter(|row| may_hear(&row.link));
         if let Some(connection) = row.and_then(|row| row.connection) {

@@ -72,11 +72,13 @@ pub enum Subject {
     Stall,
     /// Requests that ask a member whether it waits with a copied vote journal.
     Waiting,
+    /// Requests for the snapshot at which a peer's history begins.
+    Base,
 }
 
 impl Subject {
     /// All kinds of request.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Sync,
         Self::Pool,
         Self::Members,
@@ -89,6 +91,7 @@ impl Subject {
         Self::Clock,
         Self::Stall,
         Self::Waiting,
+        Self::Base,
     ];
 
     /// Returns the libp2p protocol name for this kind of request.
@@ -106,6 +109,7 @@ impl Subject {
             Self::Clock => "clock",
             Self::Stall => "stall",
             Self::Waiting => "waiting",
+            Self::Base => "base",
         };
         wire_name(genesis, word)
     }
@@ -214,6 +218,7 @@ mod tests {
             "clock",
             "stall",
             "waiting",
+            "base",
         ]
         .map(|word| format!("/synod/abababab/{word}/1"));
         assert_eq!(subjects, expected);

@@ -161,6 +161,40 @@ fn a_member_that_does_not_prune_fetches_all_blocks_if_one_peer_has_them() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
+fn a_member_that_does_not_prune_begins_where_the_longest_remaining_history_begins() {
+    let (net, _) = Net::up(&["--ordering", "paxos"]);
+    net.json(&["testnet", "down"]);
+    (0..3).for_each(|node| use_short_snapshot_interval(&net, node));
+    net.json(&["testnet", "up"]);
+    while net.head(0).0 < 10 {
+        net.pay(0);
+    }
+    until_all_have_snapshot_8(&net, &[0, 2]);
+    // node1 prunes only until it has begun at snapshot 8.
+    net.json(&["testnet", "stop", "1"]);
+    let settings = std::fs::read(net.folder(1).join("node.toml")).unwrap();
+    delete_node_directories(&net, 1, &["blocks", "index", "certificates", "snapshots", "votes"]);
+    enable_pruning(&net, 1);
+    net.json(&["testnet", "start", "1"]);
+    net.until("the snapshot at node1", || base_height(&net, 1) == Some(8));
+    net.json(&["testnet", "stop", "1"]);
+    std::fs::write(net.folder(1).join("node.toml"), settings).unwrap();
+    net.json(&["testnet", "start", "1"]);
+    while net.head(0).0 < 14 {
+        net.pay(0);
+    }
+    net.until("a newer snapshot at node1", || status(&net, 1)["snapshot_height"].as_u64() > Some(8));
+
+    net.json(&["testnet", "stop", "2"]);
+    delete_node_directories(&net, 2, &["blocks", "index", "certificates", "snapshots", "votes"]);
+    net.json(&["testnet", "stop", "0"]);
+    net.json(&["testnet", "start", "2"]);
+    net.until_same_tip(&[1, 2]);
+    assert_eq!(base_height(&net, 2), Some(8));
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_member_that_does_not_prune_retries_an_absent_member_before_it_uses_a_snapshot() {
     let net = committee_with_one_whole_chain();
     net.json(&["testnet", "stop", "0"]);

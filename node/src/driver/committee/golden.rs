@@ -72,6 +72,7 @@ fn add_sync_messages(samples: &mut Samples) {
     samples.add("sync/request/Snapshot", &SyncRequest::Snapshot);
     samples.add("sync/request/Chunk", &SyncRequest::Chunk { height: Height(7), index: 1 });
     samples.add("sync/request/Stand", &SyncRequest::Stand);
+    samples.add("sync/request/BaseSnapshot", &SyncRequest::BaseSnapshot);
     samples.add("sync/response/Here", &SyncResponse::Here(Bytes::from_static(b"data")));
     samples.add("sync/response/Pruned", &SyncResponse::Pruned(Height(6)));
     samples.add("sync/response/None", &SyncResponse::None);

@@ -452,6 +452,7 @@ impl<'a> CommitteeWiring<'a> {
             queries,
             chain: Arc::clone(&self.shared.chain),
             snapshots: Arc::clone(&self.snapshots),
+            prunes: self.config.storage.prunes(),
             falsified: liar::sync_response_falsifier(self.config.p2p.attack),
             stop: self.shared.stop.clone(),
         }

@@ -35,7 +35,7 @@ use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
 
 use super::queries::{ANSWER_LIMIT, HEADERS, SyncRequest, SyncResponse, responses};
-use super::snapshot_sync::{SnapshotPeers, fetch_snapshot};
+use super::snapshot_sync::{SnapshotPeers, fetch_oldest_snapshot, fetch_snapshot};
 use super::unverified::{FalseBlock, UnverifiedBlocks, matches_hash};
 use crate::config::SyncConfig;
 use crate::driver::chain::SharedChain;
@@ -214,7 +214,8 @@ impl BlockFetcher {
     /// true if the node is now restarting or stopping.
     fn restart_from_snapshot(&self, from: Height, spared: u64) -> bool {
         let lowest = Height(from.0.saturating_add(spared.max(1)));
-        match fetch_snapshot(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
+        let fetch = if self.prunes { fetch_snapshot } else { fetch_oldest_snapshot };
+        match fetch(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
             Ok(Some(manifest)) => {
                 tracing::info!(height = %manifest.height(), "fetched a snapshot: the node restarts from it");
                 if let Some(inquiry) = &self.inquiry {
@@ -493,7 +494,7 @@ impl SnapshotPeers for BlockFetcher {
         query: SyncRequest,
     ) -> impl Iterator<Item = (PeerName, Option<SyncResponse>)> {
         // Offers are requested in the given order, because the peers' snapshots may differ in age.
-        if query != SyncRequest::Snapshot {
+        if !matches!(query, SyncRequest::Snapshot | SyncRequest::BaseSnapshot) {
             self.network.sort_by_speed(&mut peers);
         }
         responses(&self.network, &self.runtime, &self.stop, peers, query)

@@ -39,6 +39,9 @@ pub(in crate::driver) enum SyncRequest {
     },
     /// Requests the peer's current epoch and height, for linearisable reads (see `reads`).
     Stand,
+    /// Requests the manifest of the snapshot at which the history of a peer that does not prune begins. The response is
+    /// a `SnapshotOffer`.
+    BaseSnapshot,
 }
 
 impl SyncRequest {
@@ -79,8 +82,10 @@ pub(in crate::driver) fn responses<'a>(
     peers: Vec<PeerName>,
     query: SyncRequest,
 ) -> impl Iterator<Item = (PeerName, Option<SyncResponse>)> + use<'a> {
+    // Release 0.8.0 would penalise a request that it cannot decode.
+    let subject = if query == SyncRequest::BaseSnapshot { Subject::Base } else { Subject::Sync };
     let query = Bytes::from(codec::encode(&query));
-    let mut download = network.download(peers, Subject::Sync, move |_| query.clone());
+    let mut download = network.download(peers, subject, move |_| query.clone());
     std::iter::from_fn(move || {
         let (peer, response) = runtime.block_on(async {
             tokio::select! {

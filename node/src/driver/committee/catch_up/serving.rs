@@ -5,7 +5,7 @@ use std::thread::JoinHandle;
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, select};
-use synod_ledger::snapshot::Snapshots;
+use synod_ledger::snapshot::{Manifest, Snapshots};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Block, Height, codec};
 
@@ -29,6 +29,8 @@ pub(in crate::driver) struct BlockServer {
     pub(in crate::driver) queries: Receiver<(PeerName, SyncRequest, Reply)>,
     pub(in crate::driver) chain: Arc<SharedChain>,
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
+    /// True if the node prunes old blocks.
+    pub(in crate::driver) prunes: bool,
     /// A hook that lets a Byzantine member of a test network falsify responses. On other nodes it is the
     /// identity function.
     pub(in crate::driver) falsified: fn(SyncResponse) -> SyncResponse,
@@ -62,7 +64,10 @@ impl BlockServer {
                 Height(end.0.saturating_sub(u64::from(count.min(HEADERS)).saturating_sub(1)))
             }
             SyncRequest::Blocks { first } => first,
-            SyncRequest::Snapshot | SyncRequest::Chunk { .. } | SyncRequest::Stand => kept,
+            SyncRequest::Snapshot
+            | SyncRequest::BaseSnapshot
+            | SyncRequest::Chunk { .. }
+            | SyncRequest::Stand => kept,
         };
         if lowest < kept && lowest > Height(0) {
             return SyncResponse::Pruned(kept);
@@ -73,12 +78,10 @@ impl BlockServer {
     fn look_up(&self, query: SyncRequest) -> Option<Bytes> {
         let head = self.chain.reader().head().height();
         match query {
-            SyncRequest::Snapshot => {
-                let manifest = self.snapshots.newest()?;
-                let proof = self.snapshots.proof(manifest.height()).ok()?.into();
-                let offer = SnapshotOffer { manifest: manifest.to_bytes().into(), proof };
-                Some(codec::encode(&offer).into())
-            }
+            SyncRequest::Snapshot => self.offer(&self.snapshots.newest()?),
+            // The blocks after that snapshot could be gone before the peer has fetched them, again and again.
+            SyncRequest::BaseSnapshot if self.prunes => None,
+            SyncRequest::BaseSnapshot => self.offer(&self.snapshots.manifest(self.chain.reader().base())?),
             SyncRequest::Chunk { height, index } => self.snapshots.chunk(height, index).ok().map(Bytes::from),
             SyncRequest::Headers { end, count } => {
                 let count = u64::from(count.min(HEADERS));
@@ -108,6 +111,12 @@ impl BlockServer {
             // The `wire` thread handles this request itself.
             SyncRequest::Stand => None,
         }
+    }
+
+    fn offer(&self, manifest: &Manifest) -> Option<Bytes> {
+        let proof = self.snapshots.proof(manifest.height()).ok()?.into();
+        let offer = SnapshotOffer { manifest: manifest.to_bytes().into(), proof };
+        Some(codec::encode(&offer).into())
     }
 
     fn block(&self, height: Height) -> Option<Block> {

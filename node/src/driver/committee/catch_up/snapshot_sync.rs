@@ -69,12 +69,50 @@ pub(super) fn fetch_snapshot<S: SnapshotPeers, D: Disk>(
     genesis: &Genesis,
     lowest: Height,
 ) -> Result<Option<Manifest>, SnapshotError> {
+    fetch_offered_snapshot(servers, snapshots, genesis, lowest, SyncRequest::Snapshot, servers.peers())
+}
+
+/// Like [`fetch_snapshot`], but prefers the snapshot at which the longest history among the peers begins. With a newer
+/// snapshot, a node that does not prune would skip blocks that a peer still has.
+///
+/// # Errors
+/// Fails if the snapshot cannot be written to disk.
+pub(super) fn fetch_oldest_snapshot<S: SnapshotPeers, D: Disk>(
+    servers: &S,
+    snapshots: &Snapshots<D>,
+    genesis: &Genesis,
+    lowest: Height,
+) -> Result<Option<Manifest>, SnapshotError> {
+    let request = SyncRequest::BaseSnapshot;
+    let mut bases = BTreeSet::new();
+    for (peer, response) in servers.responses(servers.peers(), request) {
+        if let Some(SyncResponse::Here(bytes)) = response
+            && let Some((manifest, _)) = read_offer(&bytes, genesis)
+        {
+            bases.insert((manifest.height(), peer));
+        }
+    }
+    let oldest_first = bases.into_iter().map(|(_, peer)| peer).collect();
+    match fetch_offered_snapshot(servers, snapshots, genesis, lowest, request, oldest_first)? {
+        Some(manifest) => Ok(Some(manifest)),
+        None => fetch_snapshot(servers, snapshots, genesis, lowest),
+    }
+}
+
+/// Sends `request` to the `remaining` peers in their order, and downloads the first usable snapshot that one offers.
+fn fetch_offered_snapshot<S: SnapshotPeers, D: Disk>(
+    servers: &S,
+    snapshots: &Snapshots<D>,
+    genesis: &Genesis,
+    lowest: Height,
+    request: SyncRequest,
+    mut remaining: Vec<PeerName>,
+) -> Result<Option<Manifest>, SnapshotError> {
     let peers = servers.peers();
     let mut liars = BTreeSet::new();
-    let mut remaining = peers.clone();
     loop {
         remaining.retain(|peer| !liars.contains(peer));
-        let mut offers = servers.responses(remaining.clone(), SyncRequest::Snapshot);
+        let mut offers = servers.responses(remaining.clone(), request);
         let offer = offers.find_map(|(peer, answer)| {
             remaining.retain(|other| *other != peer);
             if let Some(SyncResponse::Here(bytes)) = answer { Some((peer, bytes)) } else { None }

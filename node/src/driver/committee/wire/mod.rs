@@ -202,7 +202,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
                 reply,
                 ..
             } => reply.refuse(),
-            NetworkEvent::Request { from, subject: Subject::Sync, data, reply } => {
+            NetworkEvent::Request { from, subject: Subject::Sync | Subject::Base, data, reply } => {
                 match SyncRequest::from_bytes(&data) {
                     Some(SyncRequest::Stand) => {
                         reply.send(Bytes::from(codec::encode(&own_status(&self.shared_epoch, &self.epochs))));
