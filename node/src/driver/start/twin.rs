@@ -15,10 +15,12 @@ use crossbeam_channel::{Sender, bounded};
 use super::Node;
 use crate::attack::Attack;
 use crate::config::Config;
+use crate::driver::committee::seat::copies::identity::forget_journal_identity;
 use crate::driver::committee::seat::quarantine::void_votes;
 use crate::driver::committee::seat::vote_journal::VOTES;
 use crate::driver::error::NodeError;
 use crate::driver::stop::StopHandle;
+use crate::driver::storage::disk::failed;
 use crate::home::GENESIS_FILE;
 use crate::identity::{KeyPaths, VALIDATOR_KEY_FILE};
 use crate::ports;
@@ -125,6 +127,8 @@ pub(super) fn prepare_byzantine_node(
 ) -> Result<(PathBuf, Option<JoinHandle<()>>), NodeError> {
     let Some(attack) = node.p2p.attack else { return Ok((node.folder.clone(), None)) };
     let lies = void_votes(&node.folder)?;
+    // A Byzantine member must not wait for its peers, even if it starts from a copy.
+    forget_journal_identity(&lies).map_err(failed(&lies))?;
     let twin = (attack == Attack::Twins).then(|| spawn(node, &lies, stop)).transpose()?;
     Ok((lies, twin))
 }

@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 use synod_files::write::sync_folder;
 use synod_ledger::disk::DiskError;
 
-use super::copies::identity::forget_journal_identity;
 use super::vote_journal::VOTES;
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
@@ -27,9 +26,7 @@ const LIES: &str = "lies";
 /// Fails on an I/O error.
 pub fn void_votes(node: &Path) -> Result<PathBuf, NodeError> {
     let lies = node.join(LIES);
-    // A Byzantine member must not wait for its peers, even if it starts from a copy.
     move_votes(node, &lies)
-        .and_then(|()| forget_journal_identity(&lies))
         .map_err(|error| NodeError::Folder { path: lies.clone(), problem: error.to_string() })?;
     Ok(lies)
 }
