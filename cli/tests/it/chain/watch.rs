@@ -153,7 +153,7 @@ fn no_transaction_is_lost_or_repeated_across_a_restart_a_restore_and_a_reset() {
     shows(&paid);
 
     let paid = watcher.while_suspended(|| {
-        net.json(&["testnet", "reset"]);
+        net.json(&["testnet", "reset", "--yes"]);
         net.json(&PAY)
     });
     watcher.next_chain_event("reset");

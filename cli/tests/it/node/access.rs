@@ -229,8 +229,8 @@ fn the_cli_pays_over_tls_and_never_prints_the_access_token() {
     assert_eq!(trusting(&["chain", "diff", &url, &url]).json()["left"]["node"], bare);
     trusting(&["chain", "audit", &url, &node.file("")]).json();
     let doctor = trusting(&["doctor", "--rpc", &format!("{},{url}", node.rpc)]);
-    let is_explained = doctor.stderr.contains("demands a token") && doctor.stderr.contains("not_compared");
-    assert!(doctor.code == 1 && is_explained, "the node's own port: {doctor:?}");
+    assert_eq!(doctor.error_code(1), "not_compared", "the node's own port demands a token");
+    assert!(!doctor.stderr.contains(&node.token), "{doctor:?}");
     assert_eq!(node.files_containing_token(), "");
 
     let unknown = node.run(&["chain", "status", "--rpc", &url]).error(4);

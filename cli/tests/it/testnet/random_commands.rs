@@ -102,7 +102,9 @@ impl Walk {
     }
 
     fn assert_creates_network(&mut self, line: &str) {
-        assert_eq!(self.run(line).json()["created"], true);
+        // A reset asks before it deletes a snapshot.
+        let consent = if line.starts_with("reset") { " --yes" } else { "" };
+        assert_eq!(self.run(&format!("{line}{consent}")).json()["created"], true);
         self.nodes = 2;
         self.running = [0, 1].into();
         self.ahead_ms = 0;
