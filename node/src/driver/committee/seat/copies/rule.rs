@@ -12,6 +12,12 @@
 //! Two kinds of member are no witnesses, because they may have lost the evidence. The first has lost its vote journal.
 //! The second has a block that the copy never had, but no certificate for it: certificates are written in the
 //! background, so a crash can lose the certificate of a final block.
+//!
+//! # Limits
+//!
+//! The rule compares heights, not blocks. A copy of a running node that has voted at a height counts as having that
+//! height's block. Under EPaxos, votes have no height, so a whole committee that was stopped under load and then moved
+//! may wait until an operator confirms one member.
 
 use std::collections::BTreeMap;
 
