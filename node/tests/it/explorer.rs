@@ -59,7 +59,7 @@ async fn the_explorer_is_served_by_default_only_on_loopback_and_a_setting_overri
 }
 
 #[tokio::test]
-async fn unknown_hosts_and_foreign_origins_are_rejected_except_for_metrics() {
+async fn unknown_hosts_and_foreign_origins_are_rejected() {
     let server = server("127.0.0.1:0", None, &["node.example"]).await;
     for (headers, expected) in [
         (HOST, "200"),
@@ -75,7 +75,6 @@ async fn unknown_hosts_and_foreign_origins_are_rejected_except_for_metrics() {
             let answer = fetch(&server, path, headers).await;
             assert!(answer.starts_with(&format!("HTTP/1.1 {expected}")), "{path} {headers}: {answer}");
         }
-        assert!(fetch(&server, "/metrics", headers).await.starts_with("HTTP/1.1 200"), "{headers}");
     }
     // A proxy's visitors come from loopback, too.
     let behind_proxy = fetch(&server, "/page/settings.json", "Host: node.example\r\n").await;

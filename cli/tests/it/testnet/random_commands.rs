@@ -192,7 +192,7 @@ impl Walk {
     fn up_with_conflicting_option(&mut self) {
         let other = ["--faults", "--seed 5", "--native-as-type-2", "--fork cancun"][self.random_below(4)];
         self.hinted_commands(&format!("up {other}"));
-        assert_eq!(self.run("reset --nodes 99").error_code(2), "node_count");
+        assert_eq!(self.run("reset --nodes 99 --yes").error_code(2), "node_count");
         self.assert_status_matches_model();
         self.chain_id += 1;
         let line = format!("up {other} --chain-id {}", self.chain_id);
