@@ -206,7 +206,9 @@ impl Testnet {
         self.require_snapshot(name)?;
         process::stop(&node, false)?;
         std::fs::remove_dir_all(&node.folder).map_err(|source| file_error(&node.folder, source))?;
-        copy(&saved, &node.folder, Zeros::Write, &|| false)
+        copy(&saved, &node.folder, Zeros::Write, &|| false)?;
+        // Otherwise the member would notice the copy, and wait for the others.
+        forget_journal_identity(&node.folder).map_err(|source| file_error(&node.folder, source))
     }
 
     /// Completes or rolls back an interrupted restore. If all nodes have started from the snapshot, the
