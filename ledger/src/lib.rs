@@ -14,6 +14,7 @@
 //!   the next block. [`overrides`] alters the state that a call sees, and [`simulated_blocks`] simulates whole
 //!   blocks of calls. `vm_pool` keeps their VMs between requests.
 //! - [`logs`] searches contract events over a range of blocks.
+//! - [`used_nonces`] finds the transactions that have used an account's nonces.
 //! - [`trie`] implements the state tree, and [`prove`] provides proofs that can be verified offline.
 //! - `prefetch` loads the state of upcoming blocks on worker threads ([`Prefetcher`]), and `tree` shares the
 //!   state tree with these threads.
@@ -57,6 +58,7 @@ pub mod testing;
 mod tree;
 mod tree_rebuild;
 pub mod trie;
+pub mod used_nonces;
 pub mod verify;
 mod vm_pool;
 mod window;

@@ -8,6 +8,7 @@ mod faults;
 mod hostile;
 mod receipts;
 mod story;
+mod used_nonces;
 
 use synod_types::{Height, U256, UnixMillis};
 

@@ -36,9 +36,9 @@ use tokio::sync::{broadcast, watch};
 use super::types::{
     AccessView, AccountView, ActiveBlocks, BlockReference, BlockView, CallRequest, CallView, CertificateView,
     CodeView, CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryPage,
-    LogsFilter, LogsPage, LogsRequest, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView,
-    RecentView, Refusal, RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
-    TransactionStatusView,
+    LogsFilter, LogsPage, LogsRequest, NonceUsesPage, PeerView, PoolView, ProofView, ReadIndexView,
+    ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView, StorageView, SubmitView,
+    TemplateView, TraceView, TransactionStatusView,
 };
 
 /// The newest block, and the newest settled (final or deeply confirmed) block. Subscriptions watch these two
@@ -360,6 +360,20 @@ pub trait Backend: Send + Sync + 'static {
         let unavailable =
             || Refusal::new(super::types::ErrorCode::Unavailable, "this node lists only transactions");
         if kinds == super::types::HistoryKinds::Transactions { Ok(page) } else { Err(unavailable()) }
+    }
+
+    /// Finds the executed transactions that have used `nonces` of `sender`. `cursor` is the `next_cursor` of the
+    /// previous page.
+    ///
+    /// # Errors
+    /// Fails with `malformed` if the cursor is invalid, or with `busy` if the chain is reorganised meanwhile.
+    fn nonce_uses(
+        &self,
+        _sender: Address,
+        _nonces: &[u64],
+        _cursor: Option<&str>,
+    ) -> Result<NonceUsesPage, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
     }
 
     /// Returns a proof of an account's state, or of its absence, at the chain tip.

@@ -9,7 +9,7 @@ use synod_types::{Height, Transaction};
 use super::backend::Backend;
 use super::caller::Lane;
 use super::context::{Answer, Call, json, json_within, response_too_large_error};
-use super::types::{ErrorCode, InclusionView, Refusal};
+use super::types::{ErrorCode, InclusionView, NonceUsesPage, Refusal};
 
 pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&call.into_context()?.backend.status()))
@@ -52,6 +52,17 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
         return Err(Refusal::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
     }
     call.read(move |backend| backend.history_of(address, cursor.as_deref(), limit, kinds)).await
+}
+
+pub(super) async fn nonce_uses<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let sender = call.arguments.address()?;
+    let nonces: Vec<u64> = call.arguments.required()?;
+    let cursor: Option<String> = call.arguments.optional()?;
+    if nonces.len() > NonceUsesPage::MAX_NONCES {
+        let message = format!("a request may name at most {} nonces", NonceUsesPage::MAX_NONCES);
+        return Err(Refusal::new(ErrorCode::LimitExceeded, message).hint("split the request"));
+    }
+    call.read(move |backend| backend.nonce_uses(sender, &nonces, cursor.as_deref())).await
 }
 
 pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {

@@ -101,6 +101,8 @@ methods! {
         "an account's balance, nonce and pending amounts";
     "synod_history" [ADDRESS, CURSOR.optional(), LIMIT, KINDS.optional()] => chain::history,
         "one page of the payments that an account sent and received, newest first";
+    "synod_nonce_uses" [ADDRESS, NONCES, CURSOR.optional()] => chain::nonce_uses,
+        "the executed transactions that have used these nonces of an account";
     "synod_transaction" [ID] => chain::transaction,
         "the status of a transaction, and its receipt";
     "synod_block" [BLOCK, FULL.optional()] => chain::block,
@@ -211,6 +213,7 @@ const LOGS: Parameter = Parameter::new(
     "an object with filter (addresses, topics), from_height, to_height, cursor and limit",
 );
 const NONCE: Parameter = Parameter::new("nonce", "a number below 2^32");
+const NONCES: Parameter = Parameter::new("nonces", "a list of an account's nonces");
 const OPTIONS: Parameter = Parameter::new(
     "options",
     "an object with the optional fields cursor (from an event), accounts (for transactions) and \

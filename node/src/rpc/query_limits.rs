@@ -7,6 +7,7 @@ use synod_ledger::logs::{PAGE_BLOCKS, PAGE_LOGS};
 use synod_vm::Vm;
 
 use super::methods::HISTORY_LIMIT;
+use super::types::NonceUsesPage;
 
 /// The limit on the total EVM memory of one simulated call, including its subcalls, in bytes.
 pub(crate) const MEMORY_BYTES: usize = 64 * 1024 * 1024;
@@ -23,6 +24,8 @@ pub(crate) const POOL_PAGE: usize = 1_000;
 /// page. Limiting only the results would not bound the cost, because each block and its receipts are read in
 /// full.
 pub(crate) const PAGE_READS: usize = 500_000;
+/// The work after which a `synod_nonce_uses` request returns a cursor, measured in decoded transfers.
+pub(crate) const NONCE_SEARCH_WORK: usize = 100_000;
 
 /// Describes the limits on RPC calls and result pages, as rows of a table in the manual.
 pub(super) fn descriptions() -> Vec<(&'static str, String)> {
@@ -44,6 +47,13 @@ pub(super) fn descriptions() -> Vec<(&'static str, String)> {
         (
             "a page of `synod_history`",
             format!("{HISTORY_LIMIT} items; fewer once it has read {PAGE_READS} transactions and events"),
+        ),
+        (
+            "a page of `synod_nonce_uses`",
+            format!(
+                "{} nonces; fewer once it has read about {NONCE_SEARCH_WORK} transactions",
+                NonceUsesPage::MAX_NONCES
+            ),
         ),
         ("`synod_pool`", format!("{POOL_PAGE} transactions")),
     ]

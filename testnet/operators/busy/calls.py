@@ -69,6 +69,7 @@ def example_values(client: Client) -> dict[str, Any]:
         "logs": {},
         "message": "0x12",
         "nonce": 0,
+        "nonces": [0],
         "reward_to": recipient,
         "selector": "0xa9059cbb",
         "simulation": {"blockStateCalls": [{}]},

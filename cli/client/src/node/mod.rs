@@ -10,6 +10,7 @@ pub mod batch;
 mod catalogue;
 pub mod denial;
 mod failover;
+mod nonce_uses;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};

@@ -3,6 +3,7 @@
 mod archives;
 mod audit;
 pub(crate) mod long_history;
+mod nonce_uses;
 mod pruned;
 mod verify;
 mod watch;

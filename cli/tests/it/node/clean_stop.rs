@@ -83,6 +83,7 @@ fn responses_about_the_head_are_the_same_after_a_restart() {
         ("synod_transaction", json!([id])),
         ("synod_active_blocks", json!([])),
         ("synod_history", json!([transaction["from"]])),
+        ("synod_nonce_uses", json!([transaction["from"], [0, 1]])),
         ("synod_proof", json!([contract])),
         ("eth_getBlockByNumber", json!(["finalized", true])),
         ("eth_getBlockTransactionCountByNumber", json!(["latest"])),

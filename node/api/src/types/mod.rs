@@ -22,6 +22,7 @@ mod inclusion;
 mod mining;
 mod no_vote;
 mod node;
+mod nonce_use;
 mod peer;
 mod pool;
 mod precompile;
@@ -57,6 +58,7 @@ pub use no_vote::{NoVote, Remedy};
 pub use node::{
     CacheView, Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView, TestTimeView,
 };
+pub use nonce_use::{NonceUse, NonceUsesPage};
 pub use peer::{LinkView, NatView, PeerView, ReachView, ReachedFrom};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};
 pub use precompile::precompile_name;

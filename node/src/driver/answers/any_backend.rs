@@ -25,9 +25,10 @@ use crate::rpc::backend::{
 };
 use crate::rpc::types::{
     AccountView, ActiveBlocks, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView,
-    EstimateView, Event, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest, PeerView,
-    PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView,
-    StorageView, SubmitView, TemplateView, TraceView, TransactionStatusView,
+    EstimateView, Event, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
+    NonceUsesPage, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal,
+    RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
+    TransactionStatusView,
 };
 
 /// The backend with which the driver starts the RPC server.
@@ -122,6 +123,12 @@ impl Backend for AnyBackend {
         fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
         fn catalogue(&self) -> Arc<Catalogue>;
         fn catalogue_status(&self) -> CatalogueStatus;
+        fn nonce_uses(
+            &self,
+            sender: Address,
+            nonces: &[u64],
+            cursor: Option<&str>
+        ) -> Result<NonceUsesPage, Refusal>;
         fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal>;
         fn abandoned_branches(&self) -> u64;
         fn reverted_logs(&self, block: BlockHash) -> Option<Arc<[FoundLog]>>;

@@ -40,8 +40,9 @@ use crate::rpc::backend::{
 use crate::rpc::types::{
     AccountView, ActiveBlocks, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView,
     ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
-    PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView,
-    StatusView, StorageView, SubmitView, TemplateView, TraceView, TransactionStatusView,
+    NonceUsesPage, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal,
+    RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
+    TransactionStatusView,
 };
 
 /// The suggested priority fee in wei per gas, which is enough for the next block while blocks are not full.
@@ -368,6 +369,15 @@ impl Backend for NodeBackend {
 
     fn catalogue_status(&self) -> CatalogueStatus {
         self.catalogue.status()
+    }
+
+    fn nonce_uses(
+        &self,
+        sender: Address,
+        nonces: &[u64],
+        cursor: Option<&str>,
+    ) -> Result<NonceUsesPage, Refusal> {
+        self.find_nonce_uses(sender, nonces, cursor)
     }
 
     fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal> {

@@ -9,6 +9,7 @@
 //! - [`status`], [`history`] and [`rules`] implement `synod_status`, `synod_history` and `synod_rules`.
 //! - [`contracts`] serves calls, gas estimates, logs and storage, and [`traces`] runs calls under a tracer.
 //! - [`active_blocks`] finds the newest blocks with transactions.
+//! - [`nonce_uses`] finds the transactions that have used an account's nonces.
 //! - [`console`] records the `console.log` messages of a simulated call.
 //! - [`code_size`] finds the size of a contract that exceeds the limit.
 //! - [`not_ready`] is the backend of a node that cannot start yet.
@@ -32,6 +33,7 @@ mod events;
 mod health;
 mod history;
 mod metrics;
+mod nonce_uses;
 pub(super) mod not_ready;
 mod own_branch;
 mod peer_history;

@@ -70,7 +70,7 @@ async fn every_method_accepts_its_declared_parameters_and_rejects_one_more() {
             json!(1)
         }
         "full" | "epochs" => json!(true),
-        "indexes" => json!([0]),
+        "indexes" | "nonces" => json!([0]),
         "kinds" => json!("all"),
         "topic" => json!("blocks"),
         "transaction" => json!(raw(&Terms::default())),
@@ -148,6 +148,7 @@ async fn wrong_parameters_are_refused_by_name_for_every_method() {
         ("synod_block", json!([1, "yes"])),
         ("synod_headers", json!([0])),
         ("synod_history", json!([WHO, "x".repeat(300)])),
+        ("synod_nonce_uses", json!([WHO, [-1]])),
         ("synod_proof", json!([null])),
         ("synod_call", json!([{"gas": 1}])),
         ("synod_call", json!([{"value": 1.5}])),

@@ -130,6 +130,7 @@ impl FullChain {
             ("slot" | "selector", _) => json!(B256::ZERO),
             ("full" | "epochs", _) => json!(true),
             ("indexes", _) => (0..self.scaled(190_000)).collect(),
+            ("nonces", _) => return vec![(0..5_000).collect(), (0..self.scaled(190_000)).collect()],
             ("count", _) => json!("0x80"),
             ("index" | "data" | "message" | "subscription" | "template_id", _) => json!("0x00"),
             ("from_height" | "from_epoch" | "extra_nonce" | "time" | "nonce" | "timeout", _) => json!(1),
