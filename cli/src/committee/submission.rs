@@ -111,7 +111,7 @@ impl SubmissionOptions {
         payer.mark_reported(outdated)?;
         drop(payer);
 
-        let Some(sent) = payment.resume(&request)? else { return Ok(false) };
+        let Some(sent) = payment.resume(&signer, &request)? else { return Ok(false) };
         let (Some(signed), Some(purpose)) = (sent.record().call.committee_change(), &sent.record().purpose)
         else {
             return Ok(false);

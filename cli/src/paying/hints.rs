@@ -99,7 +99,10 @@ impl Rerun {
             },
             (None, ..) => return error.failure,
         };
-        error.failure.hint(hint)
+        match error.dismissible {
+            Some(sender) => error.failure.hint(format!("{hint}; {}", finish_salvage_advice(sender))),
+            None => error.failure.hint(hint),
+        }
     }
 
     /// Returns the hint for a remedy that must not simply be followed by the same command.
@@ -168,19 +171,10 @@ pub(crate) fn continue_list_hint(step: &str) -> String {
     }
 }
 
-/// Adds the way out to the warning that the journal does not explain all nonces of `sender`.
-pub(crate) fn with_salvage_advice(warning: &str, sender: Address) -> String {
-    format!(
-        "{warning}; to compare new names with those transactions, first run `synod wallet salvage --from {}`; \
-         only if no old command will be repeated, add --finish to that command, which ends this warning instead",
-        format_address(&sender)
-    )
-}
-
-/// Returns the advice that ends the stops of later runs after a salvage.
+/// Returns the advice that keeps the transactions so far from stopping later payments.
 pub(crate) fn finish_salvage_advice(sender: Address) -> String {
     format!(
-        "only if no old command will be repeated, end these stops for later runs with `synod wallet salvage --from \
+        "only if no old command will be repeated, end these stops for later payments with `synod wallet salvage --from \
          {} --finish`",
         format_address(&sender)
     )

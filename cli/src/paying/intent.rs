@@ -1,7 +1,7 @@
 //! Defines the flags and prompts shared by all commands that sign and send a transaction.
 //!
 //! The payment engine first runs without a key, so resuming a payment needs no simulation, password or
-//! confirmation. Only if the engine needs a signature does the command check the balance, decrypt the key,
+//! confirmation. A wallet that has never signed for the account needs the password to recognise a reference. Only if the engine needs a signature does the command check the balance, decrypt the key,
 //! show the transaction and ask for confirmation.
 
 use clap::Args;
@@ -12,8 +12,8 @@ use synod_testnet::accounts::dev_accounts;
 use synod_types::amount::{SYN, format_syn};
 use synod_types::{Address, Bytes, Gas, U256};
 
-use super::hints::{Rerun, with_salvage_advice};
-use super::payment::{Payment, Sent, WaitOptions, unlock_key};
+use super::hints::Rerun;
+use super::payment::{Payment, Sent, WaitOptions};
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::date;
@@ -33,7 +33,7 @@ use crate::wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting
 pub(crate) struct Reference {
     /// Idempotency key, such as invoice-17: the wallet pays only once under this name
     ///
-    /// Repeating the command with the same reference resumes the payment or shows its receipt.
+    /// Repeating the command with the same reference resumes the payment or shows its receipt, also on another machine.
     #[arg(id = "reference", long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
     pub(crate) name: Option<String>,
 }
@@ -88,6 +88,7 @@ impl SendOptions {
         let rerun = if self.again { Rerun::PaysAgain } else { Rerun::Resumes };
         let mut payment = Payment::new(context, session, sender, &self.waiting, rerun)?;
         payment.retries_now = self.retry_now;
+        payment.password = Some(&self.password);
         Ok(payment)
     }
 }
@@ -136,7 +137,7 @@ impl<'a> Payment<'a> {
     ) -> Outcome<Sent<'a>> {
         let mut payer = self.lock_and_open_payer()?;
         let request = self.request(intent.call(), intent.purpose());
-        let key = match self.try_resume_without_key(&mut payer, request.clone())? {
+        let key = match self.try_resume_without_key(&mut payer, intent.signer, request.clone())? {
             Some(key) => key,
             None => self.sign_and_submit(&mut payer, intent, request, prepare()?)?,
         };
@@ -145,10 +146,11 @@ impl<'a> Payment<'a> {
 
     /// Resumes a payment that an earlier command with the same arguments (`request`) started, without
     /// rebuilding the transaction. Returns `None` if there is no such payment.
-    pub(crate) fn resume(&self, request: &str) -> Outcome<Option<Sent<'a>>> {
+    pub(crate) fn resume(&self, signer: &Signer, request: &str) -> Outcome<Option<Sent<'a>>> {
         let mut payer = self.lock_and_open_payer()?;
         let purpose = Purpose { request: request.to_owned(), action: String::new() };
-        let key = self.try_resume_without_key(&mut payer, self.request(Call::default(), Some(purpose)))?;
+        let key =
+            self.try_resume_without_key(&mut payer, signer, self.request(Call::default(), Some(purpose)))?;
         Ok(key.map(|key| Sent { payer, key }))
     }
 
@@ -173,15 +175,29 @@ impl<'a> Payment<'a> {
         Request { payment, gas_limit: Gas::default(), kind }
     }
 
-    fn try_resume_without_key(&self, payer: &mut Payer<'_>, request: Request) -> Outcome<Option<PaymentKey>> {
+    fn try_resume_without_key(
+        &self,
+        payer: &mut Payer<'_>,
+        signer: &Signer,
+        request: Request,
+    ) -> Outcome<Option<PaymentKey>> {
         if self.retries_now && request.kind == RequestKind::SendAgain {
             let message = "--again makes a second payment, so it cannot be combined with --retry-now";
             return Err(Failure::usage(codes::USAGE, message).hint("to retry a payment, leave out --again"));
         }
         let is_plain = request.kind == RequestKind::Send;
         let settings = Settings { retries_now: self.retries_now, ..Settings::default() };
-        let key =
-            payer.pay(request, settings, None).map_err(|error| self.rerun.to_failure_with_hint(error))?;
+        let resume = |payer: &mut Payer<'_>| {
+            payer
+                .pay(request.clone(), settings.clone(), None)
+                .map_err(|error| self.rerun.to_failure_with_hint(error))
+        };
+        let mut key = resume(payer)?;
+        // If the reference is paid, the simulation or the balance check could fail, and would suggest that it is not.
+        if payer.needs_tag_key() {
+            payer.remember_tag_key(self.unlocked_key(signer)?)?;
+            key = resume(payer)?;
+        }
         if let Some(key) = key {
             interrupt::start_catching_signals();
             // After a failure, the user would take --again for a way to retry.
@@ -205,19 +221,14 @@ impl<'a> Payment<'a> {
         let options = intent.options;
         let seen = fetch_suggested_fees(&session.node)?;
         let fees = intent.fees.map_or_else(|| options.fees.decide(Some(&seen), gas_limit), Ok)?;
-        let account = session.node.account(self.sender)?;
+        let account = payer.account()?;
         require_funds(
             session,
             &intent.signer.account(),
             intent.value.saturating_add(fees.max_total_at(seen.next_base_fee)),
             &account,
         )?;
-        let relies_on_journal =
-            request.payment.origin.is_some() || !payer.engine().retried_records(0).is_empty();
-        if relies_on_journal && payer.engine().payment(0).is_none() {
-            self.warn_of_unexplained_nonces(payer, &account)?;
-        }
-        let key = unlock_key(context, intent.signer, &options.password)?;
+        let key = self.unlocked_key(intent.signer)?;
 
         // The account is not locked during the prompt, so another command may take this nonce.
         let expected_nonce = payer.engine().payment(0).map_or(account.pending_nonce, |earlier| earlier.nonce);
@@ -232,25 +243,13 @@ impl<'a> Payment<'a> {
             retries_now: self.retries_now,
             ..Settings::default()
         };
-        let paid = payer.pay(Request { gas_limit: fees.gas_limit, ..request }, settings, Some(&key));
+        let paid = payer.pay(Request { gas_limit: fees.gas_limit, ..request }, settings, Some(key));
         let payment =
             paid.map_err(|error| self.rerun.to_failure_with_hint(error))?.expect("the engine has a key");
         if payment.nonce != expected_nonce {
             context.output.note(format_args!("the payment has the nonce {} instead", payment.nonce));
         }
         Ok(payment)
-    }
-
-    /// Warns if the journal may lack a payment that the command is about to make again.
-    pub(crate) fn warn_of_unexplained_nonces(
-        &self,
-        payer: &mut Payer<'_>,
-        account: &AccountView,
-    ) -> Outcome<()> {
-        if let Some(warning) = payer.unexplained_nonce_warning(account)? {
-            self.warn(with_salvage_advice(&warning, self.sender));
-        }
-        Ok(())
     }
 
     fn show_draft(&self, intent: &Intent<'_>, nonce: u64, fees: &Fees) {

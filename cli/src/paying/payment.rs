@@ -1,6 +1,7 @@
 //! Waits for a submitted payment and prints its receipt. All paying commands share these flags and this
 //! output.
 
+use std::cell::OnceCell;
 use std::fmt;
 use std::time::Duration;
 
@@ -65,6 +66,9 @@ pub(crate) struct Payment<'a> {
     pub(crate) retries_now: bool,
     pub(crate) framing: Framing,
     options: &'a WaitOptions,
+    /// The source of the signer's password, if the command has the flags to sign a new payment.
+    pub(super) password: Option<&'a PasswordSource>,
+    key: OnceCell<AccountKey>,
 }
 
 /// What a receipt must say beyond the content of its transaction.
@@ -135,7 +139,19 @@ impl<'a> Payment<'a> {
             reference: None,
             retries_now: false,
             framing: Framing::Payment,
+            password: None,
+            key: OnceCell::new(),
         })
+    }
+
+    /// Returns the signer's private key. The user is asked for the password only once.
+    pub(super) fn unlocked_key(&self, signer: &Signer) -> Outcome<&AccountKey> {
+        if let Some(key) = self.key.get() {
+            return Ok(key);
+        }
+        let password = self.password.expect("a command that signs has password flags");
+        let key = unlock_key(self.context, signer, password)?;
+        Ok(self.key.get_or_init(|| key))
     }
 
     /// Locks the sender's account, opens its payment journal, and returns the `Payer` that makes payments

@@ -137,12 +137,6 @@ fn read_secret(source: &Path, choice: Choice) -> Outcome<Zeroizing<String>> {
 impl fmt::Display for Imported {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "✓ {} is {}", self.name, self.address)?;
-        writeln!(formatter, "  key file  {}", self.key_file)?;
-        write!(
-            formatter,
-            "  next      if the account has paid before, run `synod wallet salvage --from {}`; otherwise its old \
-             references and runs pay again",
-            self.name
-        )
+        write!(formatter, "  key file  {}", self.key_file)
     }
 }

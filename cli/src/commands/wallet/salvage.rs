@@ -16,8 +16,8 @@ use crate::wallet::payments::payer::{Payer, Salvaged};
 /// Repair a payment journal that is damaged, missing, or restored from a backup
 ///
 /// Keeps a copy of the damaged file, and fetches the account's transactions that the intact records do not
-/// explain. The chain does not know their references and runs. A later request that equals one of them therefore
-/// stops until you decide whether it is the same payment. Nothing is sent.
+/// explain. A later request that equals one of them, even a plain `send`, stops until you decide whether it is the same
+/// payment. References and runs fetch these transactions by themselves. Nothing is sent.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod wallet salvage --from alice")]
 pub(crate) struct Salvage {
@@ -27,7 +27,7 @@ pub(crate) struct Salvage {
     /// Allow new names even if no node shows some transactions; repeating one of those then pays twice
     #[arg(long)]
     accept_risk: bool,
-    /// Stop comparing and warning about the transactions so far, once no old command will be repeated
+    /// Dismiss the transactions so far for good, once no old command will be repeated
     #[arg(long)]
     finish: bool,
 }
@@ -54,13 +54,13 @@ impl Salvage {
         let sender = session.names.account(&self.from)?.address;
         let progress = context.output.progress("comparing the journal with the chain");
         let salvage = if self.finish { Payer::finish_salvage } else { Payer::salvage };
-        let (mut payer, Salvaged { original, fetched, missing, undecided, is_incomplete }) =
-            salvage(&session, &context.wallet_directory()?, sender, &context.output)
-                .map_err(failure_with_hint)?;
+        let (mut payer, salvaged) = salvage(&session, &context.wallet_directory()?, sender, &context.output)
+            .map_err(failure_with_hint)?;
         drop(progress);
         if self.accept_risk {
-            payer.accept_missing_payments(missing)?;
+            payer.accept_missing_payments(&salvaged)?;
         }
+        let Salvaged { original, fetched, missing, undecided, is_incomplete, .. } = salvaged;
         let original = original.map(|path| path.display().to_string());
         let compares = payer.journal().compares_salvaged();
         let report = Report { original, fetched, missing, undecided, compares, is_finished: self.finish };

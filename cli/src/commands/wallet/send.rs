@@ -146,7 +146,7 @@ impl Sending<'_> {
     /// Sends `amount` of a token, or the account's whole token balance if `amount` is `None`.
     fn send_tokens(&self, token: &Token, amount: Option<U256>) -> Outcome<()> {
         let request = Purpose::request_for_all(Some(token.contract.address), self.to.address);
-        let earlier = if amount.is_none() { self.payment.resume(&request)? } else { None };
+        let earlier = if amount.is_none() { self.payment.resume(&self.signer, &request)? } else { None };
         let mut sent = match earlier {
             Some(sent) => sent,
             None => self.submit_token_transfer(token, amount, &request)?,

@@ -33,7 +33,7 @@ impl Sweep<'_> {
     ) -> Outcome<Sent<'a>> {
         // The amount changes with the balance, so a repeated command is recognised by its request instead.
         let request = Purpose::request_for_all(None, self.to.address);
-        if let Some(sent) = payment.resume(&request)? {
+        if let Some(sent) = payment.resume(self.signer, &request)? {
             return Ok(sent);
         }
         let node = &payment.session.node;

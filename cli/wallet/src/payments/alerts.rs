@@ -63,6 +63,7 @@ pub fn dropped_payment_warnings(node: &Node, wallet: &Path, network: &Network) -
         let should_be_known = |key: &PaymentKey| {
             let inclusion = journal.status(*key).inclusion();
             !journal.slot_of(*key).is_carried_over
+                && !journal.payment(*key).is_foreign()
                 && inclusion
                     .is_some_and(|own| status.base_height < own.height && own.height <= status.head.height)
         };

@@ -22,7 +22,8 @@ impl Journal {
 
     /// Returns the payments that need the user's attention.
     pub fn needing_attention(&self) -> impl Iterator<Item = PaymentRef> {
-        let signed = self.unresolved().filter(|key| !self.payment(*key).is_filler());
+        let is_listed = |payment: &Payment| !payment.is_filler() && !payment.is_foreign();
+        let signed = self.unresolved().filter(move |key| is_listed(self.payment(*key)));
         signed.map(PaymentRef::Signed).chain(self.unsigned())
     }
 
@@ -165,7 +166,9 @@ impl Journal {
     /// Records that the user was told that these payments were dropped.
     pub(super) fn mark_reported_as_dropped(&mut self, payments: impl IntoIterator<Item = PaymentKey>) {
         for key in payments {
-            if !self.payment(key).call.is_empty() && !is_broken(Mutant::RetractionIsForgotten) {
+            let payment = self.payment(key);
+            if !payment.call.is_empty() && !payment.is_foreign() && !is_broken(Mutant::RetractionIsForgotten)
+            {
                 self.edit_payment(key, Payment::mark_unreported);
             }
         }

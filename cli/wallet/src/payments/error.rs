@@ -29,6 +29,8 @@ pub struct PaymentError {
     pub pending: Option<TransactionId>,
     /// The id of the payment, if it was rejected and stays owed.
     pub owed: Option<TransactionId>,
+    /// The paying account, if transactions with unknown names have stopped the payment. The user can dismiss them.
+    pub dismissible: Option<Address>,
 }
 
 /// The action that the user should take after a payment error.
@@ -117,7 +119,7 @@ pub enum Remedy {
 
 impl PaymentError {
     pub(super) fn new(failure: Failure, remedy: Remedy) -> Self {
-        Self { failure, remedy: Box::new(remedy), pending: None, owed: None }
+        Self { failure, remedy: Box::new(remedy), pending: None, owed: None, dismissible: None }
     }
 
     /// Returns the error for a payment that was not made or whose outcome cannot be determined. Returns
@@ -248,6 +250,27 @@ impl PaymentError {
             return Self::new(failure, Remedy::FreeReference(id));
         }
         failure.hint("for a separate payment, use a new reference").into()
+    }
+
+    /// Builds the error for a pending `payment` that the equal transaction `other` may have made.
+    pub(super) fn may_be_made_elsewhere(journal: &Journal, payment: PaymentKey, other: PaymentKey) -> Self {
+        let id = journal.id(payment);
+        let other_id = journal.id(other);
+        let record = journal.payment(payment);
+        let message = format!(
+            "{} ({}) is pending, and was not submitted again, because it may be the same debt as {} ({}): {other_id}",
+            describe_equal_payment(record),
+            amount_and_recipient(record),
+            describe_equal_payment(journal.payment(other)),
+            journal.status(other).label()
+        );
+        Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
+            .hint(format!(
+                "if that was the same debt, run `synod wallet cancel {id}`; if this payment is owed in addition, run \
+                 `synod wallet resume {id}`"
+            ))
+            .details(json!({"id": id.to_string(), "other": other_id.to_string()}))
+            .into()
     }
 
     /// Builds the error for a plain request that may or may not be a repeat of `payment`.
@@ -423,7 +446,10 @@ pub(super) fn describe_equal_payment(payment: &Payment) -> String {
     match &payment.origin {
         Some(origin) => describe_origin(origin),
         None if payment.is_salvaged => {
-            format!("the salvaged payment of {} UTC", date::format_to_minute(payment.created_at))
+            format!(
+                "the equal transaction from elsewhere of {} UTC",
+                date::format_to_minute(payment.created_at)
+            )
         }
         None => format!("the equal payment of {} UTC", date::format_to_minute(payment.created_at)),
     }

@@ -6,7 +6,7 @@
 //!
 //! A command draws one random salt, which is enough because its payments have different nonces. The engine
 //! receives the salt as an input, and needs no random numbers. `wallet sign` adds no salt, so its output is
-//! reproducible.
+//! reproducible. In a payment with a reference, a [`Tag`] replaces the salt.
 
 use serde::{Deserialize, Serialize};
 use synod_api::codes;
@@ -19,6 +19,7 @@ use synod_types::rules::{Amendment, Setting};
 use synod_types::{Gas, Height, U256};
 
 use super::mutants::{Mutant, is_broken};
+use super::tag::Tag;
 use crate::tokens::effect::applied_committee_change;
 
 /// The gas used by a plain coin transfer.
@@ -85,6 +86,19 @@ impl Fees {
             self.max_fee = self.max_fee.saturating_add(digits);
         }
         self
+    }
+
+    /// Replaces the salt in `valid_until` with `tag`. An expiry stays, and an Ethereum transaction has no such field.
+    #[must_use]
+    pub(super) fn tagged(self, tag: Tag) -> Self {
+        if self.valid_until == self.expiry() {
+            return self;
+        }
+        Self { valid_until: Some(tag.to_height()), ..self }
+    }
+
+    pub(super) fn tag(&self) -> Option<Tag> {
+        self.valid_until.and_then(Tag::from_height)
     }
 
     /// Returns the height of the last block that may include the transaction. Returns `None` if `valid_until`

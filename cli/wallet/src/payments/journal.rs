@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::{TransactionId, UnixMillis};
 
 use super::record::{Attempt, Ending, Payment, PaymentKey, PaymentRef, Slot, Status};
+use super::tag::TagKey;
 use crate::tokens::asset::Transfer;
 
 /// The serial number under which a row is stored that was cancelled before it got a nonce. The same write closes that
@@ -65,17 +66,28 @@ pub(super) struct AccountState {
     pub(super) stopped_runs: BTreeMap<String, u64>,
     /// The earlier networks about which the user has decided, and whether each was linked with this one.
     pub(super) earlier_networks: BTreeMap<String, bool>,
-    /// True if new requests are compared with salvaged payments.
+    /// True if even plain requests are compared with salvaged payments, because the user has asked for a salvage.
     pub(super) compares_salvaged: bool,
     /// True if the journal may lack payments that could not be salvaged.
     pub(super) is_incomplete: bool,
-    /// The number of used nonces that the damaged journal of a linked network does not explain.
+    /// The number of used nonces that the damaged journal of a linked network does not explain. Only release 0.8.0
+    /// and earlier ones read this field, but they require it.
     pub(super) missing_linked: u64,
-    /// The number of missing transactions whose risk the user has accepted.
+    /// The number of missing transactions whose risk the user has accepted with release 0.8.0 or an earlier one.
     pub(super) accepted_missing: u64,
-    /// The nonce below which every transaction is either recorded, or has been acknowledged by the user.
+    /// The nonce below which every transaction is either recorded or dismissed, according to `salvage --finish` or to
+    /// release 0.8.0.
     #[serde(default)]
     pub(super) explained_below: u64,
+    /// The nonce below which no transaction needs to be fetched. See [`Self::first_unchecked_nonce`].
+    #[serde(default)]
+    pub(super) recorded_below: u64,
+    /// See [`Self::dismissed_below`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) dismissed_below: Option<u64>,
+    /// A copy of the key that derives tags, so that a command can find a reference without the password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) tag_key: Option<TagKey>,
     /// The files with an unfinished `--again`, each with the time from which payments count for that repeat.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) repeating_files: BTreeMap<String, UnixMillis>,
@@ -148,7 +160,7 @@ impl Journal {
         self.cancelled_rows.values()
     }
 
-    /// Returns true if new requests are compared with salvaged transactions.
+    /// Returns true if even plain requests are compared with salvaged transactions.
     pub fn compares_salvaged(&self) -> bool {
         self.account.compares_salvaged
     }

@@ -4,7 +4,9 @@
 //!
 //! - [`record`] and [`journal`]: what the wallet knows about each nonce of an account.
 //! - `debts`: what is still owed, and which results the user has seen.
-//! - `early_retries` and [`salvaged`]: retries before settlement, and decisions about salvaged transactions.
+//! - `early_retries`: retries before settlement.
+//! - `fetched`, `tag` and [`salvaged`]: the account's transactions from elsewhere, the references that they carry, and
+//!   the user's decisions about the others.
 //! - [`engine`]: takes requests, node responses and timers, and returns the next action.
 //!
 //! The other modules perform I/O and prepare input and output:
@@ -25,6 +27,7 @@ mod early_retries;
 pub mod engine;
 pub mod error;
 pub mod fees;
+mod fetched;
 pub mod journal;
 pub mod list;
 #[cfg(test)]
@@ -38,4 +41,5 @@ pub mod record;
 pub mod salvaged;
 pub mod signing;
 pub mod store;
+mod tag;
 pub mod unresolved;

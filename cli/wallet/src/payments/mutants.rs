@@ -73,6 +73,21 @@ pub(super) enum Mutant {
     PendingCancellationAllowsRetry,
     /// Goes on with an early retry although the first transaction has succeeded. Breaks engine rule 9.
     RevivalIsIgnored,
+    /// Pays a name without looking for the transactions of other machines, as release 0.8.0 does. Breaks engine rule 10.
+    PaysWithoutFetching,
+    /// Compares a name only with the executed transactions. Breaks engine rule 10.
+    PendingTransactionsAreIgnored,
+    /// Pays a name although no node shows which transaction has used a nonce. Breaks engine rule 10.
+    MissingTransactionIsIgnored,
+    /// Takes a transaction with a reference's own tag for that of another reference. Breaks engine rule 10.
+    TagIsIgnored,
+    /// Submits a pending row again although another machine has paid it meanwhile. Breaks engine rule 10.
+    ResubmitsWithoutComparing,
+    /// Gives a reference a nonce of its own, beside an equal plain payment whose result was not shown. Breaks engine
+    /// rule 4.
+    AddedReferenceIsSeparate,
+    /// Makes a new payment for a plain request that equals a reference whose result was not shown. Breaks engine rule 5.
+    ReferenceCountsAsShown,
     /// Does not load the finished rows of a stopped run that equal a plain request. Only a comparison with a whole
     /// journal detects this mutant, so it is not in `ALL`.
     UnseenRowsStayOnDisk,
@@ -80,7 +95,7 @@ pub(super) enum Mutant {
 
 #[cfg(test)]
 impl Mutant {
-    pub(super) const ALL: [Self; 30] = [
+    pub(super) const ALL: [Self; 37] = [
         Self::UnsettledBlockFreesNonce,
         Self::UnsettledFailureFreesNonce,
         Self::ExpiryIgnoresNonce,
@@ -111,6 +126,13 @@ impl Mutant {
         Self::EarlyRetryIsSeparate,
         Self::PendingCancellationAllowsRetry,
         Self::RevivalIsIgnored,
+        Self::PaysWithoutFetching,
+        Self::PendingTransactionsAreIgnored,
+        Self::MissingTransactionIsIgnored,
+        Self::TagIsIgnored,
+        Self::ResubmitsWithoutComparing,
+        Self::AddedReferenceIsSeparate,
+        Self::ReferenceCountsAsShown,
     ];
 }
 

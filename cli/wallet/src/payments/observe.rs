@@ -6,17 +6,19 @@
 //! A node's claim about an account's next nonce is not trusted. That nonce follows from the proven account
 //! state, the wallet's own records, and pending transactions with valid signatures.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use synod_api::types::{
     AccountView, BlockReference, HistoryItem, HistoryKinds, StatusView, TransactionStatusView,
+    TransactionView,
 };
 use synod_client::check::TransactionPosition;
 use synod_client::node::{CallError, Node};
 use synod_client::{Check, Checked};
-use synod_types::{Address, Bytes, Height, TransactionId};
+use synod_types::{Address, Bytes, Height, Transaction, TransactionId};
 
-use super::engine::{Held, Observation, Query, SettledAccount};
+use super::engine::{Held, Observation, Query, SettledAccount, Signed};
+use super::fees::Fees;
 use super::record::{Call, Inclusion};
 use crate::session::confirmation::branch_warning;
 use crate::session::has_committee;
@@ -61,6 +63,8 @@ struct AccountReader<'a> {
     status: Option<StatusView>,
     /// The queried nonces that are used on the chain, but whose transactions have not been found yet.
     missing: BTreeSet<u64>,
+    /// The executed transactions that carry one of the account's EIP-7702 authorisations, by the authorisation's nonce.
+    authorizations: BTreeMap<u64, Inclusion>,
     report: AccountReport,
 }
 
@@ -69,8 +73,19 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Acc
     loop {
         let url = node.url();
         // The mempool is read first, so that a transaction that leaves it meanwhile is found in its block.
-        let mempool = if query.needs_mempool { mempool_transactions(node, sender, query)? } else { None };
-        let account = node.account(sender)?;
+        let mut observation = Observation::default();
+        let account = match idle_account(node, sender, query)? {
+            Some(account) => {
+                observation.mempool = Some(Vec::new());
+                account
+            }
+            None => {
+                if query.needs_mempool || query.needs_mempool_unless_idle {
+                    list_mempool(node, sender, query, &mut observation)?;
+                }
+                node.account(sender)?
+            }
+        };
         let mut reader = AccountReader {
             node,
             sender,
@@ -78,9 +93,9 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Acc
             account,
             status: None,
             missing: BTreeSet::new(),
-            report: AccountReport::default(),
+            authorizations: BTreeMap::new(),
+            report: AccountReport { observation, ..AccountReport::default() },
         };
-        reader.report.observation.mempool = mempool;
         let awaits_outcome = query.nonces.values().any(|wanted| wanted.receipt.is_none());
         if awaits_outcome {
             reader.read_branch_status()?;
@@ -98,12 +113,26 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Acc
     }
 }
 
-/// Lists the account's transactions in a node's mempool, or returns `None` if the node does not say. The
+/// Returns the account if the query allows it to be read instead of the mempool, and it has no pending transaction.
+fn idle_account(node: &Node, sender: Address, query: &Query) -> Result<Option<AccountView>, CallError> {
+    if query.needs_mempool || !query.needs_mempool_unless_idle {
+        return Ok(None);
+    }
+    let account = node.account(sender)?;
+    Ok((account.pending_out.is_zero() && account.pending_nonce == account.nonce).then_some(account))
+}
+
+/// Adds the account's transactions in a node's mempool to `observation`, unless the node does not say. The
 /// transactions that the query does not name are verified.
-fn mempool_transactions(node: &Node, sender: Address, query: &Query) -> Result<Option<Vec<Held>>, CallError> {
+fn list_mempool(
+    node: &Node,
+    sender: Address,
+    query: &Query,
+    observation: &mut Observation,
+) -> Result<(), CallError> {
     let mempool = match node.pool(Some(sender)) {
         Err(error) if matches!(error, CallError::Refused(_)) || error.is_unparsable_response() => {
-            return Ok(None);
+            return Ok(());
         }
         mempool => mempool?,
     };
@@ -118,14 +147,14 @@ fn mempool_transactions(node: &Node, sender: Address, query: &Query) -> Result<O
     }
     for Checked { value: view, .. } in node.checked_transactions(&foreign)? {
         if let Some(transaction) = view.transaction.filter(|transaction| transaction.sender == sender) {
-            held.push(Held {
-                nonce: transaction.nonce,
-                id: view.id,
-                call: Some(Call::from(&transaction).digest()),
-            });
+            let transaction = Signed::from(&transaction);
+            held.push(Held { nonce: transaction.nonce, id: view.id, call: Some(transaction.call.digest()) });
+            observation.foreign.push(transaction);
         }
     }
-    Ok(Some(held))
+    observation.mempool = Some(held);
+    observation.is_mempool_truncated = mempool.truncated;
+    Ok(())
 }
 
 impl AccountReader<'_> {
@@ -164,8 +193,10 @@ impl AccountReader<'_> {
         for group in ids.chunks(LOOKUP_BATCH_SIZE) {
             self.record(self.node.checked_transactions(group)?)?;
         }
-        self.search_history()?;
+        self.search_by_nonce()?;
+        self.record_authorizations();
         self.missing.retain(|nonce| query.nonces[nonce].receipt.is_none());
+        self.report.observation.unexplained.clone_from(&self.missing);
         if self.missing.is_empty() {
             return Ok(());
         }
@@ -257,8 +288,60 @@ impl AccountReader<'_> {
             .try_for_each(|group| self.record(self.node.verify_transactions_at(group)?))
     }
 
-    /// Searches the account's history, newest first, for the transactions that used the nonces in
-    /// `self.missing`. This finds transactions that were signed outside this wallet.
+    /// Looks up the transactions that used the nonces in `self.missing`. This finds transactions that were signed
+    /// outside this wallet.
+    fn search_by_nonce(&mut self) -> Result<(), CallError> {
+        if self.missing.is_empty() {
+            return Ok(());
+        }
+        let nonces = Vec::from_iter(self.missing.iter().copied());
+        let Some(uses) = self.node.nonce_uses(self.sender, &nonces)? else { return self.search_history() };
+        let ids = BTreeSet::from_iter(uses.iter().map(|used| used.id));
+        Vec::from_iter(ids)
+            .chunks(LOOKUP_BATCH_SIZE)
+            .try_for_each(|group| self.record(self.node.checked_transactions(group)?))
+    }
+
+    /// Explains the remaining nonces by the authorisations that were found, as if empty transactions had used them.
+    fn record_authorizations(&mut self) {
+        for (nonce, inclusion) in std::mem::take(&mut self.authorizations) {
+            // A block may contain an authorisation that had no effect. A Byzantine node could show it, and withhold the
+            // wallet's own transaction, which would then be paid again.
+            let has_own_transaction = self
+                .query
+                .nonces
+                .get(&nonce)
+                .is_some_and(|wanted| wanted.ids.iter().any(|id| *id != inclusion.id));
+            if !has_own_transaction && self.missing.remove(&nonce) {
+                let observation = &mut self.report.observation;
+                observation.inclusions.insert(nonce, inclusion);
+                observation.foreign.push(Signed {
+                    id: inclusion.id,
+                    nonce,
+                    call: Call::default(),
+                    fees: Fees::default(),
+                    raw: Bytes::new(),
+                });
+            }
+        }
+    }
+
+    /// Notes the account's EIP-7702 authorisations in an executed transaction of any sender.
+    fn note_authorizations(&mut self, transaction: &TransactionView, carrier: Inclusion) {
+        if transaction.public_key.is_some() {
+            return;
+        }
+        let Ok(decoded) = Transaction::from_bytes(&transaction.raw) else { return };
+        for authorization in decoded.body().authorizations {
+            if self.missing.contains(&authorization.nonce) && authorization.authority() == Some(self.sender) {
+                let call = Call::default().digest();
+                self.authorizations
+                    .insert(authorization.nonce, Inclusion { call, succeeded: true, ..carrier });
+            }
+        }
+    }
+
+    /// Searches the account's history, newest first, on a node of release 0.8.0, which has no lookup by nonce.
     fn search_history(&mut self) -> Result<(), CallError> {
         let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
         for _ in 0..SEARCHED_PAGES {
@@ -292,23 +375,14 @@ impl AccountReader<'_> {
             else {
                 continue;
             };
-            let Some(nonce) = self.nonce_in(view) else { continue };
             if let Check::Unproven(reason) = check {
-                self.report.unproven = Some(reason.clone());
-                self.missing.remove(&nonce);
+                if let Some(nonce) = self.nonce_in(view) {
+                    self.report.unproven = Some(reason.clone());
+                    self.missing.remove(&nonce);
+                }
                 continue;
-            }
-            if !self.missing.remove(&nonce) {
-                continue;
-            }
-            if check.is_proven() {
-                proven_nonce = proven_nonce.max(nonce.saturating_add(1));
             }
             let call = Call::from(transaction);
-            if let Some(transfer) = call.transfer().filter(|transfer| transfer.token.is_some()) {
-                token_nonces.push(nonce);
-                token_transfers.push((transfer, height, receipt));
-            }
             let inclusion = Inclusion {
                 id: view.id,
                 call: call.digest(),
@@ -322,6 +396,20 @@ impl AccountReader<'_> {
                 effect: None,
                 checked: check.is_proven(),
             };
+            self.note_authorizations(transaction, inclusion);
+            let Some(nonce) = self.nonce_in(view).filter(|nonce| self.missing.remove(nonce)) else {
+                continue;
+            };
+            if check.is_proven() {
+                proven_nonce = proven_nonce.max(nonce.saturating_add(1));
+            }
+            if let Some(transfer) = call.transfer().filter(|transfer| transfer.token.is_some()) {
+                token_nonces.push(nonce);
+                token_transfers.push((transfer, height, receipt));
+            }
+            if !self.query.nonces[&nonce].ids.contains(&view.id) {
+                self.report.observation.foreign.push(Signed::from(transaction));
+            }
             self.report.observation.inclusions.insert(nonce, inclusion);
         }
         let effects = effect::determine_effects(self.node, self.sender, &token_transfers)?;

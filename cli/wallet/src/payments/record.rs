@@ -18,6 +18,7 @@ use synod_types::{Address, B256, BlockHash, Bytes, Gas, Height, TransactionId, U
 
 use super::fees::Fees;
 use super::mutants::{Mutant, is_broken};
+use super::tag::Tag;
 use crate::tokens::Token;
 use crate::tokens::asset::{self, Transfer};
 use crate::tokens::effect::Effect;
@@ -112,10 +113,12 @@ pub struct Payment {
     /// True if a rollback has removed the payment from the chain, and it has not been signed again.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_lost: bool,
-    /// True if the payment's name is unknown, because its transaction was fetched from a node for a salvage, a fee
-    /// bump or a cancellation.
+    /// True if the payment's name is unknown, because this wallet has not signed its first transaction.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_salvaged: bool,
+    /// True if the wallet has found the payment by itself, when it looked for a name on the chain or in a mempool.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_fetched: bool,
     /// True if the payment has no name, and has superseded an equal one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_plain_retry: bool,
@@ -204,8 +207,9 @@ pub enum Reporting {
     AwaitedWhilePending,
     /// A wallet command has shown the payment's result to the user.
     Reported,
-    /// The last reported result is out of date, for example because a reorganisation has dropped
-    /// it. An equal plain request stops until the user has seen the outcome.
+    /// The user has not seen the result of this payment with a reference, or the last reported result is out of date,
+    /// for example because a reorganisation has dropped it. An equal plain request stops until the user has seen
+    /// the outcome.
     OutcomeDue,
 }
 
@@ -317,7 +321,12 @@ impl Slot {
         if matches!(payment.ending, Some(Ending::Expired | Ending::Withdrawn)) {
             return Status::Unpaid;
         }
-        let may_be_fee_bump = owner.is_none()
+        // Fetching a transaction does not show that it was a separate payment, unless it has another reference's tag.
+        let is_from_elsewhere = owner.is_none_or(|owner| {
+            let tags = self.tag_of(owner).zip(self.tag_of(index));
+            owner > index && self.payments[owner].is_fetched && tags.is_none_or(|(other, own)| other == own)
+        });
+        let may_be_fee_bump = is_from_elsewhere
             && inclusion.succeeded
             && payment.disowned != Some(inclusion.id)
             && payment
@@ -390,11 +399,6 @@ impl Slot {
         !self.is_carried_over && self.inclusion.is_some_and(|inclusion| inclusion.settled)
     }
 
-    /// Returns true if a transaction that this wallet has not recorded has used the nonce.
-    pub(super) fn has_foreign_transaction(&self) -> bool {
-        self.inclusion.is_some_and(|inclusion| self.attempt_with_id(inclusion.id).is_none())
-    }
-
     /// Returns true if a payment whose name is unknown has used the nonce, or still may.
     pub(super) fn has_nameless_payment(&self) -> bool {
         self.keys().any(|key| self.payments[key.index].is_salvaged && !self.status(key.index).allows_retry())
@@ -413,8 +417,14 @@ impl Slot {
     pub fn current_attempt(&self) -> Option<&Attempt> {
         self.attempts.iter().rfind(|attempt| {
             let payment = &self.payments[attempt.payment];
-            !attempt.is_rejected && payment.ending.is_none() && payment.obligation != Obligation::GivenUp
+            let is_wanted = payment.ending.is_none() && payment.obligation != Obligation::GivenUp;
+            is_wanted && !attempt.is_rejected && !self.is_only_observed(attempt)
         })
+    }
+
+    /// Returns true for a transaction of another machine that this wallet has recorded, but never submits.
+    pub(super) fn is_only_observed(&self, attempt: &Attempt) -> bool {
+        attempt.raw.is_none() && self.payments[attempt.payment].is_foreign()
     }
 
     /// Returns the id that stands for the payment at `index` if it has joined this nonce without a transaction.
@@ -448,6 +458,11 @@ impl Slot {
         self.attempts_of(index)
             .max_by_key(|attempt| !attempt.is_rejected)
             .expect("a payment has a transaction")
+    }
+
+    /// Returns the tag of the reference for which the payment at `index` was signed, if its transactions carry one.
+    pub(super) fn tag_of(&self, index: usize) -> Option<Tag> {
+        self.attempts_of(index).find_map(|attempt| attempt.fees.tag())
     }
 
     /// Finds the transaction `id` among those recorded for this nonce.
@@ -519,6 +534,18 @@ impl Payment {
     /// Returns true for an empty transaction that only uses up a nonce, such as a cancellation.
     pub fn is_filler(&self) -> bool {
         self.call.is_empty() && self.is_reported_one_off_payment() && !self.is_wanted()
+    }
+
+    /// Returns true for a fetched payment that belongs to none of this wallet's names. The wallet only compares requests
+    /// with such a payment. It neither owes nor lists it, because another machine may still be working on it.
+    pub(super) fn is_foreign(&self) -> bool {
+        self.is_fetched && self.origin.is_none()
+    }
+
+    /// Returns the payment's reference, unless the payment is a row or has no name.
+    pub(super) fn reference(&self) -> Option<&str> {
+        let origin = self.origin.as_ref().filter(|origin| origin.is_reference())?;
+        Some(&origin.run)
     }
 
     /// Returns true for a superseded record whose transaction could still succeed when the payment was retried.

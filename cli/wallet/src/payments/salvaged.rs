@@ -56,8 +56,10 @@ impl<'a> SalvagedPayments<'a> {
         let payment = journal.payment(key);
         let by_request = payment.purpose.as_ref().and_then(|purpose| self.by_request.get(&*purpose.request));
         let equal = by_request.or_else(|| self.by_call.get(&payment.call)).into_iter().flatten().rev();
-        let mut keys: Vec<_> =
-            equal.copied().filter(|other| !payment.rules_out(other.nonce)).take(MOST_LISTED).collect();
+        let is_undecided = |other: &PaymentKey| {
+            journal.may_have_made(*other, payment) && !journal.is_ruled_out(*other, payment)
+        };
+        let mut keys: Vec<_> = equal.copied().filter(is_undecided).take(MOST_LISTED).collect();
         if !keys.contains(&twin) {
             keys.push(twin);
         }
@@ -71,11 +73,12 @@ impl<'a> SalvagedPayments<'a> {
 }
 
 impl Journal {
-    /// Records that none of the `listed` transactions, which are sorted newest first, has made the payment `key`.
+    /// Records that none of the `listed` transactions has made the payment `key`.
     pub(super) fn rule_out(&mut self, key: PaymentKey, listed: &[EqualTransaction]) {
-        let (Some(newest), Some(oldest)) = (listed.first(), listed.last()) else { return };
+        let nonces = listed.iter().map(|transaction| transaction.key.nonce);
+        let (Some(oldest), Some(newest)) = (nonces.clone().min(), nonces.max()) else { return };
         self.edit_payment(key, |payment| {
-            let listed = oldest.key.nonce..=newest.key.nonce;
+            let listed = oldest..=newest;
             let earlier = payment.ruled_out.take().unwrap_or(listed.clone());
             payment.ruled_out = Some(*listed.start().min(earlier.start())..=*listed.end().max(earlier.end()));
         });
@@ -138,7 +141,8 @@ impl Journal {
         rows.windows(2).all(|pair| pair[0].nonce + 1 == pair[1].nonce && number(pair[0]) < number(pair[1]))
     }
 
-    fn has_salvaged_twin(&self, key: PaymentKey) -> bool {
+    /// Returns true if an executed transaction with an unknown name has made the payment `key` ambiguous.
+    pub fn has_salvaged_twin(&self, key: PaymentKey) -> bool {
         self.twin_that_executed(key).is_some_and(|twin| self.payment(twin).is_salvaged)
     }
 }

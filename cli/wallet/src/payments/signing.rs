@@ -1,10 +1,11 @@
 //! Signs and verifies transactions, and converts them to the payment engine's types.
 
 use synod_api::codes;
+use synod_api::types::TransactionView;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 use synod_types::transaction::Chain;
-use synod_types::{Address, Transaction};
+use synod_types::{Address, Gas, Height, Transaction};
 
 use super::draft::{Unsigned, expiry_unsupported_error};
 use super::engine::{Sign, Signed};
@@ -34,6 +35,24 @@ impl Sign for KeySigner<'_> {
     fn sign(&self, nonce: u64, call: &Call, fees: &Fees) -> Signed {
         let unsigned = Unsigned::new(self.sender, nonce, call.clone(), fees);
         sign(unsigned, self.network, self.key).expect("the constructor has checked the fees")
+    }
+}
+
+impl From<&TransactionView> for Signed {
+    fn from(transaction: &TransactionView) -> Self {
+        let fees = Fees {
+            max_fee: transaction.max_fee,
+            max_tip: transaction.max_tip,
+            gas_limit: Gas(transaction.gas_limit),
+            valid_until: transaction.valid_until.map(Height),
+        };
+        Self {
+            id: transaction.id,
+            nonce: transaction.nonce,
+            call: transaction.into(),
+            fees,
+            raw: transaction.raw.clone(),
+        }
     }
 }
 

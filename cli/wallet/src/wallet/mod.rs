@@ -215,7 +215,8 @@ impl Wallet {
 
     /// Pays `amount` wei to `to`, and waits until the payment is final.
     ///
-    /// `reference` is an idempotency key: the account pays at most once under each reference. A reference
+    /// `reference` is an idempotency key: the account pays at most once under each reference, even from another
+    /// machine or after the home directory was lost. A reference
     /// starts with a letter or a digit, has at most 64 characters, and is case-insensitive.
     ///
     /// After any error or crash, the payment may still execute. Call again with the same reference to resume
@@ -424,6 +425,7 @@ impl Wallet {
 
         let mut payer = Payer::open(session, &self.home.wallet(), key.address(), &())?;
         payer.set_timeout(self.timeout);
+        payer.remember_tag_key(&key.0)?;
         // Try without the key first. If the payment has already executed, simulating it again could fail.
         let mut signing_key = None;
         let payment = loop {
@@ -431,12 +433,6 @@ impl Wallet {
                 payer.pay(request.clone(), settings.clone(), signing_key).map_err(|error| error.failure)?
             {
                 break payment;
-            }
-            if payer.engine().payment(0).is_none()
-                && let Some(warning) =
-                    payer.unexplained_nonce_warning(&session.node.account(key.address())?)?
-            {
-                session.node.warn(warning);
             }
             let needed = match payer.engine().payment(0) {
                 Some(earlier) => payer.journal().latest_attempt(earlier).fees.gas_limit.0,

@@ -197,13 +197,13 @@ impl Paying<'_> {
         let kept = self.out.as_ref().map(|out| out.write_preview(self, &list)).transpose()?.flatten();
         if command.dry_run {
             summary.warnings.extend(kept);
-            self.warn_before_consent(&mut list, &account)?;
+            list.warn_before_consent(command.scope())?;
             return summary.print_as_result(&list);
         }
         summary.print_as_notes(&list)?;
         summary.insufficient_funds_failure().map_or(Ok(()), Err)?;
         require_funds(session, &from, summary.max_coin_cost(), &account)?;
-        self.warn_before_consent(&mut list, &account)?;
+        list.warn_before_consent(command.scope())?;
         let key =
             self.has_unfinished_rows(&list).then(|| self.confirm_and_unlock_key(&summary)).transpose()?;
         let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &account, &key));
@@ -236,13 +236,6 @@ impl Paying<'_> {
 
     fn entry(&self, Row { number, to, token, amount, note }: Row) -> Entry {
         Entry::new(number, Transfer { token, to, amount }, note, self.fees.gas_limit.0)
-    }
-
-    fn warn_before_consent(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<()> {
-        if !list.rows_with_status(|status| status == Status::Unpaid).is_empty() {
-            self.payment.warn_of_unexplained_nonces(&mut list.payer, account)?;
-        }
-        list.warn_before_consent(self.command.scope())
     }
 
     /// Returns true if any row still needs to be paid or confirmed.

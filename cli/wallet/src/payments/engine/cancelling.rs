@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_types::Gas;
 
-use super::replacing::record_signed_transaction;
+use super::replacing::{is_equal, record_signed_transaction};
 use super::{Action, Engine, Notice, RequestKind, Sign, Stop};
 use crate::payments::fees::{Fees, TRANSFER_GAS};
 use crate::payments::journal::Journal;
@@ -39,8 +39,8 @@ impl Engine {
         }
         let mut rows = self.blocked_payments(journal);
         rows.retain(|key| {
-            let call = Some(journal.payment(*key).call.digest());
-            self.foreign_transaction(journal, key.nonce).is_none_or(|foreign| foreign.call == call)
+            self.foreign_transaction(journal, key.nonce)
+                .is_none_or(|foreign| is_equal(journal, foreign, *key))
         });
         rows.retain(|key| journal.payment(*key).is_row() && !replaced.contains(&key.nonce));
         rows

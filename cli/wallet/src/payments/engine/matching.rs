@@ -3,7 +3,7 @@
 //!
 //! A plain request stops with `equal_payment` if it equals a payment that was reported as dropped by a
 //! reorganisation (even if that was mined again), a lost payment that has executed after all, an unpaid
-//! payment that was reported as submitted, or a rejected payment with a reference. With `retries_now`, the
+//! payment that was reported as submitted, or a payment with a reference whose success was not shown. With `retries_now`, the
 //! request instead retries an equal plain payment that allows an early retry. It pays an owed row only if
 //! that row is the only match and its nonce is unused.
 //!
@@ -20,7 +20,7 @@
 //! reorganisation can turn it into a success.
 //!
 //! A plain request stops whenever it may be a retry that the wallet cannot identify: a row of a stopped run
-//! that has executed unseen, a row that was reported as submitted and then lost, or a rejected payment with a
+//! that has executed unseen, a row that was reported as submitted and then lost, or an unshown payment with a
 //! reference. Paying separately could pay twice, and resuming could swallow a new payment.
 //!
 //! A plain payment that equals a rejected row settles that row, because the user is most likely paying it by
@@ -103,7 +103,8 @@ impl Engine {
             self.find_failed_payments(journal);
         }
         match self.jobs[index].request.kind {
-            RequestKind::Row(_) | RequestKind::Cancel(_) if self.has_observed => Ok(()),
+            RequestKind::Row(_) if self.has_observed => self.compare_queued_rows(journal),
+            RequestKind::Cancel(_) if self.has_observed => Ok(()),
             RequestKind::Row(_) => self.match_rows(journal),
             RequestKind::Cancel(_) => {
                 self.give_up_targets(journal);
@@ -118,6 +119,10 @@ impl Engine {
         let job = &mut self.jobs[index];
         let mut payment = job.request.payment.clone();
         payment.mark_owed();
+        // The user may repeat the command without its reference, as long as the success has not been shown.
+        if job.request.kind == RequestKind::Reference && !is_broken(Mutant::ReferenceCountsAsShown) {
+            payment.mark_unreported();
+        }
         for failed in std::mem::take(&mut job.failed) {
             if !journal.payment(failed).is_superseded {
                 payment.early_retry = payment.early_retry.or(journal.continue_family(failed));
@@ -161,7 +166,10 @@ impl Engine {
     }
 
     fn match_single(&mut self, journal: &mut Journal, index: usize, has_key: bool) -> Result<(), Stop> {
-        let earlier = self.find_earlier(journal, index)?;
+        let earlier = match self.find_by_tag(journal, index)? {
+            Some(key) => Some(PaymentRef::Signed(key)),
+            None => self.find_earlier(journal, index)?,
+        };
         if self.jobs[index].request.kind == RequestKind::Send {
             self.notices
                 .extend(earlier.and_then(|row| journal.record(row).origin.clone()).map(Notice::PaysRow));
@@ -395,13 +403,32 @@ impl Engine {
     fn warn_of_equal_unresolved(&mut self, journal: &Journal, index: usize) {
         for key in self.equal_unresolved(journal, index) {
             let is_retried = self.jobs[index].debt == Some(PaymentRef::Signed(key));
-            if !is_retried && !journal.status(key).allows_retry() {
+            if !is_retried && !journal.status(key).allows_retry() && !journal.payment(key).is_foreign() {
                 self.notices.push(Notice::EqualPending(key));
             }
         }
     }
 
+    /// Compares the rows that still need a nonce with the transactions that were fetched since the list began.
+    fn compare_queued_rows(&mut self, journal: &mut Journal) -> Result<(), Stop> {
+        if !std::mem::take(&mut self.fetch.needs_comparison) && !self.fetch.lacks_transactions {
+            return Ok(());
+        }
+        let queued = self.awaiting_nonce.clone();
+        self.share_nonces(journal, true)?;
+        // Another machine may be paying the same list.
+        if queued
+            .iter()
+            .filter_map(|index| self.jobs[*index].payment)
+            .any(|key| journal.has_salvaged_twin(key))
+        {
+            self.awaiting_nonce.clear();
+        }
+        Ok(())
+    }
+
     fn match_rows(&mut self, journal: &mut Journal) -> Result<(), Stop> {
+        self.fetch.needs_comparison = false;
         self.match_owed_rows(journal);
         self.share_nonces(journal, true)?;
         self.continue_cancelled_rows(journal);

@@ -108,6 +108,10 @@ pub struct Settings {
     pub confirms_rollback: bool,
     /// True if the user accepts the risk of retrying a payment before the block that has ended it is settled.
     pub retries_now: bool,
+    /// True if the engine fetches the account's transactions although it has no request yet, because a list follows.
+    pub prepares_list: bool,
+    /// True if the network charges fees, so that an account whose pending transactions cost nothing has none.
+    pub charges_fees: bool,
     /// The payments that other running wallet commands are working on, which this command must not resume.
     pub in_progress: BTreeSet<PaymentKey>,
 }
@@ -160,6 +164,8 @@ pub struct Query {
     pub needs_free_nonce: bool,
     /// True if the engine needs to know which of the account's transactions each mempool holds.
     pub needs_mempool: bool,
+    /// Like `needs_mempool`, but the listing may be assumed to be empty if no pending transaction costs anything.
+    pub needs_mempool_unless_idle: bool,
 }
 
 /// Hints from the payment journal for looking up which transaction has used a nonce.
@@ -196,6 +202,13 @@ pub struct Observation {
     pub claimed_nonce: u64,
     /// The account's transactions in the node's mempool, if the engine has asked and the node lists them.
     pub mempool: Option<Vec<Held>>,
+    /// True if the node has more of the account's pending transactions than `mempool` lists.
+    pub is_mempool_truncated: bool,
+    /// The executed and pending transactions that were found, but that the query does not name.
+    pub foreign: Vec<Signed>,
+    /// The queried nonces that the node claims to be used, but for which it shows no transaction. Unlike `hidden`,
+    /// this set may be the result of a reorganisation during the search.
+    pub unexplained: BTreeSet<u64>,
     /// The account's next free nonce, counting transactions in the mempool, as claimed by the node.
     pub pending_nonce: u64,
     /// The nonces of pending transactions with valid signatures.
@@ -282,8 +295,12 @@ pub enum Stop {
     RolledBack { id: TransactionId, height: Height },
     /// No node has reached the block of this stored receipt.
     ChainBehind { id: TransactionId, height: Height },
-    /// The request's name may belong to a payment that a damaged journal has lost.
+    /// The request's name may belong to a transaction that neither the journal nor a node has.
     JournalIncomplete,
+    /// Fetched transactions carry tags, and the journal lacks the key that tells whether one is the request's.
+    NeedsTagKey,
+    /// The pending `payment` was not submitted again, because the equal transaction `other` may have made it.
+    MayBeMadeElsewhere { payment: PaymentKey, other: PaymentKey },
 }
 
 /// Something that the user should know about a payment.
@@ -291,7 +308,7 @@ pub enum Stop {
 pub enum Notice {
     /// The command continues an earlier payment instead of making a new one.
     Resumed(PaymentKey),
-    /// The new payment shares the nonce of this equal, rejected payment, which stays owed.
+    /// The new payment shares the nonce of this equal, rejected or unreported payment, which stays owed.
     SharesNonce(PaymentKey),
     /// The command retries this payment before the block that has ended it is settled.
     RetriedEarly(PaymentKey),
@@ -306,6 +323,10 @@ pub enum Notice {
     EqualPending(PaymentKey),
     /// The command makes a second payment, whose result also tells the user of this old, equal payment's success.
     MadeEarlier(PaymentKey),
+    /// Both payments have succeeded under the same reference.
+    PaidTwice(PaymentKey, PaymentKey),
+    /// Another machine's transaction stands for the reference, but this payment can still execute, too.
+    Needless(PaymentKey),
     /// The wallet signed a zero-value transaction to fill a nonce gap that would block the payment.
     Filled,
     /// An earlier payment was submitted again.

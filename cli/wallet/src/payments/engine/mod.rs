@@ -20,17 +20,22 @@
 //!    transaction. The engine sees only a node's error codes, and draws no conclusion about the chain from them.
 //! 9. As an exception to rule 1, the user may have a payment retried early, once a block holds its failure or a
 //!    different payment with its nonce. The retry supersedes the first record.
+//! 10. A named payment gets a nonce only after it was compared with all the account's executed and pending
+//!     transactions. As an exception to rule 4, a transaction with a reference's tag is that reference's payment.
 //!
 //! A command begins with `receipts`, which compares the journal with the chain. In each round, `outcomes`
-//! records what the nodes report, and `matching` and `sharing` find the payments that requests belong to. Then
-//! `planning` or `cancelling` signs, and `responses` handles the results of a submission.
+//! records what the nodes report, and `fetching` adds what other machines have sent. `matching`, `references` and
+//! `sharing` find the payments that requests belong to. Then `planning` or `cancelling` signs, and `responses`
+//! handles the results of a submission.
 
 mod cancelling;
+mod fetching;
 mod matching;
 mod messages;
 mod outcomes;
 mod planning;
 mod receipts;
+mod references;
 mod replacing;
 mod responses;
 mod retiring;
@@ -82,6 +87,7 @@ pub struct Engine {
     cancellation: Option<PaymentKey>,
     /// The old, unseen successes that the result of this deliberate second payment names.
     stale_payments: BTreeSet<PaymentKey>,
+    fetch: fetching::FetchState,
 }
 
 /// A payment request, and the engine's progress in carrying it out.
@@ -154,6 +160,7 @@ impl Engine {
             rejections: Vec::new(),
             cancellation: None,
             stale_payments: BTreeSet::new(),
+            fetch: fetching::FetchState::default(),
         }
     }
 
@@ -277,6 +284,7 @@ impl Engine {
                 }
                 if !self.has_observed {
                     self.attach_named_payments(journal)?;
+                    self.fetch.is_enabled = self.pays_name(journal);
                 }
                 self.view = AccountSnapshot::default();
                 return Ok(Action::Observe(self.build_query(journal)));
@@ -291,17 +299,31 @@ impl Engine {
             }
             Input::Observed { mut observations, is_complete } => {
                 let has_all_mempools = is_complete && observations.iter().all(|seen| seen.mempool.is_some());
+                let pending = fetching::pending_from_elsewhere(&observations);
                 self.update_view(&mut observations);
                 if let Some(action) = self.compare_receipts(journal, &observations)? {
                     return Ok(action);
                 }
+                let fetched = self.record_executed_from_elsewhere(journal, &observations);
                 self.record_outcomes(journal, &observations, is_complete);
+                self.report_references_paid_twice(journal, &fetched);
                 journal.update_families();
                 self.resolve_rejections(journal, has_all_mempools)?;
+                if let Some(action) = self.fetch_unrecorded(journal, &observations, is_complete) {
+                    return Ok(action);
+                }
                 self.recheck_debts(journal)?;
                 self.retire_jobs(journal)?;
+                // A payment has just lost its nonce, and the last query did not look for its name.
+                if self.must_fetch(journal) && !self.fetch.is_queried {
+                    return Ok(Action::Observe(self.build_query(journal)));
+                }
+                self.record_pending_from_elsewhere(journal, &pending, &observations);
                 self.match_requests(journal, signer.is_some())?;
                 self.has_observed = true;
+                if self.compare_resumed_payments(journal)? {
+                    return Ok(Action::Observe(self.build_query(journal)));
+                }
             }
             Input::Submitted(responses) => {
                 self.record_responses(journal, &responses)?;
@@ -357,6 +379,9 @@ impl Engine {
                 return self.settings.wait != Wait::Final;
             }
             let is_held = job.is_accepted
+                || key.nonce < self.view.held_below
+                    && journal.payment(key).is_fetched
+                    && self.is_made_or_held(journal, key)
                 || job.is_row()
                     && job.is_resumed
                     && key.nonce < self.view.held_below

@@ -21,6 +21,7 @@ impl Engine {
     /// Builds the query to the nodes, covering each nonce in the payment journal whose outcome is not yet
     /// final.
     pub(super) fn build_query(&mut self, journal: &Journal) -> Query {
+        self.fetch.is_queried = self.must_fetch(journal);
         let own_slots = self.active.keys().map(|key| journal.slot_of(*key));
         let mut nonces = BTreeMap::new();
         // Look up payments that were only assumed to be paid: this command's nodes may still have the block
@@ -45,7 +46,10 @@ impl Engine {
             self.compared.push(slot.nonce);
         }
         let needs_free_nonce = !self.jobs.is_empty() && !self.is_watching;
-        Query { nonces, needs_free_nonce, needs_mempool: self.needs_mempool(journal) }
+        let needs_mempool = self.needs_mempool(journal);
+        let mut query = Query { nonces, needs_free_nonce, needs_mempool, ..Query::default() };
+        self.extend_query(journal, &mut query);
+        query
     }
 
     /// Returns false if the command only extends a sequence of its own accepted transactions.
@@ -72,8 +76,10 @@ impl Engine {
         // An early retry must not be signed or submitted if its first transaction has been revived.
         let is_retried =
             slot.payments.iter().any(Payment::may_be_revived) && (self.jobs.len() == 1 || !self.has_observed);
-        let is_rechecked =
-            may_be_reported || is_retried || slot.keys().any(|key| self.may_retry_early(journal, key));
+        let is_rechecked = may_be_reported
+            || is_retried
+            || self.rechecks_unsettled_receipts()
+            || slot.keys().any(|key| self.may_retry_early(journal, key));
         Wanted {
             ids: ids.into_iter().collect(),
             is_plain: slot.payments.iter().all(|payment| payment.call.data.is_empty()),
@@ -152,6 +158,7 @@ impl Engine {
             // seems to hold its nonce. The user has just asked for this transaction, so it must not be withdrawn.
             let given =
                 self.jobs_at(nonce).find(|(_, index)| !self.has_observed && self.jobs[*index].is_signed());
+            journal.account.reopen_from(nonce);
             for key in journal.edit(nonce, |slot| reopen_slot(slot, given.map(|(key, _)| key))) {
                 if !node_is_behind {
                     self.report_dropped(journal, key);
@@ -161,8 +168,10 @@ impl Engine {
     }
 
     fn report_dropped(&mut self, journal: &mut Journal, key: PaymentKey) {
-        journal.mark_reported_as_dropped([key]);
-        self.notices.push(Notice::Dropped(key));
+        if !journal.payment(key).is_foreign() {
+            journal.mark_reported_as_dropped([key]);
+            self.notices.push(Notice::Dropped(key));
+        }
     }
 
     fn record_inclusion(&mut self, journal: &mut Journal, nonce: u64, inclusion: Inclusion) {
@@ -240,7 +249,8 @@ impl Engine {
 
     fn report_not_made(&mut self, journal: &mut Journal, key: PaymentKey) {
         let payment = journal.payment(key);
-        let is_expected = payment.obligation == Obligation::GivenUp || payment.call.is_empty();
+        let is_expected =
+            payment.obligation == Obligation::GivenUp || payment.call.is_empty() || payment.is_foreign();
         if !is_expected && !self.active.contains_key(&key) && !journal.is_rejected(key) {
             journal.mark_reported_as_dropped([key]);
             self.notices.push(Notice::NotMade(key));
@@ -269,7 +279,9 @@ fn record_unidentified_transaction(journal: &mut Journal, nonce: u64, observatio
     journal.hidden.insert(nonce);
     journal.edit(nonce, |slot| {
         slot.inclusion = None;
-        for payment in slot.payments.iter_mut().filter(|payment| payment.is_reported_one_off_payment()) {
+        let is_assumed =
+            |payment: &&mut Payment| payment.is_reported_one_off_payment() && !payment.is_foreign();
+        for payment in slot.payments.iter_mut().filter(is_assumed) {
             payment.ending.get_or_insert(Ending::AssumedPaid);
         }
         // Otherwise every later command would search for this transaction.

@@ -122,7 +122,7 @@ impl Engine {
         {
             return NoncePlan::Skip;
         }
-        if let Some(plan) = slot.and_then(|slot| self.plan_slot(slot)) {
+        if let Some(plan) = slot.and_then(|slot| self.plan_slot(journal, slot)) {
             return plan;
         }
         let is_held = self.view.pending.contains(&nonce) || slot.is_some() && nonce < self.view.held_below;
@@ -153,7 +153,7 @@ impl Engine {
 
     /// Decides whether to resubmit, sign again or skip a nonce that already has a record in the payment
     /// journal. Returns `None` if neither a stored transaction nor a payment of this command needs the nonce.
-    fn plan_slot(&self, slot: &Slot) -> Option<NoncePlan> {
+    fn plan_slot(&self, journal: &Journal, slot: &Slot) -> Option<NoncePlan> {
         let nonce = slot.nonce;
         let is_missing = nonce >= self.view.missing_from;
         let is_on_offer =
@@ -170,8 +170,10 @@ impl Engine {
         let may_raise = offering_job.is_some_and(|job| !job.is_row() || !has_bytes);
         if may_raise
             && let Some((key, index)) = own
-            && let Some(raised) =
-                self.raised_fees(slot.latest_attempt(key.index), self.jobs[index].request.gas_limit)
+            && let Some(raised) = self.raised_fees(
+                slot.latest_attempt(key.index),
+                self.current_fees(journal, journal.payment(key), index),
+            )
         {
             return Some(NoncePlan::Sign(SigningTask::SignAgain(index, key, raised)));
         }
@@ -194,10 +196,11 @@ impl Engine {
                 && !slot.payments[offer.payment].call.is_empty()
                 && self.is_in_mempool(nonce, offer.id)
         });
-        if job.is_signed() || is_held_by_other_row {
+        let is_held_for_other_machine = journal.payment(key).is_fetched && self.is_made_or_held(journal, key);
+        if job.is_signed() || is_held_by_other_row || is_held_for_other_machine {
             return Some(NoncePlan::Skip);
         }
-        let current = Fees { gas_limit: job.request.gas_limit, ..self.settings.fees };
+        let current = self.current_fees(journal, journal.payment(key), index);
         let earlier = slot.latest_attempt(key.index).fees;
         let is_unconfirmed = !job.is_accepted && (!job.is_row() || !job.is_resumed);
         if is_missing || offer.is_none() || is_unconfirmed && offering_job.is_some() {
@@ -207,10 +210,15 @@ impl Engine {
         Some(NoncePlan::Skip)
     }
 
+    /// Returns the fees with which this command signs `payment` for the request at `index`.
+    fn current_fees(&self, journal: &Journal, payment: &Payment, index: usize) -> Fees {
+        let fees = Fees { gas_limit: self.jobs[index].request.gas_limit, ..self.settings.fees };
+        journal.tag_of_reference(payment).map_or(fees, |tag| fees.tagged(tag))
+    }
+
     /// Returns higher fees for replacing an underpriced transaction. Returns `None` if the transaction is not
     /// underpriced, or if a replacement would exceed the command's fee cap.
-    fn raised_fees(&self, attempt: &Attempt, gas_limit: Gas) -> Option<Fees> {
-        let current = Fees { gas_limit, ..self.settings.fees };
+    fn raised_fees(&self, attempt: &Attempt, current: Fees) -> Option<Fees> {
         let Fees { max_fee, max_tip, .. } = attempt.fees;
         let raised = Fees { max_fee, max_tip, ..current }.raised_for_replacement(&current);
         (max_fee < self.settings.raise_below.min(current.max_fee) && raised.max_fee == current.max_fee)
@@ -251,7 +259,7 @@ impl Engine {
                 let index = self.awaiting_nonce.pop_front().expect("a job needs a nonce");
                 let payment = self.new_payment(journal, index, nonce);
                 let job = &self.jobs[index];
-                let fees = Fees { gas_limit: job.request.gas_limit, ..self.settings.fees };
+                let fees = self.current_fees(journal, &payment, index);
                 let planned = journal.edit(nonce, |slot| {
                     let key = slot.add_payment(payment);
                     add_transaction(slot, key, &fees, !job.is_row(), signer)

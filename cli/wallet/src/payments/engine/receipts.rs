@@ -74,6 +74,7 @@ impl Engine {
     /// if the nodes were merely behind.
     fn discard_missing_receipts(&mut self, journal: &mut Journal, observations: &[Observation]) {
         let next_nonce = observations.iter().map(|seen| seen.claimed_nonce).max().unwrap_or_default();
+        journal.account.reopen_from(next_nonce);
         let nonces: Vec<_> =
             journal.slots().filter(|slot| !slot.is_carried_over).map(|slot| slot.nonce).collect();
         for nonce in nonces {
@@ -82,6 +83,7 @@ impl Engine {
             if nonce < next_nonce && current.is_none() {
                 continue;
             }
+            journal.account.reopen_from(nonce);
             journal.edit(nonce, |slot| {
                 let executed = reopen_slot(slot, None);
                 slot.inclusion = current;
@@ -106,7 +108,9 @@ pub(super) fn reopen_slot(slot: &mut Slot, kept: Option<PaymentKey>) -> Vec<Paym
         // Nothing links a plain payment that was given up with a later one for the same debt.
         let is_closed =
             payment.is_superseded || is_untracked || payment.origin.is_none() && !payment.is_wanted();
-        if status.allows_retry() && is_closed && kept != Some(key) {
+        if payment.is_foreign() {
+            // The machine that has signed the payment owes it. If this wallet did, too, both could pay it.
+        } else if status.allows_retry() && is_closed && kept != Some(key) {
             // The request may have another nonce by now, so this transaction is never submitted again.
             payment.ending = Some(Ending::Withdrawn);
         } else if payment.may_be_revived() {

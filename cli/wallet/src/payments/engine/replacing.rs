@@ -1,6 +1,7 @@
 //! Records transactions that the caller has signed, such as fee bumps, and finds those that compete for a nonce.
 
 use synod_types::TransactionId;
+use synod_types::committee::COMMITTEE_ADDRESS;
 
 use super::{Engine, Held, RequestKind, Signed, Stop};
 use crate::payments::journal::Journal;
@@ -22,15 +23,16 @@ impl Engine {
             return Some(offer.id);
         }
         let foreign = self.foreign_transaction(journal, key.nonce)?;
-        let may_be_fee_bump =
-            foreign.call == Some(journal.payment(key).call.digest()) && !journal.is_rejected(key);
+        let may_be_fee_bump = is_equal(journal, foreign, key) && !journal.is_rejected(key);
         (!may_be_fee_bump).then_some(foreign.id)
     }
 
     /// Returns a transaction that was signed elsewhere, and holds `nonce` in a mempool.
     pub fn foreign_transaction(&self, journal: &Journal, nonce: u64) -> Option<&Held> {
-        let is_foreign =
-            |held: &&Held| journal.slot(nonce).is_none_or(|slot| slot.attempt_with_id(held.id).is_none());
+        let is_foreign = |held: &&Held| {
+            let Some(slot) = journal.slot(nonce) else { return true };
+            slot.attempt_with_id(held.id).is_none_or(|attempt| slot.is_only_observed(attempt))
+        };
         self.view.held.get(&nonce)?.iter().find(is_foreign)
     }
 
@@ -73,6 +75,12 @@ impl Engine {
     }
 }
 
+/// Returns true if a pending transaction has the recipient, value and data of the payment `key`.
+pub(super) fn is_equal(journal: &Journal, held: &Held, key: PaymentKey) -> bool {
+    let recorded = journal.find_at(held.nonce, held.id).map(|other| journal.payment(other).call.digest());
+    held.call.or(recorded) == Some(journal.payment(key).call.digest())
+}
+
 /// Records an already signed transaction as the one to submit for its nonce. Returns the payment that the
 /// transaction belongs to, which is created if no recorded payment matches.
 pub(super) fn record_signed_transaction(
@@ -84,29 +92,33 @@ pub(super) fn record_signed_transaction(
     if let Some(original) = replaces.filter(|original| slot.attempt_with_id(original.id).is_none()) {
         let known_count = slot.payments.len();
         let key = record_signed_transaction(slot, original, None, template);
-        if key.index == known_count {
-            // Another wallet has signed the original, under a name that this wallet does not know. Without the
-            // mark, the record would explain its nonce, and that name could be paid again without a warning.
-            let payment = &mut slot.payments[key.index];
-            payment.is_salvaged = !original.call.is_empty();
-            // A later request in this wallet must not resume a cancelled transaction of that wallet.
-            if original.call != transaction.call {
-                payment.reporting = Reporting::Reported;
-            }
+        // A later request in this wallet must not resume a cancelled transaction of another wallet.
+        if key.index == known_count && original.call != transaction.call {
+            slot.payments[key.index].reporting = Reporting::Reported;
         }
     }
     let bumped = replaces.filter(|original| original.call == transaction.call);
     let known =
         [Some(transaction), bumped].into_iter().flatten().find_map(|signed| slot.attempt_with_id(signed.id));
-    let is_equal = |index: &usize| {
+    let is_same_payment = |index: &usize| {
         slot.payments[*index].call == transaction.call
             && matches!(slot.status(*index), Status::Pending | Status::Ambiguous(_))
     };
-    let owner = known.map(|attempt| attempt.payment).or_else(|| (0..slot.payments.len()).rfind(is_equal));
+    let owner =
+        known.map(|attempt| attempt.payment).or_else(|| (0..slot.payments.len()).rfind(is_same_payment));
     let index = owner.unwrap_or_else(|| {
         // A cancellation starts as reported, because no later payment request should resume it.
         let reporting = if transaction.call.is_empty() { Reporting::Reported } else { Reporting::Awaited };
-        slot.add_payment(Payment { call: transaction.call.clone(), reporting, ..template.clone() }).index
+        // The transaction may have been signed under a name that this wallet does not know. Without the mark, the
+        // record would explain its nonce, and that name could be paid again.
+        let is_salvaged = !transaction.call.is_empty() && transaction.call.to != Some(COMMITTEE_ADDRESS);
+        slot.add_payment(Payment {
+            call: transaction.call.clone(),
+            reporting,
+            is_salvaged,
+            ..template.clone()
+        })
+        .index
     });
     slot.payments[index].is_revived = owner.is_some() && slot.is_rejected(index);
     let payment = &mut slot.payments[index];

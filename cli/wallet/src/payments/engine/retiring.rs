@@ -50,6 +50,7 @@ impl Engine {
                 }
                 job.payment = None;
                 self.awaiting_nonce.push_back(*index);
+                self.fetch.needs_comparison = true;
                 return false;
             }
             has_unclear_outcome |=

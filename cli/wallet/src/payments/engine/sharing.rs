@@ -6,26 +6,31 @@
 //!
 //! Forced rows and salvaged payments use the same mechanism, so the user learns only one kind of decision.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{Engine, Notice, PaymentJob, Request, RequestKind, Settings, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Inclusion, Obligation, Payment, PaymentKey, PaymentRef, Status};
+use crate::payments::record::{
+    Call, Inclusion, Obligation, Payment, PaymentKey, PaymentRef, Reporting, Status,
+};
 
 /// The reason why an equal payment may be the same debt as a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TwinReason {
-    /// The payment was made, but damage to the journal has erased its name.
+    /// The payment's name is unknown, because it comes from another machine or from a lost part of the journal.
     Salvaged,
     /// The payment is an unfinished row, which a forced list replaces.
     Replaced,
     /// The user last saw the payment's rejection.
     Rejected,
+    /// The payment is plain and its result was not shown, so the user may have added the reference to its repeat.
+    Unreported,
 }
 
-/// The twin of each request that has one, by the request's index.
-type Twins = BTreeMap<usize, (PaymentRef, TwinReason)>;
+/// Each request's index with one of its twins, in the order of the requests.
+type Twins = Vec<(usize, PaymentRef, TwinReason)>;
 
 impl Engine {
     /// Returns an engine for the rows of a list, which starts from this engine's view of the account.
@@ -51,21 +56,22 @@ impl Engine {
         self.match_owed_rows(journal);
         let twins = self.find_usable_twins(journal, true)?.into_iter();
         let executed =
-            twins.filter_map(|(index, (twin, _))| Some((index, journal.status_of(twin).inclusion()?)));
+            twins.filter_map(|(index, twin, _)| Some((index, journal.status_of(twin).inclusion()?)));
         Ok(executed.filter(|(_, inclusion)| inclusion.succeeded).collect())
     }
 
     /// Gives each queued request the nonce of its twin, if it has one.
     pub(super) fn share_nonces(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
         let twins = self.find_usable_twins(journal, has_key)?;
-        for (index, (twin, twin_reason)) in twins {
+        for (index, twin, twin_reason) in twins {
             if twin_reason == TwinReason::Replaced {
                 self.notices.extend(journal.record(twin).origin.clone().map(Notice::Replaced));
                 // Even an executed twin is given up, or a rollback would make both rows owed.
                 journal.edit_record(twin, Payment::give_up);
             }
             let PaymentRef::Signed(key) = twin else { continue };
-            if twin_reason == TwinReason::Rejected && journal.status(key) == Status::Pending {
+            let stays_owed = matches!(twin_reason, TwinReason::Rejected | TwinReason::Unreported);
+            if stays_owed && !journal.status(key).has_succeeded() {
                 self.notices.push(Notice::SharesNonce(key));
             }
             if !journal.status(key).allows_retry() && !is_broken(Mutant::NoNonceSharing) {
@@ -78,14 +84,13 @@ impl Engine {
 
     /// Returns the twins, or stops if the journal may lack one, or if a twin's nonce cannot be shared yet.
     fn find_usable_twins(&self, journal: &Journal, has_key: bool) -> Result<Twins, Stop> {
-        let job = &self.jobs[0];
-        let is_plain = job.debt.is_none() && job.request.payment.origin.is_none();
-        // The lost part of the journal may hold a payment with this name, which would then be made twice.
-        if journal.account.is_incomplete && !is_plain {
+        // A transaction that the journal lacks may have made this payment, which would then be made twice.
+        let is_plain_retry = self.wanted_payment(journal, 0).origin.is_none() && self.jobs[0].debt.is_some();
+        if self.fetch.lacks_transactions || journal.account.is_incomplete && is_plain_retry {
             return Err(Stop::JournalIncomplete);
         }
         let twins = self.find_twins(journal);
-        for (twin, twin_reason) in twins.values() {
+        for (_, twin, twin_reason) in &twins {
             match (*twin, journal.status_of(*twin)) {
                 (PaymentRef::Signed(key), Status::Unknown | Status::Ambiguous(_))
                     if *twin_reason != TwinReason::Salvaged =>
@@ -100,16 +105,29 @@ impl Engine {
         Ok(twins)
     }
 
-    /// Chooses at most one twin for each queued request, so that no two of the command's payments share a nonce.
+    /// Chooses at most one twin with a live nonce for each queued request, so that no two equal payments of the command
+    /// share a nonce. A forced row may also replace a row that has no live nonce.
     fn find_twins(&self, journal: &Journal) -> Twins {
         let mut own_nonces: BTreeSet<_> =
             self.jobs.iter().filter_map(|job| Some(job.payment?.nonce)).collect();
+        let mut own_places = self.own_places(journal);
         let mut taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();
-        let mut twins = BTreeMap::new();
-        for twin_reason in [TwinReason::Salvaged, TwinReason::Replaced, TwinReason::Rejected] {
+        let wanted = self.wanted_payment(journal, 0);
+        // This wallet's own twin can still execute, so its nonce is the safe one. `compare_resumed_payments` then
+        // compares a named payment with the salvaged ones.
+        let reasons: &[_] = match wanted.origin {
+            Some(_) => {
+                &[TwinReason::Replaced, TwinReason::Rejected, TwinReason::Unreported, TwinReason::Salvaged]
+            }
+            None => &[TwinReason::Salvaged, TwinReason::Rejected],
+        };
+        let mut twins = Twins::new();
+        let mut joined = BTreeSet::new();
+        for twin_reason in reasons.iter().copied() {
             let mut by_call: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
-            for candidate in
-                journal.all().filter(|candidate| self.is_twin_candidate(journal, *candidate, twin_reason))
+            for candidate in journal
+                .all()
+                .filter(|candidate| self.is_twin_candidate(journal, *candidate, wanted, twin_reason))
             {
                 // A single request such as "send all" can equal a payment with another call.
                 let first = &self.jobs[0].request.payment;
@@ -119,14 +137,22 @@ impl Engine {
             }
             let mut requests = Vec::from_iter(&self.awaiting_nonce);
             if twin_reason == TwinReason::Salvaged {
-                // The newest payments are the most likely to be repeated.
+                // The newest payments are the most likely to be repeated. A pending twin comes last, because its
+                // transaction may vanish, and the request would then be signed without a decision about the others.
                 requests.reverse();
-                by_call.values_mut().for_each(|candidates| candidates.make_contiguous().reverse());
+                for candidates in by_call.values_mut() {
+                    let order = |twin: &PaymentRef| {
+                        let is_held =
+                            matches!(twin, PaymentRef::Signed(key) if self.is_made_or_held(journal, *key));
+                        (!journal.status_of(*twin).has_succeeded(), !is_held, Reverse(*twin))
+                    };
+                    candidates.make_contiguous().sort_by_key(order);
+                }
             }
             for index in requests {
                 let job = &self.jobs[*index];
                 let Some(candidates) = by_call.get_mut(&job.request.payment.call) else { continue };
-                if twins.contains_key(index) || !may_have_twin(job, twin_reason) {
+                if joined.contains(index) || !may_have_twin(job, twin_reason) {
                     continue;
                 }
                 while let Some(twin) = candidates
@@ -135,32 +161,61 @@ impl Engine {
                     .and_then(|at| candidates.remove(at))
                 {
                     let is_free = match twin {
+                        // The twin may have displaced a different row of this list from its nonce.
+                        PaymentRef::Signed(key) if twin_reason == TwinReason::Salvaged => {
+                            own_nonces.insert(key.nonce);
+                            own_places.insert((key.nonce, &journal.payment(key).call))
+                        }
                         PaymentRef::Signed(key) if !journal.is_wanted_and_retryable(twin) => {
                             own_nonces.insert(key.nonce)
                         }
                         _ => taken.insert(twin),
                     };
                     if is_free {
-                        twins.insert(*index, (twin, twin_reason));
+                        twins.push((*index, twin, twin_reason));
+                        if !journal.status_of(twin).allows_retry() {
+                            joined.insert(*index);
+                        }
                         break;
                     }
                 }
             }
         }
+        twins.sort_by_key(|(index, ..)| *index);
         twins
     }
 
-    fn is_twin_candidate(&self, journal: &Journal, payment: PaymentRef, twin_reason: TwinReason) -> bool {
+    /// Returns the nonce and the call of each of the command's payments.
+    pub(super) fn own_places<'a>(&self, journal: &'a Journal) -> BTreeSet<(u64, &'a Call)> {
+        let keys = self.jobs.iter().filter_map(|job| job.payment);
+        keys.map(|key| (key.nonce, &journal.payment(key).call)).collect()
+    }
+
+    fn is_twin_candidate(
+        &self,
+        journal: &Journal,
+        payment: PaymentRef,
+        wanted: &Payment,
+        twin_reason: TwinReason,
+    ) -> bool {
         let record = journal.record(payment);
         let is_replaceable =
             twin_reason == TwinReason::Replaced && self.settings.replaces_abandoned_rows && record.is_row();
         let PaymentRef::Signed(key) = payment else { return is_replaceable };
         let status = journal.status(key);
         match (twin_reason, status) {
-            (TwinReason::Salvaged, _) => {
-                record.is_salvaged && journal.account.compares_salvaged && !status.allows_retry()
-            }
+            (TwinReason::Salvaged, _) => journal.may_have_made(key, wanted),
             (_, Status::AssumedPaid) => false,
+            (TwinReason::Unreported, _) => {
+                let is_unshown = matches!(record.reporting, Reporting::Awaited | Reporting::OutcomeDue);
+                let is_live = status.has_succeeded() || !status.allows_retry() && record.is_wanted();
+                self.jobs[0].request.kind == RequestKind::Reference
+                    && record.origin.is_none()
+                    && !record.is_salvaged
+                    && is_unshown
+                    && is_live
+                    && !is_broken(Mutant::AddedReferenceIsSeparate)
+            }
             (TwinReason::Replaced, Status::Paid(_) | Status::Unmoved(_) | Status::Unclear(_)) => {
                 is_replaceable
                     && (journal.slot_of(key).is_unresolved(key.index) || journal.is_in_stopped_run(key))
@@ -209,11 +264,5 @@ fn may_have_twin(job: &PaymentJob, twin_reason: TwinReason) -> bool {
 /// Returns true if the user has declared that a salvaged `twin` is not the request's payment.
 fn is_ruled_out(journal: &Journal, job: &PaymentJob, twin: PaymentRef) -> bool {
     let (Some(PaymentRef::Signed(debt)), PaymentRef::Signed(twin)) = (job.debt, twin) else { return false };
-    let payment = journal.payment(debt);
-    if payment.ruled_out.is_some() {
-        return payment.rules_out(twin.nonce);
-    }
-    // Release 0.6.0 offered the twins one by one, newest first, and recorded only the last decision.
-    let disowned = payment.disowned.and_then(|id| journal.find_at(debt.nonce, id));
-    disowned.is_some_and(|decided| journal.payment(decided).is_salvaged) && twin.nonce >= debt.nonce
+    journal.is_ruled_out(twin, journal.payment(debt))
 }

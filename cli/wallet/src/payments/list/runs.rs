@@ -115,7 +115,7 @@ impl List<'_> {
     /// # Errors
     /// Fails if no node responds, or if the journal cannot be read or written.
     pub fn match_earlier_payments(&mut self, scope: Scope<'_>, file: &Path) -> Result<usize, PaymentError> {
-        self.payer.synchronise()?;
+        self.payer.catch_up()?;
         self.payer.check_list_against_earlier_networks(scope, &self.entries)?;
         if scope == Scope::Again {
             self.payer.store.demand_intact_repeat(file, &self.entries)?;
@@ -131,7 +131,11 @@ impl List<'_> {
         let known = self.payer.store.run_named(&name)?;
         self.is_new_run = known.is_none();
         self.origin.run = known.unwrap_or(name);
-        self.payer.store.match_rows(&self.origin.run, scope, &mut self.entries)
+        let repeated_count = self.payer.store.match_rows(&self.origin.run, scope, &mut self.entries)?;
+        if self.entries.iter().any(|entry| entry.payment.is_none()) {
+            self.payer.require_all_transactions()?;
+        }
+        Ok(repeated_count)
     }
 
     /// Generates an unused name for a new run (execution) of this payment list. The name includes the list's

@@ -18,6 +18,9 @@ use crate::payments::record::{Origin, Payment, PaymentKey, Reporting, Status};
 /// The name that the wallet generates for a list without `--run`.
 pub(super) const UNNAMED: &str = "unnamed";
 
+/// The reference that the user adds to the repeat of a plain payment, if its result was not shown.
+pub(super) const ADDED_REFERENCE: &str = "repeat";
+
 /// The time between two commands, so that a payment becomes stale in a long walk.
 const COMMAND_INTERVAL_MS: u64 = 7 * 60 * 60 * 1_000;
 
@@ -98,6 +101,7 @@ impl<R: Records> Command<R> {
             fees: fees.salted(u64::from(number) + 1, true, 0),
             retries_now: line.retries_now,
             confirms_rollback: line.form == Form::Reconcile,
+            prepares_list: line.form.list().is_some(),
             ..Settings::default()
         };
         let mut command = Self {
@@ -123,12 +127,14 @@ impl<R: Records> Command<R> {
                 let requests = self.requests_after_update(network);
                 if !requests.is_empty() {
                     self.has_key = true;
+                    self.journal.remember_tag_key();
                     self.begin(requests);
                 }
             }
             // A single payment runs without a key, then with the key, and then waits without it.
-            Action::Finish(Err(Stop::NeedsKey)) => {
-                self.has_key = true;
+            Action::Finish(Err(stop @ (Stop::NeedsKey | Stop::NeedsTagKey))) => {
+                self.has_key = stop == Stop::NeedsKey;
+                self.journal.remember_tag_key();
                 let request = self.single_request();
                 self.begin(Vec::from_iter(request));
             }
@@ -281,7 +287,9 @@ impl<R: Records> Command<R> {
         let call = if cancels { transfer_call(0) } else { original.call.clone() };
         let max_fee =
             slot.attempts.iter().map(|attempt| attempt.fees.max_fee).max()?.next_multiple_of(GWEI) + GWEI;
-        let transaction = Key.sign(key.nonce, &call, &Fees { max_fee, ..self.settings.fees });
+        let fees = Fees { max_fee, ..self.settings.fees };
+        let tag = slot.tag_of(key.index).filter(|_| !cancels);
+        let transaction = Key.sign(key.nonce, &call, &tag.map_or(fees, |tag| fees.tagged(tag)));
         let kind =
             RequestKind::Signed { transaction: Box::new(transaction), replaces: Some(Box::new(original)) };
         Some(request(Payment { call, ..Payment::default() }, kind))

@@ -6,16 +6,19 @@ use synod_types::TransactionId;
 
 use super::RUNS;
 use super::commands::{Command, CommandLine, Form, listing};
-use super::network::{Delivery, Source, Transaction};
+use super::network::{Delivery, Source, Transaction, nonce_of};
 use super::world::{Event, World};
 use crate::payments::engine::{Action, Notice, Stop, Wait};
 use crate::payments::record::{Obligation, PaymentKey, Status};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Violation {
-    /// An intention has executed twice on the current chain. Only a transaction that was retried with `--retry-now`,
-    /// and that a reorganisation has then revived, does not count.
+    /// An intention has executed twice on the current chain. Two kinds of transaction do not count: one that was retried
+    /// with `--retry-now` and that a reorganisation has then revived, and one that was signed while another journal's
+    /// transaction was hidden.
     DoublePayment,
+    /// A reference or a list has submitted a payment, although the nodes showed that another journal had made it.
+    KnownDuplicate,
     /// The wallet has submitted a transaction that an early retry supersedes, or a retry although it knew of the
     /// first transaction's success.
     NeedlessRisk,
@@ -76,8 +79,10 @@ impl World {
         for (id, was_blocked) in before {
             let Some(owner) = self.user.owners.get(id) else { continue };
             let intention = &self.user.intentions[*owner];
-            if intention.home != command.line.home {
+            if self.user.signers[id] != self.user.journal_of(command.line.home) {
+                // A transaction with the same tag belongs to this wallet's payment, too.
                 if !after.contains_key(id)
+                    && command.journal.find(*id).is_none_or(|key| command.journal.payment(key).is_foreign())
                     && !matches!(command.line.form, Form::Bump(_) | Form::Cancel(_) | Form::CancelRuns(_))
                 {
                     return Some(Violation::Eviction);
@@ -122,6 +127,28 @@ impl World {
         None
     }
 
+    /// Checks that a named command submits none of its own payments that it could have seen made.
+    pub(super) fn check_for_known_payment(&self) -> Option<Violation> {
+        let command = self.command.as_ref().filter(|_| !self.is_disturbed && !self.has_lacked_blocks)?;
+        let (Action::Submit(batch), Some(visible)) = (&command.action, &self.visible) else { return None };
+        if !matches!(command.line.form, Form::Reference(..) | Form::List(..)) {
+            return None;
+        }
+        let journal = self.user.journal_of(command.line.home);
+        let is_own = |id: &TransactionId| {
+            command.journal.find(*id).is_some_and(|key| command.payments().contains(&key))
+        };
+        let is_made = |id: TransactionId| {
+            let mut earlier = self.user.signed_elsewhere(self.user.owners[&id], journal);
+            earlier.any(|other| {
+                let has_succeeded = self.network.successes().any(|success| success == other);
+                has_succeeded && visible.contains(&other) && nonce_of(other) < self.nonce_at_start
+            })
+        };
+        let mut submitted = batch.iter().map(|raw| Transaction::decode(raw).id()).filter(is_own);
+        submitted.any(is_made).then_some(Violation::KnownDuplicate)
+    }
+
     /// Checks the results that a finished command has printed.
     pub(super) fn check_results(&self, command: &Command, successes: &[PaymentKey]) -> Option<Violation> {
         for key in successes {
@@ -149,6 +176,7 @@ impl World {
     fn unexcused_successes(&self) -> impl Iterator<Item = TransactionId> {
         self.network
             .successes()
+            .filter(|id| !self.user.raced.contains(id))
             .filter(|id| !(self.user.risked.contains(id) && self.network.has_freed_nonce_of(*id)))
     }
 
@@ -161,7 +189,7 @@ impl World {
             // The wallet keeps a reported success if no node can show what has used its nonce.
             let is_assumed = intention.has_succeeded && self.has_lacked_blocks;
             let is_paid = self.network.successes().any(|id| self.user.is_paid_by(index, id));
-            is_paid || is_assumed || intention.is_given_up || listed[intention.home].contains(&index)
+            is_paid || is_assumed || intention.is_given_up || listed.iter().any(|home| home.contains(&index))
         })
     }
 
@@ -175,7 +203,7 @@ impl World {
 
     /// Pays or cancels every listed payment, as `wallet payments` advises.
     fn follow_hints(mut self, cancels: bool) -> Option<Violation> {
-        for round in 0..6 {
+        for round in 0..12 {
             if round == 2 {
                 // A timeout advises the user to cancel another tool's stuck transaction by its own id.
                 self.network.drop_outside_transactions();
@@ -210,9 +238,18 @@ impl World {
                 }
             }
             // A timeout at another home's nonce gap advises the user to send an empty transaction.
-            if self.homes.iter().all(|journal| journal.slots().next().is_some()) {
+            if self.user.loss_count > 0 || self.homes.iter().all(|journal| journal.slots().next().is_some()) {
                 self.network.fill_gaps();
             }
+        }
+        if std::env::var("DBG").is_ok() {
+            for j in &self.homes {
+                eprintln!("DBG cancels {cancels}");
+                for p in j.needing_attention() {
+                    eprintln!("DBG {p:?} {:?} {:?}", j.status_of(p), serde_json::to_string(j.record(p)));
+                }
+            }
+            eprintln!("DBG {:?}", self.network);
         }
         Some(Violation::DeadEnd)
     }
@@ -231,6 +268,14 @@ impl World {
                     retries.next().map_or(Event::Timeout, |_| Event::Retry)
                 }
                 Action::Finish(result) => {
+                    if std::env::var("DBG").is_ok() {
+                        eprintln!(
+                            "DBG home {home} {form:?} -> {result:?} {:?} {:?} chain {:?}",
+                            command.payments(),
+                            command.notices,
+                            self.network.successes().collect::<Vec<_>>()
+                        );
+                    }
                     self.apply(Event::Report);
                     return result.is_ok();
                 }

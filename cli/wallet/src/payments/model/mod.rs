@@ -12,8 +12,9 @@
 //! under each `--wait`. Amounts and names recur, and hours pass between commands. The user follows the wallet's
 //! advice as the same intention. The invariants are:
 //!
-//! - Each intention executes at most once on the current chain. The one exception is a transaction that was
-//!   retried with `--retry-now`, and that a reorganisation has revived.
+//! - Each intention executes at most once on the current chain, whichever wallet pays it. One exception is a
+//!   transaction that was retried with `--retry-now`, and that a reorganisation has revived. The other is a
+//!   transaction that was signed while no node showed the other wallet's, or by a command that compares no names.
 //! - Each success has its own transaction on the chain, except for announced skips and resumptions.
 //! - Each unpaid intention is listed, or was given up.
 //! - Nothing that was reported as finally cancelled executes, barring a rollback.
@@ -24,14 +25,14 @@
 //!
 //! The faults are crashes between any two effects; Byzantine, lagging, pruned and slow nodes; rejections for
 //! lack of funds; duplicated requests; lost mempools; replacements by an outside tool; failed and expired
-//! transactions; reorganisations; and rollbacks. Timeouts are unlimited. The walks must detect every mutant.
+//! transactions; reorganisations; rollbacks; and lost or restored journals. Timeouts are unlimited. The walks must detect every mutant.
 //!
 //! | search | by default | with `--ignored` |
 //! |---|---|---|
 //! | walks of up to 12 commands and 8 faults | 1,000 for each kind of network | 30,000 |
 //! | exhaustive, with two or three paying commands and the default `--wait` | 2 commands and 1 fault | 3 commands and 1 fault; 2 commands and 2 faults |
 //!
-//! The model leaves out concurrent commands, signatures, proofs, tokens, damaged files, salvages, linked
+//! The model leaves out concurrent commands, signatures, proofs, tokens, damaged files, `salvage`, linked
 //! networks, `pay --again`, and equal rows within one list. After a rollback, no node prunes, and only
 //! transactions that had succeeded are replayed. A reported success is believed once every node has pruned
 //! its block. The model never sees the text of a hint, so `cli/tests/it/wallet/advice` runs the printed commands.
@@ -46,13 +47,20 @@ mod search;
 mod user;
 mod world;
 
-use self::commands::{Form, UNNAMED};
+use self::commands::{ADDED_REFERENCE, Form, UNNAMED};
+use self::invariants::Violation;
 use self::search::{Counterexample, Scenario};
 use super::engine::Wait;
 use super::mutants::Mutant;
 
 const SEND_AND_LIST: [Form; 2] = [Form::Send(1), Form::List("march", &[1, 2])];
 const PLAIN_AND_AGAIN: [Form; 2] = [Form::Send(1), Form::SendAgain(1)];
+const NAMES: [Form; 4] = [
+    Form::Reference("invoice-1", 1),
+    Form::Reference("invoice-2", 1),
+    Form::List("march", &[1, 2]),
+    Form::List("march", &[2]),
+];
 const RUNS: [&str; 3] = ["march", "april", UNNAMED];
 
 /// Returns the scenario with every command and fault, which is too large for an exhaustive search.
@@ -65,6 +73,7 @@ fn full_scenario(has_committee: bool) -> Scenario {
         Form::SendAgain(1),
         Form::Reference("invoice-1", 1),
         Form::Reference("invoice-2", 1),
+        Form::Reference(ADDED_REFERENCE, 1),
         Form::List("march", &[2, 3, 1]),
         Form::List("march", &[2]),
         Form::ForcedList("april", &[1, 2]),
@@ -81,6 +90,7 @@ fn full_scenario(has_committee: bool) -> Scenario {
         retries_unadvised: !has_committee,
         waits,
         homes: 2,
+        loses_journals: true,
         commands: 12,
         faults: 8,
         mutant: None,
@@ -94,6 +104,7 @@ fn small_scenario(has_committee: bool, forms: &[Form], commands: u8, faults: u8)
         retries_unadvised: false,
         waits: &[Wait::Included],
         homes: 1,
+        loses_journals: false,
         commands,
         faults,
         ..full_scenario(has_committee)
@@ -215,6 +226,42 @@ fn the_invariants_hold_for_more_commands_and_faults() {
     check_every_state(&Scenario { homes: 2, uses_ids: false, ..small_scenario(true, &singles, 2, 2) });
 }
 
+/// Few names make it likely that a name is repeated in the other home, or after the loss of a journal.
+#[test]
+fn the_invariants_hold_for_names_that_move_between_journals() {
+    for seed in seeds(1_000) {
+        for has_committee in [true, false] {
+            let scenario = Scenario { forms: NAMES.to_vec(), ..full_scenario(has_committee) };
+            if let Some(found) = scenario.walk(seed) {
+                panic!(
+                    "committee: {has_committee}; {}\nreplay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo test -p \
+                     synod-wallet --lib between_journals",
+                    describe(&found)
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_wallet_that_only_trusts_its_journal_pays_twice_from_a_second_home_and_after_a_loss() {
+    for form in [NAMES[0], NAMES[2]] {
+        let alone =
+            Scenario { mutant: Some(Mutant::PaysWithoutFetching), ..small_scenario(true, &[form], 2, 0) };
+        let two_homes = Scenario { homes: 2, ..alone.clone() };
+        let lost_journal = Scenario { loses_journals: true, faults: 1, ..alone.clone() };
+        assert_eq!(alone.explore(), None);
+        for scenario in [two_homes, lost_journal] {
+            let (violation, _) = scenario.explore().expect("the name is paid twice");
+            assert!(
+                matches!(violation, Violation::DoublePayment | Violation::KnownDuplicate),
+                "{violation:?}"
+            );
+            check_every_state(&Scenario { mutant: None, ..scenario });
+        }
+    }
+}
+
 #[test]
 fn each_mutant_breaks_an_invariant() {
     let mut survivors = Vec::new();
@@ -251,6 +298,13 @@ fn forms_for(mutant: Mutant) -> Vec<Form> {
         Mutant::RetryEvicts => vec![Form::List("march", &[1, 2]), Form::List("april", &[2, 3, 1])],
         Mutant::EarlyRetryIsSeparate | Mutant::PendingCancellationAllowsRetry | Mutant::RevivalIsIgnored => {
             vec![Form::Send(1), Form::Reference("invoice-1", 1)]
+        }
+        Mutant::PendingTransactionsAreIgnored
+        | Mutant::MissingTransactionIsIgnored
+        | Mutant::TagIsIgnored
+        | Mutant::ResubmitsWithoutComparing => NAMES.to_vec(),
+        Mutant::AddedReferenceIsSeparate | Mutant::ReferenceCountsAsShown => {
+            vec![Form::Send(1), Form::Reference(ADDED_REFERENCE, 1)]
         }
         _ => full_scenario(true).forms,
     }

@@ -24,6 +24,8 @@ pub(super) struct Transaction {
     fee_gwei: u16,
     expires: bool,
     salt: u8,
+    /// The tag in `valid_until`, or 0.
+    tag: u64,
 }
 
 /// The nodes that respond to the wallet's query about its account.
@@ -112,6 +114,7 @@ impl Sign for Key {
             fee_gwei: fees.max_fee.div_ceil(GWEI) as u16,
             expires: fees.expiry().is_some(),
             salt: fees.valid_until.unwrap_or_default().0 as u8 ^ fees.max_fee as u8,
+            tag: fees.tag().map_or(0, |tag| tag.to_height().0),
         };
         Signed {
             id: transaction.id(),
@@ -135,7 +138,8 @@ pub(super) fn nonce_of(id: TransactionId) -> u64 {
 impl Transaction {
     pub(super) fn decode(bytes: &[u8]) -> Self {
         let fee_gwei = u16::from_be_bytes([bytes[2], bytes[3]]);
-        Self { nonce: bytes[0], amount: bytes[1], fee_gwei, expires: bytes[4] == 1, salt: bytes[5] }
+        let tag = u64::from_be_bytes(bytes[6..14].try_into().expect("eight bytes"));
+        Self { nonce: bytes[0], amount: bytes[1], fee_gwei, expires: bytes[4] == 1, salt: bytes[5], tag }
     }
 
     /// Returns the transaction's id, which in the model is the padded encoding.
@@ -148,9 +152,19 @@ impl Transaction {
         Self { fee_gwei: self.fee_gwei + OUTSIDE_FEE_GWEI, ..self }
     }
 
-    fn encode(self) -> [u8; 6] {
+    fn encode(self) -> Vec<u8> {
         let [high, low] = self.fee_gwei.to_be_bytes();
-        [self.nonce, self.amount, high, low, self.expires.into(), self.salt]
+        [&[self.nonce, self.amount, high, low, self.expires.into(), self.salt][..], &self.tag.to_be_bytes()]
+            .concat()
+    }
+
+    /// Returns the transaction as a wallet fetches it from a node.
+    fn fetched(self) -> Signed {
+        let valid_until =
+            if self.expires { Some(EXPIRY) } else { Some(Height(self.tag)).filter(|tag| tag.0 > 0) };
+        let fees = Fees { max_fee: u128::from(self.fee_gwei) * GWEI, valid_until, ..Fees::default() };
+        let call = transfer_call(self.amount);
+        Signed { id: self.id(), nonce: self.nonce.into(), call, fees, raw: self.encode().into() }
     }
 }
 
@@ -170,6 +184,20 @@ impl Network {
     /// Returns the transactions that have succeeded on the current chain.
     pub(super) fn successes(&self) -> impl Iterator<Item = TransactionId> {
         self.chain.iter().filter(|block| block.succeeded).map(|block| block.transaction.id())
+    }
+
+    /// Returns the transactions that a wallet can learn of from `source`, at least by their used nonces.
+    pub(super) fn visible_from(&self, source: Source) -> BTreeSet<TransactionId> {
+        let executed = self.chain.iter().map(|block| block.transaction.id());
+        match source {
+            Source::Lagging(count) | Source::Boasting(count) => executed.take(count).collect(),
+            _ => executed.chain(self.mempool.values().map(|held| held.id())).collect(),
+        }
+    }
+
+    /// Returns true if the transaction `id` has succeeded, or its nonce is not settled.
+    pub(super) fn may_succeed(&self, id: TransactionId) -> bool {
+        nonce_of(id) >= self.settled_count as u64 || self.successes().any(|success| success == id)
     }
 
     /// Returns true if a block that held the nonce of the transaction `id` has been dropped.
@@ -238,7 +266,7 @@ impl Network {
                 self.admit(original.bumped());
             }
             ChainEvent::CancelOutside(original) => {
-                self.admit(Transaction { amount: 0, ..original.bumped() });
+                self.admit(Transaction { amount: 0, tag: 0, ..original.bumped() });
             }
             ChainEvent::Settle => self.settled_count += 1,
             ChainEvent::LoseMempool => self.mempool.clear(),
@@ -274,7 +302,7 @@ impl Network {
     pub(super) fn fill_gaps(&mut self) {
         let highest = self.mempool.keys().next_back().copied().unwrap_or_default();
         for nonce in self.chain.len() as u8..highest {
-            self.admit(Transaction { nonce, amount: 0, fee_gwei: 0, expires: false, salt: 0 });
+            self.admit(Transaction { nonce, amount: 0, fee_gwei: 0, expires: false, salt: 0, tag: 0 });
         }
     }
 
@@ -337,8 +365,13 @@ impl Network {
             seen.pending.extend(nonce..seen.pending_nonce);
             seen.settled = Some(self.settled_account());
         }
-        if query.needs_mempool {
+        let is_foreign = |transaction: &Transaction| {
+            let wanted = query.nonces.get(&transaction.nonce.into());
+            wanted.is_none_or(|wanted| !wanted.ids.contains(&transaction.id()))
+        };
+        if query.needs_mempool || query.needs_mempool_unless_idle {
             let held = if is_current { self.mempool.values() } else { Default::default() };
+            seen.foreign.extend(held.clone().copied().filter(is_foreign).map(Transaction::fetched));
             let describe = |held: &Transaction| Held {
                 nonce: held.nonce.into(),
                 id: held.id(),
@@ -358,6 +391,7 @@ impl Network {
             }
             if matches!(source, Source::Pruned | Source::PrunedAndSlow) && settled {
                 seen.hidden.insert(*nonce);
+                seen.unexplained.insert(*nonce);
                 seen.pruned_height = block.height;
                 continue;
             }
@@ -372,6 +406,9 @@ impl Network {
                 ..Inclusion::default()
             };
             seen.inclusions.insert(*nonce, inclusion);
+            if is_foreign(&block.transaction) {
+                seen.foreign.push(block.transaction.fetched());
+            }
         }
         vec![seen]
     }

@@ -1,6 +1,6 @@
 //! Lets a command of the model run on a whole journal, or on a store that loads finished payments on demand.
 
-use synod_types::TransactionId;
+use synod_types::{B256, TransactionId};
 
 use crate::payments::engine::{Action, Engine, Input, Sign};
 use crate::payments::error::PaymentError;
@@ -9,6 +9,7 @@ use crate::payments::list::Entry;
 use crate::payments::list::runs::Scope;
 use crate::payments::record::{PaymentKey, PaymentRef};
 use crate::payments::store::Store;
+use crate::payments::tag::TagKey;
 
 const READABLE: &str = "the journal is readable";
 
@@ -16,6 +17,7 @@ const READABLE: &str = "the journal is readable";
 pub(super) trait Records {
     fn loaded(&self) -> &Journal;
     fn step(&mut self, engine: &mut Engine, input: Input, signer: Option<&dyn Sign>) -> Action;
+    fn remember_tag_key(&mut self);
     fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef>;
     fn match_rows(
         &mut self,
@@ -34,6 +36,10 @@ impl Records for Journal {
 
     fn step(&mut self, engine: &mut Engine, input: Input, signer: Option<&dyn Sign>) -> Action {
         engine.step(self, input, signer)
+    }
+
+    fn remember_tag_key(&mut self) {
+        self.account.tag_key = Some(TagKey(B256::ZERO));
     }
 
     fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef> {
@@ -65,6 +71,10 @@ impl Records for Store {
 
     fn step(&mut self, engine: &mut Engine, input: Input, signer: Option<&dyn Sign>) -> Action {
         Self::step(self, engine, input, signer).expect(READABLE)
+    }
+
+    fn remember_tag_key(&mut self) {
+        self.update(Journal::remember_tag_key).expect(READABLE);
     }
 
     fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef> {

@@ -21,6 +21,8 @@ pub(super) struct Scenario {
     pub(super) retries_unadvised: bool,
     pub(super) waits: &'static [Wait],
     pub(super) homes: usize,
+    /// True if the first wallet may lose its journal, or restore an old one.
+    pub(super) loses_journals: bool,
     pub(super) commands: u8,
     pub(super) faults: u8,
     pub(super) mutant: Option<Mutant>,
@@ -52,7 +54,8 @@ impl Scenario {
         let form_count = random.between(2, 7);
         let forms = (0..form_count).filter_map(|_| random.pick(&self.forms).copied()).collect();
         let homes = if random.below(3) == 0 { self.homes } else { 1 };
-        let scenario = Self { forms, homes, ..self.clone() };
+        let loses_journals = self.loses_journals && random.below(3) == 0;
+        let scenario = Self { forms, homes, loses_journals, ..self.clone() };
         let commands = random.between(2, self.commands.into());
         let mut world = World::new(self.has_committee);
         let mut events = Vec::new();
@@ -111,6 +114,9 @@ impl Model for Scenario {
         );
         if world.command.is_some() || world.command_count == self.commands {
             return;
+        }
+        if self.loses_journals && world.fault_count < self.faults && world.homes[0].slots().next().is_some() {
+            events.extend([Event::BackUp, Event::Restore]);
         }
         if world.advice.is_some() {
             events.push(Event::Follow);

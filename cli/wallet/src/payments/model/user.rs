@@ -1,22 +1,25 @@
 //! The simulated user, who labels each command with an *intention*: a payment that is meant to be made once.
 //!
-//! A new name, `--again`, or a plain repeat after a success that was not retracted is a new intention. Retries,
-//! manual payments of owed rows and forced replacements are not. The user never sees the chain. The journal
+//! A new name, `--again`, or a plain repeat after a success that was not retracted is a new intention. Retries, manual
+//! payments of owed rows, forced replacements, and repeats that add or drop a reference are not. A name means the same
+//! intention in both homes, and after the loss of a journal. The user never sees the chain. The journal
 //! is read only to learn what a command has signed or would print.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_types::TransactionId;
 
-use super::commands::{Command, CommandLine, Form, UNNAMED, listing};
-use super::network::nonce_of;
-use crate::payments::engine::Notice;
+use super::commands::{ADDED_REFERENCE, Command, CommandLine, Form, UNNAMED, listing};
+use super::network::{Network, Transaction, nonce_of};
+use crate::payments::engine::{Action, Notice};
 use crate::payments::journal::{Decision, Journal};
-use crate::payments::record::{Payment, PaymentKey, Reporting, Slot, Status};
+use crate::payments::record::{Attempt, Payment, PaymentKey, Reporting, Slot, Status};
+use crate::payments::salvaged::SalvagedPayments;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Intention {
-    pub(super) home: usize,
+    /// The homes whose journals have recorded the intention.
+    homes: BTreeSet<usize>,
     amount: u8,
     /// The reference or the run.
     name: Option<String>,
@@ -30,6 +33,13 @@ pub(super) struct Intention {
     assigned: BTreeSet<TransactionId>,
 }
 
+/// Identifies one home's journal, until that is lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct JournalId {
+    pub(super) home: usize,
+    loss_count: u8,
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct User {
     pub(super) intentions: Vec<Intention>,
@@ -39,8 +49,19 @@ pub(super) struct User {
     pub(super) cancelled: BTreeSet<TransactionId>,
     /// The transactions whose revival the user has risked with `--retry-now`.
     pub(super) risked: BTreeSet<TransactionId>,
+    /// The transactions that were signed while the wallet could not know of another journal's transaction for the
+    /// same intention.
+    pub(super) raced: BTreeSet<TransactionId>,
+    /// The journal that first recorded each transaction.
+    pub(super) signers: BTreeMap<TransactionId, JournalId>,
+    /// The number of times that the first home has lost its journal.
+    pub(super) loss_count: u8,
     /// The intention of each payment without a name, by home.
     plain: BTreeMap<(usize, PaymentKey), usize>,
+    /// The intention of each row that was listed without a transaction, by home.
+    unsigned: BTreeMap<(usize, TransactionId), usize>,
+    /// The part of `plain` that the first home's backup has.
+    backed_up_plain: BTreeMap<(usize, PaymentKey), usize>,
     /// The intentions that the running command is meant to retry. If there is none, its intention is new.
     retried: Vec<usize>,
 }
@@ -52,17 +73,17 @@ impl User {
             let is_owed_row = intention.is_row && !intention.is_given_up;
             let fits = match line.form {
                 Form::Send(amount) | Form::SendExpiring(amount) => {
-                    intention.amount == amount && (intention.name.is_none() || is_owed_row)
+                    intention.amount == amount && (intention.name.is_none() || !intention.is_given_up)
                 }
                 Form::ForcedList(..) => is_owed_row,
                 _ => false,
             };
-            fits && intention.home == line.home && !intention.has_succeeded
+            fits && intention.homes.contains(&line.home) && !intention.has_succeeded
         };
         self.retried =
             (0..self.intentions.len()).filter(|index| is_retried(&self.intentions[*index])).collect();
         if let Form::Resume(id) = line.form {
-            self.retried.extend(self.owners.get(&id));
+            self.retried.extend(self.owners.get(&id).or(self.unsigned.get(&(line.home, id))));
         }
     }
 
@@ -83,6 +104,9 @@ impl User {
                 let Some(wanted) = self.intention_of_key(line.home, journal, key) else { continue };
                 if !matches!(line.form, Form::Resume(_)) {
                     self.mark_wanted(wanted);
+                } else if self.intentions[wanted].name.is_none() {
+                    // The wallet has advised cancelling a plain payment that a reference has repeated.
+                    self.forget_replacement_of(wanted);
                 }
                 if line.form.list().is_none() {
                     self.retried = vec![wanted];
@@ -90,12 +114,92 @@ impl User {
             }
         }
         self.note_replacements(command, first_notice, known_count);
+        self.note_added_reference(command, known_count);
         for notice in &command.notices[first_notice..] {
             if let Notice::Dropped(key) | Notice::NotMade(key) = notice
                 && let Some(retracted) = self.intention_of_key(line.home, journal, *key)
             {
                 self.intentions[retracted].has_succeeded = false;
             }
+        }
+    }
+
+    /// Excuses each new transaction that the wallet has signed without a way to know of an earlier one for its intention.
+    /// `visible` holds the transactions that the nodes' last response could have shown.
+    pub(super) fn note_races(
+        &mut self,
+        command: &Command,
+        network: &Network,
+        visible: Option<&BTreeSet<TransactionId>>,
+    ) {
+        let journal = self.journal_of(command.line.home);
+        // After a rollback, a reference can sign the very transaction again that had failed before.
+        let is_signed_again = |id: &TransactionId| {
+            let Action::Submit(batch) = &command.action else { return false };
+            network.has_freed_nonce_of(*id) && batch.iter().any(|raw| Transaction::decode(raw).id() == *id)
+        };
+        let is_new =
+            |(id, _): &(&TransactionId, &usize)| !self.signers.contains_key(*id) || is_signed_again(id);
+        let new: Vec<_> = self.owners.iter().filter(is_new).map(|(id, owner)| (*id, *owner)).collect();
+        let is_plain =
+            |id| command.journal.find(id).is_none_or(|key| command.journal.payment(key).origin.is_none());
+        let keeps_nonce = |resumed, id| command.journal.find(resumed) == command.journal.find(id);
+        for (id, owner) in new {
+            let intention = &self.intentions[owner];
+            // These commands compare no name with the chain, or are the user's way to pay a row in any case.
+            let is_blind = match command.line.form {
+                Form::Reference(..) | Form::List(..) | Form::ForcedList(..) => false,
+                Form::Resume(resumed) => is_plain(id) || intention.is_row && keeps_nonce(resumed, id),
+                _ => true,
+            };
+            let is_unknown =
+                |other: &TransactionId| is_blind || visible.is_none_or(|visible| !visible.contains(other));
+            if self
+                .signed_elsewhere(owner, journal)
+                .any(|other| network.may_succeed(other) && is_unknown(&other))
+            {
+                self.raced.insert(id);
+            }
+            self.signers.entry(id).or_insert(journal);
+        }
+    }
+
+    /// Returns the transactions that other journals than `journal` have signed for the debt of `intention`.
+    pub(super) fn signed_elsewhere(
+        &self,
+        intention: usize,
+        journal: JournalId,
+    ) -> impl Iterator<Item = TransactionId> {
+        let foreign = self.signers.iter().filter(move |(_, signer)| **signer != journal).map(|(id, _)| *id);
+        foreign.filter(move |id| self.is_signed_for(intention, *id))
+    }
+
+    pub(super) fn journal_of(&self, home: usize) -> JournalId {
+        JournalId { home, loss_count: if home == 0 { self.loss_count } else { 0 } }
+    }
+
+    /// Notes that an outside tool has signed `copy` as a fee bump of `original`.
+    pub(super) fn copy_history(&mut self, original: TransactionId, copy: TransactionId) {
+        self.signers.insert(copy, self.signers[&original]);
+        if self.raced.contains(&original) {
+            self.raced.insert(copy);
+        }
+    }
+
+    pub(super) fn back_up(&mut self) {
+        self.backed_up_plain = self.plain.clone();
+        self.backed_up_plain.retain(|(home, _), _| *home == 0);
+    }
+
+    /// Notes that the first home has lost its journal, and may have an older one. It need not list what it has lost.
+    pub(super) fn restore(&mut self) {
+        self.loss_count += 1;
+        self.plain.retain(|(home, _), _| *home != 0);
+        self.plain.append(&mut self.backed_up_plain);
+        // The older journal may not know of a cancellation.
+        self.cancelled.clear();
+        for intention in &mut self.intentions {
+            intention.is_given_up |= intention.homes.remove(&0);
         }
     }
 
@@ -135,7 +239,13 @@ impl User {
                 .intention_of_key(line.home, journal, key)
                 .is_some_and(|intention| cancelled.contains(&intention))
             {
-                self.cancelled.extend(journal.slot_of(key).attempts_of(key.index).map(|attempt| attempt.id));
+                // A tag is no salt, so a later record or another wallet may have signed the same transaction.
+                let is_shared = self.intentions.iter().any(|intention| intention.homes.len() > 1);
+                let is_own = |attempt: &&Attempt| {
+                    attempt.fees.tag().is_none() || !is_shared && journal.find(attempt.id) == Some(key)
+                };
+                let attempts = journal.slot_of(key).attempts_of(key.index);
+                self.cancelled.extend(attempts.filter(is_own).map(|attempt| attempt.id));
             }
         }
     }
@@ -148,12 +258,20 @@ impl User {
         else {
             return;
         };
-        if !self.is_signed_for(own, other.id) {
+        let equal = SalvagedPayments::of(journal).equal_to(journal, key);
+        let made_by = if let Some(transaction) = equal.iter().find(|equal| self.is_signed_for(own, equal.id))
+        {
+            journal.assign_transaction(key, transaction);
+            transaction.id
+        } else if self.is_signed_for(own, other.id) {
+            journal.resolve(key, Decision::Paid);
+            other.id
+        } else {
+            journal.rule_out(key, &equal);
             journal.resolve(key, Decision::NotPaid);
             return;
-        }
-        journal.resolve(key, Decision::Paid);
-        self.intentions[own].assigned.insert(other.id);
+        };
+        self.intentions[own].assigned.insert(made_by);
         self.intentions[own].has_succeeded = true;
     }
 
@@ -176,22 +294,21 @@ impl User {
     fn intention_of_id(&self, home: usize, journal: &Journal, id: TransactionId) -> Option<usize> {
         match journal.find(id) {
             Some(key) => self.intention_of_key(home, journal, key),
-            None => self.owners.get(&id).copied(),
+            None => self.unsigned.get(&(home, id)).copied(),
         }
     }
 
     fn intention_of_key(&self, home: usize, journal: &Journal, key: PaymentKey) -> Option<usize> {
         let payment = journal.payment(key);
         match &payment.origin {
-            Some(origin) => self.named(home, &origin.run, payment.call.value.to()),
+            Some(origin) => self.named(&origin.run, payment.call.value.to()),
             None => self.plain.get(&(home, key)).copied(),
         }
     }
 
-    fn named(&self, home: usize, name: &str, amount: u8) -> Option<usize> {
-        let fits = |intention: &Intention| {
-            intention.home == home && intention.amount == amount && intention.name.as_deref() == Some(name)
-        };
+    fn named(&self, name: &str, amount: u8) -> Option<usize> {
+        let fits =
+            |intention: &Intention| intention.amount == amount && intention.name.as_deref() == Some(name);
         self.intentions.iter().position(fits)
     }
 
@@ -257,18 +374,23 @@ impl User {
             let intention = self
                 .intention_of_key(line.home, journal, key)
                 .unwrap_or_else(|| self.find_or_create_intention(command, payment));
+            self.intentions[intention].homes.insert(line.home);
             if payment.origin.is_none() {
                 self.plain.insert((line.home, key), intention);
             }
             for attempt in journal.slot_of(key).attempts_of(key.index) {
                 self.owners.entry(attempt.id).or_insert(intention);
+                if attempt.fees.tag().is_some() && payment.is_wanted() {
+                    self.cancelled.remove(&attempt.id);
+                }
             }
         }
         // A list's rows are intended as soon as the wallet has recorded them, even without a transaction.
         if line.form.list().is_some() {
             for (id, payment) in listing(journal).into_iter().filter(|(id, _)| journal.find(*id).is_none()) {
                 let intention = self.find_or_create_intention(command, payment);
-                self.owners.insert(id, intention);
+                self.intentions[intention].homes.insert(line.home);
+                self.unsigned.insert((line.home, id), intention);
                 self.mark_wanted(intention);
             }
         }
@@ -279,20 +401,20 @@ impl User {
         let home = command.line.home;
         let amount = payment.call.value.to();
         let known = match &payment.origin {
-            Some(origin) => self.named(home, &origin.run, amount),
+            Some(origin) => self.named(&origin.run, amount),
             None => {
                 // Equal plain payments are interchangeable, so the wallet may choose which one it retries.
                 let listed = self.listed_intentions(home, &command.journal);
                 self.retried.iter().copied().min_by_key(|index| {
                     let intention = &self.intentions[*index];
-                    (intention.is_row, listed.contains(index), intention.is_given_up)
+                    (intention.name.is_some(), listed.contains(index), intention.is_given_up)
                 })
             }
         };
         known.unwrap_or_else(|| {
             let name = payment.origin.as_ref().map(|origin| origin.run.clone());
             let is_row = payment.origin.as_ref().is_some_and(|origin| !origin.is_single());
-            self.intentions.push(Intention { home, amount, name, is_row, ..Intention::default() });
+            self.intentions.push(Intention { amount, name, is_row, ..Intention::default() });
             self.intentions.len() - 1
         })
     }
@@ -300,6 +422,10 @@ impl User {
     /// Notes that the user wants a payment, even if it was given up or replaced before.
     fn mark_wanted(&mut self, wanted: usize) {
         self.intentions[wanted].is_given_up = false;
+        self.forget_replacement_of(wanted);
+    }
+
+    fn forget_replacement_of(&mut self, wanted: usize) {
         for intention in &mut self.intentions {
             intention.replaces.take_if(|replaced| *replaced == wanted);
         }
@@ -307,14 +433,14 @@ impl User {
 
     /// Links each new row of a forced list with the row that it replaces.
     fn note_replacements(&mut self, command: &Command, first_notice: usize, known_count: usize) {
-        let CommandLine { home, form: Form::ForcedList(run, amounts), .. } = command.line else { return };
+        let CommandLine { form: Form::ForcedList(run, amounts), .. } = command.line else { return };
         for amount in amounts {
-            let Some(new) = self.named(home, run, *amount) else { continue };
+            let Some(new) = self.named(run, *amount) else { continue };
             let expected = if new >= known_count { self.retried.iter().copied() } else { Default::default() };
             // The wallet chooses among several equal rows, and says which one it replaces.
             let announced = command.notices[first_notice..].iter().filter_map(|notice| match notice {
                 Notice::Replaced(origin) if origin.row == Some(usize::from(*amount)) => {
-                    self.named(home, &origin.run, *amount)
+                    self.named(&origin.run, *amount)
                 }
                 _ => None,
             });
@@ -327,6 +453,30 @@ impl User {
         }
     }
 
+    /// Links the new intention of [`ADDED_REFERENCE`] with the plain payment that it repeats, if that may still be made.
+    fn note_added_reference(&mut self, command: &Command, known_count: usize) {
+        let Command { journal, line, .. } = command;
+        let (Form::Reference(ADDED_REFERENCE, amount), [own]) = (line.form, &command.payments()[..]) else {
+            return;
+        };
+        let Some(new) = self.named(ADDED_REFERENCE, amount).filter(|new| *new >= known_count) else { return };
+        let unshown = journal.unresolved().filter_map(|key| {
+            let old = *self.plain.get(&(line.home, key))?;
+            let intention = &self.intentions[old];
+            let is_repeated =
+                intention.amount == amount && !intention.has_succeeded && !intention.is_given_up;
+            let is_live = !journal.status(key).allows_retry() && journal.payment(key).is_wanted();
+            (is_repeated && is_live).then_some((key.nonce != own.nonce, old))
+        });
+        // The user means the payment whose nonce the wallet has chosen. If the wallet has chosen another equal payment,
+        // the user has no reason to prefer one.
+        let has_joined = journal.payment(*own).shares_nonce;
+        if let Some((_, old)) = unshown.min().filter(|(is_elsewhere, _)| !(*is_elsewhere && has_joined)) {
+            self.intentions[new].replaces = Some(old);
+            self.intentions[old].is_given_up = true;
+        }
+    }
+
     fn cancelled_by(&self, command: &Command) -> Vec<usize> {
         let home = command.line.home;
         match command.line.form {
@@ -334,7 +484,7 @@ impl User {
             Form::Cancel(id) => Vec::from_iter(self.intention_of_id(home, &command.journal, id)),
             Form::CancelRuns(runs) => {
                 let rows = runs.iter().flat_map(|run| (1..=3).map(move |amount| (run, amount)));
-                rows.filter_map(|(run, amount)| self.named(home, run, amount)).collect()
+                rows.filter_map(|(run, amount)| self.named(run, amount)).collect()
             }
             _ => Vec::new(),
         }

@@ -1,5 +1,9 @@
 //! The state of the model, and the events that change it.
 
+use std::collections::BTreeSet;
+
+use synod_types::TransactionId;
+
 use super::advice::{Advice, advised_line};
 use super::commands::{Command, CommandLine, Form, listing, persist};
 use super::invariants::Violation;
@@ -14,10 +18,18 @@ pub(super) struct World {
     pub(super) network: Network,
     /// The stored journals of two wallets that share one key.
     pub(super) homes: [Journal; 2],
+    /// An earlier state of the first wallet's journal.
+    backup: Option<Journal>,
+    /// The transactions that the running command could learn of from its last query.
+    pub(super) visible: Option<BTreeSet<TransactionId>>,
     pub(super) user: User,
     pub(super) command: Option<Command>,
     /// The advice of the last command, or the advice that the running command follows.
     pub(super) advice: Option<Advice>,
+    /// The account's next nonce on the chain when the running command began.
+    pub(super) nonce_at_start: u64,
+    /// True if a reorganisation has happened during the running command.
+    has_reorganised: bool,
     /// True if the chain has changed since a command last queried the nodes.
     has_unseen_change: bool,
     pub(super) command_count: u8,
@@ -46,6 +58,10 @@ pub(super) enum Event {
     Report,
     Crash,
     Chain(ChainEvent),
+    /// The user copies the first wallet's journal.
+    BackUp,
+    /// The first wallet loses its journal. The user restores the backup, or else only the key.
+    Restore,
 }
 
 impl Event {
@@ -55,7 +71,7 @@ impl Event {
             Self::Observe(source) => source != Source::Honest,
             Self::Deliver(delivery) => delivery != Delivery::Honest,
             Self::Chain(event) => !matches!(event, ChainEvent::Execute(_) | ChainEvent::Settle),
-            Self::Crash => true,
+            Self::Crash | Self::BackUp | Self::Restore => true,
         }
     }
 
@@ -124,6 +140,15 @@ impl World {
                 self.advice = None;
             }
             Event::Chain(event) => self.change_chain(event),
+            Event::BackUp => {
+                self.backup = Some(self.homes[0].clone());
+                self.user.back_up();
+            }
+            Event::Restore => {
+                self.homes[0] = self.backup.take().unwrap_or_default();
+                self.user.restore();
+                self.advice = None;
+            }
         }
         if let Some(input) = &input {
             self.step(input.clone());
@@ -132,12 +157,22 @@ impl World {
             self.is_disturbed = false;
             self.is_sheltered = false;
             self.has_unseen_change = false;
+            self.visible = None;
+            self.nonce_at_start = 0;
+            self.has_reorganised = false;
         }
         input
     }
 
     fn begin(&mut self, line: CommandLine) {
         self.has_had_trouble |= line.form.cancels();
+        // Only two references are told apart without a decision.
+        let mut elsewhere = self.homes[1 - line.home].slots().flat_map(|slot| &slot.payments);
+        self.has_had_trouble |= match line.form {
+            Form::Reference(..) => elsewhere.any(|payment| payment.reference().is_none()),
+            form => form.list().is_some() && elsewhere.next().is_some(),
+        };
+        self.nonce_at_start = self.network.next_nonce();
         self.user.begin(line);
         let journal = self.homes[line.home].clone();
         self.command = Some(Command::start(line, journal, &self.network, self.command_count));
@@ -150,6 +185,12 @@ impl World {
         };
         self.has_unseen_change = false;
         self.has_lacked_blocks |= source == Source::Pruned;
+        let mut visible = self.network.visible_from(source);
+        // A list does not look again at the nonces that it has seen used.
+        if self.has_reorganised {
+            visible.retain(|id| self.visible.as_ref().is_none_or(|earlier| earlier.contains(id)));
+        }
+        self.visible = Some(visible);
         let observations = self.network.observe(query, source);
         Input::Observed { observations, is_complete: source != Source::PrunedAndSlow }
     }
@@ -164,7 +205,11 @@ impl World {
         let before = self.network.mempool();
         let responses =
             batch.iter().map(|raw| self.network.deliver(Transaction::decode(raw), delivery)).collect();
-        self.violation = self.violation.or(self.check_submission(&before)).or(self.check_batch());
+        self.violation = self
+            .violation
+            .or(self.check_submission(&before))
+            .or(self.check_batch())
+            .or(self.check_for_known_payment());
         Input::Submitted(responses)
     }
 
@@ -173,6 +218,7 @@ impl World {
         let first_notice = command.notices.len();
         command.step(input, &self.network);
         self.user.observe_command(command, first_notice);
+        self.user.note_races(command, &self.network, self.visible.as_ref());
         let disk = &mut self.homes[command.line.home];
         if command.line.form != Form::Look {
             persist(&mut command.journal, disk);
@@ -216,10 +262,12 @@ impl World {
         match event {
             ChainEvent::BumpOutside(original) => {
                 self.user.owners.insert(original.bumped().id(), self.user.owners[&original.id()]);
+                self.user.copy_history(original.id(), original.bumped().id());
                 if self.user.risked.contains(&original.id()) {
                     self.user.risked.insert(original.bumped().id());
                 }
             }
+            ChainEvent::Reorganise => self.has_reorganised = self.command.is_some(),
             ChainEvent::RollBack { .. } => self.user.cancelled.clear(),
             _ => {}
         }

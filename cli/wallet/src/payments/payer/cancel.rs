@@ -87,7 +87,9 @@ impl Payer<'_> {
         if payments.iter().any(is_outdated) {
             return Err(PaymentError::not_owed());
         }
-        let may_be_paid = self.equal_to_salvaged(payments)?;
+        let mut debts = payments.to_vec();
+        debts.retain(|payment| self.journal().is_wanted_and_retryable(*payment));
+        let may_be_paid = self.store.possibly_made_elsewhere(&debts)?;
         let wait = settings.wait;
         let descriptions: Vec<_> =
             payments.iter().map(|payment| describe(self.journal(), *payment)).collect();
@@ -123,20 +125,6 @@ impl Payer<'_> {
             self.session.warn_if_unconfirmed(newest_block);
         }
         Ok(result)
-    }
-
-    /// Returns the debts among `payments` that a salvaged transaction may have paid.
-    fn equal_to_salvaged(&mut self, payments: &[PaymentRef]) -> Outcome<BTreeSet<PaymentRef>> {
-        if !self.journal().account.compares_salvaged {
-            return Ok(BTreeSet::new());
-        }
-        let journal = self.store.journal();
-        let mut debts = BTreeSet::from_iter(payments.iter().copied());
-        debts.retain(|payment| journal.is_wanted_and_retryable(*payment));
-        let calls = debts.iter().map(|debt| journal.record(*debt).call.clone()).collect();
-        let salvaged = self.store.salvaged_calls(calls)?;
-        debts.retain(|debt| salvaged.contains(&self.journal().record(*debt).call));
-        Ok(debts)
     }
 }
 

@@ -109,6 +109,19 @@ impl Payer<'_> {
         }
     }
 
+    /// Stops asking about the nonces below the genesis nonce, if the user has declared the earlier network unrelated.
+    pub(super) fn skip_nonces_of_separate_network(&mut self) -> Outcome<()> {
+        let account = &self.journal().account;
+        let mut decisions = account.earlier_networks.values();
+        let is_separate = decisions.len() > 0 && decisions.all(|is_linked| !is_linked);
+        // The first payment of an account without a genesis nonce spares later commands the download of the genesis.
+        if !is_separate || account.first_unchecked_nonce() > 0 || self.store.slot(0)?.is_some() {
+            return Ok(());
+        }
+        let genesis_nonce = self.genesis_nonce().unwrap_or_default();
+        self.store.update(|journal| journal.account.recorded_below = genesis_nonce)
+    }
+
     fn is_linked(&self, network: &str) -> bool {
         self.journal().account.earlier_networks.get(network) == Some(&true)
     }
@@ -155,7 +168,7 @@ impl Payer<'_> {
     }
 
     /// Returns the other networks with records of this account, newest first.
-    fn undecided_networks(&self) -> Outcome<Vec<String>> {
+    pub(super) fn undecided_networks(&self) -> Outcome<Vec<String>> {
         let mut networks = Vec::new();
         for kind in ["payments", "lists"] {
             let mut directories = directory_entries(&self.wallet.join(kind))?;
@@ -211,12 +224,13 @@ fn copy_earlier_journal(journal: &mut Journal, earlier: &Journal, genesis_nonce:
     account
         .earlier_networks
         .extend(earlier.account.earlier_networks.clone().into_iter().filter(|(_, is_linked)| *is_linked));
+    account.dismissed_below =
+        Some(account.dismissed_below().max(earlier.account.dismissed_below().min(genesis_nonce)));
     account.compares_salvaged |= earlier.account.compares_salvaged;
-    if earlier.account.is_incomplete {
-        let explained = earlier.slots().filter(|slot| slot.nonce < genesis_nonce).count() as u64;
-        account.missing_linked = (genesis_nonce - explained).max(1);
-        account.is_incomplete = true;
-    }
+    account.is_incomplete |= earlier.account.is_incomplete;
+    // The other nonces below the genesis nonce need a record, because no node of this network can explain them.
+    let checked_below = earlier.account.first_unchecked_nonce().min(genesis_nonce);
+    account.recorded_below = account.recorded_below.max(checked_below);
 }
 
 fn copy_used_nonce(own: &mut Slot, earlier: &Slot) {

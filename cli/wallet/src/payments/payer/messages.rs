@@ -17,7 +17,7 @@ use crate::payments::diagnosis::DelayDiagnosis;
 use crate::payments::draft::Unsigned;
 use crate::payments::engine::{Notice, RequestKind, Stop};
 use crate::payments::error::{
-    PaymentError, Remedy, describe_equal_payment, describe_origin, rejection_failure,
+    PaymentError, Remedy, amount_and_recipient, describe_equal_payment, describe_origin, rejection_failure,
 };
 use crate::payments::record::{Inclusion, Origin, PaymentKey, Status};
 use crate::tables::format_row_ranges;
@@ -41,6 +41,12 @@ impl Payer<'_> {
                         journal.id(key)
                     ));
                 }
+                Notice::SharesNonce(key) if !journal.is_rejected(key) => warn(format!(
+                    "this payment shares the nonce of {}, whose result was not shown, so only one of them can \
+                     execute; if that payment stays unpaid and both are the same debt, cancel it afterwards: {}",
+                    describe_equal_payment(journal.payment(key)),
+                    journal.id(key)
+                )),
                 Notice::SharesNonce(key) => warn(format!(
                     "this payment takes the nonce of {}, which is unpaid and stays owed; if both are the \
                      same debt, cancel that payment afterwards: {}",
@@ -71,6 +77,23 @@ impl Payer<'_> {
                 Notice::MadeEarlier(key) => warn(format!(
                     "{} was made, and is separate from this payment: {}",
                     describe_equal_payment(journal.payment(key)),
+                    journal.id(key)
+                )),
+                Notice::PaidTwice(first, second) => {
+                    let named =
+                        [first, second].into_iter().find_map(|key| journal.payment(key).origin.as_ref());
+                    warn(format!(
+                        "{} was made twice ({}), because one machine did not see the other's transaction; ask the \
+                         recipient to return one of them: {}, {}",
+                        named.map_or_else(|| "a payment with a reference".to_owned(), describe_origin),
+                        amount_and_recipient(journal.payment(second)),
+                        journal.id(first),
+                        journal.id(second)
+                    ));
+                }
+                Notice::Needless(key) => warn(format!(
+                    "this reference has a second transaction, which the wallet no longer submits, but which a node \
+                     may still execute; stop it with `synod wallet cancel {}`",
                     journal.id(key)
                 )),
                 Notice::Resubmitted(key) => {
@@ -161,7 +184,7 @@ impl Payer<'_> {
             self.latest.refusals[position].as_ref().expect("a node rejected the transaction")
         };
         Some(match stop {
-            Stop::NeedsKey => return None,
+            Stop::NeedsKey | Stop::NeedsTagKey => return None,
             Stop::InProgress(key) => {
                 let id = self.journal().id(key);
                 let failure = locks::in_progress_error(&format!("the same payment, {id}"))
@@ -221,13 +244,9 @@ impl Payer<'_> {
                 id,
                 height,
             ),
-            Stop::JournalIncomplete => {
-                let message = "nothing was sent, because the damaged journal has lost payments that no node \
-                               has shown, and this may be one of them";
-                PaymentError::new(
-                    Failure::new(Exit::Indeterminate, codes::JOURNAL_INCOMPLETE, message),
-                    Remedy::Salvage(self.sender),
-                )
+            Stop::JournalIncomplete => self.incomplete_journal_error(),
+            Stop::MayBeMadeElsewhere { payment, other } => {
+                PaymentError::may_be_made_elsewhere(self.journal(), payment, other)
             }
         })
     }

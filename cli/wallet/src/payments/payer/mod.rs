@@ -3,6 +3,7 @@
 //! A [`Payer`] decides nothing about a payment. It keeps one rule: the journal is durable before an action is performed.
 
 mod cancel;
+mod catching_up;
 mod earlier_networks;
 mod messages;
 mod pace;
@@ -18,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use synod_api::client::Answers;
 use synod_api::codes;
-use synod_api::types::{Refusal, SubmitView, TransactionStatusView};
+use synod_api::types::{AccountView, Refusal, SubmitView, TransactionStatusView};
 use synod_client::Checked;
 use synod_client::check::missing_proof_failure;
 use synod_client::failure::{Failure, Outcome};
@@ -92,6 +93,9 @@ pub struct Payer<'a> {
     observers: ParallelRequests<AccountReport>,
     submitters: ParallelRequests<Answers<SubmitView>>,
     latest: LatestResponses,
+    /// The paying account, if it was read to decide whether the engine must run before the confirmation.
+    account: Option<AccountView>,
+    needs_tag_key: bool,
 }
 
 /// Details from the nodes' latest responses, kept for receipts, progress output and error messages.
@@ -167,6 +171,8 @@ impl<'a> Payer<'a> {
             submitters: ParallelRequests::new(peers.clone()),
             peers,
             latest: LatestResponses::default(),
+            account: None,
+            needs_tag_key: false,
         }
     }
 
@@ -219,12 +225,22 @@ impl<'a> Payer<'a> {
     ) -> Result<Option<PaymentKey>, PaymentError> {
         self.lock_account()?;
         self.check_request_against_earlier_networks(&request)?;
+        if let Some(key) = key {
+            self.remember_tag_key(key)?;
+        }
+        let is_reference = request.kind == RequestKind::Reference;
+        if is_reference || matches!(request.kind, RequestKind::Resume(_)) {
+            self.skip_nonces_of_separate_network()?;
+        }
         let has_candidates = self.prepare(&mut request, &mut settings)?;
+        let must_run = has_candidates || key.is_some() || is_reference && self.may_lack_transactions()?;
         self.begin(settings, vec![request]);
-        let finished = if has_candidates || key.is_some() { self.run(key) } else { Ok(false) };
+        let finished = if must_run { self.run(key) } else { Ok(false) };
         self.lock = None;
         if !finished? {
-            self.warn_of_equal_success()?;
+            if !self.needs_tag_key {
+                self.warn_of_equal_success()?;
+            }
             return Ok(None);
         }
         self.outcome().map(Some)
@@ -248,6 +264,7 @@ impl<'a> Payer<'a> {
         settings: Settings,
         key: &AccountKey,
     ) -> Result<(), PaymentError> {
+        self.remember_tag_key(key)?;
         self.begin(Settings { is_persistent: true, ..settings }, rows);
         self.run(Some(key)).map(drop)
     }
@@ -316,10 +333,15 @@ impl<'a> Payer<'a> {
             }
         }
         let may_stop = journal.slots().flat_map(Slot::keys).any(|key| {
-            let payment = journal.payment(key);
-            payment.is_duplicate_of(&request.payment)
-                && (payment.is_salvaged || journal.is_in_stopped_run(key))
+            journal.payment(key).is_duplicate_of(&request.payment)
+                && (journal.may_have_made(key, &request.payment) || journal.is_in_stopped_run(key))
         });
+        let own_tag = journal.tag_of_reference(&request.payment);
+        let may_have_tag = request.kind == RequestKind::Reference
+            && journal.slots().flat_map(Slot::keys).any(|key| {
+                let tag = journal.slot_of(key).tag_of(key.index);
+                tag.is_some() && (own_tag.is_none() || tag == own_tag)
+            });
         // The user must learn before the confirmation which rows the request pays or releases.
         let may_release = journal.unresolved().any(|key| {
             journal.status(key) == Status::Pending
@@ -332,6 +354,7 @@ impl<'a> Payer<'a> {
         Ok(is_known_reference
             || !equal.is_empty()
             || may_stop
+            || may_have_tag
             || may_release
             || may_pay_debt
             || settings.retries_now
@@ -353,6 +376,7 @@ impl<'a> Payer<'a> {
 
     fn begin(&mut self, settings: Settings, requests: Vec<Request>) {
         self.request_count = requests.len();
+        self.needs_tag_key = false;
         self.engine = Engine::new(self.with_network_settings(settings), requests);
     }
 
@@ -361,12 +385,15 @@ impl<'a> Payer<'a> {
         let clock = self.session.status.clock;
         // A node of an earlier release may not report its clock.
         let now = if clock.0 > 0 { clock } else { date::now() };
-        Settings { has_committee: self.session.network_has_committee(), now, ..settings }
+        let charges_fees = self.session.status.base_fee > 0;
+        Settings { has_committee: self.session.network_has_committee(), now, charges_fees, ..settings }
     }
 
     fn outcome(&self) -> Result<PaymentKey, PaymentError> {
         let key = self.engine.payment(0).expect("a finished request has a payment");
-        PaymentError::of_status(self.journal(), key).map_or(Ok(key), Err)
+        let Some(error) = PaymentError::of_status(self.journal(), key) else { return Ok(key) };
+        let dismissible = self.journal().has_salvaged_twin(key).then_some(self.sender);
+        Err(PaymentError { dismissible, ..error })
     }
 
     fn is_list(&self) -> bool {
@@ -380,7 +407,10 @@ impl<'a> Payer<'a> {
         let signer = key.map(|key| KeySigner::new(key, network, &self.engine.settings.fees)).transpose()?;
         match self.drive(signer.as_ref().map(|signer| signer as &dyn Sign)) {
             Ok(Ok(())) => Ok(true),
-            Ok(Err(stop)) => self.error_for_stop(stop).map_or(Ok(false), Err),
+            Ok(Err(stop)) => {
+                self.needs_tag_key = stop == Stop::NeedsTagKey;
+                self.error_for_stop(stop).map_or(Ok(false), Err)
+            }
             Err(failure) => Err(match self.engine.payment(0) {
                 Some(_) if self.is_list() => failure.with_payment_in_flight().into(),
                 Some(key) if failure.code() != codes::FILE => {
@@ -402,11 +432,21 @@ impl<'a> Payer<'a> {
         let mut record = ProgressRecord::default();
         let mut stall = StallPeriod::begin(self.timeout);
         let mut last_retry = Instant::now();
+        let mut fetched_count = None;
         let mut input = Input::Poll;
         loop {
             input = match self.step(input, signer)? {
                 Action::Finish(result) => return Ok(result),
-                Action::Observe(query) => self.observe(query)?,
+                Action::Observe(query) => {
+                    if let Some((done, total)) = self.engine.fetch_progress(self.journal()) {
+                        let has_progressed = fetched_count.replace(done) != Some(done);
+                        if has_progressed {
+                            stall = StallPeriod::begin(self.timeout);
+                        }
+                        report.show_fetch(done, total);
+                    }
+                    self.observe(query)?
+                }
                 Action::Submit(transactions) => self.submit(transactions)?,
                 Action::Sleep => {
                     let counters = self.engine.progress(self.journal(), !self.latest.is_isolated);

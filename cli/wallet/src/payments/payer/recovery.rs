@@ -5,38 +5,32 @@
 //! Under proof of work, a payment whose nonce a reorganisation has freed becomes pending again without a
 //! repair, unless an early retry has superseded it.
 //!
-//! A salvage keeps the damaged file as `ADDRESS.damaged-1`, and searches the newest 100,000 entries of the
-//! account's history. If no node shows some transactions, every name without a recorded transaction stops
-//! with `journal_incomplete`.
+//! A salvage keeps the damaged file as `ADDRESS.damaged-1`, and records all the account's transactions that the nodes
+//! show. Unlike the transactions that a named payment fetches, those of a salvage also stop equal plain requests.
 
 use std::path::{Path, PathBuf};
 
-use synod_api::types::TransactionView;
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::Node;
 use synod_client::observer::Observer;
+use synod_types::Address;
 use synod_types::committee::COMMITTEE_ADDRESS;
-use synod_types::{Address, Gas, Height, UnixMillis};
 
 use super::Payer;
 use crate::home::locks;
-use crate::payments::engine::{Query, Settings, Wanted};
+use crate::payments::engine::{Observation, Query, Settings, Wanted};
 use crate::payments::error::PaymentError;
-use crate::payments::fees::Fees;
+use crate::payments::fetched::guess_purpose;
 use crate::payments::journal::Journal;
 use crate::payments::observe::observe;
-use crate::payments::record::{
-    Attempt, Call, Inclusion, Obligation, Payment, PaymentKey, PaymentRef, Purpose, Reporting, Slot, Status,
-};
+use crate::payments::record::{Obligation, PaymentKey, PaymentRef, Slot};
 use crate::payments::store::Store;
 use crate::payments::unresolved::{UnresolvedPayment, describe};
 use crate::session::{Session, demand_no_lag};
 use crate::text::date;
 
-/// The maximum number of nonces that a salvage looks up. A search of an account's history covers no more.
-const MOST_SALVAGED: usize = 100_000;
-/// The number of transactions that are fetched in one batch.
-const LOOKUP_BATCH_SIZE: usize = 5_000;
+/// The maximum number of nonces that one query of a salvage looks up. A search of an account's history covers no more.
+const SALVAGE_BATCH: usize = 100_000;
 
 /// The result of salvaging a journal.
 #[derive(Debug, Default)]
@@ -51,6 +45,8 @@ pub struct Salvaged {
     pub undecided: usize,
     /// True if unknown names stop, because the user has not accepted the risk of the missing transactions.
     pub is_incomplete: bool,
+    /// The nonce above the newest missing transaction.
+    missing_below: u64,
 }
 
 /// What it means for an intact journal that no node shows some of the account's transactions.
@@ -94,7 +90,7 @@ impl<'a> Payer<'a> {
     ) -> Result<(Self, Salvaged), PaymentError> {
         let (mut payer, salvaged) =
             Self::salvage_with(session, wallet, sender, output, GapPolicy::AreExpected)?;
-        payer.ignore_salvaged_payments()?;
+        payer.dismiss_salvaged_payments()?;
         Ok((payer, salvaged))
     }
 
@@ -111,23 +107,28 @@ impl<'a> Payer<'a> {
         let mut payer = Self::open(session, wallet, sender, output)?;
         payer.store.whole_journal()?;
         payer.synchronise()?;
-        payer.store.update(enable_checks_against_nameless_payments)?;
-        let salvaged = payer.fetch_unaccounted(gaps)?;
+        payer.skip_nonces_of_separate_network()?;
+        if gaps == GapPolicy::StopNewNames {
+            payer.store.update(enable_checks_against_nameless_payments)?;
+        }
+        let salvaged = payer.fetch_unrecorded(gaps)?;
         let journal = payer.journal();
         let undecided = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some()).count();
         Ok((payer, Salvaged { original, undecided, ..salvaged }))
     }
 
     /// Lets unknown names pay, although the journal may have lost their payments.
-    pub fn accept_missing_payments(&mut self, missing: u64) -> Outcome<()> {
+    pub fn accept_missing_payments(&mut self, salvaged: &Salvaged) -> Outcome<()> {
         self.store.update(|journal| {
-            journal.account.is_incomplete = false;
-            journal.account.accepted_missing = missing;
+            let account = &mut journal.account;
+            account.recorded_below = account.recorded_below.max(salvaged.missing_below);
+            account.is_incomplete = false;
+            account.accepted_missing = 0;
         })
     }
 
-    /// Stops comparing new requests with the salvaged payments, and stops warning of the nonces that are used so far.
-    pub fn ignore_salvaged_payments(&mut self) -> Outcome<()> {
+    /// Stops comparing new requests with the transactions so far. A tag still identifies its reference's payment.
+    fn dismiss_salvaged_payments(&mut self) -> Outcome<()> {
         let used_below = self.session.node.checked_account(self.sender, false)?.value.nonce;
         self.store.update(|journal| {
             // Salvaged transactions that are still pending count, too.
@@ -135,32 +136,25 @@ impl<'a> Payer<'a> {
             let pending_count = pending
                 .take_while(|(slot, nonce)| slot.nonce == *nonce && slot.has_nameless_payment())
                 .count();
+            let dismissed_below = used_below + pending_count as u64;
             journal.account.compares_salvaged = false;
-            journal.account.explained_below = used_below + pending_count as u64;
+            journal.account.dismissed_below = Some(dismissed_below);
+            // A pending transaction can still be replaced by one that carries a tag.
+            journal.account.explained_below = used_below;
         })
     }
 
-    fn fetch_unaccounted(&mut self, gaps: GapPolicy) -> Outcome<Salvaged> {
+    fn fetch_unrecorded(&mut self, gaps: GapPolicy) -> Outcome<Salvaged> {
         let node = &self.session.node;
         // A lagging node would hide the newest payments, which are the most likely to be repeated.
         demand_no_lag(node, &self.session.status)?;
         let next_nonce =
             node.checked_account(self.sender, false)?.value.nonce.max(node.proven_nonce(self.sender));
-        let used = self.genesis_nonce().unwrap_or_default()..next_nonce;
         let mut salvaged = Salvaged::default();
         let mut problem = None;
         for peer in self.peers.clone() {
-            let unaccounted =
-                used.clone().rev().filter(|nonce| !self.journal().slot(*nonce).is_some_and(is_accounted_for));
-            // The nonces after the used ones cover what is executed while this command runs.
-            let nonces = unaccounted.take(MOST_SALVAGED).chain(next_nonce..next_nonce.saturating_add(1_024));
-            let query = Query {
-                nonces: nonces.map(|nonce| (nonce, Wanted::default())).collect(),
-                needs_mempool: true,
-                ..Query::default()
-            };
-            match peer.verified_client().map_err(Failure::from).and_then(|node| self.fetch_from(node, &query))
-            {
+            let node = peer.verified_client().map_err(Failure::from);
+            match node.and_then(|node| self.fetch_from(node, next_nonce)) {
                 Ok(count) => salvaged.fetched += count,
                 Err(failure) => problem = Some(failure),
             }
@@ -169,80 +163,76 @@ impl<'a> Payer<'a> {
         if let Some(failure) = problem {
             return Err(failure);
         }
-        let accounted =
-            self.journal().slots().filter(|slot| used.contains(&slot.nonce) && is_accounted_for(slot));
-        salvaged.missing = used.end.saturating_sub(used.start) - accounted.count() as u64;
-        let account = &self.journal().account;
-        salvaged.missing = salvaged.missing.saturating_add(account.missing_linked);
+        let journal = self.journal();
+        let recorded = journal.slots().filter(|slot| slot.nonce < next_nonce && slot.is_recorded());
+        salvaged.missing = next_nonce - recorded.count() as u64;
+        let newest_missing = (0..next_nonce).rfind(|nonce| !journal.is_recorded(*nonce));
+        salvaged.missing_below = newest_missing.map_or(0, |nonce| nonce + 1);
+        let account = &journal.account;
         // A rebuilt journal is already marked as incomplete.
         let may_have_lost_names = account.is_incomplete || gaps == GapPolicy::StopNewNames;
-        salvaged.is_incomplete = may_have_lost_names && salvaged.missing > account.accepted_missing;
-        self.store.update(|journal| journal.account.is_incomplete = salvaged.is_incomplete)?;
+        let is_accepted = salvaged.missing_below <= account.first_unchecked_nonce()
+            || salvaged.missing <= account.accepted_missing;
+        salvaged.is_incomplete = may_have_lost_names && !is_accepted;
+        if salvaged.is_incomplete {
+            self.store.update(|journal| {
+                journal.skip_recorded_nonces();
+                journal.account.is_incomplete = true;
+            })?;
+        } else {
+            self.accept_missing_payments(&salvaged)?;
+        }
         Ok(salvaged)
     }
 
     /// Adds the executed and pending transactions that one node shows. Returns the number of new ones.
-    fn fetch_from(&mut self, node: &Node, query: &Query) -> Outcome<usize> {
-        let seen = observe(node, self.sender, query)?.observation;
-        let executed = seen.inclusions.values().map(|inclusion| inclusion.id);
-        let ids: Vec<_> = executed.chain(seen.mempool.iter().flatten().map(|held| held.id)).collect();
+    fn fetch_from(&mut self, node: &Node, next_nonce: u64) -> Outcome<usize> {
         let mut count = 0;
-        for group in ids.chunks(LOOKUP_BATCH_SIZE) {
-            let views = node.checked_transactions(group)?;
-            self.store.update(|journal| {
-                for view in views.iter().map(|view| &view.value) {
-                    let Some(transaction) = &view.transaction else { continue };
-                    let time = view.block_time.unwrap_or_else(date::now);
-                    if journal.find_at(transaction.nonce, transaction.id).is_none() {
-                        let inclusion = seen.inclusions.get(&transaction.nonce).copied();
-                        journal
-                            .edit(transaction.nonce, |slot| add_salvaged(slot, transaction, inclusion, time));
-                        journal.account.compares_salvaged = true;
-                        count += 1;
-                    }
+        let mut end = next_nonce;
+        loop {
+            let unrecorded = (0..end).rev().filter(|nonce| !self.journal().is_recorded(*nonce));
+            let batch: Vec<_> = unrecorded.take(SALVAGE_BATCH).collect();
+            // The nonces after the used ones cover what is executed while this command runs.
+            let nonces = batch.iter().copied().chain(next_nonce..next_nonce.saturating_add(1_024));
+            let wanted = |nonce: u64| {
+                let attempts = self.journal().slot(nonce).into_iter().flat_map(|slot| &slot.attempts);
+                (nonce, Wanted { ids: attempts.map(|attempt| attempt.id).collect(), ..Wanted::default() })
+            };
+            let query =
+                Query { nonces: nonces.map(wanted).collect(), needs_mempool: true, ..Query::default() };
+            let seen = observe(node, self.sender, &query)?.observation;
+            count += self.store.update(|journal| record_observation(journal, &seen))?;
+            match batch.last() {
+                Some(lowest) if batch.len() == SALVAGE_BATCH && seen.inclusions.contains_key(lowest) => {
+                    end = *lowest
                 }
-            })?;
+                _ => return Ok(count),
+            }
         }
-        Ok(count)
     }
 }
 
-/// Returns true if a payment in the slot stands, or may stand, for the transaction that has used its nonce.
-fn is_accounted_for(slot: &Slot) -> bool {
-    slot.inclusion.is_some_and(|inclusion| slot.attempt_with_id(inclusion.id).is_some())
-        || slot.keys().any(|key| !matches!(slot.status(key.index), Status::Unpaid | Status::Pending))
+/// Records the transactions in `seen` that the journal lacks, and returns their number.
+fn record_observation(journal: &mut Journal, seen: &Observation) -> usize {
+    let mut count = 0;
+    for transaction in &seen.foreign {
+        let inclusion =
+            seen.inclusions.get(&transaction.nonce).filter(|inclusion| inclusion.id == transaction.id);
+        let time = inclusion.and_then(|inclusion| inclusion.block_time).unwrap_or_else(date::now);
+        let is_settled = inclusion.is_some_and(|inclusion| inclusion.settled);
+        if journal.record_salvaged(transaction, time, is_settled).is_some() {
+            journal.account.start_comparing_salvaged();
+            count += 1;
+        }
+        if let Some(inclusion) = inclusion {
+            journal.edit(transaction.nonce, |slot| slot.inclusion = Some(*inclusion));
+        }
+    }
+    count
 }
 
-fn add_salvaged(
-    slot: &mut Slot,
-    transaction: &TransactionView,
-    inclusion: Option<Inclusion>,
-    created_at: UnixMillis,
-) {
-    let call = Call::from(transaction);
-    let purpose = guess_purpose(&call);
-    let key = slot.add_payment(Payment {
-        call,
-        purpose,
-        created_at,
-        reporting: Reporting::Reported,
-        is_salvaged: true,
-        ..Payment::default()
-    });
-    let fees = Fees {
-        max_fee: transaction.max_fee,
-        max_tip: transaction.max_tip,
-        gas_limit: Gas(transaction.gas_limit),
-        valid_until: transaction.valid_until.map(Height),
-    };
-    let is_settled = inclusion.is_some_and(|inclusion| inclusion.settled);
-    let raw = (!is_settled).then(|| transaction.raw.clone());
-    slot.add_attempt(Attempt { payment: key.index, id: transaction.id, fees, raw, is_rejected: false });
-    slot.inclusion = inclusion.or(slot.inclusion);
-}
-
-/// Makes new requests stop at the recorded transactions whose names are unknown: those of an earlier salvage, and those
-/// that this wallet has only bumped, cancelled or submitted.
+/// Makes plain requests stop at the recorded transactions whose names are unknown: those that a named payment has
+/// fetched, and those that this wallet has only bumped, cancelled or submitted.
 fn enable_checks_against_nameless_payments(journal: &mut Journal) {
     let is_nameless = |key: &PaymentKey| {
         let payment = journal.payment(*key);
@@ -252,21 +242,18 @@ fn enable_checks_against_nameless_payments(journal: &mut Journal) {
             && payment.call.to != Some(COMMITTEE_ADDRESS);
         (payment.is_salvaged || is_from_elsewhere) && !journal.status(*key).allows_retry()
     };
-    let nameless: Vec<_> = journal.slots().flat_map(Slot::keys).filter(is_nameless).collect();
-    journal.account.compares_salvaged |= !nameless.is_empty();
+    let undismissed = journal.slots_from(journal.account.dismissed_below());
+    let nameless: Vec<_> = undismissed.flat_map(Slot::keys).filter(is_nameless).collect();
     for key in nameless {
+        journal.account.start_comparing_salvaged();
         journal.edit_payment(key, |payment| {
             payment.is_salvaged = true;
+            // An earlier payment in the same slot is ambiguous only while this one counts as fetched.
+            payment.is_fetched &= key.index > 0;
             // With the guess, a request to send the whole balance would resume an awaited payment.
             if payment.purpose.is_none() && payment.is_reported_one_off_payment() {
                 payment.purpose = guess_purpose(&payment.call);
             }
         });
     }
-}
-
-/// Any transfer may have come from a request to send the whole balance, whose amount a repeat would not match.
-fn guess_purpose(call: &Call) -> Option<Purpose> {
-    let transfer = call.transfer()?;
-    Some(Purpose { request: Purpose::request_for_all(transfer.token, transfer.to), action: String::new() })
 }

@@ -17,6 +17,7 @@ use super::pace::BlockPace;
 use crate::payments::diagnosis::{DelayDiagnosis, STATUS_TIMEOUT};
 use crate::payments::engine::Wait;
 use crate::payments::record::{Inclusion, Status};
+use crate::text::progress_bar;
 
 /// A miner may have begun one block before the payment arrived. This many blocks without progress are no chance.
 const PASSED_OVER_BLOCKS: u64 = 2;
@@ -25,6 +26,8 @@ const PASSED_OVER_BLOCKS: u64 = 2;
 const OBSTACLE_RECHECK: Duration = Duration::from_millis(900);
 /// If the user sees no progress line, a wait that is expected to take this many seconds is reported in notes.
 const NOTED_WAIT_SECONDS: u64 = 20;
+/// A fetch of this many transactions is reported in such notes, too.
+const NOTED_FETCH_COUNT: u64 = 1_000;
 /// The minimum interval between those notes.
 const NOTE_INTERVAL: Duration = Duration::from_secs(60);
 /// A gap is explained again when it is this many times longer than the last explained gap.
@@ -96,6 +99,19 @@ impl<'a> WaitReport<'a> {
         let is_long = expected_seconds.is_some_and(|seconds| seconds >= NOTED_WAIT_SECONDS);
         let is_due = self.noted_at.is_none_or(|at| has_progressed && at.elapsed() >= NOTE_INTERVAL);
         if is_long && is_due && !line.is_visible() {
+            self.noted_at = Some(Instant::now());
+            self.output.note(&message);
+        }
+    }
+
+    /// Shows how many of the account's transactions have been fetched from the nodes.
+    pub(super) fn show_fetch(&mut self, done: u64, total: u64) {
+        let message =
+            format!("fetching what was sent from elsewhere {}", progress_bar(done, total, "transaction"));
+        let line = self.line.get_or_insert_with(|| self.output.progress(&message));
+        line.say(&message);
+        let is_due = self.noted_at.is_none_or(|at| at.elapsed() >= NOTE_INTERVAL);
+        if total >= NOTED_FETCH_COUNT && is_due && !line.is_visible() {
             self.noted_at = Some(Instant::now());
             self.output.note(&message);
         }

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_api::types::AccountView;
 use synod_client::failure::Outcome;
 
 use super::Payer;
@@ -16,36 +15,7 @@ use crate::payments::list::runs::Scope;
 use crate::payments::record::{Call, PaymentKey, PaymentRef, Status};
 use crate::tables::format_row_ranges;
 
-/// The number of explained nonces that are worth a new record in the journal.
-const CHECKPOINT_NONCES: u64 = 256;
-
 impl Payer<'_> {
-    /// Returns a warning if the account has used a nonce that the journal does not explain. The journal may then
-    /// lack the names of payments, for example because the key was restored without it.
-    pub fn unexplained_nonce_warning(&mut self, account: &AccountView) -> Outcome<Option<String>> {
-        // Another command may have sent a payment since the journal was opened.
-        self.store.read_appended_records()?;
-        let checkpoint = self.journal().account.explained_below;
-        let end = account.pending_nonce.max(account.nonce);
-        let mut nonce = self.store.first_unexplained_nonce(checkpoint..end)?;
-        if nonce < end && self.journal().slot(nonce).is_none() {
-            let first = nonce.max(self.genesis_nonce().unwrap_or_default());
-            nonce = self.store.first_unexplained_nonce(first..end)?;
-        }
-        // A pending payment can still lose its nonce to a transaction from elsewhere.
-        let first_unsettled = self.journal().open_slots().find(|slot| !slot.has_settled_receipt());
-        let explained = first_unsettled.map_or(nonce, |slot| slot.nonce.min(nonce));
-        if explained.saturating_sub(checkpoint) >= CHECKPOINT_NONCES {
-            self.store.update(|journal| journal.account.explained_below = explained)?;
-        }
-        Ok((nonce < end).then(|| {
-            format!(
-                "the account has sent transactions that this wallet has not recorded, starting with nonce {nonce}, \
-                 so a reference or run that was paid from another machine, or before a restore, is paid again"
-            )
-        }))
-    }
-
     /// Warns if the single request retries a payment, and an equal one has succeeded since that was recorded.
     pub(super) fn warn_of_equal_success(&mut self) -> Outcome<()> {
         let retried =

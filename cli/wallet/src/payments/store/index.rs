@@ -20,6 +20,7 @@ use synod_types::hash::sha256;
 use super::summary::RunSummaries;
 use crate::payments::journal::AccountState;
 use crate::payments::record::{Call, Payment, Slot};
+use crate::payments::tag::Tag;
 use crate::tokens::asset::Transfer;
 
 const PAGE_ENTRIES: u64 = 256;
@@ -107,6 +108,16 @@ impl Key {
         Self::hashed(&[b"cancelled", &run_or_call.0.to_be_bytes()])
     }
 
+    /// Returns the index key for finding the payments whose transactions carry `tag`.
+    pub(super) fn tag(tag: Tag) -> Self {
+        Self::hashed(&[b"tag", &tag.to_height().0.to_be_bytes()])
+    }
+
+    /// Returns the index key for finding the payments that carry a tag, but whose references are unknown.
+    pub(super) fn unknown_tag() -> Self {
+        Self::hashed(&[b"unknown tag"])
+    }
+
     /// Returns the index key for finding the nonces whose transactions have no known name.
     pub(super) fn unknown_name() -> Self {
         Self::hashed(&[b"nameless"])
@@ -137,10 +148,16 @@ impl Key {
 /// Appends to `entries` all index entries for the journal record `slot`, which is stored at byte `offset`.
 pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u64) {
     entries.push((Key::nonce(slot.nonce), offset));
-    if slot.has_foreign_transaction() || slot.has_nameless_payment() {
+    if slot.inclusion.is_some() && !slot.is_recorded() || slot.has_nameless_payment() {
         entries.push((Key::unknown_name(), slot.nonce));
     }
-    for payment in &slot.payments {
+    for (index, payment) in slot.payments.iter().enumerate() {
+        if let Some(tag) = slot.tag_of(index) {
+            entries.push((Key::tag(tag), slot.nonce));
+            if payment.origin.is_none() {
+                entries.push((Key::unknown_tag(), slot.nonce));
+            }
+        }
         if payment.is_salvaged {
             entries.push((Key::salvaged(&payment.call), slot.nonce));
         }

@@ -9,7 +9,7 @@ use synod_types::UnixMillis;
 use super::Store;
 use super::index::Key;
 use crate::payments::engine::WINDOW;
-use crate::payments::record::{Call, Slot};
+use crate::payments::record::{Call, Payment, Slot};
 
 /// The number of nonces, beyond the open ones, among which a payment is searched by its id.
 const RECENT_SLOTS: usize = 2_000;
@@ -112,13 +112,46 @@ impl Store {
     pub(super) fn load_equal_to_ambiguous(&mut self) -> Outcome<()> {
         let journal = &self.journal;
         let ambiguous = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some());
-        let payments: Vec<_> = ambiguous.map(|key| journal.payment(key)).collect();
-        // The index finds salvaged payments only by their calls.
-        if journal.account.compares_salvaged && payments.iter().any(|payment| payment.purpose.is_some()) {
-            return self.load_from(0);
+        let payments: Vec<_> = ambiguous.map(|key| journal.payment(key).clone()).collect();
+        self.load_equal_salvaged(&payments)
+    }
+
+    /// Loads the salvaged payments that equal one of `payments`, and that the user has not dismissed.
+    pub(super) fn load_equal_salvaged<'a>(
+        &mut self,
+        payments: impl IntoIterator<Item = &'a Payment>,
+    ) -> Outcome<()> {
+        self.discard_outdated_index()?;
+        let first = self.journal.account.dismissed_below();
+        if self.value_before(Key::unknown_name(), u64::MAX)?.is_none_or(|newest| newest < first) {
+            return Ok(());
         }
-        let calls: BTreeSet<_> = payments.into_iter().map(|payment| payment.call.clone()).collect();
-        calls.iter().try_for_each(|call| self.load_matching(Key::salvaged(call), |_| false))
+        let mut calls = BTreeSet::new();
+        for payment in payments {
+            // The index finds salvaged payments only by their calls.
+            if payment.purpose.is_some() {
+                return self.load_from(first);
+            }
+            calls.insert(&payment.call);
+        }
+        calls
+            .into_iter()
+            .try_for_each(|call| self.load_matching(Key::salvaged(call), |slot| slot.nonce < first))
+    }
+
+    /// Loads the payments that carry the tag of the reference of `payment`. If the journal lacks the key to derive that
+    /// tag, one payment with an unknown tag is enough to show that the key is needed.
+    pub(super) fn load_tagged(&mut self, payment: &Payment) -> Outcome<()> {
+        if payment.reference().is_none() {
+            return Ok(());
+        }
+        match self.journal.tag_of_reference(payment) {
+            Some(tag) => self.load_matching(Key::tag(tag), |_| false),
+            None => self.load_matching(Key::unknown_tag(), |slot| {
+                slot.keys()
+                    .any(|key| slot.payments[key.index].origin.is_none() && slot.tag_of(key.index).is_some())
+            }),
+        }
     }
 
     /// Loads the rows that a stopped run has worked on. If `call` is given, only equal rows are loaded.
@@ -128,13 +161,10 @@ impl Store {
         self.load_matching(key, |slot| slot.nonce < first)
     }
 
-    /// Loads the finished payments that equal `call`, and whose result the user may not know.
+    /// Loads the finished rows that equal `call`, and whose result the user may not know.
     pub(super) fn load_unreported_equal_payments(&mut self, call: &Call) -> Outcome<()> {
         for run in Vec::from_iter(self.journal.account.stopped_runs.keys().cloned()) {
             self.load_stopped_run(&run, Some(call))?;
-        }
-        if self.journal.account.compares_salvaged {
-            self.load_matching(Key::salvaged(call), |_| false)?;
         }
         Ok(())
     }

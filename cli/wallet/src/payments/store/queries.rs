@@ -1,6 +1,6 @@
 //! Finds finished payments. Each query loads what it needs, so its result does not depend on earlier queries.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use synod_client::failure::Outcome;
@@ -118,14 +118,24 @@ impl Store {
         Ok(records.any(|record| record.origin.is_some() && calls.contains(&record.call)))
     }
 
-    /// Returns those of `calls` that a salvaged transaction has.
-    pub(crate) fn salvaged_calls(&mut self, calls: BTreeSet<Call>) -> Outcome<BTreeSet<Call>> {
-        for call in &calls {
-            self.load_matching(Key::salvaged(call), |_| false)?;
+    /// Returns those of `payments` that an equal salvaged transaction may have made.
+    pub(crate) fn possibly_made_elsewhere(
+        &mut self,
+        payments: &[PaymentRef],
+    ) -> Outcome<BTreeSet<PaymentRef>> {
+        let records: Vec<_> = payments.iter().map(|payment| self.journal.record(*payment).clone()).collect();
+        self.load_equal_salvaged(&records)?;
+        let journal = &self.journal;
+        let mut salvaged: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.payment(*key).is_salvaged) {
+            salvaged.entry(&journal.payment(key).call).or_default().push(key);
         }
-        let records = self.journal.all().map(|payment| self.journal.record(payment));
-        let salvaged = records.filter(|record| record.is_salvaged && calls.contains(&record.call));
-        Ok(salvaged.map(|record| record.call.clone()).collect())
+        let may_be_made = |payment: &PaymentRef| {
+            let record = journal.record(*payment);
+            let mut equal = salvaged.get(&record.call).into_iter().flatten();
+            equal.any(|other| journal.may_have_made(*other, record) && !journal.is_ruled_out(*other, record))
+        };
+        Ok(payments.iter().copied().filter(may_be_made).collect())
     }
 
     /// Returns recipients of rows and references, including the newest ones that resemble an address in `wanted`.
@@ -145,34 +155,23 @@ impl Store {
         Ok(RunPayment::all(&self.journal).map(|payment| payment.transfer.to))
     }
 
-    /// Records that this wallet has used `nonces` for empty transactions outside the journal, so that they cause no
-    /// warning about a restored key.
+    /// Records that this wallet has used `nonces` for empty transactions outside the journal, so that no payment needs
+    /// to fetch them.
     pub fn record_filler_nonces(&mut self, nonces: Range<u64>) -> Outcome<()> {
-        let checkpoint = self.journal.account.explained_below;
-        if checkpoint < nonces.end && self.first_unexplained_nonce(checkpoint..nonces.start)? == nonces.start
-        {
-            self.update(|journal| journal.account.explained_below = nonces.end)?;
-        }
-        Ok(())
+        self.load_from(self.journal.account.first_unchecked_nonce())?;
+        self.update(|journal| {
+            journal.skip_recorded_nonces();
+            if nonces.contains(&journal.account.recorded_below) {
+                journal.account.recorded_below = nonces.end;
+            }
+        })
     }
 
-    /// Returns the first of `nonces` that a payment with an unknown name may have used, or else the range's end.
-    pub(crate) fn first_unexplained_nonce(&mut self, nonces: Range<u64>) -> Outcome<u64> {
-        for nonce in nonces.clone() {
-            if self.value_before(Key::unknown_name(), nonce + 1)? == Some(nonce) {
-                self.load_nonce(nonce)?;
-            }
-            // The index is read first, because a damaged index loads all records.
-            let is_indexed = self.value_before(Key::nonce(nonce), u64::MAX)?.is_some();
-            let is_explained = match self.journal.slot(nonce) {
-                Some(slot) if slot.has_foreign_transaction() => false,
-                Some(slot) => self.journal.account.compares_salvaged || !slot.has_nameless_payment(),
-                None => is_indexed,
-            };
-            if !is_explained {
-                return Ok(nonce);
-            }
-        }
-        Ok(nonces.end)
+    /// Returns true if a transaction that the journal lacks may have used a nonce below `end`.
+    pub(crate) fn has_unrecorded_nonce_below(&mut self, end: u64) -> Outcome<bool> {
+        let first = self.journal.account.first_unchecked_nonce();
+        self.load_from(first)?;
+        let is_own = |slot: &Slot| slot.is_recorded() || slot.inclusion.is_none() && slot.is_open();
+        Ok(!(first..end).all(|nonce| self.journal.slot(nonce).is_some_and(is_own)))
     }
 }

@@ -93,6 +93,10 @@ impl Store {
         close_superseded_payments(journal);
         journal.account.is_incomplete = true;
         journal.account.accepted_missing = 0;
+        journal.account.recorded_below = 0;
+        // Among the lost records are names below the dismissed nonce, which the user still counts on.
+        journal.account.dismissed_below = Some(0);
+        journal.account.explained_below = 0;
         Ok(store)
     }
 }

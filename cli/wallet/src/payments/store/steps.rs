@@ -25,7 +25,10 @@ impl Store {
     ) -> Outcome<Action> {
         match &input {
             Input::Poll if !engine.has_observed() => self.load_for_start(engine)?,
-            Input::Observed { observations, .. } => self.load_unused_nonces(observations)?,
+            Input::Observed { observations, .. } => {
+                self.load_unused_nonces(observations)?;
+                self.load_for_fetched(observations)?;
+            }
             _ => {}
         }
         let action = self.update(|journal| engine.step(journal, input, signer))?;
@@ -57,12 +60,10 @@ impl Store {
         if engine.settings.confirms_rollback {
             self.load_from(0)?;
         }
-        let has_finished_twins =
-            engine.settings.replaces_abandoned_rows || self.journal.account.compares_salvaged;
         let mut row_calls = BTreeSet::new();
         for request in engine.requests() {
             match request.kind {
-                RequestKind::Row(_) if has_finished_twins => {
+                RequestKind::Row(_) if engine.settings.replaces_abandoned_rows => {
                     row_calls.insert(&request.payment.call);
                 }
                 RequestKind::Row(_) | RequestKind::Cancel(_) => {}
@@ -72,6 +73,11 @@ impl Store {
         for call in row_calls {
             self.load_unreported_equal_payments(call)?;
         }
+        let rows = engine.requests().filter(|request| matches!(request.kind, RequestKind::Row(_)));
+        self.load_equal_salvaged(rows.map(|request| &request.payment))?;
+        if engine.pays_name(&self.journal) {
+            self.load_from(self.journal.account.first_unchecked_nonce())?;
+        }
         self.load_last_receipt(u64::MAX)?;
         self.load_unsettled_retries()
     }
@@ -80,22 +86,24 @@ impl Store {
         if let RequestKind::Signed { transaction, .. } = &request.kind {
             return self.load_nonce(transaction.nonce);
         }
+        let mut wanted = request.payment.clone();
         if let RequestKind::Resume(id) = request.kind
             && let Some(current) = self.locate_current(id)?
-            && self.journal.record(current).is_cancelled_row()
         {
-            let row = self.journal.record(current).clone();
-            self.load_equal_since(&row.call, row.requested_at())?;
+            wanted = self.journal.record(current).clone();
+            if wanted.is_cancelled_row() {
+                self.load_equal_since(&wanted.call, wanted.requested_at())?;
+            }
         }
-        if let Some(origin) = &request.payment.origin {
-            self.load_reference(&origin.run)?;
+        if let Some(reference) = wanted.reference() {
+            self.load_reference(reference)?;
+            self.load_tagged(&wanted)?;
         }
         if !is_broken(Mutant::UnseenRowsStayOnDisk) {
             self.load_unreported_equal_payments(&request.payment.call)?;
         }
-        if request.payment.purpose.is_some() && self.journal.account.compares_salvaged {
-            // The index finds salvaged payments only by their calls.
-            self.load_from(0)?;
+        if wanted.origin.is_some() || self.journal.account.compares_salvaged {
+            self.load_equal_salvaged([&request.payment])?;
         }
         Ok(())
     }
@@ -112,6 +120,17 @@ impl Store {
             found += usize::from(holds_name(slot));
             found > 1
         })
+    }
+
+    /// Loads the slots in which the engine may record a transaction from elsewhere, and the payments with its tag.
+    fn load_for_fetched(&mut self, observations: &[Observation]) -> Outcome<()> {
+        for transaction in observations.iter().flat_map(|observation| &observation.foreign) {
+            self.load_nonce(transaction.nonce)?;
+            if let Some(tag) = transaction.fees.tag() {
+                self.load_matching(Key::tag(tag), |_| false)?;
+            }
+        }
+        Ok(())
     }
 
     /// Loads the slots that the engine may reuse or reopen, because the most advanced node calls their nonces unused.

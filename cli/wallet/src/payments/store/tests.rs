@@ -425,8 +425,8 @@ fn a_finished_slot_with_a_foreign_transaction_stays_unexplained() {
     store.update(|journal| journal.edit(100, use_nonce_elsewhere)).unwrap();
     drop(store);
     let mut store = home.open().unwrap();
-    assert_eq!(store.first_unexplained_nonce(0..300).unwrap(), 100);
-    assert_eq!(nonces(&store), [100]);
+    assert!(!store.has_unrecorded_nonce_below(100).unwrap());
+    assert!(store.has_unrecorded_nonce_below(101).unwrap());
 }
 
 #[test]
