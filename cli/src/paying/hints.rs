@@ -246,6 +246,35 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
                 format_row_ranges(rows.iter().copied())
             )
         }
+        Remedy::RestoreRows { ref run, pending } => {
+            let cancel = pending.map(|id| {
+                format!("; to replace a pending row instead, first give it up, as in `synod wallet cancel {id}`")
+            });
+            format!(
+                "put the old rows back into the file, as `synod wallet runs {}` shows them; then reduce a corrected row \
+                 to the difference that is still owed (delete it if there is none), or keep a new invoice as it is, \
+                 and run the same command again{}; if the file is another list, such as next month's, use a new --run name",
+                shell_quote(run),
+                cancel.unwrap_or_default()
+            )
+        }
+        Remedy::RestoreNotes => "if a note was only reworded, restore it, or leave it empty; if the row is owed in \
+                                 addition, keep it and put the old row back into the file; if the file is another \
+                                 list, such as next month's, use a new --run name"
+            .to_owned(),
+        Remedy::CancelOrResumeRow { row, id, has_other_rows, has_other_conflicts } => {
+            let next = if has_other_rows { "; then run the same command again" } else { "" };
+            let shortcut = if has_other_conflicts {
+                "; if many such rows are owed too, cancel their run instead, and move them to a file of their own with a \
+                 new --run name"
+            } else {
+                ""
+            };
+            format!(
+                "if that payment has paid row {row}, run `synod wallet cancel {id}` and delete row {row} from the file; \
+                 if both are owed, run `synod wallet resume {id}`{next}{shortcut}"
+            )
+        }
         Remedy::FinishRepeat => "run the command without --again, which pays only the rows that the unfinished repeat \
                                  still owes, and ends it; if every row is owed once more, then add --again, or a \
                                  new --run name"

@@ -78,7 +78,8 @@ fn a_payment_by_hand_counts_even_if_the_row_was_retried_before_its_cancellation(
     record_unsigned_rows(&fixture, &march);
     fixture.json(&manual_payment_command(&fixture, 0));
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&march, "insufficient_funds");
+    let id = fixture.listed_payments()[0]["id"].take();
+    fixture.expect_error_code(&format!("wallet resume {}", id.as_str().unwrap()), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     cancel_rows_of(&fixture, 0);
     fixture.expect_error_code(&march, "equal_payment");
@@ -176,7 +177,9 @@ fn a_cancelled_row_stops_its_list_even_if_an_equal_owed_row_is_deleted() {
     cancel_rows_of(&fixture, 0);
     fixture.json(&manual_payment_command(&fixture, 0));
     fixture.expect_error_code(&write_invoice_list(&fixture, &["a"], "--run bills"), "equal_payment");
-    fixture.json(&write_invoice_list(&fixture, &["b"], "--run bills"));
+    let owed =
+        fixture.expect_error_code(&write_invoice_list(&fixture, &["b"], "--run bills"), "equal_payment");
+    fixture.run_hinted_command(&owed, "wallet resume");
     assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 

@@ -191,8 +191,7 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
     node.set_instant_mining(false);
     pay(&home, &["--run", "march", "--wait", "submitted"]).json();
     write_list(&home, &[1, 3]);
-    let corrected = pay(&home, &["--run", "March", "--dry-run"]).json();
-    assert!(corrected["warnings"][0].as_str().unwrap().contains("may still pay"), "{corrected}");
+    assert_eq!(pay(&home, &["--run", "March", "--dry-run"]).error_code(5), "equal_payment");
     let stopped = pay(&home, &["--run", "april", "--force"]).error(5);
     assert!(stopped["hint"].as_str().unwrap().contains("`synod wallet runs march`"), "{stopped}");
     assert_eq!(

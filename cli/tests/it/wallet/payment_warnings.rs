@@ -48,7 +48,7 @@ fn finishing_a_salvage_does_not_accept_the_gaps_of_an_incomplete_journal() {
 }
 
 #[test]
-fn a_cancelled_reference_and_an_owed_row_warn_if_an_equal_payment_has_succeeded_since() {
+fn a_cancelled_reference_warns_and_an_owed_row_stops_if_an_equal_payment_has_succeeded_since() {
     let fixture = WalletFixture::open(false);
     let rent = fixture.send_command(0) + " --reference rent";
     let march = fixture.write_list_command("march", &[1, 2]);
@@ -62,11 +62,8 @@ fn a_cancelled_reference_and_an_owed_row_warn_if_an_equal_payment_has_succeeded_
     fixture.json(&(fixture.send_command(1) + " --reference by-hand"));
 
     assert!(has_warning(&fixture.json(&rent), "this payment may be paid twice"));
-    let preview = fixture.json(&format!("{march} --dry-run"));
-    assert!(
-        has_warning(&preview, "row 2 may be paid twice") && has_warning(&preview, "by-hand"),
-        "{preview}"
-    );
+    let stop = fixture.expect_error_code(&format!("{march} --dry-run"), "equal_payment");
+    assert!(stop["message"].to_string().contains("by-hand"), "{stop}");
 }
 
 #[test]
@@ -115,9 +112,7 @@ fn a_cancelled_row_does_not_get_the_receipt_of_a_deleted_equal_row() {
     let hint = fixture.expect_error_code(pay(&["second"]), "equal_payment")["hint"].to_string();
     assert!(hint.contains("first") && hint.contains("back into the file"), "{hint}");
     fixture.expect_error_code("wallet pay bills.csv --from dev1", "equal_payment");
-    for note in ["first", "first, reworded"] {
-        assert_eq!(fixture.json(pay(&[&format!("\"{note}\"")]))["skipped"], 1);
-    }
+    assert_eq!(fixture.json(pay(&["first"]))["skipped"], 1);
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
     assert_eq!(fixture.json(pay(&["second", "first"]))["paid"], 1);
     for note in ["first", "second"] {
@@ -256,7 +251,7 @@ fn a_send_after_a_cancellation_offers_the_early_retry_while_it_waits() {
 }
 
 #[test]
-fn a_changed_amount_warns_only_within_a_named_run_or_without_a_name() {
+fn a_changed_amount_warns_only_without_a_run_name() {
     let fixture = WalletFixture::open(false);
     fixture.json(&fixture.write_list_command("march", &[0]));
     std::fs::write(fixture.home.folder().join("raise.csv"), format!("to,amount\n{},2 wei\n", person(0)))
@@ -267,7 +262,7 @@ fn a_changed_amount_warns_only_within_a_named_run_or_without_a_name() {
             "another amount",
         )
     };
-    assert_eq!(["--run april", "--run march", ""].map(warns_with), [false, true, true]);
+    assert_eq!(["--run april", ""].map(warns_with), [false, true]);
 }
 
 #[test]

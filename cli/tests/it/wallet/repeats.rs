@@ -52,6 +52,34 @@ fn a_repeat_that_a_copy_has_finished_can_be_paid_once_more_under_a_new_run() {
 }
 
 #[test]
+fn an_interrupted_repeat_that_another_file_has_finished_stops_after_a_rename_and_in_a_pipe() {
+    for is_piped in [false, true] {
+        let (fixture, _) = with_interrupted_repeat();
+        fixture.json(&format!("{} --again", write_list(&fixture, "all", &[0, 1, 2])));
+        let renamed = write_list(&fixture, "renamed", &[2, 0]);
+        // The fixture's shell puts `synod` before the line.
+        let piped = "--version >/dev/null; cat rent.csv | synod wallet pay /dev/stdin --from dev1";
+        let command = |flags: &str| format!("{}{flags}", if is_piped { piped } else { &renamed });
+        fixture.expect_error_code(&command(" --again"), "equal_payment");
+        fixture.json(&command(""));
+        assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
+        fixture.json(&command(" --again"));
+        assert_eq!(fixture.balances_once_executed(), [2, 1, 2]);
+    }
+}
+
+#[test]
+fn a_renamed_file_continues_its_repeat_and_then_begins_the_next() {
+    let (fixture, rent) = with_interrupted_repeat();
+    let folder = fixture.home.folder();
+    std::fs::rename(folder.join("rent.csv"), folder.join("renamed.csv")).unwrap();
+    for paid in [1, 2] {
+        fixture.json(&format!("{} --again", rent.replace("rent.csv", "renamed.csv")));
+        assert_eq!(fixture.balances_once_executed(), [paid, 0, paid]);
+    }
+}
+
+#[test]
 fn an_interrupted_repeat_pays_an_added_row_that_an_older_list_has_paid() {
     let fixture = WalletFixture::open(false);
     fixture.json(&write_list(&fixture, "rent", &[0, 1, 2]));

@@ -50,7 +50,7 @@ fn a_late_cancellation_says_that_the_payment_was_made() {
 }
 
 #[test]
-fn a_row_with_another_note_shows_both_notes() {
+fn a_row_whose_note_was_removed_shows_the_earlier_note() {
     let fixture = WalletFixture::open(false);
     let path = |name: &str| fixture.home.folder().join(name);
     let pay = |note: &str| {
@@ -61,13 +61,21 @@ fn a_row_with_another_note_shows_both_notes() {
     let titles_of_0_7 = "row,to,name,amount,note,result,transaction,block,fee,asset,arrived,run,skipped\n";
     std::fs::write(path("paid.csv"), titles_of_0_7).unwrap();
 
-    let row = fixture.json(pay("invoice 18"))["rows"][0].take();
-    assert_eq!([&row["note"], &row["earlier_note"]], ["invoice 18", "invoice 17"]);
+    let row = fixture.json(pay(""))["rows"][0].take();
+    assert_eq!([&row["note"], &row["earlier_note"]], ["", "invoice 17"]);
     let results = std::fs::read_to_string(path("paid.csv")).unwrap();
-    assert!(results.contains(",invoice 18,paid,") && results.ends_with(",yes,invoice 17\n"), "{results}");
-    let shown = fixture.run(pay("invoice 18"));
-    let warning = shown.stderr.lines().find(|line| line.starts_with("warning:")).unwrap();
-    assert!(shown.code == 0 && warning.contains("invoice 17") && warning.contains("invoice 18"), "{shown:?}");
+    assert!(results.contains(",,paid,") && results.ends_with(",yes,invoice 17\n"), "{results}");
+}
+
+#[test]
+fn a_note_that_is_added_to_a_paid_row_causes_a_warning() {
+    let fixture = WalletFixture::open(false);
+    let march = fixture.write_list_command("march", &[0]);
+    fixture.json(&march);
+    let annotated = format!("to,amount,note\n{},1 wei,rent\n", person(0));
+    std::fs::write(fixture.home.folder().join("march.csv"), annotated).unwrap();
+    let result = fixture.json(&march);
+    assert!(result["skipped"] == 1 && result["warnings"].to_string().contains("has no note"), "{result}");
 }
 
 #[test]

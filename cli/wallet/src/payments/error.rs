@@ -17,7 +17,7 @@ use crate::tables::format_row_ranges;
 use crate::text::{date, escape_and_quote, escape_and_truncate};
 
 /// The maximum number of rows that an error describes one by one.
-const MOST_DESCRIBED_ROWS: usize = 20;
+pub(super) const MOST_DESCRIBED_ROWS: usize = 20;
 
 /// An error that prevented a payment from completing, with a suggested remedy.
 #[derive(Debug, Clone)]
@@ -68,6 +68,12 @@ pub enum Remedy {
     ResumeOrCancel(TransactionId),
     /// Delete these cancelled rows from the list, and pay them under a new name if they are still owed.
     DeleteRows { rows: Vec<usize>, has_other_rows: bool },
+    /// Put the rows that have left the file back, cancel one that is `pending`, or use another name than `run`.
+    RestoreRows { run: String, pending: Option<TransactionId> },
+    /// Restore the rows' earlier notes, keep both versions of each row, or use a new run name.
+    RestoreNotes,
+    /// Either cancel the owed payment `id` and delete its row from the list, or pay it by its id.
+    CancelOrResumeRow { row: usize, id: TransactionId, has_other_rows: bool, has_other_conflicts: bool },
     /// Either finish a list's interrupted repeat as a plain list, or pay all its rows under a new name.
     FinishRepeat,
     /// Use another reference, or give up this owed payment.

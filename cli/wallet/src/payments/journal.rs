@@ -91,6 +91,9 @@ pub(super) struct AccountState {
     /// The files with an unfinished `--again`, each with the time from which payments count for that repeat.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) repeating_files: BTreeMap<String, UnixMillis>,
+    /// A digest of the transfers of each of the `repeating_files`, which identifies it after a rename or in a pipe.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) repeating_contents: BTreeMap<String, String>,
 }
 
 /// One record of the payment journal, stored as one line of its file.

@@ -11,11 +11,11 @@ use synod_types::address::format_address;
 
 use super::Paying;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, escape_and_quote, escape_and_truncate, quote_if_ambiguous, shell_quote};
+use crate::output::{count, quote_if_ambiguous, shell_quote};
 use crate::paying::hints::Rerun;
 use crate::table::format_row_ranges;
 use crate::wallet::list::RunPayment;
-use crate::wallet::list::matching::{payments_with_changed_notes, pending_twins, twins};
+use crate::wallet::list::matching::{pending_twins, twins};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::{Obligation, Status};
 use crate::wallet::recipients::Recipients;
@@ -81,24 +81,24 @@ impl Paying<'_> {
             .details(json!({"run": run, "rows": rows})))
     }
 
-    /// Refuses to continue a named run in other assets than it has paid so far, if a recipient recurs. The user has
+    /// Refuses to continue a named run in other assets than it has so far, if a recipient recurs. The user has
     /// probably forgotten or changed `--token`, and every row would be paid again.
     pub(super) fn require_same_assets(&self, list: &mut List<'_>) -> Outcome<()> {
-        if self.command.run.is_none() || list.is_new_run {
+        if self.command.run.is_none() {
             return Ok(());
         }
         let run = &list.origin.run;
         let earlier = list.payer.store.rows_in_other_assets(run, &list.entries)?;
-        let recipients: HashSet<_> = earlier.iter().map(|row| row.transfer.to).collect();
+        let recipients: HashSet<_> = earlier.iter().map(|(transfer, _)| transfer.to).collect();
         let recurring: Vec<_> =
             list.entries.iter().filter(|entry| recipients.contains(&entry.transfer.to)).collect();
         if recurring.is_empty() {
             return Ok(());
         }
-        let assets: BTreeSet<_> = earlier.iter().map(|row| row.transfer.token).collect();
+        let assets: BTreeSet<_> = earlier.iter().map(|(transfer, _)| transfer.token).collect();
         let names = assets.iter().map(|asset| self.asset_name(*asset)).collect::<Outcome<Vec<_>>>()?;
         let message = format!(
-            "nothing was sent, because run {} has paid or pending rows in {}, and {} would pay such a row's \
+            "nothing was sent, because run {} has paid, pending or owed rows in {}, and {} would pay such a row's \
              recipient in another asset",
             quote_if_ambiguous(run),
             names.join(" and "),
@@ -113,9 +113,9 @@ impl Paying<'_> {
             "to continue that run, repeat the command {earlier_form}; if these are separate payments, use a new \
              --run name"
         );
-        if earlier.iter().all(|row| row.status == Status::Pending) {
+        if earlier.iter().all(|(_, status)| status.may_be_given_up()) {
             hint += &format!(
-                "; if the pending rows were a mistake, give them up with `synod wallet cancel --run {}`, and run the \
+                "; if those rows were a mistake, give them up with `synod wallet cancel --run {}`, and run the \
                  same command again",
                 shell_quote(run)
             );
@@ -151,7 +151,7 @@ impl Paying<'_> {
             rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", format_row_ranges(rows))),
         );
         warnings.extend(changed_amounts_warning(list, &due, self.command.run.is_some()));
-        warnings.extend(changed_notes_warning(list));
+        warnings.extend(added_notes_warning(list));
         warnings.extend(self.duplicate_owed_rows_warning(list, &due));
         let begun = list.rows_with_status(|status| status != Status::Unpaid);
         if self.command.options.again && !begun.is_empty() {
@@ -281,9 +281,9 @@ fn format_run_names<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> Strin
 /// Returns a warning about rows whose amount appears to have been edited after payment. The wallet pays such
 /// a row in full, not just the difference.
 ///
-/// A row is flagged if its recipient has a recent payment that matches no row of the list. A payment is
-/// recent if it is pending or belongs to the current run. Unless the user has named the run, and has thereby set it
-/// apart from earlier ones, the last run that paid this recipient is recent, too.
+/// A row is flagged if its recipient has a recent payment that matches no row of the list. If the user has
+/// named the run, and has thereby set it apart from earlier ones, only the pending payments of other runs are recent.
+/// Otherwise, so are the payments of the current run, and of the last run that paid this recipient.
 fn changed_amounts_warning(list: &List<'_>, due: &[&Entry], has_run_name: bool) -> Option<String> {
     let payee = |payment: &RunPayment<'_>| (payment.transfer.token, payment.transfer.to);
     let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.payment)).collect();
@@ -295,8 +295,12 @@ fn changed_amounts_warning(list: &List<'_>, due: &[&Entry], has_run_name: bool) 
         .map(|payment| (payee(&payment), &payment.origin.run))
         .collect();
     let is_recent = |payment: &RunPayment<'_>| {
-        let is_of_last_run = !has_run_name && *last[&payee(payment)] == payment.origin.run;
-        is_of_last_run || payment.origin.run == list.origin.run || payment.status == Status::Pending
+        let is_own = payment.origin.run == list.origin.run;
+        let is_pending = payment.status == Status::Pending;
+        if has_run_name {
+            return is_pending && !is_own;
+        }
+        is_pending || is_own || *last[&payee(payment)] == payment.origin.run
     };
     let unlisted: HashMap<_, _> = list
         .executed_or_executable_transfers()
@@ -319,25 +323,19 @@ fn changed_amounts_warning(list: &List<'_>, due: &[&Entry], has_run_name: bool) 
     })
 }
 
-/// Returns a warning about the rows that get the receipt of an equal payment with another note, such as an earlier
-/// invoice of the same supplier. The wallet cannot tell such a row from one whose note was only reworded.
-fn changed_notes_warning(list: &List<'_>) -> Option<String> {
-    let renamed: HashSet<_> =
-        payments_with_changed_notes(list.payer.journal(), &list.entries).into_iter().collect();
-    let has_other_note = |entry: &&Entry| {
-        let is_renamed = entry.payment.is_some_and(|key| renamed.contains(&key));
-        is_renamed && !entry.note.is_empty() && list.other_run(entry).is_none()
-    };
-    let rows: Vec<_> = list.entries.iter().filter(has_other_note).collect();
-    let first = rows.first()?;
-    Some(format!(
-        "{}: counted as an equal payment of this run that has another note (row {} says {}, and its payment {}); if \
-         such a row is owed in addition, put the earlier row back into the file, and run the same command again",
-        format_row_numbers(&rows),
-        first.row,
-        escape_and_quote(&escape_and_truncate(&first.note)),
-        escape_and_quote(&escape_and_truncate(list.earlier_note(first)?))
-    ))
+/// Returns a warning about the rows with a note that get the receipt of an equal payment without one. A note that
+/// replaces another stops the list instead.
+fn added_notes_warning(list: &List<'_>) -> Option<String> {
+    let has_added_note =
+        |entry: &&Entry| list.earlier_note(entry) == Some("") && list.other_run(entry).is_none();
+    let rows: Vec<_> = list.entries.iter().filter(has_added_note).collect();
+    (!rows.is_empty()).then(|| {
+        format!(
+            "{}: counted as an equal payment of this run that has no note; if such a row is owed in addition, put the \
+             earlier row back into the file, and run the same command again",
+            format_row_numbers(&rows)
+        )
+    })
 }
 
 /// Rebuilds the user's command line with a different `--run` name. Omits `--out`, so that the results file is

@@ -197,13 +197,13 @@ impl Paying<'_> {
         let kept = self.out.as_ref().map(|out| out.write_preview(self, &list)).transpose()?.flatten();
         if command.dry_run {
             summary.warnings.extend(kept);
-            list.warn_before_consent(command.scope())?;
+            list.warn_before_consent();
             return summary.print_as_result(&list);
         }
         summary.print_as_notes(&list)?;
         summary.insufficient_funds_failure().map_or(Ok(()), Err)?;
         require_funds(session, &from, summary.max_coin_cost(), &account)?;
-        list.warn_before_consent(command.scope())?;
+        list.warn_before_consent();
         let key =
             self.has_unfinished_rows(&list).then(|| self.confirm_and_unlock_key(&summary)).transpose()?;
         let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &account, &key));

@@ -13,6 +13,9 @@ use crate::support::{Home, call_rpc};
 
 const HINTS: &str = include_str!("../../../../src/paying/hints.rs");
 
+/// The remedies whose hints edit a list's rows, which the treasurer cannot do. `list_conflicts` follows them instead.
+const FOLLOWED_BY_EDITING: [&str; 2] = ["CancelOrResumeRow", "RestoreRows"];
+
 /// Defines a test for each remedy. The words identify the remedy's hint.
 macro_rules! remedies {
     ($($(#[$attribute:meta])* $remedy:ident, $words:literal, $cause:ident;)*) => {
@@ -86,7 +89,9 @@ fn every_remedy_that_prints_a_wallet_command_is_followed() {
         assert!(arms[remedy].contains(words), "the hint of {remedy} does not say {words:?}");
     }
     arms.retain(|remedy, text| {
-        text.contains("synod wallet") && FOLLOWED.iter().all(|(name, _)| name != remedy)
+        let is_followed =
+            FOLLOWED.iter().any(|(name, _)| name == remedy) || FOLLOWED_BY_EDITING.contains(remedy);
+        text.contains("synod wallet") && !is_followed
     });
     assert!(arms.is_empty(), "no test follows the hints of {:?}", arms.keys());
 }

@@ -192,7 +192,7 @@ impl RowMatcher<'_> {
 }
 
 /// Returns the made or wanted payments that stand for a row, although no equal row has their note.
-pub fn payments_with_changed_notes(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
+pub(crate) fn payments_with_changed_notes(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
     let is_renamed =
         |entry: &&Entry| entry.payment.is_some_and(|key| journal.payment(key).note != entry.note);
     let mut renamed: Vec<_> = entries.iter().filter(is_renamed).filter_map(|entry| entry.payment).collect();

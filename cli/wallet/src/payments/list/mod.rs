@@ -4,6 +4,8 @@
 //! the rows that were already paid. The payment engine then pays the remaining rows.
 
 pub(super) mod cancelled;
+mod conflict_errors;
+pub(super) mod conflicts;
 pub mod matching;
 pub mod runs;
 

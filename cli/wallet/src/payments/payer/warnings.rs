@@ -3,7 +3,7 @@
 //! None of these warnings stops the command, because a stop would break a documented use. Several machines may share a
 //! key, and equal payments under different names are separate debts. A row that a gap filler releases is still owed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use synod_client::failure::Outcome;
 
@@ -11,9 +11,7 @@ use super::Payer;
 use crate::payments::engine::Notice;
 use crate::payments::error::describe_equal_payment;
 use crate::payments::list::List;
-use crate::payments::list::runs::Scope;
-use crate::payments::record::{Call, PaymentKey, PaymentRef, Status};
-use crate::tables::format_row_ranges;
+use crate::payments::record::{PaymentKey, Status};
 
 impl Payer<'_> {
     /// Warns if the single request retries a payment, and an equal one has succeeded since that was recorded.
@@ -50,11 +48,10 @@ impl Payer<'_> {
 }
 
 impl List<'_> {
-    /// Warns of the other payments that paying the list would release, and of owed or cancelled rows whose debts may
-    /// have been paid in another way.
-    pub fn warn_before_consent(&mut self, scope: Scope<'_>) -> Outcome<()> {
+    /// Warns of the other payments that paying the list would release.
+    pub fn warn_before_consent(&mut self) {
         if self.rows_with_status(is_unpaid_or_pending).is_empty() {
-            return Ok(());
+            return;
         }
         let own: BTreeSet<_> = self.entries.iter().filter_map(|entry| entry.payment).collect();
         let mut blocked = self.payer.engine.blocked_payments(self.payer.journal());
@@ -62,43 +59,6 @@ impl List<'_> {
         if !blocked.is_empty() {
             self.payer.print_notices(vec![Notice::Releases(blocked)], false);
         }
-        self.warn_of_equal_successes(scope)
-    }
-
-    fn warn_of_equal_successes(&mut self, scope: Scope<'_>) -> Outcome<()> {
-        let mut due: BTreeMap<Call, Vec<usize>> = BTreeMap::new();
-        for entry in self.rows_with_status(is_unpaid_or_pending) {
-            due.entry(entry.transfer.into()).or_default().push(entry.row);
-        }
-        let journal = self.payer.journal();
-        // Release 0.7.0 kept no record of a row that was cancelled without a nonce, so all rows of the run give the time.
-        let is_continued = |payment: &PaymentRef| {
-            let record = journal.record(*payment);
-            let is_owed_row = record.is_row()
-                && journal.is_wanted_and_retryable(*payment)
-                && due.contains_key(&record.call);
-            record.is_in_run(&self.origin.run) || is_owed_row && scope == Scope::All
-        };
-        let times = journal.all().filter(is_continued).map(|payment| journal.record(payment).created_at);
-        let Some(since) = times.min() else { return Ok(()) };
-        let mut successes = self.payer.store.equal_payments_since(&due.keys().cloned().collect(), since)?;
-        successes.retain(|key| self.payer.journal().status(*key).is_paid());
-        let mut rows = Vec::new();
-        let mut example = None;
-        for key in successes.into_iter().rev() {
-            let other = self.payer.journal().payment(key);
-            if !other.is_in_run(&self.origin.run)
-                && let Some(equal) = due.remove(&other.call)
-            {
-                rows.extend(equal);
-                example.get_or_insert(key);
-            }
-        }
-        if let Some(key) = example {
-            rows.sort_unstable();
-            self.payer.session.node.warn(self.payer.duplicate_payment_warning(&format_row_ranges(rows), key));
-        }
-        Ok(())
     }
 }
 

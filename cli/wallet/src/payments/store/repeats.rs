@@ -5,20 +5,22 @@
 //!
 //! Two files can share a transfer, so one file can finish a repeat that the interrupted `--again` of the other has begun.
 //! The wallet then cannot tell whether the next `--again` of that other file continues the old round or begins a new one.
-//! It therefore stops. It recognises such a list by its file's path, or by a row whose repeat is still unfinished.
+//! It therefore stops. It recognises such a list by its file's path, by its set of transfers, or by a row whose repeat
+//! is still unfinished.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
 use synod_client::failure::Outcome;
 use synod_types::UnixMillis;
+use synod_types::hash::sha256;
 
 use super::Store;
 use super::index::Key;
 use crate::payments::error::PaymentError;
 use crate::payments::journal::{Journal, JournalRecord};
 use crate::payments::list::Entry;
-use crate::payments::record::{Payment, PaymentRef};
+use crate::payments::record::{Call, Payment, PaymentRef};
 use crate::text::date;
 use crate::tokens::asset::Transfer;
 
@@ -26,7 +28,11 @@ impl Store {
     /// Begins or continues the repeat of the list in `file`. The rows must have been matched with their payments.
     pub fn begin_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
         let since = self.start_of_repeat(file, entries).unwrap_or_else(date::now);
-        self.update(|journal| journal.account.repeating_files.insert(canonical_file_name(file), since))?;
+        let name = canonical_file_name(file);
+        self.update(|journal| {
+            journal.account.repeating_contents.insert(name.clone(), content_digest(entries));
+            journal.account.repeating_files.insert(name, since);
+        })?;
         self.begin_repeat(entries.iter().map(|entry| entry.transfer))
     }
 
@@ -34,15 +40,27 @@ impl Store {
     pub fn finish_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
         let name = canonical_file_name(file);
         let has_other_file = self.journal.account.repeating_files.keys().any(|other| *other != name);
-        // In this order, a kill between the two steps causes a stop, and not a second payment.
+        let finishes_rows = entries.iter().any(|entry| self.repeating.contains(&entry.transfer));
+        // In this order, a kill between the steps causes a stop, and not a second payment.
         self.finish_rows(entries, has_other_file)?;
+        // An equal list that finishes the rows may be another file, unless the interrupted file is gone. One that finds
+        // them finished is the user's answer to the stop.
+        if !self.journal.account.repeating_contents.is_empty() {
+            let digest = content_digest(entries);
+            self.update(|journal| {
+                let contents = &mut journal.account.repeating_contents;
+                contents.retain(|path, other| *other != digest || finishes_rows && Path::new(path).exists());
+            })?;
+        }
         self.forget_repeating_file(file)
     }
 
     /// Records that no later command continues the `--again` of `file`.
     pub fn forget_repeating_file(&mut self, file: &Path) -> Outcome<()> {
         self.update(|journal| {
-            journal.account.repeating_files.remove(&canonical_file_name(file));
+            let name = canonical_file_name(file);
+            journal.account.repeating_files.remove(&name);
+            journal.account.repeating_contents.remove(&name);
         })
     }
 
@@ -142,8 +160,13 @@ impl Store {
     fn start_of_repeat(&self, file: &Path, entries: &[Entry]) -> Option<UnixMillis> {
         let transfers: HashSet<_> = entries.iter().map(|entry| entry.transfer).collect();
         let rows = self.records_in_repeat().filter(|row| transfers.contains(&row.call.amount_sent()));
-        let start_of_file = self.journal.account.repeating_files.get(&canonical_file_name(file)).copied();
-        rows.map(Payment::requested_at).chain(start_of_file).min()
+        let account = &self.journal.account;
+        let name = canonical_file_name(file);
+        let digest = content_digest(entries);
+        let is_this_list =
+            |path: &String| *path == name || account.repeating_contents.get(path) == Some(&digest);
+        let files = account.repeating_files.iter().filter(|(path, _)| is_this_list(path));
+        rows.map(Payment::requested_at).chain(files.map(|(_, since)| *since)).min()
     }
 
     /// Returns the runs that have paid `transfer` during its unfinished repeat, or still want it.
@@ -221,4 +244,10 @@ impl Store {
 fn canonical_file_name(file: &Path) -> String {
     let path = std::fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
     path.to_string_lossy().into_owned()
+}
+
+/// Returns a digest of a list's transfers that does not depend on their order.
+fn content_digest(entries: &[Entry]) -> String {
+    let digests: BTreeSet<_> = entries.iter().map(|entry| Call::from(entry.transfer).digest()).collect();
+    sha256(&Vec::from_iter(digests.iter().map(|digest| digest.as_slice()))).to_string()
 }

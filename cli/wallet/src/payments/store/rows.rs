@@ -7,11 +7,12 @@ use synod_client::failure::Outcome;
 use super::Store;
 use super::index::Key;
 use crate::payments::error::PaymentError;
-use crate::payments::list::cancelled::find_replaced_rows;
+use crate::payments::list::cancelled::{RevivedRow, find_replaced_rows};
+use crate::payments::list::conflicts::{OwedRow, find_rows_paid_elsewhere};
 use crate::payments::list::matching::{RowMatcher, payments_with_changed_notes};
 use crate::payments::list::runs::Scope;
 use crate::payments::list::{Entry, RunPayment};
-use crate::payments::record::{Call, Payment, PaymentKey, Slot, Status};
+use crate::payments::record::{Call, Payment, PaymentKey, PaymentRef, Slot, Status};
 use crate::tokens::asset::Transfer;
 
 impl Store {
@@ -37,7 +38,11 @@ impl Store {
             repeated_count = self.assign_payments(run, scope, entries);
             self.demand_no_receipt_of_deleted_row(run, scope, entries)?;
         }
-        self.demand_no_replaced_row(run, scope, entries)?;
+        let revived = self.demand_no_replaced_row(run, scope, entries)?;
+        self.demand_unchanged_notes(run, scope, entries)?;
+        let owed = self.row_matcher(run, scope).find_owed_rows(entries);
+        self.demand_no_corrected_row(run, scope, entries, &owed, &revived)?;
+        self.demand_no_row_paid_elsewhere(entries, &owed)?;
         Ok(repeated_count)
     }
 
@@ -51,27 +56,32 @@ impl Store {
         Ok(equal.map(|payment| payment.key).collect())
     }
 
-    /// Returns the paid and pending rows of `run` if all of them are in other assets than `entries`, and else nothing.
-    pub fn rows_in_other_assets(&mut self, run: &str, entries: &[Entry]) -> Outcome<Vec<RunPayment<'_>>> {
+    /// Returns the paid, pending and owed rows of `run` if all of them are in other assets than `entries`, and else
+    /// nothing.
+    pub fn rows_in_other_assets(&mut self, run: &str, entries: &[Entry]) -> Outcome<Vec<(Transfer, Status)>> {
         let assets: HashSet<_> = entries.iter().map(|entry| entry.transfer.token).collect();
         let is_in_asset = |payment: &Payment| assets.contains(&payment.call.amount_sent().token);
-        let is_row_of_run = |slot: &Slot, key: PaymentKey| {
-            let payment = &slot.payments[key.index];
-            let counts = match slot.status(key.index) {
-                Status::Unpaid | Status::Failed(_) => false,
-                Status::Pending => !payment.is_cancelled_row(),
+        let is_row_of_run = |payment: &Payment, status: Status| {
+            let counts = match status {
+                Status::Unpaid | Status::Failed(_) => payment.is_wanted(),
+                Status::Pending => !payment.is_cancelled_row() && !payment.may_be_revived(),
                 _ => true,
             };
             counts && payment.is_row() && payment.is_in_run(run)
         };
         self.load_matching(Key::run(run), |slot| {
-            slot.keys().any(|key| is_row_of_run(slot, key) && is_in_asset(&slot.payments[key.index]))
+            let mut payments = slot.payments.iter().enumerate();
+            payments
+                .any(|(index, payment)| is_row_of_run(payment, slot.status(index)) && is_in_asset(payment))
         })?;
         let journal = &self.journal;
-        let rows: Vec<_> = RunPayment::executed_or_executable(journal)
-            .filter(|row| is_row_of_run(journal.slot_of(row.key), row.key))
-            .collect();
-        Ok(if rows.iter().any(|row| is_in_asset(row.record)) { Vec::new() } else { rows })
+        let with_status = |payment: PaymentRef| (journal.record(payment), journal.status_of(payment));
+        let mut rows: Vec<_> = journal.all().map(with_status).collect();
+        rows.retain(|(payment, status)| is_row_of_run(payment, *status));
+        if rows.iter().any(|(payment, _)| is_in_asset(payment)) {
+            return Ok(Vec::new());
+        }
+        Ok(rows.into_iter().map(|(payment, status)| (payment.call.amount_sent(), status)).collect())
     }
 
     /// Returns the name of the run that has last paid from the file with this digest.
@@ -157,13 +167,77 @@ impl Store {
         }
     }
 
-    /// Marks the cancelled rows that the list would pay after all. Fails if another payment may have replaced one.
+    /// Fails if a row would get the receipt of a payment of its run that has another note.
+    fn demand_unchanged_notes(
+        &mut self,
+        run: &str,
+        scope: Scope<'_>,
+        entries: &[Entry],
+    ) -> Result<(), PaymentError> {
+        let matcher = self.row_matcher(run, scope);
+        let payments = entries.iter().filter_map(|entry| matcher.payment_with_other_note(entry));
+        let calls: BTreeSet<_> = payments.map(|payment| Key::call(&payment.record.call)).collect();
+        if calls.is_empty() {
+            return Ok(());
+        }
+        for call in calls {
+            self.load_matching(Key::run_and_call(Key::run(run), call), |_| false)?;
+        }
+        let conflicts = self.row_matcher(run, scope).find_changed_notes(entries);
+        if conflicts.is_empty() {
+            Ok(())
+        } else {
+            Err(PaymentError::of_changed_notes(&self.journal, run, &conflicts))
+        }
+    }
+
+    /// Fails if a named run would pay a new row in full, although that row may correct one that has left the file.
+    fn demand_no_corrected_row(
+        &mut self,
+        run: &str,
+        scope: Scope<'_>,
+        entries: &[Entry],
+        owed: &[OwedRow],
+        revived: &[RevivedRow],
+    ) -> Result<(), PaymentError> {
+        if !matches!(scope, Scope::Run(_)) || entries.iter().all(|entry| entry.payment.is_some()) {
+            return Ok(());
+        }
+        self.load_matching(Key::run(run), |_| false)?;
+        let conflicts = self.row_matcher(run, scope).find_corrected_rows(entries, owed, revived);
+        if conflicts.is_empty() {
+            Ok(())
+        } else {
+            Err(PaymentError::of_corrected_rows(&self.journal, run, &conflicts))
+        }
+    }
+
+    /// Fails if one of the `owed` rows may have been paid under another name.
+    fn demand_no_row_paid_elsewhere(
+        &mut self,
+        entries: &[Entry],
+        owed: &[OwedRow],
+    ) -> Result<(), PaymentError> {
+        let times = owed.iter().map(|row| self.journal.record(row.record).requested_at());
+        let Some(earliest) = times.min() else { return Ok(()) };
+        let calls = owed.iter().map(|row| entries[row.index].transfer.into()).collect();
+        let later = self.equal_payments_since(&calls, earliest)?;
+        let conflicts = find_rows_paid_elsewhere(&self.journal, entries, owed, &later);
+        if conflicts.is_empty() {
+            Ok(())
+        } else {
+            Err(PaymentError::of_rows_paid_elsewhere(&self.journal, conflicts, entries.len()))
+        }
+    }
+
+    /// Marks and returns the cancelled rows that the list would pay after all. Fails if another payment may have
+    /// replaced one.
     fn demand_no_replaced_row(
         &mut self,
         run: &str,
         scope: Scope<'_>,
         entries: &mut [Entry],
-    ) -> Result<(), PaymentError> {
+    ) -> Result<Vec<RevivedRow>, PaymentError> {
         if let Scope::Run(_) = scope {
             self.load_cancelled_rows(Key::run(run))?;
         } else if self.index.is_some() {
@@ -172,7 +246,7 @@ impl Store {
             }
         }
         let revived = self.row_matcher(run, scope).find_revived_rows(entries);
-        let Some(earliest) = revived.iter().map(|row| row.requested_at).min() else { return Ok(()) };
+        let Some(earliest) = revived.iter().map(|row| row.requested_at).min() else { return Ok(revived) };
         for row in &revived {
             entries[row.index].was_cancelled = true;
         }
@@ -180,7 +254,7 @@ impl Store {
         let later = self.equal_payments_since(&calls, earliest)?;
         let replaced = find_replaced_rows(&self.journal, entries, &revived, &later);
         if replaced.is_empty() {
-            Ok(())
+            Ok(revived)
         } else {
             Err(PaymentError::of_replaced_rows(&self.journal, &replaced, entries.len()))
         }
