@@ -71,6 +71,9 @@ pub struct Payment {
     pub origin: Option<Origin>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub note: String,
+    /// What the payment's list calls the recipient. Statements show this name, but it never identifies a row.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub recipient_name: String,
     #[serde(default, skip_serializing_if = "is_default")]
     pub purpose: Option<Purpose>,
     pub created_at: UnixMillis,

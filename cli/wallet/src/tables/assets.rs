@@ -179,7 +179,8 @@ impl Reader<'_> {
             }
         }
         let cell = row.cell(layout.amount);
-        let number = Number::read(cell, &stated, units)?;
+        let read = if layout.is_in_smallest_unit { Number::read_in_smallest_unit } else { Number::read };
+        let number = read(cell, &stated, units)?;
         is_stated |= !stated.is_empty() || cell.ends_with(char::is_alphabetic);
         let amount = Amount { token, number, is_stated };
         match others.into_iter().find(|(_, role, cell)| self.names_other_asset(cell, *role, &amount, units)) {

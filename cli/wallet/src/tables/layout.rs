@@ -11,8 +11,9 @@ use synod_client::failure::{Failure, Outcome};
 use super::assets::Standard;
 use super::number::Number;
 use super::records::{PAIRS, Record, records};
-use super::titles::{Role, Titles, units_in};
+use super::titles::{Role, Titles, names_smallest_unit, units_in};
 use super::{Reader, is_address_like, quote};
+use crate::names::trim_pasted;
 
 /// The candidate cell separators, in order of preference. The comma comes late, because files with other
 /// separators may contain unquoted commas.
@@ -21,6 +22,8 @@ const SEPARATORS: [u8; 4] = [b'\t', b';', b',', PAIRS];
 const SAMPLE: usize = 100;
 const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "sum", "summe", "gesamt", "gesamtsumme", "totale", "totaal"];
+/// The marks with which people comment out a row.
+const COMMENT_MARKS: [&str; 2] = ["#", "//"];
 const ADD_A_HEADER: &str =
     "put a header above the payments, with the titles to, amount and, optionally, note";
 
@@ -34,12 +37,18 @@ pub(super) struct Layout {
     /// The expected number of cells per row, taken from the header or else from the first payment.
     pub(super) width: usize,
     pub(super) to: usize,
+    /// The other columns with a recipient's title. They may hold labels, but must not name another account.
+    pub(super) other_recipients: Vec<usize>,
+    /// The column that is titled `name`.
+    pub(super) name: Option<usize>,
     pub(super) amount: usize,
     pub(super) note: Option<usize>,
     /// The meaning of each column of the payment list, such as note or token address, where it is known.
     roles: Vec<Role>,
     /// The units named in the amount column's title, as in `Amount (gwei)`.
     pub(super) units: Vec<String>,
+    /// True if the amount column's title says that the amounts are in the asset's smallest unit.
+    pub(super) is_in_smallest_unit: bool,
     /// True if the column after the amount holds row numbers. In that case, `12,5` in a comma-separated file
     /// is the amount 12 in row 5, and not 12.5 written with a decimal comma.
     pub(super) has_row_numbers: bool,
@@ -81,11 +90,22 @@ impl Layout {
     /// payment.
     pub(super) fn is_caption_or_comment(&self, row: &Record, reader: &Reader<'_>) -> bool {
         let first = row.cell(0);
-        let is_comment = (first.starts_with("# ") || first.starts_with("```")) && row.filled_width() == 1;
+        let is_comment =
+            ["# ", "// ", "```"].iter().any(|mark| first.starts_with(mark)) && row.filled_width() == 1;
         (is_comment || row.number < self.first_row)
             && !has_address_and_number(row)
             && !reader.is_payment(row.cells().flat_map(|cell| cell.split(SEPARATORS.map(char::from))))
             && !reader.is_payment(first.splitn(2, ' '))
+    }
+
+    /// Returns the mark with which `row` begins, if the row may have been commented out.
+    pub(super) fn comment_mark(&self, row: &Record, reader: &Reader<'_>) -> Option<&'static str> {
+        let (column, cell) = row.cells().enumerate().find(|(_, cell)| !cell.is_empty())?;
+        let cell = trim_pasted(cell);
+        let mark = COMMENT_MARKS.into_iter().find(|mark| cell.starts_with(mark))?;
+        // A recipient such as `#N/A` is a spreadsheet's error, and is reported as an unknown name.
+        let rest = cell[mark.len()..].trim();
+        (column != self.to || rest.is_empty() || reader.is_recipient(rest)).then_some(mark)
     }
 
     /// Returns the cells of `row` other than the recipient and the amount, each with its column index and
@@ -126,38 +146,24 @@ impl Layout {
 
     fn of_header(separator: u8, header: &Record, below: &[Record], reader: &Reader<'_>) -> Outcome<Self> {
         let titles = Titles::of(header);
-        // Check the content too: a `recipient` column may hold people's names, and an `address` column postal
-        // addresses.
-        let mut recipients = titles.recipient_columns();
-        let tests: [&dyn Fn(&str) -> bool; 2] = [&is_address_like, &|cell| reader.is_recipient(cell)];
-        let holding = |test: &dyn Fn(&str) -> bool| {
-            Vec::from_iter(
-                recipients.iter().copied().filter(|column| below.iter().any(|row| test(row.cell(*column)))),
-            )
-        };
-        recipients =
-            tests.into_iter().map(holding).find(|found| !found.is_empty()).unwrap_or(vec![recipients[0]]);
-        let only = |columns: Vec<usize>, content: &str| match columns[..] {
-            [column] => Ok(column),
-            _ => Err(ambiguous_columns_error(header, &columns, content)
-                .hint("keep one of these columns, and rename or delete the rest")),
-        };
-        let amount = only(titles.amount_columns(), "amounts")?;
-        if let Some(rival) = titles.other_amount_column(amount, reader.units) {
-            return Err(ambiguous_columns_error(header, &[rival.min(amount), rival.max(amount)], "amounts")
-                .hint("give the column to pay the title amount"));
-        }
+        let to = find_recipient_column(&titles, header, below, reader)?;
+        let amount = find_amount_column(&titles, header, below, reader)?;
+        let mut other_recipients = titles.recipient_columns();
+        other_recipients.retain(|column| *column != to);
         let roles = Vec::from_iter((0..header.filled_width()).map(|column| titles.role(column)));
         Ok(Self {
             separator,
             header: Some(header.clone()),
             first_row: header.number + 1,
             width: header.width(),
-            to: only(recipients, "recipients")?,
+            to,
+            other_recipients,
+            name: titles.name_column(),
             amount,
             note: roles.iter().position(|role| *role == Role::Note),
             roles,
             units: units_in(header.cell(amount), reader.units),
+            is_in_smallest_unit: names_smallest_unit(header.cell(amount)),
             has_row_numbers: has_row_number_column(header, below, amount),
         })
     }
@@ -226,6 +232,62 @@ impl Layout {
         let note = texts.into_iter().rfind(|column| *column != amount);
         Ok(Self { separator, first_row, width: first.width(), to, amount, note, ..Self::default() })
     }
+}
+
+/// Chooses the column of recipients by its title and by the sample of rows `below` the header. The content matters,
+/// because a `recipient` column may hold people's names, and an `address` column postal addresses.
+fn find_recipient_column(
+    titles: &Titles,
+    header: &Record,
+    below: &[Record],
+    reader: &Reader<'_>,
+) -> Outcome<usize> {
+    let tests: [&dyn Fn(&str) -> bool; 2] = [&is_address_like, &|cell| reader.is_recipient(cell)];
+    for test in tests {
+        for mut columns in titles.recipient_columns_by_priority() {
+            columns.retain(|column| below.iter().any(|row| test(row.cell(*column))));
+            match columns[..] {
+                [] => {}
+                [column] => return Ok(column),
+                _ => {
+                    return Err(rival_titles_error(header, columns, "recipients")
+                        .hint("keep one of these columns, and rename or delete the rest"));
+                }
+            }
+        }
+    }
+    Ok(titles.recipient_columns()[0])
+}
+
+/// Chooses the column of amounts, and fails if another one could be meant.
+fn find_amount_column(
+    titles: &Titles,
+    header: &Record,
+    below: &[Record],
+    reader: &Reader<'_>,
+) -> Outcome<usize> {
+    let mut columns = titles.amount_columns();
+    if let [amount] = columns[..] {
+        // A column such as `Amount in words` is no rival, but one that is empty in the sample may be.
+        let holds_only_text = |column: usize| {
+            let mut cells =
+                below.iter().map(|row| row.cell(column)).filter(|cell| !cell.is_empty()).peekable();
+            cells.peek().is_some() && cells.all(|cell| !cell.contains(char::is_numeric))
+        };
+        let rivals = titles.rival_amount_columns(amount, reader.units);
+        columns.extend(rivals.into_iter().filter(|column| !holds_only_text(*column)));
+    }
+    match columns[..] {
+        [amount] => Ok(amount),
+        _ => Err(rival_titles_error(header, columns, "amounts")
+            .hint("keep the column to pay, and delete the others or give them a title such as info")),
+    }
+}
+
+fn rival_titles_error(header: &Record, mut columns: Vec<usize>, content: &str) -> Failure {
+    columns.sort_unstable();
+    let titles: Vec<_> = columns.iter().map(|column| quote(header.cell(*column))).collect();
+    ambiguous_columns_error(header, &columns, &format!("{content}: {}", titles.join(" and ")))
 }
 
 /// Returns true if a cell contains a word such as "total" or "sum", which marks a row of totals.

@@ -28,6 +28,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
+use synod_types::address::format_address;
 use synod_types::{Address, U256};
 
 pub use self::assets::Tokens;
@@ -40,7 +41,7 @@ use self::number::{Marks, Number, is_mangled_address};
 pub use self::records::decode_text;
 pub use self::records::read_text;
 use self::records::{PAIRS, Record, records};
-use self::titles::{Role, is_like_a_symbol};
+use self::titles::{Role, is_like_a_symbol, names_smallest_unit};
 use crate::names::{address_in, trim_pasted};
 use crate::text::amount::Units;
 use crate::text::{escape_and_quote, escape_and_truncate};
@@ -60,6 +61,8 @@ pub struct Row {
     pub amount: U256,
     /// The payment's note, or an empty string.
     pub note: String,
+    /// What the table calls the recipient, or an empty string. The name never selects an account.
+    pub name: String,
 }
 
 /// The result of parsing a table of payments.
@@ -83,6 +86,8 @@ pub struct Reader<'a> {
     tokens: Option<&'a Tokens<'a>>,
     decimal: Option<Mark>,
     most_rows: usize,
+    /// True if the caller uses [`Row::name`], so that its column is not reported as ignored.
+    keeps_names: bool,
     resolve: &'a dyn Fn(&str) -> Outcome<Address>,
     /// A cache of resolved account names, because each lookup reads the wallet's files.
     resolved: RefCell<HashMap<String, Outcome<Address>>>,
@@ -94,6 +99,7 @@ struct Candidate {
     to: Option<Address>,
     amount: Amount,
     note: String,
+    name: String,
 }
 
 impl<'a> Reader<'a> {
@@ -105,12 +111,25 @@ impl<'a> Reader<'a> {
         most_rows: usize,
         resolve: &'a dyn Fn(&str) -> Outcome<Address>,
     ) -> Self {
-        Self { units, tokens: None, decimal, most_rows, resolve, resolved: RefCell::default() }
+        Self {
+            units,
+            tokens: None,
+            decimal,
+            most_rows,
+            keeps_names: false,
+            resolve,
+            resolved: RefCell::default(),
+        }
     }
 
     /// Allows rows to pay in tokens, which are looked up through `tokens`.
     pub fn with_tokens(self, tokens: &'a Tokens<'a>) -> Self {
         Self { tokens: Some(tokens), ..self }
+    }
+
+    /// Reads what the table calls each recipient into [`Row::name`].
+    pub fn with_names(self) -> Self {
+        Self { keeps_names: true, ..self }
     }
 
     /// Parses the text of a table. Errors in individual rows are collected in the result.
@@ -127,7 +146,7 @@ impl<'a> Reader<'a> {
         let marks =
             Marks::detect(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
         let has_tokens = candidates.iter().any(|row| row.amount.token.is_some());
-        for Candidate { number, to, amount, note } in candidates {
+        for Candidate { number, to, amount, note, name } in candidates {
             let token = amount.token;
             match amount.number.value(&marks) {
                 // Do not assume the native coin, because an empty cell may mean "as above".
@@ -138,7 +157,7 @@ impl<'a> Reader<'a> {
                     );
                     table.faults.add(number, failure.hint("write SYN, or the token, in each row"));
                 }
-                Ok(amount) => table.rows.extend(to.map(|to| Row { number, to, token, amount, note })),
+                Ok(amount) => table.rows.extend(to.map(|to| Row { number, to, token, amount, note, name })),
                 Err(failure) => table.faults.add(number, failure),
             }
         }
@@ -156,6 +175,14 @@ impl<'a> Reader<'a> {
             if layout.is_caption_or_comment(&row, self) {
                 other_unit =
                     other_unit.or_else(|| Some((row.number, self.check_caption_unit(layout, &row).err()?)));
+                if !layout.is_in_smallest_unit && row.cells().any(names_smallest_unit) {
+                    let failure =
+                        Failure::usage(codes::FOREIGN_UNIT, "this title may give the amounts another unit");
+                    table.faults.add(
+                        row.number,
+                        failure.hint("call the amounts' column `amount (base units)`, or delete the row"),
+                    );
+                }
                 remarks.push(row.number);
                 continue;
             }
@@ -167,6 +194,7 @@ impl<'a> Reader<'a> {
             let unread = layout.other_cells(&row).filter(|(column, role, cell)| {
                 matches!(role, Role::Ignored | Role::Note)
                     && layout.note != Some(*column)
+                    && self.name_column(layout, &row) != Some(*column)
                     && self.units.decimals_of(cell).is_none()
             });
             columns.extend(unread.map(|(column, ..)| column));
@@ -203,7 +231,7 @@ impl<'a> Reader<'a> {
             });
         }
         let to =
-            self.recipient(record.cell(layout.to)).map_err(|failure| table.faults.add(number, failure)).ok();
+            self.recipient_of_row(layout, record).map_err(|failure| table.faults.add(number, failure)).ok();
         let amount = self.amount(layout, record).map_err(|failure| table.faults.add(number, failure)).ok()?;
         let cell = record.cell(layout.amount);
         if table.doubt.is_none() && amount.number.may_be_rounded(cell) {
@@ -228,7 +256,20 @@ impl<'a> Reader<'a> {
             });
         }
         let note = layout.note.map_or("", |column| record.cell(column)).to_owned();
-        Some(Candidate { number, to, amount, note })
+        let name = self.name_column(layout, record).map_or("", |column| record.cell(column)).to_owned();
+        Some(Candidate { number, to, amount, note, name })
+    }
+
+    /// Returns the column with the recipient's name: the one titled `name`, or else a `recipient` column of labels.
+    fn name_column(&self, layout: &Layout, record: &Record) -> Option<usize> {
+        if !self.keeps_names {
+            return None;
+        }
+        let holds_label = |column: &usize| {
+            layout.title(*column).is_some_and(|title| !title.to_lowercase().contains("address"))
+                && !is_address_like(record.cell(*column))
+        };
+        layout.name.or_else(|| layout.other_recipients.iter().copied().find(holds_label))
     }
 
     /// Rejects a row whose cells do not line up with the table's columns, or that is not a payment.
@@ -240,6 +281,14 @@ impl<'a> Reader<'a> {
                 codes::BAD_ROW,
                 "a quote is not closed, so the next rows are inside a cell",
                 "close the quote",
+            );
+        }
+        // Paying the row could pay someone who has left, and skipping it could drop an invoice such as `#17`.
+        if let Some(mark) = layout.comment_mark(record, self) {
+            return fault(
+                codes::BAD_ROW,
+                &format!("this row begins with {mark}, so it may be commented out"),
+                "delete a row that is not wanted; otherwise remove the mark, or put another column first",
             );
         }
         if record.number < layout.first_row {
@@ -288,6 +337,35 @@ impl<'a> Reader<'a> {
             );
         }
         Ok(())
+    }
+
+    /// Returns a row's recipient. Fails if the row also names another account by a name that the wallet knows, or has
+    /// an address that differs from its name's.
+    fn recipient_of_row(&self, layout: &Layout, record: &Record) -> Outcome<Address> {
+        let cell = record.cell(layout.to);
+        let to = self.recipient(cell)?;
+        for &column in &layout.other_recipients {
+            let other_cell = record.cell(column);
+            // Beside a standard column of addresses, a `wallet` column of addresses may well be the payer's.
+            if is_address_like(cell) && is_address_like(other_cell) || !self.is_recipient(other_cell) {
+                continue;
+            }
+            let other = self.recipient(other_cell)?;
+            if other != to {
+                let message = format!(
+                    "{} means {}, but {} means {}",
+                    layout.describe_column(layout.to),
+                    format_address(&to),
+                    layout.describe_column(column),
+                    format_address(&other)
+                );
+                return Err(Failure::usage(codes::BAD_ROW, message).hint(
+                    "check which address is right; then correct the row or the wallet's contact, or give the column \
+                     that is not to be paid a title such as info",
+                ));
+            }
+        }
+        Ok(to)
     }
 
     fn recipient(&self, cell: &str) -> Outcome<Address> {

@@ -165,7 +165,7 @@ impl Number {
                     format!("{} is in a foreign unit, {}, not in {}", quote(cell), quote(unit), units.main());
                 Failure::usage(codes::FOREIGN_UNIT, message).hint(
                     "convert the amounts, or remove the word if it is not a unit; a list in a token \
-                         needs --token",
+                         needs --token, and amounts in its smallest unit need the title `amount (base units)`",
                 )
             })?;
             if *places.get_or_insert(own) != own {
@@ -175,6 +175,22 @@ impl Number {
         let places = places.or_else(|| units.decimals_of("")).unwrap_or_default();
         let number = Self { text: parts.number.to_owned(), places, shift };
         if number.split_by_each_mark() == [None, None] { Err(wrong("is not an amount")) } else { Ok(number) }
+    }
+
+    /// Parses an amount cell like [`Self::read`], but in the asset's smallest unit. The `stated` units may name the
+    /// asset, but the cell itself must not have a larger unit.
+    pub(super) fn read_in_smallest_unit(cell: &str, stated: &[&str], units: &Units) -> Outcome<Self> {
+        let own = Self::read(cell, &[], units)?;
+        let with_stated = Self::read(&own.text, stated, units)?;
+        let has_unit = Parts::of(&normalise_characters(cell)).is_some_and(|parts| !parts.unit.is_empty());
+        let names_only_asset = with_stated.places == 0 || Some(with_stated.places) == units.decimals_of("");
+        if has_unit && own.places != 0 || !names_only_asset {
+            return Err(Failure::usage(
+                codes::BAD_AMOUNT,
+                format!("{} has another unit than its column", quote(cell)),
+            ));
+        }
+        Ok(Self { places: 0, ..own })
     }
 
     /// Returns true if a cell is meant as an amount, even an invalid one. `Invoice 12` and `1.3.2026` are not

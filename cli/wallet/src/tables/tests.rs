@@ -36,6 +36,7 @@ fn table(text: &str, mark: Option<Mark>) -> Outcome<Table> {
     };
     Reader::new(&Units::of_coin(), mark, 5, &resolve)
         .with_tokens(&Tokens::new(None, &known, &find))
+        .with_names()
         .read(&text)
 }
 
@@ -64,6 +65,12 @@ fn every_table_format_parses_to_the_same_payments() {
         "@a,12.5\n@b,1234500000000,gwei\n",
         "to,Amount earned 2026-04 After Tax,contract type\n@a,12.5,Gold\n@b,1234.5,full-time\n",
         "@a,12.5\n@b,1234.5\n",
+        "to,Amount,Tax amount,Fee amount (SYN),Amount of VAT\n@a,12.5,1,2,3\n@b,1234.5,1,2,3\n",
+        "to,tax amount,Net amount\n@a,1,12.5\n@b,1,1234.5\n",
+        "to,Amount,Amount (USD),Amount in words,net\n@a,12.5,1,twelve,main\n@b,1234.5,1,many,main\n",
+        "Recipient,Wallet,Amount\nAnna,@a,12.5\nBob,@b,1234.5\n",
+        "to,Amount (smallest unit)\n@a,12500000000000000000\n@b,1234500000000000000000 wei\n",
+        "to,amount,invoice\n// checked\n@a,12.5,#17\n@b,1234.5,#18\n",
         "Salaries 2026\n\n@a;12,5;1.3.2026;Invoice 12\nbob;1234,5;2.3.2026;total of March\n",
         "12,5\t@a\n1.234,5\t@b\n",
     ] {
@@ -117,6 +124,23 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("1,@a,7\n2,@b,8", "row 1: several columns (1 and 3) hold numbers"),
         ("@a,7\n@b,8,50", "row 2: several columns (2 and 3) hold numbers"),
         ("to,amount net,amount gross\n@a,7,8", "row 1: several columns (2 and 3) hold amounts"),
+        ("to,Amount,Tax,Net amount\n@a,7,2,5", "hold amounts: \"Amount\" and \"Net amount\""),
+        ("to,Amount due,Corrected amount\n@a,7,", "hold amounts"),
+        ("to,Amount,Amount after tax\n@a,7,5", "hold amounts"),
+        ("to,Pre-tax amount,Amount\n@a,7,5", "hold amounts"),
+        ("to,Amount,Tax,Net pay\n@a,7,2,5", "hold amounts"),
+        ("Recipient,Wallet,Amount\nBob,@a,7", "row 2: column \"Wallet\" means 0x3054"),
+        ("Recipient,Address,Amount\nBob,@a,7", "row 2: column \"Address\" means 0x3054"),
+        ("Recipient,Wallet,Amount\n@a,@a,7\nBob,@a,7", "row 3: column \"Recipient\" means 0x5aAe"),
+        ("name,to,amount\nAnn,@a,7\n# Sean,@b,8", "row 3: this row begins with #"),
+        (",name,to,amount\n,//Sean,@b,8", "row 2: this row begins with //"),
+        ("invoice,to,amount\n#17,@a,7", "row 2: this row begins with #"),
+        ("#Sean,@b,8\nAnn,@a,7", "row 1: this row begins with #"),
+        ("to,amount\n#@a,7\n@b,8", "row 2: this row begins with #"),
+        ("to,amount (base units)\n@a,7 SYN", "has another unit"),
+        ("to,amount (base units),unit\n@a,7,gwei", "has another unit"),
+        ("to,amount (base units),token\n@a,7.5,gold", "more than 0 decimal places"),
+        ("Amounts in base units\nto,amount,token\n@a,7,gold", "row 1: this title"),
         ("to,invoice\n@a,7", "row 1: \"to\" and \"invoice\" are neither"),
         ("to,amount\n@a,1,234.50", "row 2: the comma in 1,234.50 splits it"),
         ("to,amount,note\n@a,12,50,", "row 2: the comma in 12,50 splits it"),
@@ -166,6 +190,28 @@ fn an_invalid_row_is_reported_with_its_row_number() {
 }
 
 #[test]
+fn token_amounts_are_in_the_smallest_unit_if_their_title_says_so() {
+    for (title, amount) in [
+        ("Amount (smallest unit)", 7),
+        ("amount_base_units", 7),
+        ("Amount in GLD atomic units", 7),
+        ("Amount", 7_000_000),
+    ] {
+        let rows = read_with(&format!("to,{title},token\n@a,7,gold"), None).unwrap();
+        assert_eq!((rows[0].token, rows[0].amount), (Some(GOLD), U256::from(amount)), "{title}");
+    }
+}
+
+#[test]
+fn a_name_is_kept_apart_from_the_note() {
+    for (header, name) in [("Name,Wallet", "Ann Lee"), ("Recipient,Wallet", "Ann Lee"), ("Address,To", "")] {
+        let table = table(&format!("{header},Amount,Note\nAnn Lee,@a,7,March"), None).unwrap();
+        assert_eq!([&table.rows[0].name, &table.rows[0].note], [name, "March"], "{header}");
+        assert_eq!(table.ignored.is_empty(), !name.is_empty(), "{header}");
+    }
+}
+
+#[test]
 fn all_invalid_rows_are_reported_at_once() {
     let failure = read_with("to,amount\n0x12,x\n@a,1\nbbo,2", None).unwrap_err();
     let faults = failure.to_json()["error"]["details"]["faults"].as_array().unwrap().clone();
@@ -181,8 +227,8 @@ fn a_safe_wallet_csv_may_mix_assets_and_ignored_columns_and_rows_are_reported() 
         let read = Vec::from_iter(read.iter().map(|row| (row.token, row.amount.to::<u64>())));
         assert_eq!(read, [(Some(GOLD), 1_500_000), (None, 73_671_443_180_267)]);
     }
-    let table = table("March\nname,to,amount,note\nAnn,@a,1.25E-05,rent", None).unwrap();
-    assert_eq!(table.ignored, ["column \"name\"", "row 1"]);
+    let table = table("March\nteam,to,amount,note\nAnn,@a,1.25E-05,rent", None).unwrap();
+    assert_eq!(table.ignored, ["column \"team\"", "row 1"]);
     assert!(table.doubt.unwrap().contains("may have rounded"));
 }
 

@@ -1,5 +1,6 @@
 //! Interprets the column titles in a table's header.
 
+use super::number::is_currency;
 use super::records::Record;
 use crate::names::trim_pasted;
 use crate::text::amount::Units;
@@ -16,6 +17,10 @@ const PLAIN_WORDS: &str = "amount value a approved at be bonus claim claimed due
     monthly net of open outstanding owed owing paid pay payable payment payout per refund requested reward salary send sent \
     the this to total transfer transferred q1 q2 q3 q4 january february march april may june july august \
     september october november december jan feb mar apr jun jul aug sep oct nov dec earned receive required";
+/// The words that make a title such as `tax amount` a charge, which is not the amount to pay.
+const CHARGES: &str = "tax taxes vat fee fees";
+/// The words that, followed by `unit` or `units`, mean an asset's smallest unit.
+const SMALLEST: &str = "smallest base atomic";
 /// The word stems that mark a column title as possibly naming the payment's asset.
 const ASSET_STEMS: &str =
     "token asset currenc symbol ticker denom erc20 währung waehrung devise moneda moeda valuta";
@@ -69,37 +74,49 @@ impl Titles {
 
     /// Returns the columns that may hold the recipients, most likely first.
     pub(super) fn recipient_columns(&self) -> Vec<usize> {
-        let titled = |names: &[&str]| {
-            Vec::from_iter(names.iter().flat_map(|name| self.columns(|title| title == *name)))
-        };
-        [RECIPIENTS, RECEIVERS].into_iter().map(titled).find(|found| !found.is_empty()).unwrap_or_default()
+        self.recipient_columns_by_priority().concat()
+    }
+
+    /// Returns the columns with a standard title for recipients, and those with another tool's title.
+    pub(super) fn recipient_columns_by_priority(&self) -> [Vec<usize>; 2] {
+        [RECIPIENTS, RECEIVERS]
+            .map(|names| Vec::from_iter(names.iter().flat_map(|name| self.columns(|title| title == *name))))
+    }
+
+    /// Returns the column that is titled `name`.
+    pub(super) fn name_column(&self) -> Option<usize> {
+        self.columns(|title| title == "name").first().copied()
     }
 
     /// Returns the columns that may hold the amounts.
     pub(super) fn amount_columns(&self) -> Vec<usize> {
-        let tests: [fn(&str) -> bool; 4] = [
+        let tests: [fn(&str) -> bool; 5] = [
             |title| title == "amount",
-            |title| title.starts_with("amount "),
-            // Titles such as `tax amount` and `value` have equal priority.
-            |title| list_contains_word(title, "amount") || title == "value",
+            |title| title.starts_with("amount ") && !is_charge(title),
+            |title| list_contains_word(title, "amount") && !is_charge(title) || title == "value",
             |title| title.starts_with("value ") && !list_contains_word(title, "date"),
+            // Such a column is never paid, but choosing it gives an error that names its title.
+            is_charge,
         ];
         tests.into_iter().map(|test| self.columns(test)).find(|found| !found.is_empty()).unwrap_or_default()
     }
 
-    /// Returns another plausible amount column, if the chosen column `amount` has a vague title such as
-    /// `value`.
-    pub(super) fn other_amount_column(&self, amount: usize, own: &Units) -> Option<usize> {
+    /// Returns the columns whose titles suggest that they, and not the chosen column `amount`, may be the one to pay.
+    pub(super) fn rival_amount_columns(&self, amount: usize, own: &Units) -> Vec<usize> {
+        let is_vague = !self.0[amount].starts_with("amount");
         let is_rival = |title: &str| {
-            !title.is_empty()
-                && (own.decimals_of(title).is_some()
-                    || list_contains_word("quantity qty salary payout net", title))
+            let has_word = |word| list_contains_word(title, word);
+            let is_foreign = words(title).any(|word| is_currency(word) && own.decimals_of(word).is_none());
+            let is_plain = words(title)
+                .all(|word| list_contains_word(PLAIN_WORDS, word) || own.decimals_of(word).is_some());
+            let names_payment = has_word("amount") || is_plain && (has_word("net") || has_word("payout"));
+            let names_quantity =
+                own.decimals_of(title).is_some() || list_contains_word("quantity qty salary", title);
+            names_payment && !is_charge(title) && !is_foreign || is_vague && names_quantity
         };
-        let rival = self.columns(is_rival).first().copied()?;
-        if self.0[amount].starts_with("amount") {
-            return None;
-        }
-        Some(rival)
+        let mut rivals = self.columns(|title| !title.is_empty() && is_rival(title));
+        rivals.retain(|column| *column != amount);
+        rivals
     }
 
     /// Classifies a column other than the recipient and the amount by its title.
@@ -145,8 +162,12 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     };
     // A token's name may have a hyphen.
     let parts = title.split([' ', '(', ')']).filter(|part| !part.is_empty());
-    let all = parts
-        .flat_map(|part| if own.decimals_of(part).is_some() { vec![part] } else { words(part).collect() });
+    let mut all: Vec<_> = parts
+        .flat_map(|part| if own.decimals_of(part).is_some() { vec![part] } else { words(part).collect() })
+        .collect();
+    if let Some(position) = all.windows(2).position(is_smallest_unit) {
+        all.drain(position..position + 2);
+    }
     // Capitals turn an ordinary word into a ticker symbol, as in `Amount (PAY)`.
     let is_symbol = |word: &str| {
         word.len() > 2
@@ -154,10 +175,35 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
             && title.contains(char::is_lowercase)
             && !list_contains_word("amount value", word)
     };
-    let units = all.filter(|word| {
+    let units = all.into_iter().filter(|word| {
         is_symbol(word) || !list_contains_word(PLAIN_WORDS, word) && !is_year(word) && !is_month(word)
     });
     units.map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned()).collect()
+}
+
+/// Returns true if a title or a caption says that amounts are in the asset's smallest unit, as in `Amount (base units)`.
+pub(super) fn names_smallest_unit(text: &str) -> bool {
+    Vec::from_iter(words(&trim_pasted(text))).windows(2).any(is_smallest_unit)
+}
+
+fn is_smallest_unit(pair: &[&str]) -> bool {
+    matches!(pair, [first, second] if list_contains_word(SMALLEST, first) && list_contains_word("unit units", second))
+}
+
+/// Returns true for a title such as `tax amount` or `amount of fees (SYN)`, but not for `amount after tax`.
+fn is_charge(title: &str) -> bool {
+    let words: Vec<_> = words(title).filter(|word| *word != "of").collect();
+    let precedes_amount = |position: usize| words.get(position + 1) == Some(&"amount");
+    let follows_amount = |position: usize| words[..position] == ["amount"];
+    // `Pre-tax amount` and `after tax amount` are what is paid.
+    let is_qualified = words.iter().any(|word| {
+        list_contains_word(
+            "pre post before after with without incl including excl excluding ex less net free",
+            word,
+        )
+    });
+    let mut charges = (0..words.len()).filter(|position| list_contains_word(CHARGES, words[*position]));
+    !is_qualified && charges.any(|position| precedes_amount(position) || follows_amount(position))
 }
 
 /// Looks for a unit other than the default in a caption above a payment table, such as the `EUR` in `Amount

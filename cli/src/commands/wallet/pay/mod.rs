@@ -145,7 +145,10 @@ impl Pay {
         // Token contracts are untrusted code, so their failures must not block a list in another asset.
         let known = Token::in_book_unchecked(session).unwrap_or_default();
         let tokens = Tokens::new(asset.token(), &known, &find);
-        let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve).with_tokens(&tokens).read(text);
+        let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve)
+            .with_tokens(&tokens)
+            .with_names()
+            .read(text);
         let table = table.map_err(|failure| failure.with_location(&self.file.display().to_string()))?;
         Ok((table, Assets::new(tokens.into_found().into_iter().chain(asset.token().cloned()))))
     }
@@ -234,8 +237,9 @@ impl Paying<'_> {
             .hint("wait for that command to finish; `synod wallet runs` shows its progress"))
     }
 
-    fn entry(&self, Row { number, to, token, amount, note }: Row) -> Entry {
-        Entry::new(number, Transfer { token, to, amount }, note, self.fees.gas_limit.0)
+    fn entry(&self, Row { number, to, token, amount, note, name }: Row) -> Entry {
+        let transfer = Transfer { token, to, amount };
+        Entry { recipient_name: name, ..Entry::new(number, transfer, note, self.fees.gas_limit.0) }
     }
 
     /// Returns true if any row still needs to be paid or confirmed.

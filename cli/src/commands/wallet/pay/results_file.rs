@@ -80,7 +80,7 @@ fn format_result_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> Str
     let cells = [
         Cell::Number(&entry.row.to_string()),
         Cell::Own(&format_address(&transfer.to)),
-        Cell::Text(name.as_ref().map_or("", AsRef::as_ref)),
+        Cell::Text(name.as_ref().map_or(&entry.recipient_name, AsRef::as_ref)),
         Cell::Number(&asset.format_without_unit(transfer.amount)),
         Cell::Text(&entry.note),
         Cell::Own(if is_of_another { "skipped" } else { status.label() }),

@@ -134,6 +134,7 @@ impl Engine {
             if owed.origin.as_ref().is_some_and(|origin| !payment.is_in_run(&origin.run)) {
                 payment.origin.clone_from(&owed.origin);
                 payment.note.clone_from(&owed.note);
+                payment.recipient_name.clone_from(&owed.recipient_name);
                 payment.is_repeated = owed.is_repeated;
             }
             if matches!(job.request.kind, RequestKind::Resume(_)) {

@@ -27,6 +27,8 @@ pub struct Entry {
     pub row: usize,
     pub transfer: Transfer,
     pub note: String,
+    /// What the file calls the recipient, or an empty string.
+    pub recipient_name: String,
     /// The gas limit for this row's transaction.
     pub gas: u64,
     /// The journal key of the payment that was started or completed for this row, if any.
@@ -49,6 +51,7 @@ impl Entry {
             row,
             transfer,
             note,
+            recipient_name: String::new(),
             gas,
             payment: None,
             is_skipped: false,
@@ -173,6 +176,7 @@ impl<'a> List<'a> {
                 call: entry.transfer.into(),
                 origin,
                 note: entry.note.clone(),
+                recipient_name: entry.recipient_name.clone(),
                 created_at,
                 ..Payment::default()
             };
