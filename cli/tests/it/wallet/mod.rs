@@ -8,6 +8,7 @@ mod early_retries;
 mod false_responses;
 mod keys;
 mod library_calls;
+mod list_columns;
 mod owed_payments;
 mod passwords;
 mod payment_lists;

@@ -19,10 +19,17 @@ pub struct Book<'a> {
     pub session: &'a Session,
     pub of: Account,
     labels: Labels,
-    notes: HashMap<TransactionId, String>,
+    annotations: HashMap<TransactionId, Annotation>,
     tokens: BTreeMap<Address, Token>,
     /// The ids of third-party transactions that transferred zero tokens from or to the account.
     pub unasked: BTreeSet<TransactionId>,
+}
+
+/// What the journal knows about a transaction, and the chain does not.
+struct Annotation {
+    note: String,
+    recipient: Address,
+    recipient_name: String,
 }
 
 impl<'a> Book<'a> {
@@ -32,17 +39,17 @@ impl<'a> Book<'a> {
         session: &'a Session,
         of: Account,
     ) -> Outcome<Self> {
-        let notes = Store::read(wallet, &session.network, of.address).and_then(load_notes).unwrap_or_else(
-            |failure| {
+        let annotations = Store::read(wallet, &session.network, of.address)
+            .and_then(load_annotations)
+            .unwrap_or_else(|failure| {
                 output.warning(&format_args!("the notes are missing: {failure}"));
                 HashMap::new()
-            },
-        );
+            });
         Ok(Self {
             session,
             of,
             labels: Labels::read(wallet)?,
-            notes,
+            annotations,
             tokens: BTreeMap::new(),
             unasked: BTreeSet::new(),
         })
@@ -106,7 +113,15 @@ impl<'a> Book<'a> {
 
     /// Returns the wallet's note for the payment behind a history entry, or an empty string.
     pub fn note(&self, item: &HistoryItem) -> &str {
-        item.id.and_then(|id| self.notes.get(&id)).map_or("", String::as_str)
+        item.id.and_then(|id| self.annotations.get(&id)).map_or("", |annotation| &annotation.note)
+    }
+
+    /// Returns what a payment list has called the recipient of a history entry. A token transfer's transaction goes to
+    /// the token's contract, and so has no such name.
+    pub fn name_in_list(&self, item: &HistoryItem) -> Option<&str> {
+        let Annotation { recipient, recipient_name, .. } = self.annotations.get(&item.id?)?;
+        let is_payment = self.is_outgoing(item) && item.to == Some(*recipient);
+        (is_payment && !recipient_name.is_empty()).then_some(recipient_name)
     }
 
     /// Returns true if the account is the sender of the history entry.
@@ -131,16 +146,21 @@ fn is_zero_token_transfer(item: &HistoryItem) -> bool {
     item.kind == HistoryKind::Token && item.value.is_zero()
 }
 
-/// Loads the notes of an account's payments from its journal, keyed by transaction id.
-fn load_notes(mut store: Store) -> Outcome<HashMap<TransactionId, String>> {
-    let mut notes = HashMap::new();
+/// Loads the notes and the recipients' names of an account's payments from its journal, keyed by transaction id.
+fn load_annotations(mut store: Store) -> Outcome<HashMap<TransactionId, Annotation>> {
+    let mut annotations = HashMap::new();
     for slot in store.whole_journal()?.slots() {
         for attempt in &slot.attempts {
-            let note = &slot.payments[attempt.payment].note;
-            if !note.is_empty() {
-                notes.insert(attempt.id, note.clone());
+            let payment = &slot.payments[attempt.payment];
+            if !payment.note.is_empty() || !payment.recipient_name.is_empty() {
+                let annotation = Annotation {
+                    note: payment.note.clone(),
+                    recipient: payment.call.amount_sent().to,
+                    recipient_name: payment.recipient_name.clone(),
+                };
+                annotations.insert(attempt.id, annotation);
             }
         }
     }
-    Ok(notes)
+    Ok(annotations)
 }

@@ -179,6 +179,7 @@ impl Counted<'_> {
             let transfers = transfers.remove(&Some(*token)).unwrap_or_default();
             rows.extend(rows::reconcile_token_balances(book, &self.span, *token, *first, transfers)?);
         }
+        rows::remove_empty_transactions(&mut items);
         rows.append(&mut items);
         rows.sort_by_key(Row::sort_key);
         Ok(rows)
@@ -237,6 +238,7 @@ fn format_row(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mar
     let other = item.map(|item| book.counterparty(item)).transpose()?.flatten();
     let name = other.map(|other| book.account(other)).transpose()?.and_then(|other| other.name);
     let name = name.as_ref().map(AsRef::as_ref).or(other.and_then(|other| book.label(other)));
+    let name = name.or_else(|| book.name_in_list(item?));
     let (kind, note) = match &row.cause {
         Cause::Opening => ("opening", "the balance at the start of the period"),
         Cause::Closing => ("closing", "the balance at the end of the period"),

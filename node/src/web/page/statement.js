@@ -3,7 +3,7 @@
 // SYN balances are calculated backwards from the current balance, and must reach zero. Token balances are queried
 // before and after each block with a transfer. Any difference that the transfers do not explain gets its own row.
 //
-// The file lacks payment notes, because only the wallet stores them.
+// The file lacks the notes and names from payment lists, because only the wallet stores them.
 
 import { givenNames, localNames } from "./contacts.js";
 import { download } from "./dom.js";
@@ -60,7 +60,11 @@ export async function statement(holder, progress = () => {}) {
       rows.push({ ...row, time: times.get(row.height) ?? (await node.call("synod_block", row.height)).time });
   rows.sort((one, other) => one.height - other.height);
   const lines = [HEADER];
-  for (const row of rows) lines.push(await line(row, holder, base));
+  // Without fees, each token payment would otherwise have a second row of 0 SYN.
+  const explained = new Set(rows.filter(({ kind }) => kind).map(({ id }) => id));
+  const isEmpty = ({ kind, id, value, fee }) =>
+    !kind && BigInt(value) === 0n && fee === 0n && explained.has(id);
+  for (const row of rows) if (!isEmpty(row)) lines.push(await line(row, holder, base));
   return `${lines.join("\n")}\n`;
 }
 

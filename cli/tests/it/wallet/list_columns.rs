@@ -1,0 +1,43 @@
+//! Tests what becomes of a list's names and units, and that `init` reads a table as `wallet pay` does.
+
+use crate::support::contracts::ONE_NODE;
+use crate::support::net::Net;
+use crate::support::wallet_fixture::person;
+use crate::support::{Home, ran};
+use crate::wallet::bookkeeping::write;
+
+#[test]
+fn a_statement_without_fees_has_one_row_for_a_token_payment_with_the_lists_name() {
+    let (net, _) = Net::up(&[&ONE_NODE[..], &["--free"]].concat());
+    let token = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
+    net.json(&[
+        "contract", "deploy", token, "--args", "Gold", "GLD", "9", "--from", "dev5", "--name", "gold",
+    ]);
+    let pay = |name: &str| {
+        let text = format!("Name,Wallet,Amount (base units),Note\n{name},{},7,wage\n", person(0));
+        net.json(&["wallet", "pay", &write(&net, "pay.csv", &text), "--from", "dev5", "--token", "gold"])
+    };
+    let paid = pay("Ann Lee");
+    assert_eq!(paid["rows"][0]["amount"], "7");
+    // The name is no part of the digest, so the list resumes its run.
+    assert_eq!(pay("Ann Miller")["run"], paid["run"]);
+
+    let statement = ran(net.synod(&["wallet", "history", "dev5", "--csv"])).stdout;
+    let rows: Vec<_> = statement.lines().filter(|row| row.ends_with(",wage")).collect();
+    assert!(matches!(rows[..], [row] if row.contains(",Ann Lee,gold (GLD),")), "{statement}");
+}
+
+#[test]
+fn init_rejects_a_commented_row_and_two_amount_columns() {
+    let home = Home::new();
+    let file = home.folder().join("alloc.csv");
+    let directory = home.folder().join("network");
+    for (text, problem) in [
+        (format!("name,to,amount\nAnn,{},1\n# Sean,{},2\n", person(0), person(1)), "commented out"),
+        (format!("to,amount,net amount\n{},2,1\n", person(0)), "hold amounts"),
+    ] {
+        std::fs::write(&file, text).unwrap();
+        let ended = home.run(&["init", directory.to_str().unwrap(), "--alloc-file", file.to_str().unwrap()]);
+        assert!(ended.code == 2 && ended.stderr.contains(problem), "{ended:?}");
+    }
+}
