@@ -89,6 +89,12 @@ impl Password {
         }
         forms
     }
+
+    /// Returns the password in Unicode NFKC, which also replaces characters such as "²" with plain ones. That would
+    /// weaken a password, so only the keystores of other tools are tried with this form.
+    pub fn compatibility_form(&self) -> Zeroizing<String> {
+        Zeroizing::new(self.text.nfkc().collect())
+    }
 }
 
 /// Two passwords are equal if their normalised forms are equal.

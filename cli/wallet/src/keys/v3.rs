@@ -89,10 +89,15 @@ impl Keystore {
         }
     }
 
-    /// Decrypts the key, trying each Unicode form of `password`, because other tools do not normalise
-    /// passwords.
+    /// Decrypts the key, trying each Unicode form of `password`, because most tools do not normalise
+    /// passwords, and ethers normalises them to NFKC.
     pub fn open_with(&self, password: &Password) -> Result<EthereumKey, KeystoreError> {
-        for form in password.forms() {
+        let mut forms = password.forms();
+        let compatibility_form = password.compatibility_form();
+        if !forms.contains(&compatibility_form) {
+            forms.push(compatibility_form);
+        }
+        for form in forms {
             match self.open(form.as_bytes()) {
                 Err(KeystoreError::Password) => {}
                 opened => return opened,
@@ -154,30 +159,32 @@ fn deserialize_hex<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, 
 mod tests {
     use super::*;
 
-    /// A keystore must open even if its password had a decomposed "ä", as macOS may produce, or a byte order
-    /// mark.
-    #[test]
-    fn a_keystore_opens_with_any_unicode_form_of_its_password() {
+    const SECRET: [u8; 32] = [7; 32];
+
+    fn keystore_encrypted_with(password: &str) -> Keystore {
         let salt = [5; 32];
         let iv = [6; 16];
-        let secret = [7; 32];
-        for sealed_with in ["B\u{E4}r", "Ba\u{308}r", "\u{FEFF}Ba\u{308}r"] {
-            let kdf = Kdf::Pbkdf2 { c: 2, salt: Bytes::from(salt) };
-            let derived = kdf.derive(sealed_with.as_bytes()).unwrap();
-            let mut ciphertext = secret;
-            let cipher = ctr::Ctr128BE::<Aes128>::new_from_slices(&derived[..16], &iv);
-            cipher.unwrap().apply_keystream(&mut ciphertext);
-            let mac = keccak256([&derived[16..], &ciphertext[..]].concat());
-            let store = serde_json::json!({"version": 3, "crypto": {
-                "cipher": "aes-128-ctr", "cipherparams": {"iv": hex::encode(iv)}, "ciphertext": hex::encode(ciphertext),
-                "kdf": "pbkdf2", "kdfparams": {"c": 2, "salt": hex::encode(salt)}, "mac": mac}});
-            let store = Keystore::from_json(&store.to_string()).unwrap();
-            assert_eq!(
-                *store.open_with(&Password::new("B\u{E4}r")).unwrap().to_bytes(),
-                secret,
-                "{sealed_with:?}"
-            );
-            assert_eq!(store.open_with(&Password::new("Bar")).unwrap_err(), KeystoreError::Password);
+        let kdf = Kdf::Pbkdf2 { c: 2, salt: Bytes::from(salt) };
+        let derived = kdf.derive(password.as_bytes()).unwrap();
+        let mut ciphertext = SECRET;
+        let cipher = ctr::Ctr128BE::<Aes128>::new_from_slices(&derived[..16], &iv);
+        cipher.unwrap().apply_keystream(&mut ciphertext);
+        let mac = keccak256([&derived[16..], &ciphertext[..]].concat());
+        let store = serde_json::json!({"version": 3, "crypto": {
+            "cipher": "aes-128-ctr", "cipherparams": {"iv": hex::encode(iv)}, "ciphertext": hex::encode(ciphertext),
+            "kdf": "pbkdf2", "kdfparams": {"c": 2, "salt": hex::encode(salt)}, "mac": mac}});
+        Keystore::from_json(&store.to_string()).unwrap()
+    }
+
+    /// A keystore must open even if its password had a decomposed "ä", as macOS may produce, or a byte order
+    /// mark, or if ethers has replaced its "²".
+    #[test]
+    fn a_keystore_opens_with_any_unicode_form_of_its_password() {
+        for sealed_with in ["B\u{E4}r²", "Ba\u{308}r²", "\u{FEFF}Ba\u{308}r²", "B\u{E4}r2"] {
+            let store = keystore_encrypted_with(sealed_with);
+            let key = store.open_with(&Password::new("B\u{E4}r²")).unwrap();
+            assert_eq!(*key.to_bytes(), SECRET, "{sealed_with:?}");
+            assert_eq!(store.open_with(&Password::new("Bar²")).unwrap_err(), KeystoreError::Password);
         }
     }
 
