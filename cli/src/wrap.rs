@@ -1,13 +1,11 @@
-//! Breaks lines between words, without cutting a command or a table's row.
+//! Breaks lines between words, without cutting a command.
 
 use std::os::fd::AsFd;
 
-/// The indentation of a hash or a command that moves out of a table's row.
+/// The indentation at which a table's row continues.
 const MOVED_INDENTATION: usize = 4;
 /// The column beyond which a gap no longer counts as the end of a row's label.
 const MAX_LABEL_COLUMNS: usize = 24;
-/// The number of hexadecimal digits in an address. Hashes and keys have more.
-const ADDRESS_DIGITS: usize = 40;
 /// The programs whose commands are printed without backticks.
 const PROGRAMS: [&str; 4] = ["synod", "cargo", "minerd", "export"];
 /// The units that stay on the line of their amount.
@@ -85,7 +83,7 @@ fn break_line(line: &str, columns: usize) -> String {
         // A full line is at column `columns`, and one that the terminal has wrapped is beyond it.
         let used = if column > columns + 1 { (column - 1) % columns + 1 } else { column };
         let is_cut = length > 0 && used + length > columns;
-        let may_move = !result.trim().is_empty() && (!is_table_row || is_command_hash_or_address(piece));
+        let may_move = !result.trim().is_empty();
         if is_cut && may_move && margin + length <= columns {
             column = indentation.min(columns - length);
             result.truncate(result.trim_end().len());
@@ -142,12 +140,6 @@ fn hanging_indentation(line: &str) -> usize {
     column.filter(|column| *column <= MAX_LABEL_COLUMNS).unwrap_or(margin + 2)
 }
 
-/// Returns true for a command, a hash or an address, which users copy.
-fn is_command_hash_or_address(piece: &str) -> bool {
-    let mut digit_runs = piece.split(|letter: char| !letter.is_ascii_hexdigit());
-    piece.contains("synod ") || digit_runs.any(|digits| digits.len() >= ADDRESS_DIGITS)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -178,9 +170,9 @@ mod tests {
     }
 
     #[test]
-    fn a_row_of_a_table_stays_whole_unless_the_margin_would_cut_its_hash() {
-        let row = "node0  ready  block 12  follows the leader of the committee";
-        assert_eq!(wrap_to_columns(row, 40), row);
+    fn a_row_of_a_table_breaks_between_words_and_before_a_hash() {
+        let row = "  immature   10 SYN  can be spent in part from block 101";
+        assert_eq!(wrap_to_columns(row, 44), "  immature   10 SYN  can be spent in part\n    from block 101");
         let hash = format!("0x{}", "ab".repeat(32));
         let line = format!("to alice  block 1, final  {hash}\n");
         assert_eq!(wrap_to_columns(&line, 80), format!("to alice  block 1, final\n    {hash}\n"));
