@@ -11,7 +11,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, LogsRequest, StatusView};
-use synod_types::{B256, Height};
+use synod_types::{Address, B256, Height};
 
 use super::{ContractSession, ResolvedContract, Target, proxy};
 use crate::client::{CallError, interrupt};
@@ -21,9 +21,6 @@ use crate::contract::event::selectors;
 use crate::decoder::{Decoder, EventLine, UpgradeTracker};
 use crate::failure::{Exit, Failure, Outcome};
 
-/// The number of recent blocks searched for events by default. The node also scans this many blocks per page
-/// of results.
-const RECENT: u64 = 1_000;
 /// The interval at which `--follow` polls the node for new events.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The number of printed events that `--follow` remembers, to report them as removed after a reorganisation.
@@ -34,6 +31,9 @@ const RETRY_LIMIT: u32 = 120;
 /// Show a contract's events
 ///
 /// Prints one line per event, oldest first; with --json, one object per line.
+///
+/// If the node lacks early blocks that may hold events, the command prints the later events, and then fails with
+/// the range that it could not search. With --follow, it reports that range first, and continues.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod contract events TOKEN\n  synod contract events TOKEN Transfer --from-block 10 --follow\n  synod contract events 0x5FbDB2315678afecb367f032d93F642f64180aa3 --abi out/Token.json --json"
@@ -43,7 +43,7 @@ pub(crate) struct Events {
     target: Target,
     /// Show only events with this name or signature
     event: Option<String>,
-    /// First block to search [default: search the last 1,000 blocks]
+    /// First block to search [default: the start of the chain]
     #[arg(long, value_name = "HEIGHT")]
     from_block: Option<u64>,
     /// Last block to search [default: the latest block]
@@ -71,9 +71,13 @@ impl Events {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::open_for_target(context, &self.target)?;
         let found = self.target.resolve_contract(context, &contracts)?;
-        let tip = contracts.session.status.head.height.0;
-        let from = self.from_block.unwrap_or(tip.saturating_sub(RECENT - 1));
-        if let Some(to) = self.to_block.filter(|to| *to < from) {
+        let (from, unsearched) = match self.from_block {
+            Some(from) => (from, None),
+            None => default_start(&contracts.session, found.account.address),
+        };
+        if let (Some(from), Some(to)) = (self.from_block, self.to_block)
+            && to < from
+        {
             return Err(Failure::usage(codes::BAD_RANGE, format!("block {to} is before block {from}")));
         }
         let mut printer = EventPrinter {
@@ -90,10 +94,17 @@ impl Events {
             is_history_truncated: false,
         };
         if self.follow {
+            match unsearched {
+                // With --json, a warning would be hidden.
+                Some(failure) if context.output.is_json() => context.output.failure(&failure),
+                Some(failure) => context.output.warning(failure),
+                None => {}
+            }
             return printer.follow();
         }
         // The node caps the range at its tip.
-        printer.print_new(Height(self.to_block.unwrap_or(u64::MAX))).map_err(Failure::from)
+        printer.print_new(Height(self.to_block.unwrap_or(u64::MAX)))?;
+        unsearched.map_or(Ok(()), Err)
     }
 
     fn filter(&self, found: &ResolvedContract) -> Outcome<LogsFilter> {
@@ -103,6 +114,35 @@ impl Events {
         };
         Ok(LogsFilter { addresses: vec![found.account.address], topics })
     }
+}
+
+/// Returns the first block that the node can search, and an error if the contract may have earlier events.
+fn default_start(session: &Session, contract: Address) -> (u64, Option<Failure>) {
+    let last_missing = session.status.base_height.0;
+    if last_missing == 0 {
+        return (0, None);
+    }
+    let first_kept = last_missing.saturating_add(1);
+    if was_deployed_in_kept_blocks(session, contract) {
+        return (first_kept, None);
+    }
+    let message = format!(
+        "blocks 1 to {last_missing} were not searched, because this node lacks them, so events may be missing"
+    );
+    let failure = Failure::new(Exit::Indeterminate, codes::PRUNED, message)
+        .hint(format!(
+            "use --rpc with a node that has all blocks; if the later events are enough, add --from-block {first_kept}"
+        ))
+        .details(serde_json::json!({ "first_height": first_kept }));
+    (first_kept, Some(failure))
+}
+
+/// True if the contract has code now, but had none in the oldest state that follows all missing blocks.
+fn was_deployed_in_kept_blocks(session: &Session, contract: Address) -> bool {
+    let StatusView { base_height, state_height, .. } = session.status;
+    let oldest = BlockReference::Height(base_height.max(state_height.unwrap_or_default()));
+    session.node.code_at(contract, oldest).is_ok_and(|then| then.code.is_empty())
+        && session.node.code(contract).is_ok_and(|now| !now.code.is_empty())
 }
 
 struct EventPrinter<'a> {

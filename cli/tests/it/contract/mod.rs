@@ -2,4 +2,5 @@
 
 mod decoding;
 mod development;
+mod events;
 mod untrusted_input;
