@@ -8,6 +8,10 @@ use synod_types::{Address, B256, U256};
 /// The signature hash (first topic) of the event `Transfer(address,address,uint256)`.
 pub const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
 
+/// The selectors of ERC-20's `transfer` and `transferFrom`, with the position of the recipient among their arguments.
+const TRANSFER_FUNCTIONS: [([u8; 4], usize); 2] =
+    [([0xa9, 0x05, 0x9c, 0xbb], 0), ([0x23, 0xb8, 0x72, 0xdd], 1)];
+
 /// An ERC-20 `Transfer` event with a non-zero amount. Any contract can emit one, so always check `token`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct TokenTransfer {
@@ -23,6 +27,15 @@ pub struct TokenTransfer {
     /// The amount in the token's smallest unit.
     #[serde(with = "text")]
     pub amount: U256,
+}
+
+/// Returns the recipient argument if `data` calls `transfer` or `transferFrom`. Trailing call data is ignored, as
+/// token contracts also ignore it.
+pub fn recipient_in_call(data: &[u8]) -> Option<Address> {
+    TRANSFER_FUNCTIONS.iter().find_map(|(selector, position)| {
+        let arguments = data.strip_prefix(selector)?;
+        Some(Address::from_slice(&arguments.chunks_exact(32).nth(*position)?[12..]))
+    })
 }
 
 /// Returns the token transfers among a transaction's logs.

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use synod_api::codes;
 use synod_api::types::{ProofView, TransactionView};
-use synod_types::{Address, Bytes, Header, Height, U256};
+use synod_types::{Address, Bytes, Commitment, Header, Height, U256, UnixMillis};
 
 use self::payment::ProvenPayment;
 use crate::check::proofs::{self, Entry, PaymentProof};
@@ -45,6 +45,8 @@ pub enum ProofSubject {
 pub struct ClaimedBlock {
     pub header: Header,
     pub height: Height,
+    /// The block's timestamp, which the header's hash covers.
+    pub time: UnixMillis,
     /// The headers that link the proof's block to a later, certified block.
     headers: Vec<Bytes>,
     certificate: Option<Bytes>,
@@ -101,7 +103,14 @@ impl ProofFile {
                 balance: proof.account.balance,
                 nonce: proof.account.nonce,
             },
-            block: ClaimedBlock { header: proof.header, height, headers: Vec::new(), certificate, epochs },
+            block: ClaimedBlock {
+                header: proof.header,
+                height,
+                time: block_time(&proof.header, &proof.commitment),
+                headers: Vec::new(),
+                certificate,
+                epochs,
+            },
         })
     }
 
@@ -117,12 +126,17 @@ impl ProofFile {
             block: ClaimedBlock {
                 header: block.header,
                 height,
+                time: block_time(&block.header, &block.commitment),
                 headers,
                 certificate: inclusion.certificate,
                 epochs,
             },
         })
     }
+}
+
+fn block_time(header: &Header, commitment: &Commitment) -> UnixMillis {
+    UnixMillis(u64::from(header.time) * 1000 + u64::from(commitment.millis))
 }
 
 /// Returns the failure for a proof that does not hold.

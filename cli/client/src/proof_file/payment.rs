@@ -1,8 +1,8 @@
 //! Determines what a proven transaction paid, from its value and its ERC-20 `Transfer` events, and compares
 //! the result with the payment that the caller expects.
 //!
-//! If the caller expects only an account, and neither a token nor an amount, the called contract also
-//! matches. A token that returned `false` without a `Transfer` event counts as a failed payment. Without
+//! An expected account must have received a positive amount of the expected asset, which is SYN unless the caller
+//! names a token: any contract can emit `Transfer` events. A token that returned `false` without a `Transfer` event counts as a failed payment. Without
 //! either sign, the proof does not show whether tokens arrived.
 
 use serde::Serialize;
@@ -13,11 +13,7 @@ use synod_types::amount::format_syn;
 use synod_types::{Address, U256};
 
 use crate::failure::{Exit, Failure, Outcome};
-use crate::token_transfer::{TRANSFER, TokenTransfer, net_received, transfers_in};
-
-/// The selectors of ERC-20's `transfer` and `transferFrom`, with the position of the recipient among their arguments.
-const TRANSFER_FUNCTIONS: [([u8; 4], usize); 2] =
-    [([0xa9, 0x05, 0x9c, 0xbb], 0), ([0x23, 0xb8, 0x72, 0xdd], 1)];
+use crate::token_transfer::{TRANSFER, TokenTransfer, net_received, recipient_in_call, transfers_in};
 
 /// A transaction and its receipt, both proven to be in a block.
 #[derive(Debug, Serialize)]
@@ -31,7 +27,8 @@ pub struct ProvenPayment {
 /// The recipient, asset and amount that a payment must have.
 pub struct Expected {
     pub account: Option<Address>,
-    /// True if the user requires a specific asset: `token`, or SYN if `token` is `None`.
+    /// True if the user has named the asset: `token`, or SYN if `token` is `None`. With an `account`, that asset is
+    /// required in either case.
     pub names_asset: bool,
     pub token: Option<Address>,
     pub amount: Option<U256>,
@@ -64,17 +61,8 @@ impl ProvenPayment {
             };
         };
         let name = format_address(&account);
-        if !expected.names_asset {
-            let mut incoming = self.token_transfers.iter().filter(|transfer| transfer.to == account);
-            if is_addressed
-                || incoming.any(|transfer| !self.net_amount_received(account, Some(transfer.token)).is_zero())
-            {
-                return Ok(());
-            }
-            return Err(format!(
-                "it is about {}, not about {name}",
-                describe_recipient(self.intended_recipient().or(called))
-            ));
+        if expected.token.is_none() && called == Some(account) && self.transaction.sender == account {
+            return Err(format!("{name} has only paid itself"));
         }
         let received = self.net_amount_received(account, expected.token);
         match (expected.amount, expected.token) {
@@ -116,13 +104,9 @@ impl ProvenPayment {
             .hint("check the recipient's balance at your own node"))
     }
 
-    /// Returns the recipient argument if the transaction calls `transfer` or `transferFrom`. Trailing call
-    /// data is ignored, as token contracts also ignore it.
+    /// Returns the recipient argument if the transaction calls `transfer` or `transferFrom`.
     pub fn intended_recipient(&self) -> Option<Address> {
-        TRANSFER_FUNCTIONS.iter().find_map(|(selector, position)| {
-            let arguments = self.transaction.data.strip_prefix(selector)?;
-            Some(Address::from_slice(&arguments.chunks_exact(32).nth(*position)?[12..]))
-        })
+        recipient_in_call(&self.transaction.data)
     }
 
     /// Returns the net amount of `token` that `account` received or, for `None`, the SYN sent to it.

@@ -75,17 +75,17 @@ impl ProofFile {
                 derive_committee(block, genesis.hash(), first).map_err(TrustError::Invalid)?;
             return verify_certificate(block, &committee, weakest).map_err(TrustError::Invalid);
         }
+        // Work does not show a block's network: anyone can mine a private chain and pay any address on it. A genesis
+        // does not help either, because a mined header names only its parent.
+        let must_be_on_network = genesis.is_some() || matches!(self.subject, ProofSubject::Payment(_));
         match block.header.bits {
             // A committee's blocks have no proof of work, so their `bits` field is zero.
-            0 if trusted.is_some() => Ok(TrustBasis::Hash),
             0 if genesis.is_some() => Err(TrustError::Invalid(
                 "the block was produced by a committee, but the genesis does not define one".to_owned(),
             )),
+            0 if trusted.is_some() => Ok(TrustBasis::Hash),
             0 => Err(TrustError::NeedsGenesis),
-            // Work alone is not enough: anyone can mine a private chain and pay any address on it.
-            _ if trusted.is_none() && matches!(self.subject, ProofSubject::Payment(_)) => {
-                Err(TrustError::NeedsBlockHash(block.height))
-            }
+            _ if trusted.is_none() && must_be_on_network => Err(TrustError::NeedsBlockHash(block.height)),
             _ if block.height == Height(0) => Ok(TrustBasis::Work { work: U256::ZERO.to_string() }),
             _ => {
                 let work = verified_work(&block.header, hash).map_err(TrustError::Invalid)?;

@@ -8,10 +8,12 @@ use synod_ledger::state::{Account, leaves};
 use synod_ledger::trie::{Leaf, Trie};
 use synod_types::amount::SYN;
 use synod_types::block::{FORMAT_VERSION, HEADER_VERSION, transactions_root};
-use synod_types::{Address, B256, BlockHash, Commitment, Gas, Header, Height, U256, codec};
+use synod_types::{Address, B256, BlockHash, Commitment, Gas, Header, Height, U256, UnixMillis, codec};
 
 use crate::support;
-use crate::support::Home;
+use crate::support::contracts::ONE_NODE;
+use crate::support::net::Net;
+use crate::support::{Home, token};
 
 const BITS: u32 = 0x207f_ffff;
 
@@ -87,6 +89,42 @@ fn proofs_of_an_existing_and_a_missing_account_verify_offline() {
     let absent = serde_json::to_value(proof_of(Address::repeat_byte(77))).unwrap();
     let verified = verify(&home, &absent, &[]).json();
     assert_eq!((&verified["balance"], &verified["exists"]), (&"0".into(), &false.into()));
+}
+
+#[test]
+fn a_genesis_does_not_vouch_for_a_mined_balance() {
+    let home = Home::new();
+    std::fs::write(home.folder().join("genesis.json"), support::node::genesis(false, 1).to_json()).unwrap();
+    let proof = serde_json::to_value(proof_of(Address::repeat_byte(7))).unwrap();
+    let error = verify(&home, &proof, &["--genesis", "genesis.json"]).error(6);
+    assert!(error["message"].as_str().unwrap().contains("--block"), "{error}");
+    verify(&home, &proof, &["--genesis", "genesis.json", "--block", proof["block_hash"].as_str().unwrap()])
+        .json();
+}
+
+#[test]
+fn an_account_must_have_received_syn_from_another_account_unless_a_token_is_named() {
+    let (net, _) = Net::up(&ONE_NODE);
+    let gold = token::deploy(&net, "gold", token::KEEPS_A_FEE);
+    let folder = net.0.path().display();
+    let verify =
+        format!("chain verify {folder}/proof.json --genesis {folder}/testnet/genesis.json --account dev2");
+    let pay_and_prove = |payment: &str| {
+        let paid = net.run(&format!("wallet send --to dev2 {payment} --json")).json();
+        let id = paid["id"].as_str().unwrap();
+        net.run(&format!("chain proof --payment {id} --out {folder}/proof.json --json")).json()
+    };
+    for payment in ["0 --from dev1", "1 --from dev2", "10 --from dev5 --token gold --force"] {
+        pay_and_prove(payment);
+        assert_eq!(net.run(&format!("{verify} --json")).error_code(6), "proof_refuted", "{payment}");
+    }
+    net.run(&format!("{verify} --token {gold} --json")).json();
+
+    let height = pay_and_prove("1wei --from dev1")["height"].to_string();
+    let time = net.run(&format!("{verify} --json")).json()["time"].as_u64().unwrap();
+    assert_eq!(net.json(&["chain", "block", &height])["time"], time);
+    let date = synod_wallet::text::date::format_to_minute(UnixMillis(time));
+    assert!(net.run(&verify).stdout.contains(&date));
 }
 
 #[test]

@@ -12,11 +12,12 @@ use synod_client::proof_file::payment::{Expected, ProvenPayment};
 use synod_client::proof_file::trust::{TrustBasis, TrustError, Weakest};
 use synod_client::proof_file::{LENGTH_LIMIT, ProofError, ProofFile, ProofSubject, invalid_proof_failure};
 use synod_node::files;
-use synod_types::BlockHash;
 use synod_types::address::format_address;
+use synod_types::{BlockHash, UnixMillis};
 
 use self::payment::{parse_expected_amount, write_payment};
 use crate::context::Context;
+use crate::date;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::count;
@@ -25,9 +26,9 @@ use crate::wallet::names::{Names, address_in};
 
 /// Verify the proof of a balance or a payment offline
 ///
-/// On a committee network, pass --genesis to verify the block's certificate. Under proof of work, a payment
-/// proof requires --block; a balance proof without --block shows only how much work went into the block. To
-/// accept a payment as a merchant, also pass --account, --token and --amount.
+/// On a committee network, pass --genesis to verify the block's certificate. Under proof of work, pass --block
+/// instead; a balance proof with neither flag shows only how much work went into the block. To accept a payment
+/// as a merchant, also pass --account, --token and --amount, and check the sender and the date.
 ///
 /// Exit code 6 means that the proof is invalid, 3 that the payment failed, and 5 that the proof does not show
 /// whether tokens were transferred.
@@ -45,6 +46,8 @@ pub(crate) struct Verify {
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
     /// Require this account as the balance's owner or the payment's recipient (name or address)
+    ///
+    /// The recipient must have received a positive amount of SYN, or of the token given with --token.
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
     /// Require a payment in this ERC-20 token, or in SYN (any contract can emit transfer events)
@@ -64,6 +67,7 @@ struct Verified {
     subject: Subject,
     height: u64,
     block_hash: String,
+    time: UnixMillis,
     trusted: bool,
     #[serde(flatten)]
     ground: TrustBasis,
@@ -101,10 +105,14 @@ impl Verify {
             ground: proof.establish_trust(self.block, genesis.as_ref()).map_err(untrusted_block_failure)?,
             height: proof.block.height.0,
             block_hash: proof.block.header.hash().to_string(),
+            time: proof.block.time,
             trusted: self.block.is_some(),
             subject: proof.subject.into(),
         };
         context.output.result(&verified);
+        if genesis.is_some() && matches!(verified.ground, TrustBasis::Work { .. }) {
+            context.output.warning("a mined block does not name its genesis, so only --block was checked");
+        }
         let Subject::Payment(payment) = &verified.subject else { return Ok(()) };
         if !payment.token_transfers.is_empty() && self.token.is_none() {
             context.output.warning(
@@ -144,7 +152,14 @@ impl Verify {
             .transpose()?;
         let amount =
             self.amount.as_deref().map(|text| parse_expected_amount(context, text, token)).transpose()?;
-        payment.check(&Expected { account, token, amount, names_asset }).map_err(invalid_proof_failure)
+        payment.check(&Expected { account, token, amount, names_asset }).map_err(|problem| {
+            let failure = invalid_proof_failure(problem);
+            if self.token.is_some() || payment.token_transfers.is_empty() {
+                return failure;
+            }
+            // The hint must not name the proof's token, which may be an imitation.
+            failure.hint("if you accept a token, take its address from its issuer, and pass it with --token")
+        })
     }
 }
 
@@ -193,19 +208,20 @@ impl fmt::Display for Verified {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}", self.subject)?;
         writeln!(formatter, "  at block {} {}", self.height, self.block_hash)?;
+        writeln!(formatter, "  dated {} UTC", date::format_to_minute(self.time))?;
         if self.trusted && !matches!(self.ground, TrustBasis::Certificate { .. }) {
-            return write!(formatter, "  which is the block given with --block");
+            return write!(formatter, "  the block is the one given with --block");
         }
         match &self.ground {
             TrustBasis::Work { work } => write!(
                 formatter,
-                "  which shows {work} hashes of work; to confirm that it is on your chain, pass a \
+                "  the block shows {work} hashes of work; to confirm that it is on your chain, pass a \
                  trusted block hash with --block"
             ),
             TrustBasis::Certificate { signers, members, quorum, epoch, genesis, assumes, weakest } => {
                 write!(
                     formatter,
-                    "  which is final: {signers} of the {} of epoch {epoch} of genesis {genesis} signed it; {quorum} {} needed",
+                    "  the block is final: {signers} of the {} of epoch {epoch} of genesis {genesis} signed it; {quorum} {} needed",
                     count(*members as u64, "member"),
                     if *quorum == 1 { "is" } else { "are" }
                 )?;
