@@ -16,7 +16,7 @@ pub(crate) use synod_wallet::session::{Session, has_committee};
 use crate::client::access::Access;
 use crate::client::checks::Checking;
 use crate::client::local_node::{LocalNode, switch_network_command};
-use crate::client::locate::{Located, locate, locate_all, read_testnet_endpoints};
+use crate::client::locate::{Endpoints, Located, locate, locate_all, read_testnet_endpoints};
 use crate::client::{CallError, Node};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::home::Home;
@@ -58,8 +58,8 @@ pub(crate) struct RespondingNode {
 pub(crate) struct Reading {
     pub(crate) node: Node,
     pub(crate) status: StatusView,
-    /// The "not verified" result to report for every response, if the node's network is not the one whose
-    /// genesis hash the wallet trusts. Responses cannot be verified without a trusted genesis hash.
+    /// The "not verified" result to report for every response, if the wallet has no network yet. Responses cannot
+    /// be verified without a trusted genesis hash.
     pub(crate) unpinned: Option<Check>,
 }
 
@@ -74,7 +74,7 @@ impl RespondingNode {
 
     /// Returns an error if this node uses an address of the local test network but belongs to a different
     /// network.
-    pub(crate) fn foreign_network_error(&self) -> Option<Failure> {
+    fn foreign_network_error(&self) -> Option<Failure> {
         let own = self.own_genesis.as_ref()?;
         let url = self.node.url();
         let network = Network::from(&self.status);
@@ -146,7 +146,8 @@ impl Context {
         Ok(Keystore::new(&self.wallet_directory()?))
     }
 
-    /// Returns a client for the preferred node, without checking that the node responds.
+    /// Returns a client for the preferred node, without checking that the node responds, or to which network it
+    /// belongs. To show a chain's data, use [`Self::node_of_wallet_network`].
     ///
     /// # Errors
     /// Fails if the node's address is invalid.
@@ -178,8 +179,7 @@ impl Context {
     /// Fails if no node responds.
     pub(crate) fn responding_node(&self) -> Outcome<RespondingNode> {
         let (node, status) = self.first_responding_node()?;
-        let Some(own) = read_testnet_endpoints(&self.home()?)?.filter(|own| own.has_node_at(node.url()))
-        else {
+        let Some(own) = self.own_testnet()?.filter(|own| own.has_node_at(node.url())) else {
             return Ok(RespondingNode { node, status, own_genesis: None });
         };
         let is_own = |status: &StatusView| status.genesis_hash.to_string() == own.genesis_hash;
@@ -192,6 +192,46 @@ impl Context {
         }
         let own_genesis = (!is_own(&status)).then_some(own.genesis_hash);
         Ok(RespondingNode { node, status, own_genesis })
+    }
+
+    /// Returns a responding node of the wallet's network, or of any network if the wallet has none yet. Unlike
+    /// [`Self::session`], this method never saves a genesis hash.
+    ///
+    /// # Errors
+    /// Fails if no node responds, or if the node belongs to a different network.
+    pub(crate) fn node_of_wallet_network(&self) -> Outcome<RespondingNode> {
+        let responding = self.prefer_node_on_pinned_network(self.responding_node()?)?;
+        self.require_wallet_network(&responding)?;
+        Ok(responding)
+    }
+
+    /// Returns a warning if the node belongs to another network than the wallet. Commands that diagnose a node
+    /// still run, because an operator needs them before switching the wallet.
+    pub(crate) fn other_network_warning(&self, responding: &RespondingNode) -> Option<String> {
+        let failure = self.require_wallet_network(responding).err()?;
+        Some(match failure.next_step() {
+            Some(hint) => format!("{failure}; {hint}"),
+            None => failure.to_string(),
+        })
+    }
+
+    fn require_wallet_network(&self, responding: &RespondingNode) -> Outcome<()> {
+        // Another network may use the test network's address if the user has explicitly accepted its genesis hash.
+        if let Some(error) = responding.foreign_network_error()
+            && self.pinned_genesis_hash() != Some(responding.status.genesis_hash)
+        {
+            return Err(error);
+        }
+        let local = self.own_testnet()?.map(|own| own.genesis_hash);
+        Pin::new(&self.wallet_directory()?).check(&Network::from(&responding.status), local.as_deref())
+    }
+
+    /// Returns the addresses of the local test network. A damaged file is ignored if the user has named a node.
+    fn own_testnet(&self) -> Outcome<Option<Endpoints>> {
+        match read_testnet_endpoints(&self.home()?) {
+            Err(_) if !self.rpc.iter().all(String::is_empty) => Ok(None),
+            endpoints => endpoints,
+        }
     }
 
     /// Returns the status of each responding node of the local test network. The list is empty if `status`
@@ -243,22 +283,14 @@ impl Context {
     /// Fails if no node responds, or if the node belongs to a different network.
     pub(crate) fn session(&self) -> Outcome<Session> {
         let home = self.home()?;
-        let answering = self.responding_node()?;
-        let foreign_network = answering.foreign_network_error();
         let pin = Pin::new(&home.wallet());
-        let RespondingNode { node, mut status, .. } = self.prefer_node_on_pinned_network(answering)?;
+        let RespondingNode { node, mut status, .. } = self.node_of_wallet_network()?;
         let mut node = self.start_verification(node, &mut status)?;
         if self.nodes_from_rpc_option()?.len() > 1 {
             node.use_all_nodes_and_read_from_highest(&mut status);
         }
         let network = Network::from(&status);
-        // Allow the other network if the user has explicitly accepted its genesis hash.
-        if let Some(error) = foreign_network
-            && pin.read().ok().flatten().as_ref() != Some(&network)
-        {
-            return Err(error);
-        }
-        let local = read_testnet_endpoints(&home)?.map(|endpoints| endpoints.genesis_hash);
+        let local = self.own_testnet()?.map(|own| own.genesis_hash);
         // Without the genesis document, the chain id is an unverified claim, so it must not become the first
         // pin.
         let may_pin = node.require_genesis_if_verifying().is_ok() || pin.read()?.is_some();
@@ -296,32 +328,28 @@ impl Context {
         Ok(Session { node, status, network, names, questions: QueryBudget::default(), decimals })
     }
 
-    /// Selects a node of any network for a read-only command. Responses are verified only if the wallet has
-    /// already saved that network's genesis hash as trusted, or if the network is the user's own test
-    /// network. This method never saves a genesis hash itself.
+    /// Selects a node for a read-only command, as [`Self::node_of_wallet_network`] does. Responses are verified only
+    /// if the wallet has already saved that network's genesis hash as trusted, or if the network is the user's own
+    /// test network.
     ///
     /// # Errors
-    /// Fails if no node responds.
+    /// Fails if no node responds, or if the node belongs to a different network.
     pub(crate) fn open_reading(&self) -> Outcome<Reading> {
-        let (node, status) = self.first_responding_node()?;
-        let RespondingNode { node, mut status, .. } =
-            self.prefer_node_on_pinned_network(RespondingNode { node, status, own_genesis: None })?;
+        let RespondingNode { node, mut status, .. } = self.node_of_wallet_network()?;
         for warning in crate::notices::settlement_warnings(&status) {
             // The client has no observer yet, so it only stores the warning for the JSON result.
             node.warn(warning.clone());
             self.output.warning(warning);
         }
-        let (node, unpinned) = match self.pinned_genesis_hash() {
-            _ if self.checking == Checking::Off => (node, None),
-            Some(hash) if hash == status.genesis_hash => (self.start_verification(node, &mut status)?, None),
-            _ if self.would_adopt_testnet(&status) => (self.start_verification(node, &mut status)?, None),
-            Some(_) => (node, Some("the node belongs to another network than the wallet")),
-            None => (
-                node,
-                has_committee(&status).then_some(
-                    "the wallet has no network yet; pin one with `synod wallet network --accept HASH`",
-                ),
-            ),
+        let is_trusted =
+            self.pinned_genesis_hash() == Some(status.genesis_hash) || self.would_adopt_testnet(&status);
+        let (node, unpinned) = if self.checking == Checking::Off {
+            (node, None)
+        } else if is_trusted {
+            (self.start_verification(node, &mut status)?, None)
+        } else {
+            let reason = "the wallet has no network yet; pin one with `synod wallet network --accept HASH`";
+            (node, has_committee(&status).then_some(reason))
         };
         let unpinned = unpinned.map(|reason| Check::Unproven(reason.to_owned()));
         if let Some(Err(failure)) =
@@ -351,7 +379,7 @@ impl Context {
             Err(failure) if lacks_data(&failure) && self.rpc.len() > 1 => failure,
             result => return result,
         };
-        let network = self.prefer_node_on_pinned_network(self.responding_node()?)?.status.genesis_hash;
+        let network = self.node_of_wallet_network()?.status.genesis_hash;
         for url in &self.rpc {
             let other = Self::new(self.output, vec![url.clone()], self.access.clone(), self.checking);
             if !other.node()?.status_within(TIMEOUT).is_ok_and(|status| status.genesis_hash == network) {

@@ -40,7 +40,7 @@ struct CertificateReport {
 impl Certificate {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let at = self.height.map(|height| BlockReference::Height(Height(height)));
-        let node = context.node()?;
+        let node = context.node_of_wallet_network()?.node;
         let view = node.certificate(at)?;
         let assumes = match &view.weakest {
             Some(weakest) => Some(weakest.assumes.clone()),

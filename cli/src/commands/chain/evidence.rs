@@ -63,7 +63,7 @@ fn serialize_as_object<S: Serializer>(fields: &[(String, String)], serializer: S
 
 impl Evidence {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let found = context.node()?.evidence()?;
+        let found = context.node_of_wallet_network()?.node.evidence()?;
         context.output.result(&EvidenceReport(found.into_iter().map(Finding::new).collect()));
         Ok(())
     }

@@ -11,7 +11,7 @@ use serde::Serialize;
 use synod_api::types::{CommitteeView, MemberView, PeerView};
 
 use super::connections::{Connections, describe_clock_offset};
-use crate::context::{Context, has_committee};
+use crate::context::{Context, RespondingNode, has_committee};
 use crate::failure::Outcome;
 use crate::members::connections::{disconnection_warnings, running_members};
 use crate::output::{count, escape_line};
@@ -71,8 +71,7 @@ enum State {
 
 impl Peers {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let node = context.node()?;
-        let status = node.status()?;
+        let RespondingNode { node, status, .. } = context.node_of_wallet_network()?;
         let peers = node.peers()?;
         if !has_committee(&status) {
             context.output.result(&Connections::new(&status, peers));

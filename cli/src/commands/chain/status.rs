@@ -28,8 +28,12 @@ struct StatusReport(StatusView);
 
 impl Status {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let status = context.node()?.status()?;
-        context.output.result(&StatusReport(status));
+        let responding = context.responding_node()?;
+        let warning = context.other_network_warning(&responding);
+        context.output.result(&StatusReport(responding.status));
+        if let Some(warning) = warning {
+            context.output.warning(warning);
+        }
         Ok(())
     }
 }

@@ -25,7 +25,7 @@ struct CommitteeReport(CommitteeView);
 
 impl Validators {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        context.output.result(&CommitteeReport(context.node()?.validators()?));
+        context.output.result(&CommitteeReport(context.node_of_wallet_network()?.node.validators()?));
         Ok(())
     }
 }

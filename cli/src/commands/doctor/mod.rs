@@ -30,14 +30,12 @@ use synod_api::types::{Concern, StatusView};
 
 use self::final_blocks::FinalBlocks;
 use self::survey::Survey;
-use crate::client::locate::read_testnet_endpoints;
 use crate::context::{Context, RespondingNode, has_committee};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::notices::insert_local_data_directory;
 use crate::output::escape_line;
 use crate::reachability;
-use crate::wallet::network::{Network, Pin};
 
 /// Diagnose problems with a node or its network, and suggest a fix
 ///
@@ -87,7 +85,7 @@ impl Doctor {
         })?;
         insert_local_data_directory(&mut answering.status, &answering.node);
         let status = &answering.status;
-        let mut warnings: Vec<String> = other_network_warning(context, &answering).into_iter().collect();
+        let mut warnings: Vec<String> = context.other_network_warning(&answering).into_iter().collect();
         warnings.extend(key_file_warnings(context)?);
         warnings.extend(reachability::connectivity_warning(status).map(str::to_owned));
         warnings.extend(status.reach.as_ref().and_then(reachability::lost_port_warning));
@@ -204,33 +202,6 @@ fn member_names_by_peer_id(answering: &RespondingNode) -> BTreeMap<String, Strin
     let view = has_committee(&answering.status).then(|| answering.node.validators().ok()).flatten();
     let members = view.into_iter().flat_map(|view| view.members);
     members.filter_map(|member| Some((member.peer_id?, member.name))).collect()
-}
-
-/// Returns a warning if the node is on a different network from the wallet. The diagnosis continues
-/// regardless.
-fn other_network_warning(context: &Context, answering: &RespondingNode) -> Option<String> {
-    let pinned = Pin::new(&context.wallet_directory().ok()?).read().ok().flatten();
-    let network = Network::from(&answering.status);
-    if pinned.as_ref() == Some(&network) {
-        return None;
-    }
-    if let Some(error) = answering.foreign_network_error() {
-        return Some(format!("{error}; {}", error.next_step().unwrap_or_default()));
-    }
-    let pinned = pinned?;
-    // No warning is needed after a reset of the local test network, because the wallet switches
-    // automatically.
-    let own = read_testnet_endpoints(&context.home().ok()?).ok()?;
-    let is_own = own.is_some_and(|own| own.genesis_hash == network.genesis_hash.to_string());
-    let follows = is_own && pinned.testnet && network.testnet;
-    (!follows).then(|| {
-        format!(
-            "this node belongs to {}, but the wallet signs for {}; to switch the wallet: `synod wallet network --accept {}`",
-            network.title(),
-            pinned.title(),
-            network.genesis_hash
-        )
-    })
 }
 
 /// Returns a warning for each wallet key file that other users can read.

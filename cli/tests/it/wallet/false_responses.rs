@@ -319,8 +319,11 @@ fn a_node_without_readable_proofs_is_skipped_or_its_results_are_marked_unchecked
             call.forward()
         }
     });
-    assert_eq!(world.run_via_proxy("chain block").json()["checked"], false);
-    assert_eq!(world.run_via_proxy("chain block --checked").error_code(5), "not_checked");
+    assert_eq!(world.run_via_proxy("chain block").error_code(6), "wrong_network");
+    let without_pin = Home::new();
+    let block = ["chain", "block", "--json", "--rpc", &world.proxy.url];
+    assert_eq!(without_pin.run(&block).json()["checked"], false);
+    assert_eq!(without_pin.run(&[&block[..], &["--checked"]].concat()).error_code(5), "not_checked");
 }
 
 #[test]
@@ -611,11 +614,17 @@ fn verifying_a_token_payment_proof_checks_its_transfer_events() {
             .run_directly(&format!("chain proof --payment {} --out {file}", sent["id"].as_str().unwrap()))
             .json();
         for flags in [
-            format!("--account {SHOP}"),
-            format!("--account {name}"),
+            format!("--account {SHOP} --token {name}"),
             format!("--account {SHOP} --token {name} --amount 0.9e1"),
         ] {
             assert_eq!(verify(&flags), code, "{flags}");
+        }
+        for account in [&SHOP.to_string(), name] {
+            assert_eq!(
+                verify(&format!("--account {account}")),
+                if code == 0 { 6 } else { code },
+                "{account}"
+            );
         }
         let block = synod_client::TrustAnchor::Block(sent["block_hash"].as_str().unwrap().parse().unwrap());
         let by_library = synod_client::verify_payment(&std::fs::read_to_string(&file).unwrap(), block);

@@ -127,6 +127,19 @@ impl Pin {
         self.write(network)?;
         Ok(pinned)
     }
+
+    /// Rejects the networks that [`Self::check_or_pin`] rejects, but records nothing. Only the genesis hash is
+    /// compared, because the rest of `network` may be a node's unverified claim.
+    ///
+    /// # Errors
+    /// Fails if the node is on a different network.
+    pub fn check(&self, network: &Network, local: Option<&str>) -> Outcome<()> {
+        let Some(pinned) = self.read()? else { return Ok(()) };
+        if pinned.genesis_hash == network.genesis_hash || is_local_testnet_reset(&pinned, network, local) {
+            return Ok(());
+        }
+        Err(wrong_network_error(&pinned, network))
+    }
 }
 
 fn is_local_testnet_reset(pinned: &Network, network: &Network, local: Option<&str>) -> bool {

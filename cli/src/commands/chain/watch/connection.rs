@@ -42,19 +42,23 @@ impl Connection {
     /// is no such node yet.
     ///
     /// # Errors
-    /// Fails if the node now belongs to another network, and one of the two is not a test network. Also fails if
-    /// waiting cannot help, because the node rejects the token or cannot supply what `--checked` requires.
+    /// Fails if the node now belongs to another network, unless both are test networks and the wallet accepts the new
+    /// one. Also fails if waiting cannot help, because the node rejects the token or cannot supply what `--checked` requires.
     pub(super) fn reopen(&self, context: &Context) -> Outcome<Option<Self>> {
         // During a reset, the test network has no addresses, and an unrelated node may listen at the default one.
         let is_chosen_by_default = context.nodes_from_rpc_option()?.is_empty();
         let follows_own = self.is_own_test_network && is_chosen_by_default;
-        if follows_own && testnet_genesis_hash(context).is_none() {
+        let is_being_reset = self.is_own_test_network && testnet_genesis_hash(context).is_none();
+        if follows_own && is_being_reset {
             return Ok(None);
         }
         let new = match Self::open(context) {
             Ok((new, _)) => new,
             Err(failure) if failure.code() == codes::NOT_CHECKED => return Err(failure),
             Err(failure) if failure.code() == codes::UNAUTHORIZED && !self.is_own_test_network => {
+                return Err(failure);
+            }
+            Err(failure) if failure.code() == codes::WRONG_NETWORK && !follows_own && !is_being_reset => {
                 return Err(failure);
             }
             Err(_) => return Ok(None),
