@@ -1,7 +1,7 @@
 //! Hosts a committee's replicas in scenes (scripted scenarios). Each member has a mempool of payloads named
 //! by letters and a chain of hashes, and can be made Byzantine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alloy_primitives::{Address, B256};
@@ -37,6 +37,8 @@ const LIES: [(Lie, Fault, &str); 3] = [
 /// previously accepted values in its messages. Other kinds of forgery would teach nothing, because they
 /// simply fail the signature check.
 const FORGERY: u64 = 2;
+/// Explains why a value appears twice among a member's decisions.
+const DECIDED_AGAIN: &str = "it was proposed more than once; a real ledger executes only the first copy";
 
 pub(super) struct Members<P: Simulated> {
     committee: Committee,
@@ -59,6 +61,7 @@ struct Node<P: Simulated> {
 
 /// A value in a member's mempool.
 struct PendingPayload {
+    name: String,
     payload: Payload,
     since: Time,
     is_proposed: bool,
@@ -178,6 +181,7 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
                 return Err(format!("member {at} has {name} already"));
             }
             node.pool.push(PendingPayload {
+                name: name.clone(),
                 payload: payload.clone(),
                 since: self.now,
                 is_proposed: false,
@@ -301,6 +305,12 @@ impl<P: Simulated> Node<P> {
         self.chain.iter().any(|block| block.digest == Some(payload.digest()))
     }
 
+    /// True if the value in the block at `index` is also in an earlier block.
+    fn is_decided_again(&self, index: usize) -> bool {
+        let digest = self.chain[index].digest;
+        digest.is_some() && self.chain[..index].iter().any(|block| block.digest == digest)
+    }
+
     /// Returns the oldest pending value that is not being proposed, and marks it as proposed.
     fn next_proposal(&mut self) -> Option<Payload> {
         let pending = self.pool.iter_mut().find(|pending| !pending.is_proposed)?;
@@ -357,11 +367,11 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
                 node.append(DecidedBlock { name: name.clone(), digest, hash: block_hash });
                 if node.liar.is_none() {
                     log.note(Kind::Decide, at, format!("decides {name} for slot {}", position.slot));
-                    log.explain_last_event(network.reasons[at].for_decision(
-                        P::NAME,
-                        position.slot,
-                        network.count(),
-                    ));
+                    log.explain_last_event(if node.is_decided_again(node.chain.len() - 1) {
+                        DECIDED_AGAIN
+                    } else {
+                        network.reasons[at].for_decision(P::NAME, position.slot, network.count())
+                    });
                 }
                 network.pool_changed(at);
                 network.feed(at, Input::Executed { position, block_hash });
@@ -408,6 +418,22 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
 
     fn decisions(&self, at: usize) -> Vec<Decision> {
         self.nodes[at].chain.iter().map(|block| Decision::named(&block.name)).collect()
+    }
+
+    fn value_unknown_to(&self, at: usize, leader: usize) -> Option<&str> {
+        if self.lies(leader) {
+            return None;
+        }
+        let unknown =
+            self.nodes[at].pool.iter().find(|pending| !self.nodes[leader].has_payload(&pending.payload))?;
+        Some(&unknown.name)
+    }
+
+    fn remarks(&self, at: usize) -> Vec<(String, String)> {
+        let node = &self.nodes[at];
+        let repeats = (0..node.chain.len()).filter(|index| node.is_decided_again(*index));
+        let names: BTreeSet<&str> = repeats.map(|index| node.chain[index].name.as_str()).collect();
+        names.into_iter().map(|name| (format!("repeated {name}"), DECIDED_AGAIN.to_owned())).collect()
     }
 
     fn lies(&self, at: usize) -> bool {

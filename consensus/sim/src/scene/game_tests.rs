@@ -7,7 +7,7 @@ use synod_hostile::seed_range;
 use synod_types::committee::{CommitteeChange, FaultModel};
 use synod_types::{Epoch, Height};
 
-use super::{GamePosition, Kind, OfferedMove, SCENES, play, position, protocol_names};
+use super::{GamePosition, Kind, OfferedMove, Puzzle, SCENES, play, position, protocol_names};
 use crate::committee::known_committee_with_model;
 use crate::words::list;
 
@@ -152,6 +152,71 @@ fn many_random_games_within_the_assumptions_never_disagree() {
     check_agreement(seed_range(48));
 }
 
+/// The number of timeouts within which a value must be decided, once the faults have ended.
+const RECOVERY_TIMEOUTS: usize = 16;
+
+/// Ends the faults of a game, except that member `down` stays down. Then submits Z to the running members, and
+/// plays only timeouts and deliveries. Returns the script as an error unless all of these members decide Z.
+fn recover(mut script: String, down: Option<usize>) -> Result<(), String> {
+    let position = played(&script);
+    let running: Vec<usize> = (0..position.states.len()).filter(|member| Some(*member) != down).collect();
+    for offer in &position.moves {
+        let is_needed = match offer.verb {
+            "heal" => offer.member.is_none(),
+            "restart" => offer.member != down,
+            "crash" => offer.member == down,
+            _ => false,
+        };
+        if is_needed {
+            script += &format!("\n{}", offer.line);
+        }
+    }
+    script += &format!("\nsubmit Z to {}", list(&running));
+    for member in running.iter().cycle().take(RECOVERY_TIMEOUTS) {
+        script += &format!("\ntimeout {member}\nrun");
+        let states = played(&script).states;
+        if running.iter().all(|member| states[*member].decided.iter().flatten().any(|value| value == "Z")) {
+            return Ok(());
+        }
+    }
+    Err(script)
+}
+
+fn check_recovery(seeds: std::ops::Range<u64>) {
+    let is_committee =
+        |protocol: &&str| *protocol != "pow" && offers(&format!("protocol {protocol}"), "timeout");
+    let mut stuck_games = Vec::new();
+    for protocol in protocol_names().filter(is_committee) {
+        for seed in seeds.clone() {
+            // `run` skips a delayed message, which would be a fault that never ends.
+            let script = random_game(&format!("protocol {protocol}"), seed, 16, |offer| {
+                !["wipe", "traitor", "lie", "delay"].contains(&offer.verb)
+            });
+            // Three of every four games keep one member down.
+            let down = Some(seed as usize % 4).filter(|member| *member < 3);
+            stuck_games.extend(recover(script, down).err());
+        }
+    }
+    assert!(stuck_games.is_empty(), "Z is not decided in\n{}", stuck_games.join("\n\n"));
+}
+
+#[test]
+fn timeouts_and_deliveries_alone_decide_a_value_after_a_random_game() {
+    check_recovery(0..4);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn timeouts_and_deliveries_alone_decide_a_value_after_many_random_games() {
+    check_recovery(seed_range(40));
+}
+
+#[test]
+fn a_zab_follower_rejoins_its_leader_after_a_timeout() {
+    let script = "protocol zab\nrun\ncrash 1\ntimeout 0\nrun\nsubmit A to 2\nrun\nexpect 0 2 decided A";
+    assert_eq!(played(script).story.unmet, [""; 0]);
+}
+
 #[test]
 fn random_games_find_a_disagreement_once_an_assumption_is_removed() {
     assert!((0..20).any(|seed| {
@@ -193,6 +258,44 @@ fn a_background_message_that_changes_a_state_is_reported() {
         background.iter().any(|event| event.member == 1 && event.text.starts_with("HEARTBEAT")),
         "{background:?}"
     );
+}
+
+fn has_fact(script: &str, member: usize, text: &str) -> bool {
+    let facts = &played(script).states[member].facts;
+    facts.iter().any(|(subject, value)| format!("{subject}: {value}").contains(text))
+}
+
+#[test]
+fn a_follower_says_that_the_leader_lacks_its_value() {
+    for (start, leader) in [("zab", 2), ("pbft", 0), ("bpcon", 0), ("paxos\ntimeout 0", 0)] {
+        let script = format!("protocol {start}\nrun\nsubmit A to 1");
+        assert!(
+            has_fact(&script, 1, &format!("member {leader} to propose, but that leader lacks A")),
+            "{start}"
+        );
+        assert!(played(&script).story.acts[0].advice.concat().contains("lacks A"), "{start}");
+
+        let script = format!("{script}\nsubmit A to {leader}");
+        assert!(!has_fact(&script, 1, "lacks"), "{start}");
+        assert_eq!(played(&format!("{script}\nrun\nexpect 1 decided A")).story.unmet, [""; 0]);
+    }
+}
+
+#[test]
+fn a_value_that_is_decided_twice_is_explained() {
+    let twice = "protocol epaxos\nsubmit A to 0 1\nrun";
+    assert_eq!(played(twice).states[2].decided.as_ref().unwrap(), &["A", "A"]);
+    assert!(has_fact(twice, 2, "repeated A: it was proposed more than once"));
+    assert!(!has_fact("protocol epaxos\nsubmit A to 0\nsubmit B to 1\nrun", 2, "repeated"));
+}
+
+#[test]
+fn a_hash_sign_is_a_comment_in_a_goals_condition_but_not_in_its_text() {
+    let puzzle =
+        "protocol paxos\nsubmit A to 0\ngoal 1 decided A: Member #1 decides\ngoal 2 decided A # note: hard";
+    let goals = Puzzle::parse("", puzzle).unwrap().position("").verdict.goals;
+    let texts: Vec<&str> = goals.iter().map(|goal| goal.text.as_str()).collect();
+    assert_eq!(texts, ["Member #1 decides", "2 decided A"]);
 }
 
 #[test]

@@ -235,7 +235,7 @@ impl Interpreter {
         self.story.shows = self.note.join(" ").trim().to_owned();
         for act in &mut self.story.acts {
             act.result = narration::summarise_decisions(act);
-            act.advice = narration::timeout_advice(act);
+            act.advice = narration::waiting_advice(act);
         }
         self.story
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::story::{Act, Event, Kind, MISSING_VALUE, Paragraph};
+use super::story::{Act, Event, Kind, MISSING_VALUE, Paragraph, UNTIL_SUBMITTED};
 use crate::words::list;
 
 /// One phrase of the text output, which merges a validator's events that differ only in the peer, as in
@@ -196,8 +196,8 @@ pub(super) fn summarise_decisions(act: &Act) -> String {
     format!("{}.{}", clauses.collect::<Vec<_>>().join("; "), if is_split { " They disagree." } else { "" })
 }
 
-/// Names the members that, after the last step, need a timeout to fetch a value.
-pub(super) fn timeout_advice(act: &Act) -> Vec<String> {
+/// Names the members that, after the last step, wait for something that no delivery can give them.
+pub(super) fn waiting_advice(act: &Act) -> Vec<String> {
     let states = act.steps.last().map_or(&[][..], |step| &step.states);
     let mut advice = Vec::new();
     for (member, state) in states.iter().enumerate() {
@@ -206,6 +206,9 @@ pub(super) fn timeout_advice(act: &Act) -> Vec<String> {
                 "{} knows a value only by its hash, and needs another timeout to fetch it: add `timeout {member}`.",
                 capitalise(&act.cast[member])
             ));
+        }
+        if let Some((_, cause)) = state.facts.iter().find(|(_, value)| value.ends_with(UNTIL_SUBMITTED)) {
+            advice.push(format!("{} waits for {cause}.", capitalise(&act.cast[member])));
         }
     }
     advice

@@ -23,8 +23,7 @@ impl Referee {
         if self.goals.len() == GOALS {
             return Err(format!("a puzzle has at most {GOALS} goals"));
         }
-        let source = line.text.split('#').next().unwrap_or_default();
-        let (condition, text) = split_goal(source);
+        let (condition, text) = split_goal(&line.text);
         let condition = Condition::parse(&script::words(&condition.to_lowercase()), vocabulary)?;
         condition.check_not_vacuous(vocabulary)?;
         self.goals.push((condition, GoalStatus { text: text.trim().to_owned(), met: false }));
@@ -46,10 +45,12 @@ impl Referee {
     }
 }
 
-/// Splits a goal into its condition and the text for the student, which defaults to the condition.
+/// Splits a goal into its condition and the text for the student, which defaults to the condition. The text is
+/// free, like a task or a hint, so `#` begins a comment only within the condition.
 fn split_goal(source: &str) -> (&str, &str) {
+    let before_comment = source.split('#').next().unwrap_or_default();
     let is_digit = |letter: char| letter.is_ascii_digit();
-    for (index, _) in source.match_indices(':') {
+    for (index, _) in before_comment.match_indices(':') {
         let condition = &source[..index];
         let text = &source[index + 1..];
         // A colon between digits is part of a value, such as a zxid.
@@ -58,5 +59,5 @@ fn split_goal(source: &str) -> (&str, &str) {
         }
         return (condition, if text.trim().is_empty() { condition } else { text });
     }
-    (source, source)
+    (before_comment, before_comment)
 }

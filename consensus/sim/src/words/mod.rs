@@ -55,6 +55,12 @@ pub(crate) fn calls_for_new_leader(name: &str) -> bool {
     ["COMPLAINT", "LOOKING", "PROBE", "RECOVER"].contains(&name)
 }
 
+/// True if a message with this name ends the session between a leader and its follower, so that the two must repeat
+/// their handshake. Only Zab has such sessions.
+pub(crate) fn restarts_handshake(name: &str) -> bool {
+    name == "LOOKING"
+}
+
 /// A readable description of a message, such as `ACCEPT(ballot 1.0, slot 1, A)`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Words {

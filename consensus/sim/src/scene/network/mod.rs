@@ -22,7 +22,9 @@ use super::stage::Stage;
 use super::story::{Kind, Log, Ticket};
 use crate::journal::ModelJournal;
 use crate::pow::EPOCH_MS;
-use crate::words::{Fact, Names, Spoken, Vertex, Written, calls_for_new_leader, is_housekeeping};
+use crate::words::{
+    Fact, Names, Spoken, Vertex, Written, calls_for_new_leader, is_housekeeping, restarts_handshake,
+};
 
 /// The maximum number of messages and timer events that the replicas may process in one step of a scripted
 /// scenario. The limit stops replicas that keep responding to each other for ever.
@@ -56,6 +58,14 @@ pub(super) trait Host: Sized {
     fn wipe(&mut self, at: usize);
     /// Returns the values that replica `at` has decided, or its chain of blocks.
     fn decisions(&self, at: usize) -> Vec<Decision>;
+    /// Returns the name of a value in the mempool of member `at` that an honest `leader` does not have.
+    fn value_unknown_to(&self, _at: usize, _leader: usize) -> Option<&str> {
+        None
+    }
+    /// Returns facts that explain the decisions of member `at`, as pairs of a subject and a value.
+    fn remarks(&self, _at: usize) -> Vec<(String, String)> {
+        Vec::new()
+    }
     fn graph(&self) -> Vec<Vertex> {
         Vec::new()
     }
@@ -306,6 +316,12 @@ impl<H: Host> Network<H> {
         let words = message.words(&mut self.names);
         let text = words.to_string();
         let is_chore = is_housekeeping(words.name);
+        if restarts_handshake(words.name) {
+            // The new handshake may consist of the same messages as the last one. If they were dropped as repeats, a
+            // follower could never rejoin its leader.
+            self.sent
+                .retain(|(sender, receiver, _), _| ![(from, to), (to, from)].contains(&(*sender, *receiver)));
+        }
         let is_lost = match self.sent.get(&(from, to, text.clone())) {
             Some(true) => self.lost_repeats != Lost::None,
             Some(false) => self.lost_repeats == Lost::All,

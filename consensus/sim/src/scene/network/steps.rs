@@ -13,7 +13,7 @@ use crate::scene::decisions::HeldDecisions;
 use crate::scene::filter::{MessageFilter, WaitingMessage};
 use crate::scene::moves::{Links, Move};
 use crate::scene::stage::Stage;
-use crate::scene::story::{Kind, Log, MISSING_VALUE, State};
+use crate::scene::story::{Kind, Log, MISSING_VALUE, State, UNTIL_SUBMITTED};
 use crate::words::{Vertex, list};
 
 /// The maximum simulated time, in seconds, that a script's `timeout` or `repeat` line waits for a validator
@@ -70,6 +70,12 @@ impl<H: Host> Network<H> {
         if cause.starts_with("payloads") {
             // No waiting message helps this member, so a student would otherwise think that the game is stuck.
             return Some(MISSING_VALUE.to_owned());
+        }
+        let is_awaited = |leader: &usize| cause == format!("member {leader} to propose");
+        if let Some(leader) = self.peers(at).into_iter().find(is_awaited)
+            && let Some(value) = self.host.value_unknown_to(at, leader)
+        {
+            return Some(format!("{cause}, but that leader lacks {value} {UNTIL_SUBMITTED}"));
         }
         // A leader that has stepped down still names itself.
         let is_plain = cause != "transactions" && !cause.starts_with(&format!("member {at} "));
@@ -280,6 +286,7 @@ impl<H: Host> Stage for Network<H> {
             let facts = member.facts.iter().map(|fact| (fact.subject.clone(), fact.value.clone()));
             let mut state = State { facts: facts.collect(), ..State::default() };
             state.facts.extend(self.waits_for(at).map(|cause| ("waits for".to_owned(), cause)));
+            state.facts.extend(self.host.remarks(at));
             state.decided = Some(self.host.decisions(at).iter().map(ToString::to_string).collect());
             state.role = member
                 .running
