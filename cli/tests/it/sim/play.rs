@@ -8,7 +8,7 @@ use synod_consensus::sim::scene::PUZZLES;
 
 use crate::support::Home;
 use crate::support::browser::Browser;
-use crate::support::deadline::DEADLINE;
+use crate::support::deadline::{DEADLINE, until};
 use crate::support::net::Net;
 use crate::support::process::Node;
 
@@ -394,5 +394,71 @@ fn a_browser_groups_equal_messages_and_draws_arrows_around_other_members() {
     open_address(browser, &json!({"puzzle": "double-spend"}));
     let is_on_first_screen = "document.querySelector('#stage').getBoundingClientRect().bottom < innerHeight";
     assert_eq!(browser.evaluate(is_on_first_screen), true);
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+/// Clicks a button, and after a human gap clicks whatever is then under the pointer. Returns the script afterwards.
+fn double_click(browser: &mut Browser, selector: &str) -> Value {
+    browser.evaluate(&format!(
+        "(async () => {{
+            const button = document.querySelector({});
+            button.scrollIntoView({{ block: 'center', behavior: 'instant' }});
+            const box = button.getBoundingClientRect();
+            const [clientX, clientY] = [box.x + box.width / 2, box.y + box.height / 2];
+            for (const detail of [1, 2]) {{
+                const event = new MouseEvent('click', {{ bubbles: true, cancelable: true, detail, clientX, clientY }});
+                document.elementFromPoint(clientX, clientY).dispatchEvent(event);
+                do await new Promise((done) => setTimeout(done, 200));
+                while (document.querySelector('main').ariaBusy === 'true');
+            }}
+            return document.querySelector('#script').value;
+        }})()",
+        json!(selector)
+    ))
+}
+
+#[test]
+fn a_double_click_plays_one_move_and_space_starts_no_replay_of_a_game() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["torn-write"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    let browser = &mut browser;
+    browser.until_text("○ Goal");
+    assert_eq!(double_click(browser, "#inbox-0 .step"), "step 0");
+
+    open_address(browser, &json!({"script": "protocol zab\nrun"}));
+    browser.until_text("Protocol: zab");
+    assert_eq!(double_click(browser, "#inbox-1 .crash"), "protocol zab\nrun\ncrash 1");
+    click(browser, "#inbox-1 button", "Restart");
+    assert_eq!(double_click(browser, "#undo"), "protocol zab\nrun\ncrash 1");
+
+    let step = browser.evaluate("(document.activeElement.blur(), document.querySelector('#slider').value)");
+    browser.press(" ", 32, " ");
+    assert_eq!(browser.evaluate("document.querySelector('#slider').value"), step);
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+#[test]
+fn hints_survive_a_reload_and_a_pasted_solution_is_the_students_own() {
+    let home = Home::new();
+    let puzzle = format!("{OWN_PUZZLE}\nhint Stop a member.\nsolution\ncrash 3\nrun");
+    let server = PlaygroundProcess::start(&home, &[&save_as_utf16(&home, "own.puzzle", &puzzle)]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    let browser = &mut browser;
+    browser.until_text("○ Goal");
+    click(browser, "#hint", "Hint");
+    let first_load = browser.evaluate("(setTimeout(() => location.reload()), performance.timeOrigin)");
+    until("the reload", || browser.evaluate("performance.timeOrigin") != first_load);
+    browser.until("document.querySelector('#hints')?.innerText === 'Stop a member.'");
+
+    click(browser, "#solution", "Show solution");
+    browser.click("#editor summary", "Script");
+    for (moves, verdict) in
+        [("# mine\ncrash 3\nrun", "This is the author's solution."), ("deliver\ncrash 3\nrun", "Solved!")]
+    {
+        browser.evaluate(&format!("document.querySelector('#script').value = {}", json!(moves)));
+        click(browser, "#apply", "Play this script");
+        assert_eq!(browser.evaluate("document.querySelector('.verdict').innerText.trim()"), verdict);
+    }
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 }

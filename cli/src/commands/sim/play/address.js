@@ -26,6 +26,16 @@ export const linesOf = (script) => (script.trim() ? script.trimEnd().split(/\r\n
 export const isCommentary = (line) => /^\s*($|#|(title|say|defence|shows|expect)\b)/i.test(line);
 
 /**
+ * True if the moves of one script are the first moves of the other.
+ * @param {string[]} lines
+ * @param {string[]} otherLines
+ */
+export function isShortenedOrExtended(lines, otherLines) {
+  const [moves, otherMoves] = [lines, otherLines].map((script) => script.filter((line) => !isCommentary(line)));
+  return moves.slice(0, otherMoves.length).every((move, index) => move.trim() === otherMoves[index].trim());
+}
+
+/**
  * Returns the lines that lead to a frame, without commentary, expectations and earlier acts.
  * @param {string[]} lines
  * @param {Frame} frame

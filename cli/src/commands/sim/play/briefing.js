@@ -5,7 +5,7 @@ import { fragmentOf } from "./address.js";
 
 /** @import { Frame } from "../show/frames.js" */
 /** @import { PageAddress } from "./address.js" */
-/** @import { Puzzle, Verdict } from "./api.js" */
+/** @import { GamePosition, Puzzle, Verdict } from "./api.js" */
 
 /**
  * @param {Puzzle} puzzle
@@ -31,12 +31,15 @@ export function puzzleBriefing(puzzle, { solved, goals, budget }, { script, show
   return [make("p", "", puzzle.task), ...checklist, budgetLine];
 }
 
-/** @param {Verdict} verdict */
-export function freePlayBriefing({ disagreement }) {
-  if (disagreement) {
-    return make("p", "", make("b", "verdict", "Disagreement! "), "Honest members have decided different values.");
+/** @param {GamePosition} position */
+export function freePlayBriefing({ story, verdict }) {
+  const protocol = make("p", "goal", `Protocol: ${story.acts[story.acts.length - 1].protocol}`);
+  if (verdict.disagreement) {
+    const explanation = "Honest members have decided different values.";
+    return [protocol, make("p", "", make("b", "verdict", "Disagreement! "), explanation)];
   }
-  return make("p", "", "Every move is allowed. Can you make honest members disagree, or take back a payment?");
+  const invitation = "Every move is allowed. Can you make honest members disagree, or take back a payment?";
+  return [protocol, make("p", "", invitation)];
 }
 
 /**

@@ -3,12 +3,13 @@
 
 import { byId, fill, make } from "../show/dom.js";
 import { Player, isShortcut } from "../show/player.js";
-import { currentAddress, fragmentOf, isCommentary, linesOf, linesUpTo } from "./address.js";
+import { currentAddress, fragmentOf, isCommentary, isShortenedOrExtended, linesOf, linesUpTo } from "./address.js";
 import { fetchCatalogue, fetchPosition } from "./api.js";
 import { companionBriefing, freePlayBriefing, puzzleBriefing } from "./briefing.js";
+import { ignoreDoubleClicks } from "./clicks.js";
 import { contents } from "./contents.js";
 import { moveButtons, showMoves } from "./inboxes.js";
-import { nextPuzzle, rememberSolved } from "./progress.js";
+import { nextPuzzle, rememberHints, rememberSolved, revealedHints } from "./progress.js";
 
 /** @import { Frame } from "../show/frames.js" */
 /** @import { PageAddress } from "./address.js" */
@@ -107,7 +108,7 @@ function showScript(opened, puzzles) {
   const { address, puzzle, lines, position } = opened;
   const isOtherPuzzle = puzzle !== current?.puzzle;
   const isNewWin = position.verdict.solved && !current?.position.verdict.solved;
-  if (isOtherPuzzle) hintsShown = 0;
+  if (isOtherPuzzle) hintsShown = puzzle ? revealedHints(puzzle) : 0;
   if (puzzle && position.verdict.solved && !address.shown) rememberSolved(puzzle);
   const next = nextPuzzle(puzzles, puzzle ?? puzzles.find(({ name }) => name === address.companion));
   current = opened;
@@ -117,7 +118,7 @@ function showScript(opened, puzzles) {
   byId("panel").hidden = !player.isGame;
   if (player.isGame) {
     const { verdict } = position;
-    fill(byId("briefing"), puzzle ? puzzleBriefing(puzzle, verdict, address, next) : freePlayBriefing(verdict));
+    fill(byId("briefing"), puzzle ? puzzleBriefing(puzzle, verdict, address, next) : freePlayBriefing(position));
     const isAtStart = lines.length <= openingLength(opened) && !position.refusal;
     byId("undo").ariaDisabled = byId("reset").ariaDisabled = String(isAtStart);
     showHints();
@@ -155,16 +156,24 @@ function openingLength({ puzzle, position }) {
  * Plays a changed copy of the current script. Nothing happens while a move is under way, because the buttons then
  * still belong to the previous position.
  * @param {(opened: OpenScript) => string[]} change
- * @param {boolean} isAuthorsSolution
+ * @param {boolean} [isAuthorsSolution] by default, the same as for the current script
  */
-function changeScript(change, isAuthorsSolution = false) {
+function changeScript(change, isAuthorsSolution = Boolean(current?.address.shown)) {
   if (!current || byId("board").ariaBusy === "true") return;
   const script = change(current).join("\n");
   // A shown solution stays marked while any of its moves remain, so that undoing and repeating one solves nothing.
-  const isShown = isAuthorsSolution || Boolean(current.address.shown && script);
+  const isShown = isAuthorsSolution && script !== "";
   const fragment = fragmentOf({ puzzle: current.puzzle?.name, script, shown: isShown ? "1" : undefined });
   if (fragment !== location.hash) history.pushState(null, "", fragment);
   load();
+}
+
+/** Plays the editor's text. A student who replaces the shown solution with other moves is their author. */
+function applyEditor() {
+  if (!current) return;
+  const lines = linesOf(editor.value);
+  const isShownSolution = Boolean(current.address.shown) && isShortenedOrExtended(lines, current.lines);
+  changeScript(() => lines, isShownSolution);
 }
 
 function undo() {
@@ -187,6 +196,7 @@ function showHints() {
 
 function revealHint() {
   hintsShown += 1;
+  if (current?.puzzle) rememberHints(current.puzzle, hintsShown);
   showHints();
   byId("hints").scrollIntoView({ block: "nearest" });
 }
@@ -214,7 +224,7 @@ byId("undo").onclick = undo;
 byId("hint").onclick = revealHint;
 byId("reset").onclick = () => changeScript((opened) => opened.lines.slice(0, openingLength(opened)));
 byId("solution").onclick = () => changeScript(({ puzzle }) => linesOf(puzzle?.solution ?? ""), true);
-byId("apply").onclick = () => changeScript(() => linesOf(editor.value));
+byId("apply").onclick = applyEditor;
 byId("continue").onclick = () =>
   changeScript(({ lines, position }) => linesUpTo(lines, player.frames[player.index], position.setup_steps));
 
@@ -228,4 +238,5 @@ addEventListener("keydown", (event) => {
   action();
 });
 addEventListener("hashchange", load);
+ignoreDoubleClicks();
 load();

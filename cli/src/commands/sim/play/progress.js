@@ -1,4 +1,4 @@
-// Remembers in the browser which puzzles the student has solved.
+// Remembers in the browser which puzzles the student has solved, and in the tab which hints are revealed.
 
 /** @import { Puzzle } from "./api.js" */
 
@@ -23,6 +23,33 @@ export function rememberSolved(puzzle) {
     localStorage.setItem(storageKey(puzzle), "true");
   } catch {
     // The game also works in a browser that blocks storage.
+  }
+}
+
+/** @param {Puzzle} puzzle */
+const hintsKey = ({ name, title }) => `hints ${name} ${title}`;
+
+/**
+ * Returns the number of revealed hints. The URL does not hold it, because a shared link would give the hints away.
+ * @param {Puzzle} puzzle
+ */
+export function revealedHints(puzzle) {
+  try {
+    return Number(sessionStorage.getItem(hintsKey(puzzle)));
+  } catch {
+    return 0;
+  }
+}
+
+/**
+ * @param {Puzzle} puzzle
+ * @param {number} count
+ */
+export function rememberHints(puzzle, count) {
+  try {
+    sessionStorage.setItem(hintsKey(puzzle), String(count));
+  } catch {
+    // The hints then stay revealed until the page is reloaded.
   }
 }
 

@@ -148,7 +148,8 @@ export class Player {
       PageDown: () => this.go(this.index + 1),
       Home: () => this.go(0),
       End: () => this.go(this.frames.length - 1),
-      " ": () => this.#toggle(),
+      // A game has no Play button, so nothing would show that a replay is running.
+      " ": this.isGame ? undefined : () => this.#toggle(),
     };
     const action = actions[event.key];
     if (!this.story || !action || !isShortcut(event)) return;
