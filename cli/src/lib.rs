@@ -31,6 +31,7 @@ mod ownership;
 mod paying;
 mod progress;
 mod reachability;
+mod recipient;
 mod review;
 mod rules;
 mod settings;

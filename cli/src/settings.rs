@@ -12,6 +12,7 @@ use synod_types::Address;
 use crate::choice::{Choice, one_of};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::recipient::RecipientFlag;
 use crate::wallet::names::{Names, address_in};
 
 /// The flags that override a node's configuration.
@@ -54,6 +55,8 @@ pub(crate) struct SettingsOptions {
     /// Name or address of the account that receives mining rewards, or tips under a committee
     #[arg(long, value_name = "ACCOUNT")]
     reward_to: Option<String>,
+    #[command(flatten)]
+    pub(crate) recipient_flag: RecipientFlag,
     /// Address to serve getwork miners on; set their password in SYNOD_GETWORK_PASSWORD or node.toml
     #[arg(long, value_name = "IP:PORT")]
     getwork_listen: Option<SocketAddr>,
@@ -98,7 +101,8 @@ impl SettingsOptions {
     /// # Errors
     /// Fails if the reward account does not exist, or is not allowed on this network.
     pub(crate) fn resolve(self, context: &Context, testnet: bool) -> Outcome<Settings> {
-        let reward_to = self.reward_to.map(|text| resolve_recipient(context, &text, testnet)).transpose()?;
+        let reward_to =
+            self.reward_to.as_deref().map(|text| self.reward_account(context, text, testnet)).transpose()?;
         Ok(Settings {
             name: self.name,
             threads: self.threads,
@@ -113,9 +117,29 @@ impl SettingsOptions {
             getwork: self.getwork_listen,
             mine: self.mine,
             reward_to,
+            allow_unsafe_recipient: self.recipient_flag.allow_unsafe_recipient,
             log_format: self.log_format,
             log_level: self.log_level,
         })
+    }
+
+    /// Returns the account in `SYNOD_REWARD_TO`, validated in the same way as `--reward-to`.
+    pub(crate) fn reward_account_from_env(
+        &self,
+        context: &Context,
+        testnet: bool,
+    ) -> Outcome<Option<Address>> {
+        let text = std::env::var("SYNOD_REWARD_TO").unwrap_or_default();
+        Some(text.trim())
+            .filter(|text| !text.is_empty())
+            .map(|text| self.reward_account(context, text, testnet))
+            .transpose()
+    }
+
+    fn reward_account(&self, context: &Context, text: &str, testnet: bool) -> Outcome<Address> {
+        let address = resolve_account(context, text, testnet)?;
+        self.recipient_flag.check(address, testnet)?;
+        Ok(address)
     }
 }
 
@@ -125,11 +149,7 @@ impl SettingsOptions {
 /// Fails if `text` names no account. Outside test networks, also fails for a test account whose private key
 /// is publicly known.
 pub(crate) fn resolve_recipient(context: &Context, text: &str, testnet: bool) -> Outcome<Address> {
-    // A literal address must work even without a home directory.
-    let address = match address_in(text)? {
-        Some(address) => address,
-        None => Names::new(context.home()?, testnet).account(text)?.address,
-    };
+    let address = resolve_account(context, text, testnet)?;
     if !testnet && accounts::is_public(&address) {
         return Err(Failure::usage(
             codes::DEV_ACCOUNT,
@@ -140,11 +160,10 @@ pub(crate) fn resolve_recipient(context: &Context, text: &str, testnet: bool) ->
     Ok(address)
 }
 
-/// Returns the account in `SYNOD_REWARD_TO`, validated in the same way as `--reward-to`.
-pub(crate) fn reward_account_from_env(context: &Context, testnet: bool) -> Outcome<Option<Address>> {
-    let text = std::env::var("SYNOD_REWARD_TO").unwrap_or_default();
-    Some(text.trim())
-        .filter(|text| !text.is_empty())
-        .map(|text| resolve_recipient(context, text, testnet))
-        .transpose()
+fn resolve_account(context: &Context, text: &str, testnet: bool) -> Outcome<Address> {
+    // A literal address must work even without a home directory.
+    match address_in(text)? {
+        Some(address) => Ok(address),
+        None => Ok(Names::new(context.home()?, testnet).account(text)?.address),
+    }
 }

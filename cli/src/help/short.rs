@@ -6,7 +6,8 @@ use clap::Arg;
 use crate::node_flags::queries_node;
 
 /// The flags that `-h` omits in every command.
-pub(super) const RARE: [&str; 9] = [
+pub(super) const RARE: [&str; 10] = [
+    "allow-unsafe-recipient",
     "rpc-token-file",
     "rpc-ca",
     "checked",

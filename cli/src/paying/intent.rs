@@ -139,7 +139,13 @@ impl<'a> Payment<'a> {
         let request = self.request(intent.call(), intent.purpose());
         let key = match self.try_resume_without_key(&mut payer, intent.signer, request.clone())? {
             Some(key) => key,
-            None => self.sign_and_submit(&mut payer, intent, request, prepare()?)?,
+            None => {
+                let was_signed_before = !payer.engine().retried_records(0).is_empty();
+                if !was_signed_before {
+                    self.recipient_flag.check_call(&request.payment.call, self.session.network.testnet)?;
+                }
+                self.sign_and_submit(&mut payer, intent, request, prepare()?)?
+            }
         };
         Ok(Sent { payer, key })
     }

@@ -24,6 +24,7 @@ use crate::date;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::formats::describe_depth;
 use crate::node_flags::with_node_flags;
+use crate::recipient::RecipientFlag;
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::Wei;
 use crate::wallet::effect::Effect;
@@ -64,6 +65,8 @@ pub(crate) struct Payment<'a> {
     pub(crate) reference: Option<String>,
     /// True if the user has passed `--retry-now`.
     pub(crate) retries_now: bool,
+    /// Whether a new payment may go to a public test account or to the zero address.
+    pub(crate) recipient_flag: RecipientFlag,
     pub(crate) framing: Framing,
     options: &'a WaitOptions,
     /// The source of the signer's password, if the command has the flags to sign a new payment.
@@ -138,6 +141,7 @@ impl<'a> Payment<'a> {
             rerun,
             reference: None,
             retries_now: false,
+            recipient_flag: RecipientFlag::default(),
             framing: Framing::Payment,
             password: None,
             key: OnceCell::new(),
@@ -152,6 +156,11 @@ impl<'a> Payment<'a> {
         let password = self.password.expect("a command that signs has password flags");
         let key = unlock_key(self.context, signer, password)?;
         Ok(self.key.get_or_init(|| key))
+    }
+
+    /// Attaches the command's `--allow-unsafe-recipient`.
+    pub(crate) fn with_recipient_flag(self, recipient_flag: RecipientFlag) -> Self {
+        Self { recipient_flag, ..self }
     }
 
     /// Locks the sender's account, opens its payment journal, and returns the `Payer` that makes payments

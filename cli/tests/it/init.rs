@@ -11,6 +11,7 @@ use crate::support::Home;
 use crate::support::deadline::RunInTime;
 pub(crate) use crate::support::process::{Node, start, until};
 use crate::support::process::{init_arguments, ports};
+use crate::support::wallet_fixture::person;
 
 #[test]
 fn a_node_key_decrypts_only_with_its_password() {
@@ -288,7 +289,7 @@ fn a_new_network_inherits_the_tokens_proxies_nonces_rules_and_allowlists_of_an_o
     assert_eq!(summary(&rpc), expected);
     for (name, address) in [("gold", &token), ("proxy", &proxy)] {
         after(&format!("contract|add|{name}|{address}|{artifact}|--rpc|{rpc}")).json();
-        after(&format!("contract|send|{name}|transfer|{}|1|--from|alice|--yes|--rpc|{rpc}", text(&payer)))
+        after(&format!("contract|send|{name}|transfer|{}|1|--from|alice|--yes|--rpc|{rpc}", person(0)))
             .json();
         let left = after(&format!("contract|call|{name}|balanceOf|alice|--rpc|{rpc}")).json();
         assert!(left.to_string().contains("\"999\""), "{left}");

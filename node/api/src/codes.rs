@@ -86,6 +86,7 @@ codes! {
         UNKNOWN_NAME = "unknown_name", "no account, contact or contract has the name", documented;
         UNKNOWN_KEY = "unknown_key", "the wallet has no key for the account", documented;
         DEV_ACCOUNT = "dev_account", "a public test account cannot be used for this", documented;
+        ZERO_ADDRESS = "zero_address", "the recipient is the zero address, where money is lost", documented;
         BAD_KEY = "bad_key", "a private key or its account index is not valid", documented;
         BAD_INDEX = "bad_index", "an account index was given for a secret that has only one account";
         BAD_MNEMONIC = "bad_mnemonic", "the recovery phrase to import is not valid";

@@ -16,6 +16,8 @@ pub mod client;
 pub mod codes;
 pub mod diagnosis;
 #[doc(hidden)]
+pub mod recipient;
+#[doc(hidden)]
 pub mod shell;
 #[doc(hidden)]
 pub mod token;

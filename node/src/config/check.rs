@@ -3,6 +3,7 @@
 
 use std::net::{SocketAddr, TcpListener};
 
+use synod_api::recipient::UnsafeRecipient;
 use synod_types::Genesis;
 
 use super::{Config, ConfigError};
@@ -61,6 +62,23 @@ impl Config {
         problem.map_or(Ok(()), |(key, problem)| Err(ConfigError::Value { key, problem }))
     }
 
+    fn check_reward_accounts(&self, genesis: &Genesis) -> Result<(), ConfigError> {
+        if self.mining.allow_unsafe_recipient {
+            return Ok(());
+        }
+        let accounts =
+            [("mining.reward_to", self.mining.reward_to), ("getwork.reward_to", self.getwork.reward_to)];
+        for (key, account) in accounts {
+            if let Some(reason) = account.and_then(|account| UnsafeRecipient::of(account, genesis.testnet)) {
+                let problem = format!(
+                    "{reason}; use an account of your own, or set `allow_unsafe_recipient = true` under [mining]"
+                );
+                return Err(ConfigError::Value { key, problem });
+            }
+        }
+        Ok(())
+    }
+
     /// Validates the settings that depend on the genesis. Only test networks may disable disk syncs or use a
     /// short getwork password, and a network with a committee cannot be mined.
     ///
@@ -75,6 +93,7 @@ impl Config {
             return Err(ConfigError::Value { key, problem });
         }
         self.check_getwork(Some(genesis.testnet))?;
+        self.check_reward_accounts(genesis)?;
         if self.storage.sync || genesis.testnet {
             return Ok(());
         }

@@ -233,6 +233,10 @@ pub struct MiningConfig {
     /// The account that gets the rewards; needed when mining is enabled.
     #[serde(with = "address_text", skip_serializing_if = "Option::is_none")]
     pub reward_to: Option<Address>,
+    /// True to accept the zero address or a public test account for the rewards, outside test networks. The default
+    /// is not written, because earlier releases would reject the key.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_unsafe_recipient: bool,
 }
 
 /// The `[sync]` section of `node.toml`, which configures state snapshots. Nodes exchange snapshots only in

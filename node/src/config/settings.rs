@@ -35,6 +35,8 @@ pub struct Settings {
     pub mine: Option<usize>,
     /// Overrides the setting `mining.reward_to`.
     pub reward_to: Option<Address>,
+    /// Turns `mining.allow_unsafe_recipient` on.
+    pub allow_unsafe_recipient: bool,
     /// Overrides `getwork.listen` and enables the getwork server.
     pub getwork: Option<SocketAddr>,
     /// Overrides the setting `log.format`.
@@ -59,6 +61,7 @@ impl Config {
             web,
             mine,
             reward_to,
+            allow_unsafe_recipient,
             getwork,
             log_format,
             log_level,
@@ -71,6 +74,7 @@ impl Config {
         self.log.format = log_format.unwrap_or(self.log.format);
         self.log.level = log_level.unwrap_or_else(|| std::mem::take(&mut self.log.level));
         self.mining.reward_to = reward_to.or(self.mining.reward_to);
+        self.mining.allow_unsafe_recipient |= allow_unsafe_recipient;
         if let Some(listen) = getwork {
             self.getwork.enabled = true;
             self.getwork.listen = listen;

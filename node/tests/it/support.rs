@@ -120,6 +120,7 @@ pub(crate) fn follower(folder: &Path) -> Config {
         threads: 1,
         priority: MiningPriority::Normal,
         reward_to: Some(Address::repeat_byte(9)),
+        ..MiningConfig::default()
     };
     config
 }

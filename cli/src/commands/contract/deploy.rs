@@ -17,6 +17,7 @@ use crate::contract::library::Library;
 use crate::failure::{Failure, Outcome};
 use crate::output::escape_and_truncate;
 use crate::paying::payment::Paid;
+use crate::recipient::RecipientFlag;
 use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::names::{Account, Name};
 use crate::wallet::payments::payer::Payer;
@@ -95,6 +96,7 @@ impl Deploy {
             action: &action,
             abi: artifact.abi.as_ref(),
             options: &self.options,
+            recipient_flag: RecipientFlag::default(),
         };
         for library in libraries {
             transact.dry_run().require_code(&Account { name: None, address: library.address })?;

@@ -13,6 +13,7 @@ use crate::context::Context;
 use crate::contract::interface::{Call, format_functions};
 use crate::failure::Outcome;
 use crate::paying::payment::Paid;
+use crate::recipient::RecipientFlag;
 use crate::wallet::names::Account;
 use crate::wallet::tokens::Token;
 
@@ -42,6 +43,8 @@ pub(crate) struct SendCommand {
     arguments: Vec<String>,
     #[command(flatten)]
     options: TransactOptions,
+    #[command(flatten)]
+    recipient_flag: RecipientFlag,
 }
 
 /// The output of `synod contract send`.
@@ -83,6 +86,7 @@ impl SendCommand {
             action: &asked.action,
             abi: found.abi.as_ref(),
             options: &self.options,
+            recipient_flag: self.recipient_flag,
         };
         let done = transact.run(|| Ok(()), |_| Ok(()));
         let done = done.map_err(|failure| match &found.abi {

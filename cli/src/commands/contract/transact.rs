@@ -24,6 +24,7 @@ use crate::output::escape_line;
 use crate::paying::dry_run::DryRun;
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
+use crate::recipient::RecipientFlag;
 use crate::wallet::draft::format_syn_and_wei;
 use crate::wallet::names::{Account, Signer};
 
@@ -56,6 +57,7 @@ pub(super) struct Transact<'a> {
     pub(super) action: &'a str,
     pub(super) abi: Option<&'a JsonAbi>,
     pub(super) options: &'a TransactOptions,
+    pub(super) recipient_flag: RecipientFlag,
 }
 
 /// The outcome of a contract transaction.
@@ -107,7 +109,8 @@ impl<'a> Transact<'a> {
             .options
             .send
             .prepare_payment(context, session, from.address)?
-            .with_reference(&self.options.reference);
+            .with_reference(&self.options.reference)
+            .with_recipient_flag(self.recipient_flag);
         let question = self.confirmation_prompt();
         let intent = Intent {
             signer: self.signer,

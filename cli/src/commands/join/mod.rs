@@ -30,7 +30,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::node_start;
 use crate::ownership::write_and_restore_owner;
-use crate::settings::{SettingsOptions, reward_account_from_env};
+use crate::settings::SettingsOptions;
 use crate::setup::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
 use crate::setup::{checks, invitation};
 use crate::wallet::keystore::random_secret;
@@ -83,7 +83,7 @@ impl Join {
 
     fn run_in(self, context: &Context, folder: PathBuf) -> Outcome<()> {
         let mut settings = self.settings.clone().resolve(context, false)?;
-        reward_account_from_env(context, false)?;
+        self.settings.reward_account_from_env(context, false)?;
         settings.announce.extend(self.address.as_ref().map(Endpoint::to_string));
         if home::is_locked(&folder) {
             return Err(node_start::failure(&NodeError::from(HomeError::Locked(folder)).into()));
@@ -186,7 +186,7 @@ impl Join {
         }
         let nodes = Nodes::plan(folder, &[], &options, self.address.clone());
         let mut settings = options.resolve(context, false)?;
-        settings.reward_to = settings.reward_to.or(reward_account_from_env(context, false)?);
+        settings.reward_to = settings.reward_to.or(self.settings.reward_account_from_env(context, false)?);
         if settings.mine.is_some_and(|threads| threads > 0) && settings.reward_to.is_none() {
             return Err(Failure::usage(codes::CONFIG, "--mine needs --reward-to ACCOUNT")
                 .hint("create an account with `synod wallet new NAME`"));

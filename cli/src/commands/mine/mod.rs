@@ -30,6 +30,7 @@ use crate::client::{Node, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::earnings::Earnings;
+use crate::recipient::RecipientFlag;
 use crate::testnet_errors::reset_hint;
 
 /// The polling interval for the node's status, which is also the timeout of each status request.
@@ -65,6 +66,8 @@ pub(crate) struct Mine {
     /// Stop after mining this many blocks
     #[arg(long, value_name = "COUNT")]
     blocks: Option<u64>,
+    #[command(flatten)]
+    recipient_flag: RecipientFlag,
 }
 
 impl Mine {
@@ -91,6 +94,7 @@ impl Mine {
         }
         let nodes = context.nodes()?;
         let reward_to = session.names.account(&self.to)?.address;
+        self.recipient_flag.check(reward_to, session.network.testnet)?;
         if reward_to.is_zero() {
             context.output.warning("the rewards go to the zero address, from which nobody can spend them");
         }

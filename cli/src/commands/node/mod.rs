@@ -32,7 +32,7 @@ use crate::failure::{Failure, Outcome};
 use crate::node_start::{CHECK, failure, read_config_and_genesis, with_testnet_hint};
 use crate::output::{count, escape_line, shell_quote};
 use crate::ownership::write_and_restore_owner;
-use crate::settings::{SettingsOptions, reward_account_from_env};
+use crate::settings::SettingsOptions;
 use crate::wallet::password::PasswordSource;
 
 /// Run a node
@@ -129,12 +129,14 @@ impl NodeCommand {
         };
         let (mut config, genesis) = read_config_and_genesis(&self.config)
             .map_err(|failure| if check { failure.without_hint(CHECK) } else { failure })?;
-        let mut settings = self.settings.resolve(context, genesis.testnet)?;
+        let mut options = self.settings;
+        options.recipient_flag.allow_unsafe_recipient |= config.mining.allow_unsafe_recipient;
+        options.reward_account_from_env(context, genesis.testnet)?;
+        let mut settings = options.resolve(context, genesis.testnet)?;
         if context.output.is_json() {
             // The log goes to standard error, where a caller that passed --json expects only JSON.
             settings.log_format.get_or_insert(LogFormat::Json);
         }
-        reward_account_from_env(context, genesis.testnet)?;
         config.apply(settings);
         config.p2p.attack = self.attack;
         config.rpc.unlock_test_accounts = self.unlock_test_accounts;

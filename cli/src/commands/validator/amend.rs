@@ -12,6 +12,7 @@ use crate::committee::options::ChangeOptions;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::paying::intent::Reference;
+use crate::recipient::RecipientFlag;
 use crate::rules::{RULES, parse_node_name, parse_peer, parse_setting};
 
 /// Change the chain's rules, starting with the next epoch
@@ -102,6 +103,8 @@ pub(crate) struct Mint {
     #[arg(long, value_name = "ACCOUNT")]
     to: String,
     #[command(flatten)]
+    recipient_flag: RecipientFlag,
+    #[command(flatten)]
     reference: Reference,
     #[command(flatten)]
     options: ChangeOptions,
@@ -146,6 +149,6 @@ impl Mint {
             ));
         }
         self.options.submission.reference = self.reference;
-        Request::Mint(self.amount, self.to).run(context, self.options)
+        Request::Mint(self.amount, self.to, self.recipient_flag).run(context, self.options)
     }
 }

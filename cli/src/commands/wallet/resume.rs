@@ -67,6 +67,8 @@ impl Resume {
         };
         let mut payment = self.options.prepare_payment(context, &session, sender)?;
         payment.rerun = Rerun::ResumesById(id);
+        // The user accepted the recipient when the payment was first signed.
+        payment.recipient_flag.allow_unsafe_recipient = true;
         let fees = &self.options.fees;
         if let (true, Some(recipient)) = (record.sends_all_coins(), &recipient) {
             // Whatever has used the payment's nonce has cost a fee, so the account may lack the recorded amount.

@@ -22,6 +22,7 @@ use crate::paying::dry_run::{
 };
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent, require_success};
+use crate::recipient::RecipientFlag;
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::{Wei, format_syn_and_wei};
 use crate::wallet::names::{Account, Signer};
@@ -61,6 +62,8 @@ pub(crate) struct Send {
     #[arg(long)]
     force: bool,
     #[command(flatten)]
+    recipient_flag: RecipientFlag,
+    #[command(flatten)]
     reference: Reference,
     #[command(flatten)]
     options: SendOptions,
@@ -96,8 +99,11 @@ impl Send {
         let signer = session.names.signer(&self.from)?;
         let from = signer.account();
         let to = session.names.account(&self.to)?;
-        let payment =
-            self.options.prepare_payment(context, &session, from.address)?.with_reference(&self.reference);
+        let payment = self
+            .options
+            .prepare_payment(context, &session, from.address)?
+            .with_reference(&self.reference)
+            .with_recipient_flag(self.recipient_flag);
         let sending = Sending { command: &self, payment, signer, from, to };
         match (&self.token, wei) {
             (None, Some(wei)) => sending.send_coins(wei),

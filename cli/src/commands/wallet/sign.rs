@@ -18,6 +18,7 @@ use crate::node_flags::with_node_flags;
 use crate::output::shell_quote;
 use crate::paying::dry_run::require_gas_limit_for_contract;
 use crate::paying::payment::unlock_key;
+use crate::recipient::RecipientFlag;
 use crate::wallet::draft::{Draft, Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Names;
@@ -56,6 +57,8 @@ pub(crate) struct Sign {
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
+    recipient_flag: RecipientFlag,
+    #[command(flatten)]
     fees: FeeOptions,
     #[command(flatten)]
     password: PasswordSource,
@@ -80,6 +83,8 @@ impl Sign {
         let names = Names::on(context.home()?, &network);
         let signer = names.signer(&self.from)?;
         let to = names.account(&self.to)?;
+        let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
+        self.recipient_flag.check_call(&call, network.testnet)?;
         let from = signer.account();
         let fees = self.fees.decide(None, TRANSFER_GAS)?;
         require_gas_limit_for_contract(context, &network, &to, &self.fees)?;
@@ -92,7 +97,6 @@ impl Sign {
             .into_iter()
             .for_each(|warning| context.output.warning(warning));
         let key = unlock_key(context, &signer, &self.password)?;
-        let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
         let transaction = Unsigned::new(from.address, self.nonce, call, &fees);
         context.output.note(Draft {
             network: &network,

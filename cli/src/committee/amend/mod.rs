@@ -17,6 +17,7 @@ use super::options::ChangeOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::escape_line;
+use crate::recipient::RecipientFlag;
 use crate::rules::parse_peer;
 
 /// The encoded size of one member's approval of a committee change, in bytes.
@@ -31,7 +32,7 @@ pub(crate) enum Request {
     /// Sets the accounts' permission in the allowlist (send, or send and deploy). `None` removes the accounts
     /// from the allowlist.
     Accounts(Vec<String>, Option<Role>),
-    Mint(U256, String),
+    Mint(U256, String, RecipientFlag),
 }
 
 /// Adds a node of the local test network to the node allowlist. Does nothing if the network lets any node
@@ -87,7 +88,7 @@ impl Request {
             Self::Accounts(accounts, role) => {
                 format!("list {} as {}", accounts.join(" "), role.map_or(0, |role| role as u8))
             }
-            Self::Mint(wei, to) => format!("mint {wei} {to}"),
+            Self::Mint(wei, to, _) => format!("mint {wei} {to}"),
         }
     }
 
@@ -131,12 +132,14 @@ impl Request {
                 Ok(vec![Amendment::DenyNode(found.ok_or_else(unknown)?)])
             }
             Self::Accounts(accounts, role) => amendments_for_accounts(current, rules, &accounts, role),
-            Self::Mint(wei, _) if wei.is_zero() => Err(no_change_failure("the amount is 0".to_owned())),
-            Self::Mint(wei, _) if wei.bit_len() > 128 => {
+            Self::Mint(wei, ..) if wei.is_zero() => Err(no_change_failure("the amount is 0".to_owned())),
+            Self::Mint(wei, ..) if wei.bit_len() > 128 => {
                 Err(Failure::usage(codes::BAD_AMOUNT, "the amount is too large"))
             }
-            Self::Mint(wei, to) => {
-                Ok(vec![Amendment::Mint(current.session.names.account(&to)?.address, wei)])
+            Self::Mint(wei, to, recipient_flag) => {
+                let to = current.session.names.account(&to)?.address;
+                recipient_flag.check(to, current.session.network.testnet)?;
+                Ok(vec![Amendment::Mint(to, wei)])
             }
         }
     }

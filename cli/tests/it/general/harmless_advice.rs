@@ -60,14 +60,23 @@ fn a_member_is_told_to_replace_its_key_after_losing_its_password_but_not_its_nod
 }
 
 #[test]
-fn rewards_to_the_zero_address_cause_a_warning() {
+fn rewards_to_the_zero_address_need_a_flag_which_node_toml_remembers() {
     let home = Home::new();
-    let flags = ["--difficulty", "1000", "--mine", "1", "--reward-to", ZERO_ADDRESS];
-    assert!(
-        home.run(&init_arguments("ours", &ports(), &flags)).json()["warnings"]
-            .to_string()
-            .contains("zero address")
-    );
+    let ports = ports();
+    let line =
+        init_arguments("ours", &ports, &["--difficulty", "1000", "--mine", "1", "--reward-to", ZERO_ADDRESS]);
+    assert_eq!(home.run(&line).error_code(2), "zero_address");
+    let created = home.run(&[&line[..], &["--allow-unsafe-recipient"]].concat()).json();
+    assert!(created["warnings"].to_string().contains("zero address"));
+    let check = ["node", "--json", "--check", "--config", "ours/node.toml"];
+    home.run(&check).json();
+
+    let path = home.folder().join("ours/node.toml");
+    let unconfirmed = fs::read_to_string(&path).unwrap().replace("allow_unsafe_recipient = true", "");
+    for address in [ZERO_ADDRESS.to_owned(), synod_types::test_accounts::WELL_KNOWN[0].to_string()] {
+        fs::write(&path, unconfirmed.replace(ZERO_ADDRESS, &address)).unwrap();
+        assert!(home.run(&check).error(2)["message"].to_string().contains("allow_unsafe_recipient"));
+    }
 }
 
 #[test]

@@ -21,3 +21,4 @@ mod stale_receipts;
 mod tokens;
 mod treasurer;
 mod unruly_treasurer;
+mod unsafe_recipients;

@@ -1,4 +1,4 @@
-//! Warns about recipient addresses at which funds would probably be lost.
+//! Refuses the recipients at which funds would certainly be lost, and warns about those at which they probably would.
 //!
 //! People often compare only the first and last digits of an address. In address poisoning, a thief creates
 //! an address that matches a real recipient in those digits, and plants it in the account's history. Any
@@ -11,18 +11,41 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use synod_api::recipient::UnsafeRecipient;
 use synod_api::types::{HistoryKind, HistoryKinds};
-use synod_client::failure::Outcome;
+use synod_client::failure::{Failure, Outcome};
 use synod_client::node::{CallError, Node};
+use synod_client::token_transfer::recipient_in_call;
 use synod_types::Address;
 use synod_types::address::format_address;
 
+use super::record::Call;
 use super::store::Store;
 use crate::session::pages::{PAGE, Pages};
 
 /// The sizes of the successive pages of account history that are searched for earlier recipients. The first
 /// page is small, because most recipients appear in the newest entries.
 const SEARCHED: [u32; 3] = [50, PAGE - 50, PAGE];
+
+/// Fails if anybody, or nobody, could spend what `to` receives.
+///
+/// Never apply this check to a payment that is already signed. That payment may still execute, so the wallet must
+/// be able to finish it and to report its outcome.
+pub fn require_safe_recipient(to: Address, is_testnet: bool) -> Outcome<()> {
+    match UnsafeRecipient::of(to, is_testnet) {
+        Some(reason) => Err(Failure::usage(reason.code(), reason.to_string())),
+        None => Ok(()),
+    }
+}
+
+/// Applies [`require_safe_recipient`] to the accounts to which `call` sends coins or tokens.
+pub fn require_safe_call(call: &Call, is_testnet: bool) -> Outcome<()> {
+    let Some(called) = call.to else { return Ok(()) };
+    if !call.value.is_zero() {
+        require_safe_recipient(called, is_testnet)?;
+    }
+    recipient_in_call(&call.data).map_or(Ok(()), |to| require_safe_recipient(to, is_testnet))
+}
 
 /// The addresses that an account has paid before. They are sorted by their first and last four hex digits, so
 /// that lookalike addresses can be found.

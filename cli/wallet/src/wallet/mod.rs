@@ -23,6 +23,7 @@ use crate::payments::fees::{self, FeeChoice, TRANSFER_GAS};
 use crate::payments::journal::Decision;
 use crate::payments::list::runs;
 use crate::payments::payer::Payer;
+use crate::payments::recipients::require_safe_call;
 use crate::payments::record::{Call, Inclusion, Origin, Payment, Status};
 use crate::payments::unresolved::{UnresolvedPayment, not_found_error};
 use crate::session::Session;
@@ -40,6 +41,7 @@ pub struct Wallet {
     session: Session,
     timeout: Option<Duration>,
     fees: FeeChoice,
+    allows_unsafe_recipients: bool,
 }
 
 /// The receipt of a successful payment. Its block is final or, under proof of work, deep enough to count as
@@ -80,7 +82,7 @@ impl Wallet {
         Pin::new(&home.wallet()).check_or_pin(&network, None).map_err(Failure::with_library_hint)?;
         let names = Names::on(home.clone(), &network);
         let session = Session { node, status, network, names, questions: QueryBudget::default(), decimals };
-        Ok(Self { home, session, timeout: None, fees: FeeChoice::default() })
+        Ok(Self { home, session, timeout: None, fees: FeeChoice::default(), allows_unsafe_recipients: false })
     }
 
     /// Sets how long a payment may make no progress before it times out. The default is 60 s, but
@@ -142,6 +144,21 @@ impl Wallet {
     pub fn with_gas_limit(mut self, gas: u64) -> Self {
         self.fees.gas_limit = Some(gas);
         self
+    }
+
+    /// Allows payments to the zero address and to the test accounts whose keys are public. By default, a new
+    /// payment to such an address fails with [`ErrorKind::InvalidInput`](crate::ErrorKind), except on a test network.
+    ///
+    /// ```
+    /// # use synod_wallet::*;
+    /// # fn example(wallet: Wallet) -> Result<(), Failure> {
+    /// let wallet = wallet.with_unsafe_recipients();
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn with_unsafe_recipients(self) -> Self {
+        Self { allows_unsafe_recipients: true, ..self }
     }
 
     /// Decrypts the stored key called `name`. On a test network, `dev0` to `dev9` accept any password.
@@ -433,6 +450,10 @@ impl Wallet {
                 payer.pay(request.clone(), settings.clone(), signing_key).map_err(|error| error.failure)?
             {
                 break payment;
+            }
+            let was_signed_before = !payer.engine().retried_records(0).is_empty();
+            if !was_signed_before && !self.allows_unsafe_recipients {
+                require_safe_call(&request.payment.call, session.network.testnet)?;
             }
             let needed = match payer.engine().payment(0) {
                 Some(earlier) => payer.journal().latest_attempt(earlier).fees.gas_limit.0,

@@ -13,7 +13,7 @@ mod results;
 mod results_file;
 mod summary;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::PathBuf;
 
 use clap::Args;
@@ -32,7 +32,8 @@ use crate::output::{count, escape_and_quote};
 use crate::paying::hints::{CONTINUE_LIST, Rerun, continue_list_hint, failure_with_hint, step_before_rerun};
 use crate::paying::intent::{SendOptions, require_funds};
 use crate::paying::payment::{Payment, unlock_key};
-use crate::table::{self, Mark, Reader, Row, Table, Tokens};
+use crate::recipient::RecipientFlag;
+use crate::table::{self, Faults, Mark, Reader, Row, Table, Tokens};
 use crate::wallet::asset::Transfer;
 use crate::wallet::asset::{Asset, Assets};
 use crate::wallet::fees::{Fees, TRANSFER_GAS, fetch_suggested_fees, random_salt};
@@ -88,6 +89,8 @@ pub(crate) struct Pay {
     /// Pay rows even if they fail in a simulation, and give up the equal unpaid rows of abandoned runs
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    recipient_flag: RecipientFlag,
     #[command(flatten)]
     options: SendOptions,
 }
@@ -188,6 +191,7 @@ impl Paying<'_> {
         let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
         summary.warnings.extend(doubt.into_iter().chain(self.list_warnings(&mut list, &account)?));
         drop(progress);
+        self.refuse_unsafe_recipients(&list, &mut faults);
         // With insufficient funds every simulation would fail, and the summary gives a clearer message.
         if summary.insufficient_funds_failure().is_none() {
             summary.warnings.extend(self.simulate_rows(&mut list, &mut faults)?);
@@ -240,6 +244,26 @@ impl Paying<'_> {
     fn entry(&self, Row { number, to, token, amount, note, name }: Row) -> Entry {
         let transfer = Transfer { token, to, amount };
         Entry { recipient_name: name, ..Entry::new(number, transfer, note, self.fees.gas_limit.0) }
+    }
+
+    /// Records a fault for each row that would pay an unsafe recipient, unless an earlier command has begun that row.
+    fn refuse_unsafe_recipients(&self, list: &List<'_>, faults: &mut Faults) {
+        let is_testnet = self.payment.session.network.testnet;
+        let journal = list.payer.journal();
+        // A row whose transaction was displaced has no payment, but its run still owes it.
+        let owed: HashSet<Transfer> = journal
+            .unpaid_in_run(&list.origin.run)
+            .into_iter()
+            .filter(|payment| journal.is_wanted_and_retryable(*payment))
+            .map(|payment| journal.record(payment).call.amount_sent())
+            .collect();
+        for entry in
+            list.entries.iter().filter(|entry| entry.payment.is_none() && !owed.contains(&entry.transfer))
+        {
+            if let Err(failure) = self.command.recipient_flag.check(entry.transfer.to, is_testnet) {
+                faults.add(entry.row, failure);
+            }
+        }
     }
 
     /// Returns true if any row still needs to be paid or confirmed.
