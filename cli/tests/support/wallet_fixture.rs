@@ -109,7 +109,8 @@ impl WalletFixture {
                     (status["clock"].as_u64().unwrap() + clock_offset_ms.load(Ordering::SeqCst)).into();
                 return Ok(status);
             }
-            if call.method == "synod_history" && mode == ProxyMode::HidesHistory {
+            if ["synod_history", "synod_nonce_uses"].contains(&call.method) && mode == ProxyMode::HidesHistory
+            {
                 return call.forward_with_field("/items", json!([]));
             }
             if call.method != "synod_submit" {

@@ -9,6 +9,7 @@ mod false_responses;
 mod keys;
 mod library_calls;
 mod list_columns;
+mod other_machines;
 mod owed_payments;
 mod passwords;
 mod payment_lists;

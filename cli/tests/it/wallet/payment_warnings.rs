@@ -16,28 +16,6 @@ fn has_warning(result: &Value, words: &str) -> bool {
 }
 
 #[test]
-fn an_unknown_name_warns_of_unexplained_nonces_until_the_salvage_is_finished() {
-    let fixture = WalletFixture::open(false);
-    let known = fixture.send_command(0) + " --reference known";
-    assert!(!has_warning(&fixture.json(&known), "salvage"));
-    fixture.run_in(&Home::new(), &fixture.send_command(1));
-
-    assert!(!has_warning(&fixture.json(&known), "salvage"));
-    assert!(!has_warning(&fixture.json(&fixture.send_command(2)), "salvage"));
-    assert!(has_warning(
-        &fixture.json(&(fixture.send_command(0) + " --reference unknown")),
-        "wallet salvage --from"
-    ));
-    assert!(has_warning(
-        &fixture.json(&(fixture.write_list_command("march", &[1]) + " --dry-run")),
-        "wallet salvage --from"
-    ));
-    fixture.set_proxy_mode(ProxyMode::HidesHistory);
-    fixture.json("wallet salvage --from dev1 --finish");
-    assert!(!has_warning(&fixture.json(&fixture.write_list_command("march", &[1])), "salvage"));
-}
-
-#[test]
 fn finishing_a_salvage_does_not_accept_the_gaps_of_an_incomplete_journal() {
     let fixture = WalletFixture::open(false);
     fixture.run_in(&Home::new(), &fixture.send_command(1));
@@ -188,12 +166,6 @@ fn a_prefix_of_several_ids_selects_nothing() {
 }
 
 #[test]
-fn importing_a_key_points_to_the_salvage() {
-    let imported = Home::new().run_with_input(&["wallet", "import", "firm"], &"17".repeat(32));
-    assert!(imported.stdout.contains("`synod wallet salvage --from firm`"), "{imported:?}");
-}
-
-#[test]
 fn without_a_node_the_journal_is_shown_as_unchecked() {
     let fixture = WalletFixture::open(false);
     fixture.set_proxy_mode(ProxyMode::Loses);
@@ -283,13 +255,13 @@ fn the_listing_does_not_call_a_corrected_row_owed() {
 }
 
 #[test]
-fn blocks_on_demand_cause_no_warning_about_a_restored_key() {
+fn blocks_on_demand_do_not_stop_a_payment_from_their_account() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
-    for reference in ["first", "second"] {
+    for (reference, nonce) in [("first", 2), ("second", 5)] {
         net.json(&["testnet", "mine", "2"]);
         let paid =
             net.json(&["wallet", "send", "--from", "dev9", "--to", "dev1", "1", "--reference", reference]);
-        assert!(!has_warning(&paid, "salvage"), "{paid}");
+        assert_eq!(paid["nonce"], nonce);
     }
 }
 

@@ -5,6 +5,9 @@ use serde_json::{Value, json};
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture};
 use crate::support::{Home, call_rpc};
 
+/// The flag that leaves no room for a reference's tag.
+const UNTAGGED: &str = " --valid-until 1000000";
+
 fn zero_the_journal(fixture: &WalletFixture) {
     let entries = |directory| std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let mut files = entries(fixture.home.folder().join("wallet/payments")).flat_map(entries);
@@ -77,7 +80,7 @@ fn known_references_and_runs_are_blocked_on_a_new_network_until_it_is_linked_or_
 #[test]
 fn after_a_salvage_an_equal_request_needs_a_decision() {
     let fixture = WalletFixture::open(false);
-    let invoice = fixture.send_command(0) + " --reference invoice";
+    let invoice = fixture.send_command(0) + " --reference invoice" + UNTAGGED;
     let paid = fixture.json(&invoice);
     fixture.json(&fixture.write_list_command("march", &[1]));
     zero_the_journal(&fixture);
@@ -138,7 +141,7 @@ fn after_a_salvage_equal_rows_of_different_runs_are_not_resolved_together() {
 #[test]
 fn after_a_salvage_one_decision_covers_all_equal_transactions() {
     let fixture = WalletFixture::open(false);
-    let rent = |month: &str| format!("{} --reference {month}", fixture.send_command(0));
+    let rent = |month: &str| format!("{} --reference {month}{UNTAGGED}", fixture.send_command(0));
     let [march, april, may] = ["march", "april", "may"].map(|month| fixture.json(&rent(month))["id"].take());
     zero_the_journal(&fixture);
     fixture.json("wallet salvage --from dev1");
@@ -223,7 +226,7 @@ fn after_a_salvage_one_decision_unblocks_all_rows_of_a_new_list() {
     let april = fixture.write_list_command("april", &[1]) + " --dry-run";
     assert_eq!(fixture.json(&april)["rows"][0]["result"], "unpaid");
     fixture.json("wallet salvage --from dev1");
-    assert_eq!(fixture.json(&april)["rows"][0]["result"], "ambiguous");
+    assert_eq!(fixture.json(&april)["rows"][0]["result"], "unpaid");
 }
 
 #[test]
@@ -237,10 +240,10 @@ fn a_dry_run_stops_like_the_real_run_if_the_journal_is_incomplete() {
 }
 
 #[test]
-fn a_transaction_that_the_wallet_has_only_bumped_or_submitted_is_salvaged() {
+fn a_transaction_that_the_wallet_has_only_bumped_or_submitted_is_compared_with_a_name() {
     for verb in ["bump", "submit"] {
         let fixture = WalletFixture::open(true);
-        let rent = fixture.send_command(0) + " --reference rent";
+        let rent = fixture.send_command(0) + " --reference rent" + UNTAGGED;
         let stuck = fixture.run_unmined(&Home::new(), &format!("{rent} --wait submitted --json")).json();
         let id = stuck["id"].as_str().unwrap();
         let lookup = fixture.run_unmined(&fixture.home, &format!("chain tx {id} --json")).json();
@@ -248,12 +251,6 @@ fn a_transaction_that_the_wallet_has_only_bumped_or_submitted_is_salvaged() {
         let line = format!("wallet {verb} {argument} --wait submitted");
         assert_eq!(fixture.run_unmined(&fixture.home, &line).code, 0);
         fixture.settle();
-        if verb == "bump" {
-            let preview = fixture.json(&(fixture.write_list_command("march", &[0]) + " --dry-run"));
-            assert!(preview["warnings"].to_string().contains("wallet salvage"), "{preview}");
-        }
-
-        fixture.json("wallet salvage --from dev1");
         fixture.run_hinted_command(&fixture.expect_error_code(&rent, "outcome_ambiguous"), "--paid");
         fixture.json(&rent);
         assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);

@@ -101,6 +101,10 @@ impl Journal {
         {
             return false;
         }
+        // The equal transaction that has replaced this one is compared instead.
+        if self.twin_that_executed(other).is_some() {
+            return false;
+        }
         match &request.origin {
             None => self.account.compares_salvaged && !payment.is_fetched,
             // A payment with the reference's own tag is no longer nameless, so this tag is that of another reference.

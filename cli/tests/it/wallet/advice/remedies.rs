@@ -237,8 +237,7 @@ fn equal_transaction_from_elsewhere() -> StoppedCommand {
 
 fn salvaged_payment() -> StoppedCommand {
     let fixture = WalletFixture::open(false);
-    fixture.run_in(&Home::new(), &send_with_reference_command(&fixture));
-    fixture.json("wallet salvage --from dev1");
+    fixture.run_in(&Home::new(), &plain_send_command(&fixture));
     run_until_stopped(fixture, send_with_reference_command)
 }
 

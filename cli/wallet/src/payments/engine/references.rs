@@ -52,7 +52,9 @@ impl Engine {
                 && !payment.may_be_revived()
         };
         let mut live: Vec<_> = journal.slots().flat_map(Slot::keys).filter(is_live).collect();
-        if live.len() < 2 && !live.iter().any(|key| journal.payment(*key).is_fetched) {
+        let is_fetched = |record: &Payment| record.is_fetched && record.is_in_run(reference);
+        let is_shared = live.len() > 1 || journal.slots().any(|slot| slot.payments.iter().any(is_fetched));
+        if live.is_empty() || !is_shared {
             return Ok(None);
         }
         live.sort_by_key(|key| {

@@ -79,7 +79,7 @@ impl World {
         for (id, was_blocked) in before {
             let Some(owner) = self.user.owners.get(id) else { continue };
             let intention = &self.user.intentions[*owner];
-            if self.user.signers[id] != self.user.journal_of(command.line.home) {
+            if !self.user.signers[id].contains(&self.user.journal_of(command.line.home)) {
                 // A transaction with the same tag belongs to this wallet's payment, too.
                 if !after.contains_key(id)
                     && command.journal.find(*id).is_none_or(|key| command.journal.payment(key).is_foreign())
@@ -242,15 +242,6 @@ impl World {
                 self.network.fill_gaps();
             }
         }
-        if std::env::var("DBG").is_ok() {
-            for j in &self.homes {
-                eprintln!("DBG cancels {cancels}");
-                for p in j.needing_attention() {
-                    eprintln!("DBG {p:?} {:?} {:?}", j.status_of(p), serde_json::to_string(j.record(p)));
-                }
-            }
-            eprintln!("DBG {:?}", self.network);
-        }
         Some(Violation::DeadEnd)
     }
 
@@ -268,14 +259,6 @@ impl World {
                     retries.next().map_or(Event::Timeout, |_| Event::Retry)
                 }
                 Action::Finish(result) => {
-                    if std::env::var("DBG").is_ok() {
-                        eprintln!(
-                            "DBG home {home} {form:?} -> {result:?} {:?} {:?} chain {:?}",
-                            command.payments(),
-                            command.notices,
-                            self.network.successes().collect::<Vec<_>>()
-                        );
-                    }
                     self.apply(Event::Report);
                     return result.is_ok();
                 }

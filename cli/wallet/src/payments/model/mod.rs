@@ -30,6 +30,7 @@
 //! | search | by default | with `--ignored` |
 //! |---|---|---|
 //! | walks of up to 12 commands and 8 faults | 1,000 for each kind of network | 30,000 |
+//! | such walks with references and runs only | 1,000 for each kind of network | 30,000 |
 //! | exhaustive, with two or three paying commands and the default `--wait` | 2 commands and 1 fault | 3 commands and 1 fault; 2 commands and 2 faults |
 //!
 //! The model leaves out concurrent commands, signatures, proofs, tokens, damaged files, `salvage`, linked
@@ -95,6 +96,13 @@ fn full_scenario(has_committee: bool) -> Scenario {
         faults: 8,
         mutant: None,
     }
+}
+
+/// Returns the full scenario without lost journals and added references, which make the other paths rarer.
+fn scenario_with_intact_journals(has_committee: bool) -> Scenario {
+    let mut scenario = Scenario { loses_journals: false, ..full_scenario(has_committee) };
+    scenario.forms.retain(|form| !matches!(form, Form::Reference(ADDED_REFERENCE, _)));
+    scenario
 }
 
 fn small_scenario(has_committee: bool, forms: &[Form], commands: u8, faults: u8) -> Scenario {
@@ -165,7 +173,7 @@ fn the_invariants_hold_on_many_walks() {
 #[test]
 fn the_invariants_hold_on_rare_walks_with_early_retries() {
     for seed in [940_164, 936_641, 927_480, 25_125] {
-        if let Some(found) = full_scenario(false).walk(seed) {
+        if let Some(found) = scenario_with_intact_journals(false).walk(seed) {
             panic!("seed {seed}: {}", describe(&found));
         }
     }
@@ -174,7 +182,7 @@ fn the_invariants_hold_on_rare_walks_with_early_retries() {
 /// In this walk, a plain `--retry-now` resumes a retry that was reported as submitted, and times out.
 #[test]
 fn the_invariants_hold_after_an_early_retry_is_resumed() {
-    let scenario = Scenario { forms: PLAIN_AND_AGAIN.to_vec(), ..full_scenario(false) };
+    let scenario = Scenario { forms: PLAIN_AND_AGAIN.to_vec(), ..scenario_with_intact_journals(false) };
     if let Some(found) = scenario.walk(299_572) {
         panic!("{}", describe(&found));
     }
@@ -226,10 +234,20 @@ fn the_invariants_hold_for_more_commands_and_faults() {
     check_every_state(&Scenario { homes: 2, uses_ids: false, ..small_scenario(true, &singles, 2, 2) });
 }
 
-/// Few names make it likely that a name is repeated in the other home, or after the loss of a journal.
 #[test]
 fn the_invariants_hold_for_names_that_move_between_journals() {
-    for seed in seeds(1_000) {
+    check_walks_with_names(1_000);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn the_invariants_hold_for_names_on_many_walks() {
+    check_walks_with_names(30_000);
+}
+
+/// Few names make it likely that a name is repeated in the other home, or after the loss of a journal.
+fn check_walks_with_names(count: u64) {
+    for seed in seeds(count) {
         for has_committee in [true, false] {
             let scenario = Scenario { forms: NAMES.to_vec(), ..full_scenario(has_committee) };
             if let Some(found) = scenario.walk(seed) {
@@ -269,7 +287,7 @@ fn each_mutant_breaks_an_invariant() {
         let scenarios = [true, false].map(|has_committee| Scenario {
             mutant: Some(mutant),
             forms: forms_for(mutant),
-            ..full_scenario(has_committee)
+            ..scenario_with_intact_journals(has_committee)
         });
         let is_killed = |scenario: &Scenario, seed| {
             let failure = scenario.walk(seed)?;
@@ -306,6 +324,6 @@ fn forms_for(mutant: Mutant) -> Vec<Form> {
         Mutant::AddedReferenceIsSeparate | Mutant::ReferenceCountsAsShown => {
             vec![Form::Send(1), Form::Reference(ADDED_REFERENCE, 1)]
         }
-        _ => full_scenario(true).forms,
+        _ => scenario_with_intact_journals(true).forms,
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Intention {
 }
 
 /// Identifies one home's journal, until that is lost.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct JournalId {
     pub(super) home: usize,
     loss_count: u8,
@@ -52,8 +52,8 @@ pub(super) struct User {
     /// The transactions that were signed while the wallet could not know of another journal's transaction for the
     /// same intention.
     pub(super) raced: BTreeSet<TransactionId>,
-    /// The journal that first recorded each transaction.
-    pub(super) signers: BTreeMap<TransactionId, JournalId>,
+    /// The journals that have signed each transaction. Two can sign the same one, because a tag is no salt.
+    pub(super) signers: BTreeMap<TransactionId, BTreeSet<JournalId>>,
     /// The number of times that the first home has lost its journal.
     pub(super) loss_count: u8,
     /// The intention of each payment without a name, by home.
@@ -133,10 +133,11 @@ impl User {
         visible: Option<&BTreeSet<TransactionId>>,
     ) {
         let journal = self.journal_of(command.line.home);
-        // After a rollback, a reference can sign the very transaction again that had failed before.
+        // A reference can sign the very transaction that another journal has, or that had failed before a rollback.
         let is_signed_again = |id: &TransactionId| {
             let Action::Submit(batch) = &command.action else { return false };
-            network.has_freed_nonce_of(*id) && batch.iter().any(|raw| Transaction::decode(raw).id() == *id)
+            let is_submitted = batch.iter().any(|raw| Transaction::decode(raw).id() == *id);
+            is_submitted && (network.has_freed_nonce_of(*id) || !self.signers[id].contains(&journal))
         };
         let is_new =
             |(id, _): &(&TransactionId, &usize)| !self.signers.contains_key(*id) || is_signed_again(id);
@@ -156,11 +157,11 @@ impl User {
                 |other: &TransactionId| is_blind || visible.is_none_or(|visible| !visible.contains(other));
             if self
                 .signed_elsewhere(owner, journal)
-                .any(|other| network.may_succeed(other) && is_unknown(&other))
+                .any(|other| other != id && network.may_succeed(other) && is_unknown(&other))
             {
                 self.raced.insert(id);
             }
-            self.signers.entry(id).or_insert(journal);
+            self.signers.entry(id).or_default().insert(journal);
         }
     }
 
@@ -170,8 +171,9 @@ impl User {
         intention: usize,
         journal: JournalId,
     ) -> impl Iterator<Item = TransactionId> {
-        let foreign = self.signers.iter().filter(move |(_, signer)| **signer != journal).map(|(id, _)| *id);
-        foreign.filter(move |id| self.is_signed_for(intention, *id))
+        let is_foreign = move |signers: &BTreeSet<JournalId>| signers.iter().any(|signer| *signer != journal);
+        let foreign = self.signers.iter().filter(move |(_, signers)| is_foreign(signers)).map(|(id, _)| *id);
+        foreign.filter(move |id| self.is_same_debt(intention, *id))
     }
 
     pub(super) fn journal_of(&self, home: usize) -> JournalId {
@@ -180,7 +182,7 @@ impl User {
 
     /// Notes that an outside tool has signed `copy` as a fee bump of `original`.
     pub(super) fn copy_history(&mut self, original: TransactionId, copy: TransactionId) {
-        self.signers.insert(copy, self.signers[&original]);
+        self.signers.insert(copy, self.signers[&original].clone());
         if self.raced.contains(&original) {
             self.raced.insert(copy);
         }
@@ -259,11 +261,10 @@ impl User {
             return;
         };
         let equal = SalvagedPayments::of(journal).equal_to(journal, key);
-        let made_by = if let Some(transaction) = equal.iter().find(|equal| self.is_signed_for(own, equal.id))
-        {
+        let made_by = if let Some(transaction) = equal.iter().find(|equal| self.is_same_debt(own, equal.id)) {
             journal.assign_transaction(key, transaction);
             transaction.id
-        } else if self.is_signed_for(own, other.id) {
+        } else if self.is_same_debt(own, other.id) {
             journal.resolve(key, Decision::Paid);
             other.id
         } else {
@@ -272,6 +273,10 @@ impl User {
             return;
         };
         self.intentions[own].assigned.insert(made_by);
+        if let Some(owner) = self.owners.get(&made_by).filter(|owner| self.intentions[**owner].name.is_none())
+        {
+            self.intentions[*owner].has_succeeded = true;
+        }
         self.intentions[own].has_succeeded = true;
     }
 
@@ -279,6 +284,13 @@ impl User {
     pub(super) fn is_signed_for(&self, intention: usize, id: TransactionId) -> bool {
         let mut chain = std::iter::successors(Some(intention), |later| self.intentions[*later].replaces);
         self.owners.get(&id).is_some_and(|owner| chain.any(|intention| intention == *owner))
+    }
+
+    /// Returns true if `id` was signed for `intention`, for a row that it replaces, or for a row that replaces it.
+    fn is_same_debt(&self, intention: usize, id: TransactionId) -> bool {
+        let mut replaced =
+            std::iter::successors(self.owners.get(&id).copied(), |later| self.intentions[*later].replaces);
+        self.is_signed_for(intention, id) || replaced.any(|earlier| earlier == intention)
     }
 
     pub(super) fn is_paid_by(&self, intention: usize, id: TransactionId) -> bool {
@@ -436,6 +448,8 @@ impl User {
         let CommandLine { form: Form::ForcedList(run, amounts), .. } = command.line else { return };
         for amount in amounts {
             let Some(new) = self.named(run, *amount) else { continue };
+            // A row that another journal has begun is a debt of its own.
+            let is_begun = self.signed_elsewhere(new, self.journal_of(command.line.home)).next().is_some();
             let expected = if new >= known_count { self.retried.iter().copied() } else { Default::default() };
             // The wallet chooses among several equal rows, and says which one it replaces.
             let announced = command.notices[first_notice..].iter().filter_map(|notice| match notice {
@@ -447,7 +461,9 @@ impl User {
             let expected = announced.chain(expected);
             let mut equal = expected.filter(|old| self.intentions[*old].amount == *amount);
             if let Some(old) = equal.next() {
-                self.intentions[new].replaces = Some(old);
+                if !is_begun {
+                    self.intentions[new].replaces = Some(old);
+                }
                 self.intentions[old].is_given_up = true;
             }
         }
