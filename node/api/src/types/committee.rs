@@ -18,6 +18,10 @@ pub struct CertificateView {
     pub position: Position,
     /// The indexes of the committee members that signed the certificate.
     pub signers: Vec<u8>,
+    /// The names of the `signers` in the committee of the certificate's epoch, in the same order. Releases up to
+    /// 0.8.0 omit them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub signer_names: Vec<String>,
     /// The number of signatures that a certificate needs.
     pub quorum: u32,
     /// The certificate's canonical bytes.

@@ -70,12 +70,17 @@ impl CommitteeBackend {
         let certificate = self.certificates.covering(height)?;
         let statement = certificate.statement;
         let epoch = statement.position.epoch;
-        let quorum = self.epochs.record(epoch)?.check().ok()?.quorum;
+        let record = self.epochs.record(epoch)?;
+        let quorum = record.check().ok()?.quorum;
+        let signers: Vec<u8> = certificate.signatures.members().map(|member| member.0).collect();
+        let name_of = |index: &u8| record.members.get(usize::from(*index)).map(|member| member.name.clone());
+        let signer_names = signers.iter().map(name_of).collect::<Option<Vec<String>>>()?;
         Some(CertificateView {
             height: statement.height,
             block_hash: statement.block_hash,
             position: statement.position,
-            signers: certificate.signatures.members().map(|member| member.0).collect(),
+            signers,
+            signer_names,
             quorum: saturating_u32(quorum),
             certificate: certificate.to_bytes().into(),
             tip_height: tip,
