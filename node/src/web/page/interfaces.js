@@ -84,7 +84,7 @@ export function commonFunctions(names) {
 /** Parses and stores a pasted ABI. Throws an error with a message for the user. */
 export function keepInterface(address, codeHash, name, text) {
   const entries = readInterface(text);
-  save({ ...kept, [address.toLowerCase()]: { name: name.trim().slice(0, 64), entries, codeHash } });
+  save({ ...kept, [address.toLowerCase()]: { name, entries, codeHash } });
 }
 
 /** Binds a stored ABI to the code that its address has now. */
@@ -107,9 +107,11 @@ function save(next) {
   index = null;
 }
 
-/** The contract with this name. */
-export function contractNamed(name) {
-  return Object.keys(kept).find((address) => interfaceOf(address)?.name.toLowerCase() === name.toLowerCase());
+/** Pairs of a name and an address, for the contracts that were named together with their ABIs. */
+export function contractNames() {
+  return Object.keys(kept)
+    .filter((address) => interfaceOf(address)?.name)
+    .map((address) => [kept[address].name, address]);
 }
 
 export function signature(entry) {

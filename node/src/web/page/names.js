@@ -1,13 +1,16 @@
 // Names of accounts, and how accounts, blocks, transactions and amounts are shown.
+//
+// Names come from sources that do not know each other, so two addresses can have the same name. Such a name is
+// ambiguous: it resolves to neither address, and is always shown together with a part of the address.
 
 import { DEV, HARDHAT } from "./accounts.js";
 import { contractAt } from "./catalogue.js";
 import { givenNames, localNames } from "./contacts.js";
 import { copyable, make } from "./dom.js";
 import { brief, exact, grouped, short } from "./format.js";
-import { contractNamed, interfaceOf } from "./interfaces.js";
+import { contractNames } from "./interfaces.js";
 import { chain } from "./live.js";
-import { plain } from "./text.js";
+import { plain, quoted } from "./text.js";
 
 /** Every name that the network knows, with its address. */
 function known() {
@@ -20,16 +23,46 @@ function known() {
   return [...funded, ...members, ...localNames()];
 }
 
-/** The account's name, or `undefined`. */
-export function nameOf(address) {
-  const among = (names) => names.find(([, other]) => other.toLowerCase() === address.toLowerCase())?.[0];
-  return among(givenNames()) ?? (interfaceOf(address)?.name || among(known()));
+/** Pairs of a name and an address. An address is shown by its first name. */
+function allNames() {
+  return [...givenNames(), ...contractNames(), ...known()];
 }
 
-/** The account with this name, or `undefined`. */
+let lastNames = "";
+let changeCount = 0;
+
+/** A number that increases whenever a name changes. */
+export function namesVersion() {
+  const names = JSON.stringify(allNames());
+  if (names !== lastNames) changeCount += 1;
+  lastNames = names;
+  return changeCount;
+}
+
+/** The account's name, or `undefined`. */
+export function nameOf(address) {
+  const wanted = address.toLowerCase();
+  const [name] = allNames().find(([, other]) => other.toLowerCase() === wanted) ?? [];
+  // The name is shortened here, so that no caller cuts off the address.
+  return name && holdersOf(name).length > 1 ? `${plain(name, 24)} (${short(address)})` : name;
+}
+
+/** The account with this name, or `undefined`. Throws if the name is ambiguous. */
 export function accountNamed(name) {
-  const names = [...givenNames(), ...known()];
-  return names.find(([other]) => other.toLowerCase() === name.toLowerCase())?.[1] ?? contractNamed(name);
+  const holders = holdersOf(name);
+  if (holders.length > 1)
+    throw new Error(
+      `${quoted(name)} is ambiguous, because it names ${holders.join(" and ")}: use the address instead`,
+    );
+  return holders[0];
+}
+
+/** The distinct addresses that have this name. */
+export function holdersOf(name) {
+  const fold = (text) => text.normalize("NFKC").toLowerCase();
+  const wanted = fold(name);
+  const pairs = allNames().filter(([other]) => fold(other) === wanted);
+  return [...new Map(pairs.map(([, address]) => [address.toLowerCase(), address])).values()];
 }
 
 /** A link to an account, by its name if it has one. `contract` is the code that the address had at the time. */

@@ -1,10 +1,20 @@
 // The form in which the user names an address.
 
-import { giveName, givenNames } from "./contacts.js";
+import { giveName, givenNames, refreshNames } from "./contacts.js";
 import { make, problem } from "./dom.js";
-import { accountNamed } from "./names.js";
+import { holdersOf } from "./names.js";
 import { isReserved } from "./search.js";
 import { bare, quoted } from "./text.js";
+
+/** Throws unless `address` may get this name. An empty name is allowed. */
+export async function checkName(name, address) {
+  if (!name) return;
+  if (isReserved(name))
+    throw new Error(`${quoted(name)} looks like a block or an address; choose another name`);
+  await refreshNames();
+  const holder = holdersOf(name).find((other) => other.toLowerCase() !== address.toLowerCase());
+  if (holder) throw new Error(`${quoted(name)} is already the name of ${holder}; choose another name`);
+}
 
 export function nameForm(address) {
   const isThis = (other) => other.toLowerCase() === address.toLowerCase();
@@ -35,12 +45,9 @@ export function nameForm(address) {
     change(bare(field.value));
   }
 
-  function change(name) {
+  async function change(name) {
     try {
-      const holder = name && accountNamed(name);
-      if (holder && !isThis(holder)) throw new Error(`${quoted(name)} is already the name of ${holder}`);
-      if (isReserved(name))
-        throw new Error(`${quoted(name)} looks like a block or an address; choose another name`);
+      await checkName(name, address);
       giveName(address, name);
       dispatchEvent(new Event("hashchange"));
     } catch (error) {

@@ -9,7 +9,8 @@ import {
   keepInterface,
   storedInterface,
 } from "./interfaces.js";
-import { plain, quoted } from "./text.js";
+import { checkName } from "./naming.js";
+import { bare, plain, quoted } from "./text.js";
 
 /** The maximum file size. Compiler artifacts are at most a few megabytes. */
 const MAX_BYTES = 16 * 1024 * 1024;
@@ -95,16 +96,20 @@ export function interfaceForm(address, codeHash) {
 
   function save(event) {
     event?.preventDefault();
-    change(() => keepInterface(address, codeHash, name.value, text.value));
+    change(async () => {
+      const chosen = bare(name.value).slice(0, 64);
+      await checkName(chosen, address);
+      keepInterface(address, codeHash, chosen, text.value);
+    });
   }
 
   function forget() {
     change(() => dropInterface(address));
   }
 
-  function change(act) {
+  async function change(act) {
     try {
-      act();
+      await act();
       // Render the view again, because the ABI changes how names, calls and events are shown.
       dispatchEvent(new Event("hashchange"));
     } catch (error) {
