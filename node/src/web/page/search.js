@@ -4,27 +4,34 @@ import { reversed } from "./bytes.js";
 import { refreshNames } from "./contacts.js";
 import { node } from "./live.js";
 import { accountNamed } from "./names.js";
-import { bare } from "./text.js";
+import { bare, quoted } from "./text.js";
 
-const HEIGHT = /^(?:#\s*)?\d[\d,. ]*$/;
+const NUMBER = /^(?:#\s*)?\d[\d,. ]*$/;
+/** A whole number, whose separators can only mark thousands. */
+const HEIGHT = /^(?:#\s*)?(?:\d+|[1-9]\d{0,2}([,. ])\d{3}(?:\1\d{3})*)$/;
 /** A height as Ethereum tools write it. Thirteen digits always fit into a JavaScript number. */
 const HEX_HEIGHT = /^#?(0x[0-9a-f]{1,13})$/i;
 const BLOCKS = ["latest", "safe", "settled", "genesis"];
 
 /** Whether a text cannot be a name, because it means a block or an address, or looks like one. */
 export function isReserved(text) {
-  return HEIGHT.test(text) || BLOCKS.includes(text.toLowerCase()) || /^#?0x|^[0-9a-f]{40}$/i.test(text);
+  return NUMBER.test(text) || BLOCKS.includes(text.toLowerCase()) || /^#?0x|^[0-9a-f]{40}$/i.test(text);
 }
 
 /** Returns the URL fragment of the matching view. Throws if nothing matches. */
 export async function find(input) {
   const text = bare(input);
-  if (HEIGHT.test(text)) return `#/block/${text.replace(/\D/g, "")}`;
-  if (HEX_HEIGHT.test(text)) return `#/block/${Number(HEX_HEIGHT.exec(text)[1])}`;
-  if (BLOCKS.includes(text.toLowerCase())) return `#/block/${text.toLowerCase()}`;
+  // An address or a hash can consist of decimal digits.
   const [digits] = /^(?:0x)?([0-9a-f]+)$/i.exec(text)?.slice(1) ?? [""];
   if (digits.length === 40) return `#/account/0x${digits}`;
   if (digits.length === 64) return byHash(`0x${digits.toLowerCase()}`);
+  if (HEIGHT.test(text)) return `#/block/${text.replace(/\D/g, "")}`;
+  if (NUMBER.test(text))
+    throw new Error(
+      `${quoted(text)} is not a block height: enter a whole number. Amounts cannot be searched`,
+    );
+  if (HEX_HEIGHT.test(text)) return `#/block/${Number(HEX_HEIGHT.exec(text)[1])}`;
+  if (BLOCKS.includes(text.toLowerCase())) return `#/block/${text.toLowerCase()}`;
   await refreshNames();
   const address = accountNamed(text);
   if (address) return `#/account/${address}`;
