@@ -104,7 +104,7 @@ export function row(transaction, of) {
       "span",
       { class: "quiet when" },
       height ? ["block ", block(height)] : waits && "pending",
-      time && [" · ", since(time)],
+      time && [height ? " · " : "", since(time)],
     ),
     mark && make("span", { class: "bad reason" }, mark),
     reason && make("span", { class: "quiet reason" }, sentence(reason)),
