@@ -1,21 +1,24 @@
 // The connection to the node: one WebSocket for requests and subscriptions.
 //
 // The connection is restored automatically. All requests are idempotent, including submissions, so unanswered
-// requests are sent again. Subscriptions resume after the last block that they received.
+// requests are sent again. Subscriptions end with their connection, because the node may return with another chain.
 
 import { fetchOwn } from "./own.js";
 
 const IN_FLIGHT = 16;
-/** The delay before a rejected subscription is restarted. */
-const REFUSED_MS = 1000;
+/** How long a request waits for its response, or for a connection. */
+const TIMEOUT_MS = 30_000;
+/** These requests skip the queue, so that a long download is not mistaken for a node that hangs. */
+const URGENT = ["synod_status", "synod_recent", "synod_validators"];
 const PAUSES = [250, 500, 1000, 2000];
 
-/** An error response from the node, with its code and hint. */
+/** An error response from the node, with its code, hint and details. */
 export class RpcError extends Error {
   constructor({ message, data }) {
     super(message);
     this.code = data?.code;
     this.hint = data?.hint;
+    this.details = data?.details;
   }
 }
 
@@ -27,17 +30,21 @@ export class Node extends EventTarget {
   #queue = [];
   #sent = new Map();
   #followers = new Set();
+  #lastMessageAt = 0;
 
   /** `isOpen` is true while connected. `isLost` is true after a connection was rejected or closed. */
   isOpen = false;
   isLost = false;
   /** Why the connection is unavailable, if the node gives a reason. */
   reason = null;
+  /** The number of connections that were opened. */
+  connections = 0;
 
   constructor(url) {
     super();
     this.#url = url;
     this.#open();
+    setInterval(() => this.#expire(), 1000);
   }
 
   /** Calls a method. */
@@ -45,56 +52,93 @@ export class Node extends EventTarget {
     return this.#ask({ method, params, tries: 0 });
   }
 
-  /** Calls `hear` with each event of a topic until `signal` aborts. `lost` is called if blocks were missed. */
+  /**
+   * Calls `hear` with each event of a topic, until `signal` aborts or the connection closes. `lost` is called if the
+   * node rejects or cannot continue the subscription.
+   */
   follow(topic, options, hear, lost, signal) {
+    if (signal.aborted) return;
     const follower = { topic, options, hear, lost, id: null };
     this.#followers.add(follower);
-    if (this.isOpen) this.#subscribe(follower);
-    signal?.addEventListener("abort", () => {
-      this.#followers.delete(follower);
-      if (this.isOpen && follower.id) this.call("synod_unsubscribe", follower.id).catch(() => {});
+    this.#subscribe(follower);
+    signal.addEventListener("abort", () => {
+      if (this.#followers.delete(follower)) this.#unsubscribe(follower);
     });
   }
 
   #ask(request) {
-    return new Promise((resolve, reject) => {
-      this.#queue.push({ ...request, resolve, reject });
-      this.#send();
-    });
+    return new Promise((resolve, reject) => this.#enqueue({ ...request, resolve, reject }));
+  }
+
+  #enqueue(request) {
+    request.waitsSince = performance.now();
+    if (URGENT.includes(request.method)) this.#queue.unshift(request);
+    else this.#queue.push(request);
+    this.#send();
   }
 
   #send() {
     while (this.isOpen && this.#sent.size < IN_FLIGHT && this.#queue.length > 0) {
       const request = this.#queue.shift();
       const id = (this.#number += 1);
+      request.waitsSince = performance.now();
       this.#sent.set(id, request);
       const { method, params } = request;
       this.#socket.send(JSON.stringify({ jsonrpc: "2.0", id, method, params }));
     }
   }
 
+  /** Rejects the requests that have waited too long, and replaces a connection that has gone silent. */
+  #expire() {
+    const cutoff = performance.now() - TIMEOUT_MS;
+    const isLate = (request) => request.waitsSince < cutoff;
+    const late = [...this.#sent].filter(([, request]) => isLate(request));
+    for (const [id, request] of late) {
+      this.#sent.delete(id);
+      request.reject(timeoutError());
+    }
+    if (late.length > 0 && this.#lastMessageAt < cutoff) this.#close();
+    // While the node responds, a request in the queue only waits for its turn.
+    if (!this.isOpen) {
+      for (const request of this.#queue.filter(isLate)) request.reject(timeoutError());
+      this.#queue = this.#queue.filter((request) => !isLate(request));
+    }
+    this.#send();
+  }
+
   #open() {
     const socket = (this.#socket = new WebSocket(this.#url));
+    const deadline = setTimeout(
+      () => socket.readyState === WebSocket.CONNECTING && socket.close(),
+      TIMEOUT_MS,
+    );
     socket.onmessage = ({ data }) => this.#hear(JSON.parse(data));
     socket.onclose = () => this.#close();
     socket.onopen = () => {
+      clearTimeout(deadline);
       this.isOpen = true;
       this.isLost = false;
       this.reason = null;
+      this.connections += 1;
       this.#failures = 0;
-      this.#followers.forEach((follower) => this.#subscribe(follower));
       this.#send();
       this.dispatchEvent(new Event("change"));
     };
   }
 
   #close() {
+    // A node that hangs does not confirm the closing, so the socket's own event could take minutes.
+    this.#socket.onmessage = null;
+    this.#socket.onclose = null;
+    this.#socket.close();
     this.isOpen = false;
     this.isLost = true;
-    const unanswered = [...this.#sent.values()];
+    this.#followers.clear();
+    const unanswered = [...this.#sent.values(), ...this.#queue];
     this.#sent.clear();
-    // Subscriptions are recreated after reconnecting.
-    this.#queue.unshift(...unanswered.filter((request) => !request.follows));
+    this.#queue = unanswered.filter(
+      ({ method }) => !["synod_subscribe", "synod_unsubscribe"].includes(method),
+    );
     const pause = PAUSES[Math.min(this.#failures, PAUSES.length - 1)];
     this.#failures += 1;
     this.#askWhy();
@@ -115,6 +159,7 @@ export class Node extends EventTarget {
   }
 
   #hear({ id, result, error, params }) {
+    this.#lastMessageAt = performance.now();
     if (params) {
       const follower = [...this.#followers].find((one) => one.id === params.subscription);
       if (follower) this.#pass(follower, params.result);
@@ -124,10 +169,7 @@ export class Node extends EventTarget {
     this.#sent.delete(id);
     if (request && isTemporary(error) && request.tries < 8) {
       request.tries += 1;
-      setTimeout(() => {
-        this.#queue.push(request);
-        this.#send();
-      }, 100 << request.tries);
+      setTimeout(() => this.#enqueue(request), 100 << request.tries);
     } else if (error) request?.reject(new RpcError(error));
     else request?.resolve(result);
     this.#send();
@@ -146,18 +188,21 @@ export class Node extends EventTarget {
     follower.id = null;
     const { topic, options } = follower;
     try {
-      follower.id = await this.#ask({
-        method: "synod_subscribe",
-        params: [topic, options],
-        tries: 0,
-        follows: true,
-      });
+      follower.id = await this.call("synod_subscribe", topic, options);
+      if (!this.#followers.has(follower)) this.#unsubscribe(follower);
     } catch {
       // The node does not know the last block: it is on another chain, or far ahead.
-      this.#followers.delete(follower);
-      setTimeout(follower.lost, REFUSED_MS);
+      if (this.#followers.delete(follower)) follower.lost();
     }
   }
+
+  #unsubscribe({ id }) {
+    if (id !== null) this.call("synod_unsubscribe", id).catch(() => {});
+  }
+}
+
+function timeoutError() {
+  return new Error(`the node did not respond within ${TIMEOUT_MS / 1000} seconds`);
 }
 
 /** The node's error if too many tabs are open. A browser does not tell why a WebSocket was rejected. */
