@@ -1,5 +1,5 @@
 // Verifies an account proof in the browser, as `synod chain verify` does. The checks link the account to the state
-// root, the root to the header, and the header to a certificate or to proof of work.
+// root, the root to the header, and the header to a certificate, to proof of work or to the genesis.
 
 import { fromHex, fromText, isEqual, joined, toHex, toNumber } from "./bytes.js";
 import { counted } from "./format.js";
@@ -107,7 +107,14 @@ export async function check(proof, committee, genesis) {
   } catch (error) {
     step(`The committed state contains this account: ${error.message}`, false);
   }
-  if (proof.certificate) steps.push(await vouched(fromHex(proof.certificate), hash, committee, genesis));
+  // Nobody signs or mines block 0. Its header has the genesis hash in place of a parent.
+  if (proof.height === 0)
+    step(
+      "The header names this network's genesis; block 0 needs no other proof",
+      toHex(header.subarray(4, 36)) === genesis,
+    );
+  else if (proof.certificate) steps.push(await vouched(fromHex(proof.certificate), hash, committee, genesis));
+  else if (committee) step("The committee has not certified this block yet", null);
   else step(`The header proves ${work(header)}`, isWorked(header, hash));
   return steps;
 }
