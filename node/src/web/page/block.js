@@ -1,7 +1,8 @@
 // The block view: the header fields, the signers or the miner, and the transactions.
 
 import { reversed } from "./bytes.js";
-import { copyable, facts, make } from "./dom.js";
+import { derive } from "./derive.js";
+import { copyable, facts, make, problem, refill } from "./dom.js";
 import { bytes, counted, grouped, gwei } from "./format.js";
 import { chain, node } from "./live.js";
 import { account, money } from "./names.js";
@@ -14,15 +15,48 @@ import { look, record, row } from "./transactions.js";
 const PAGE = 25;
 
 export async function show(view, name, signal) {
-  await chain.known();
-  const block = await findBlock(name || "latest");
+  let reference = name || "latest";
+  await derive(view, signal, {
+    async read() {
+      const block = await findBlock(reference);
+      // A tag such as `latest` would otherwise replace the block while the user reads it.
+      if (!/^0x/i.test(reference)) reference = String(block.height);
+      const needsCertificate = chain.hasCommittee && block.height > 0;
+      return { block, needsCertificate, certificate: needsCertificate ? await certificateOf(block) : null };
+    },
+    dependsOn({ block, needsCertificate, certificate }) {
+      if (needsCertificate && !certificate) return "mempool";
+      return block.settled && block.depth > 0 ? "branch" : "tip";
+    },
+    // The transactions of a removed block can enter any later block.
+    identity: ({ block, certificate }) => [
+      block.hash,
+      block.depth > 0 || chain.head.hash,
+      certificate?.certificate,
+    ],
+    render: content,
+    renderError: (error) => [make("h1", null, "Block"), problem(error)],
+  });
+}
+
+/** The certificate that makes a block final, or `null` if there is none yet. */
+async function certificateOf({ height }) {
+  try {
+    return await node.call("synod_certificate", height);
+  } catch (error) {
+    if (["not_found", "pruned"].includes(error.code)) return null;
+    throw error;
+  }
+}
+
+async function content({ block, certificate }, signal) {
   const { height, hash, time, header, commitment, transactions, size, depth, reward } = block;
-  view.append(
+  return [
     make(
       "div",
       { class: "title" },
       make("h1", null, `Block ${grouped(height)}`),
-      stateOf({ height, hash, isOff: depth === 0 }, signal),
+      stateOf({ height, isOff: depth === 0 }, signal),
       neighbours(height, signal),
     ),
     facts([
@@ -35,43 +69,37 @@ export async function show(view, name, signal) {
         `${grouped(commitment.gas_used)} used of ${grouped(commitment.gas_limit)}, at a base fee of ${gwei(commitment.base_fee)}`,
       ],
       ["Size", bytes(size)],
-      ...(height === 0 ? [] : chain.hasCommittee ? await votes(block) : mined(block, reward)),
+      ...(height === 0 ? [] : chain.hasCommittee ? votes(block, certificate) : mined(block, reward)),
       ["State root", copyable(commitment.state_root, "the state root")],
     ]),
-  );
-  view.append(
     make(
       "section",
       null,
       make("h2", null, counted(transactions.length, "transaction")),
       await pages(transactions, time),
     ),
-  );
+  ];
 }
 
-async function votes({ height, commitment }) {
-  const { members } = chain.committee ?? (await node.call("synod_validators"));
+function votes({ height, commitment }, certificate) {
   const proposer = ["Proposed by", account(commitment.proposer)];
-  try {
-    const certificate = await node.call("synod_certificate", height);
-    const names = certificate.signers.map((index) => plain(members[index]?.name ?? `member ${index}`, 40));
-    const vouches =
-      certificate.height === height ? "" : `; certified with block ${grouped(certificate.height)}`;
-    return [
-      proposer,
-      [
-        "Signed by",
-        make("bdi", null, names.join(", ")),
-        make(
-          "span",
-          { class: "quiet" },
-          ` (a certificate needs only ${counted(certificate.quorum, "signature")}${vouches})`,
-        ),
-      ],
-    ];
-  } catch {
-    return [proposer];
-  }
+  if (!certificate) return [proposer];
+  // The signers' indexes refer to the block's own committee, which may not be the current one.
+  const names = certificate.signer_names.map((name) => plain(name, 40));
+  const vouches =
+    certificate.height === height ? "" : `; certified with block ${grouped(certificate.height)}`;
+  return [
+    proposer,
+    [
+      "Signed by",
+      make("bdi", null, names.join(", ")),
+      make(
+        "span",
+        { class: "quiet" },
+        ` (a certificate needs only ${counted(certificate.quorum, "signature")}${vouches})`,
+      ),
+    ],
+  ];
 }
 
 function mined({ header, commitment }, reward) {
@@ -83,13 +111,13 @@ function mined({ header, commitment }, reward) {
 
 /** Links to the previous and next blocks. The arrow keys follow the same links. */
 function neighbours(height, signal) {
-  const older = height > (chain.status.base_height || 0) ? `#/block/${height - 1}` : null;
-  const newer = height < chain.head.height ? `#/block/${height + 1}` : null;
+  const older = () => (height > (chain.status.base_height || 0) ? `#/block/${height - 1}` : null);
+  const newer = () => (height < chain.head.height ? `#/block/${height + 1}` : null);
   addEventListener(
     "keydown",
     ({ key, target, altKey, ctrlKey, metaKey }) => {
       if (altKey || ctrlKey || metaKey || target.matches("input, textarea, select")) return;
-      const next = { ArrowLeft: older, ArrowRight: newer }[key];
+      const next = { ArrowLeft: older, ArrowRight: newer }[key]?.();
       if (next) location.hash = next;
     },
     { signal },
@@ -106,28 +134,32 @@ function neighbours(height, signal) {
       },
       sign,
     );
-  return make(
-    "span",
-    { class: "neighbours" },
-    arrow(older, "Older block", "←"),
-    arrow(newer, "Newer block", "→"),
-  );
+  const links = make("span", { class: "neighbours" });
+  const update = () => refill(links, arrow(older(), "Older block", "←"), arrow(newer(), "Newer block", "→"));
+  for (const event of ["status", "blocks"]) chain.addEventListener(event, update, { signal });
+  update();
+  return links;
 }
 
 /** The block's transactions, loaded one page at a time. */
 async function pages(ids, time) {
   const list = make("ul", { class: "rows" });
-  const more = make("button", { type: "button", onclick: () => extend() });
-  async function extend() {
+  const more = make("button", { type: "button", onclick });
+  const failure = make("div", { role: "status" });
+  async function onclick() {
     more.disabled = true;
+    refill(failure);
+    await extend().catch((error) => refill(failure, problem(error)));
+    more.disabled = false;
+  }
+  async function extend() {
     const shown = list.children.length;
     const found = await look(ids.slice(shown, shown + PAGE));
     list.append(...found.map((view) => row(record(view, time))));
     const left = ids.length - list.children.length;
     more.textContent = `Show ${Math.min(left, PAGE)} more of ${grouped(left)}`;
     more.hidden = left === 0;
-    more.disabled = false;
   }
   await extend();
-  return make("div", null, list, more);
+  return make("div", null, list, failure, more);
 }

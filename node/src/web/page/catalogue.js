@@ -35,6 +35,11 @@ export function forgetLookups() {
   lookups.clear();
 }
 
+/** Forgets what depends on the chain. The declarations of selectors stay, because the view may still decode with them. */
+export function forgetContracts() {
+  for (const [key, { result }] of lookups) if (!Array.isArray(result)) lookups.delete(key);
+}
+
 /**
  * Looks up the code at an address after a block. The latest code stands in if that block's state is pruned.
  * @param {string} address

@@ -3,7 +3,8 @@
 // The creator is unknown if the node has pruned the state from the time of the creation.
 
 import { identify } from "./catalogue.js";
-import { copyable, facts, make, rawBytes, refill } from "./dom.js";
+import { derive } from "./derive.js";
+import { copyable, facts, make, rawBytes } from "./dom.js";
 import { event, eventList } from "./events.js";
 import { functions } from "./functions.js";
 import { entriesOf, signature } from "./interfaces.js";
@@ -36,10 +37,15 @@ export async function codeAt(address) {
 }
 
 /** The summary rows that name a contract's creator and, for a proxy, its implementation. */
-export function contractSummary(address, { label, implementation, beacon }) {
+export function contractSummary(address, { label, implementation, beacon }, signal) {
   // The node executes the creation's block again, so the view does not wait for the response.
   const origin = make("span", null, make("span", { class: "loading" }, "Loading…"));
-  creator(address).then((text) => refill(origin, text));
+  derive(origin, signal, {
+    // The failure is a result too, because a retry with every status would execute the block every second.
+    read: () => node.call("ots_getContractCreator", address).catch((error) => ({ failure: error.message })),
+    dependsOn: "branch",
+    render: creator,
+  });
   return [
     label && [
       "Code matches",
@@ -52,15 +58,11 @@ export function contractSummary(address, { label, implementation, beacon }) {
   ];
 }
 
-async function creator(address) {
-  try {
-    const creation = await node.call("ots_getContractCreator", address);
-    if (!creation)
-      return ["none; the contract is part of ", make("a", { href: "#/block/0" }, "the genesis block")];
-    return [account(addressIn(creation.creator)), " in transaction ", transaction(creation.hash)];
-  } catch (error) {
-    return make("span", { class: "quiet" }, `unknown: ${plain(error.message)}`);
-  }
+function creator(creation) {
+  if (!creation)
+    return ["none; the contract is part of ", make("a", { href: "#/block/0" }, "the genesis block")];
+  if (creation.failure) return make("span", { class: "quiet" }, `unknown: ${plain(creation.failure)}`);
+  return [account(addressIn(creation.creator)), " in transaction ", transaction(creation.hash)];
 }
 
 /** The tab that lists a token's transfers between all of its holders. */

@@ -25,8 +25,12 @@ function fill(element, properties, children) {
     if (typeof value === "function") element.addEventListener(name.slice(2), value);
     else element.setAttribute(name, value === true ? "" : value);
   }
-  element.append(...children.flat(Infinity).filter((child) => ![null, undefined, false].includes(child)));
+  element.append(...present(children));
   return element;
+}
+
+function present(children) {
+  return children.flat(Infinity).filter((child) => ![null, undefined, false].includes(child));
 }
 
 /** Sets an element's text if it has changed. */
@@ -34,11 +38,19 @@ export function write(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
-/** Replaces an element's children if they have changed. A focused link keeps the focus. */
+/** Replaces an element's children if they have changed. */
 export function refill(element, ...children) {
   const next = [...make("div", null, children).childNodes];
   const old = [...element.childNodes];
   if (old.length === next.length && old.every((node, at) => node.isEqualNode(next[at]))) return;
+  replace(element, next);
+}
+
+/** Replaces an element's children, even by copies that look the same. A focused link keeps the focus. */
+export function replace(element, ...children) {
+  const next = present(children);
+  const old = element.childNodes;
+  if (old.length === next.length && next.every((child, at) => child === old[at])) return;
   const focused = element.contains(document.activeElement) && document.activeElement.getAttribute("href");
   element.replaceChildren(...next);
   const links = [...element.querySelectorAll("a")];

@@ -1,10 +1,10 @@
 // An account's mining rewards: their sum, and when the immature ones can be spent.
 
-import { facts, make, refill } from "./dom.js";
+import { derive } from "./derive.js";
+import { facts, make } from "./dom.js";
 import { exact, grouped } from "./format.js";
 import { chain, node } from "./live.js";
 import { money } from "./names.js";
-import { inTurns } from "./turns.js";
 
 /** How many of the account's newest items are summed. */
 const ITEMS = 1000;
@@ -14,16 +14,18 @@ const PAUSE_MS = 5000;
 export function earnings(address, signal) {
   const element = make("div");
   if (chain.status.ordering !== "pow") return element;
-  const update = inTurns(async () => {
-    if (signal.aborted) return;
-    const page = await node.call("synod_history", address, null, ITEMS, "balance");
-    const { immature } = await node.call("synod_account", address, page.height);
-    const found = rows(page, immature).filter(Boolean);
-    refill(element, ...(found.length > 0 ? [facts(found)] : []));
-    await new Promise((done) => setTimeout(done, PAUSE_MS));
+  derive(element, signal, {
+    async read() {
+      const page = await node.call("synod_history", address, null, ITEMS, "balance");
+      const { immature } = await node.call("synod_account", address, page.height);
+      return { page, immature };
+    },
+    render({ page, immature }) {
+      const found = rows(page, immature).filter(Boolean);
+      return found.length > 0 && facts(found);
+    },
+    pauseMs: PAUSE_MS,
   });
-  chain.addEventListener("blocks", update, { signal });
-  update();
   return element;
 }
 

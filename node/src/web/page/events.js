@@ -1,6 +1,7 @@
 // Displays contract events: a single event, and a contract's paged list that follows the chain.
 
 import { prepareDecoding } from "./catalogue.js";
+import { derive } from "./derive.js";
 import { expandable, make, problem, refill } from "./dom.js";
 import { grouped, shortBytes } from "./format.js";
 import { readEvent } from "./interfaces.js";
@@ -16,6 +17,8 @@ const MAX_RANGES = 10;
 const PAGE = 25;
 /** After this many new events, a list starts again from the newest page. */
 const MAX_NEW_ROWS = 500;
+/** The delay before a rejected subscription is restarted. */
+const RETRY_MS = 1000;
 
 /** An event on one line, which expands to a table. `contract` is the code that emitted it, and `mark` ends the line. */
 export function event(log, contract, mark, read = reading) {
@@ -36,7 +39,18 @@ function rawValues({ topics, data }) {
 }
 
 /** The logs that match `filter`, newest first. `describe` renders one log, and `empty` is shown if there are none. */
-export function eventList({ filter, describe, empty }, signal) {
+export function eventList(options, signal) {
+  const element = make("div");
+  derive(element, signal, {
+    read: () => chain.branch,
+    dependsOn: "branch",
+    render: (_, listSignal) => growingList(options, listSignal),
+  });
+  return element;
+}
+
+/** The list for one branch of the chain, to which a subscription adds new logs. */
+function growingList({ filter, describe, empty }, signal) {
   const list = make("ol", { class: "events" });
   // The note keeps its line while the list loads, so that an empty list does not move the controls below it.
   const note = make("div", { class: "quiet" }, "Loading…");
@@ -111,12 +125,13 @@ export function eventList({ filter, describe, empty }, signal) {
 
   function subscribe() {
     if (signal.aborted) return;
-    node.follow("logs", { filter }, (update) => enqueue(() => receive(update)), subscribe, signal);
+    const retry = () => setTimeout(subscribe, RETRY_MS);
+    node.follow("logs", { filter }, (update) => enqueue(() => receive(update)), retry, signal);
     enqueue(restart);
   }
 
   subscribe();
-  return make("div", null, list, note, more);
+  return [list, note, more];
 }
 
 /** Fetches the logs of a block range. A range with more than one page of logs is narrowed to its newest blocks. */

@@ -2,19 +2,21 @@
 // explorer may send, and are simulated otherwise.
 
 import { toHex } from "./bytes.js";
-import { liveWarnings, make, problem } from "./dom.js";
+import { refreshNames } from "./contacts.js";
+import { derive } from "./derive.js";
+import { liveWarnings, make, problem, replace } from "./dom.js";
 import { encode } from "./encode.js";
 import { prepareDecoding } from "./catalogue.js";
 import { failureReason } from "./failure.js";
 import { readOutput, selector, signature } from "./interfaces.js";
 import { node } from "./live.js";
-import { accountNamed, transaction } from "./names.js";
+import { accountNamed, block, transaction } from "./names.js";
 import { amount } from "./numbers.js";
-import { included, mayPay, pay } from "./pay.js";
-import { payer } from "./send.js";
+import { mayPay } from "./pay.js";
+import { payer, sendOnSubmit, showOutcome } from "./sending.js";
 import { shapeOf, typeName } from "./shape.js";
 import { plain } from "./text.js";
-import { shortfall, wholeTokens } from "./tokens.js";
+import { wholeTokens } from "./tokens.js";
 import { shown } from "./values.js";
 
 /** The ERC-20 functions that return an amount of tokens. */
@@ -43,9 +45,11 @@ function placeholder(shape) {
 
 function form(address, entry, token, signal) {
   const answer = make("div", { class: "answer", role: "status" });
+  const outcome = make("div", { class: "outcome", role: "status" });
   const shapes = entry.inputs.map(shapeOf);
   const inputs = shapes.map((shape) =>
     make("input", {
+      name: "argument",
       placeholder: plain(placeholder(shape), 400),
       spellcheck: "false",
       autocapitalize: "off",
@@ -57,18 +61,26 @@ function form(address, entry, token, signal) {
   );
   const from = !entry.reads && mayPay() ? payer() : null;
   const money =
-    from && entry.pays ? make("input", { value: "0", autocapitalize: "off", autocomplete: "off" }) : null;
+    from && entry.pays
+      ? make("input", { name: "amount", value: "0", autocapitalize: "off", autocomplete: "off" })
+      : null;
   const button = make("button", { class: "main" }, from ? "Send" : entry.reads ? "Read" : "Simulate");
   const call = make(
     "form",
-    { class: "form", onsubmit: submit },
+    { class: "form" },
     labels,
     from && make("label", null, "From", from),
     money && make("label", null, "Amount in SYN", money),
     button,
     answer,
+    outcome,
   );
-  liveWarnings(call, typed);
+  /** Ends the updates of the result that the form shows. */
+  let latest = new AbortController();
+  signal.addEventListener("abort", () => latest.abort());
+  liveWarnings(call, (warn) => typed(new FormData(call), warn));
+  if (from) sendOnSubmit({ form: call, button, answer, parse, onSent, renderError });
+  else call.addEventListener("submit", simulate);
   return make(
     "details",
     { class: "function" },
@@ -87,9 +99,9 @@ function form(address, entry, token, signal) {
   );
 
   /** Parses the form into the call's value and data. */
-  function typed(warn) {
-    const texts = inputs.map((input) => input.value);
-    const value = money ? amount(money.value, warn) : 0n;
+  function typed(fields, warn) {
+    const texts = fields.getAll("argument");
+    const value = money ? amount(fields.get("amount"), warn) : 0n;
     const data = selector(entry) + toHex(encode(shapes, texts, { named: accountNamed, warn })).slice(2);
     const recipient = signature(entry) === "transfer(address,uint256)" && BigInt(`0x${data.slice(10, 74)}`);
     if (recipient === 0n) warn("tokens sent to the zero address are lost");
@@ -97,15 +109,51 @@ function form(address, entry, token, signal) {
     return { value, data };
   }
 
-  async function submit(event) {
+  /** Stops updating the previous result, and returns the signal for the next one. */
+  function nextSignal() {
+    latest.abort();
+    latest = new AbortController();
+    if (signal.aborted) latest.abort();
+    return latest.signal;
+  }
+
+  function parse(fields) {
+    const index = Number(fields.get("from"));
+    return { index, to: address, functionName: entry.name, ...typed(fields, () => {}) };
+  }
+
+  async function onSent(id) {
+    const state = make("span");
+    await showOutcome(state, id, nextSignal());
+    replace(outcome, "Transaction ", transaction(id), ": ", state);
+  }
+
+  function renderError(error) {
+    // The outcome of an earlier call must not be mistaken for that of this one.
+    replace(outcome);
+    const hasRevertData = error.estimate && error.estimate.output !== "0x";
+    return hasRevertData ? failed(error.estimate) : problem(error);
+  }
+
+  async function simulate(event) {
     event.preventDefault();
     button.disabled = true;
+    const resultSignal = nextSignal();
     try {
-      const { value, data } = typed(() => {});
-      answer.replaceChildren(...(from ? await send(value, data) : await read(data)));
+      const fields = new FormData(call);
+      await refreshNames();
+      const { data } = typed(fields, () => {});
+      await derive(answer, resultSignal, {
+        read: () => node.call("synod_call", { to: address, data }),
+        // The result names its block. Repeating an expensive call with every block would keep the node busy.
+        dependsOn: "branch",
+        render: async (result) => [
+          await returned(result),
+          make("p", { class: "quiet" }, "at block ", block(result.height)),
+        ],
+      });
     } catch (error) {
-      const hasRevertData = error.estimate && error.estimate.output !== "0x";
-      answer.replaceChildren(...(hasRevertData ? await failed(error.estimate) : [problem(error)]));
+      replace(answer, problem(error));
     }
     button.disabled = false;
   }
@@ -115,8 +163,7 @@ function form(address, entry, token, signal) {
     return [make("span", { class: "bad" }, "The call failed: "), failureReason(address, result)];
   }
 
-  async function read(data) {
-    const { succeeded, output, reason } = await node.call("synod_call", { to: address, data });
+  function returned({ succeeded, output, reason }) {
     if (!succeeded) return failed({ reason, output });
     const isAmount = token?.hasDecimals && AMOUNT_FUNCTIONS.includes(signature(entry));
     const values = readOutput(entry, output);
@@ -131,15 +178,5 @@ function form(address, entry, token, signal) {
             isAmount && shape.kind === "uint" && ` (${wholeTokens(token, value)})`,
           ),
         );
-  }
-
-  async function send(value, data) {
-    const id = await pay({ index: Number(from.value), to: address, value, data });
-    answer.replaceChildren("Sent: ", transaction(id));
-    const { receipt, replaced_by: other } = await included(id, signal);
-    if (other) return ["Replaced by ", transaction(other)];
-    const warning = receipt && (await shortfall({ to: address, data }, receipt));
-    if (warning) return [`The transaction is in a block, but ${warning}: `, transaction(id)];
-    return [receipt?.succeeded ? "✓ Succeeded: " : "✗ Failed: ", transaction(id)];
   }
 }

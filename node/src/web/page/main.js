@@ -1,26 +1,35 @@
 // The explorer's entry point: routing, search, notices, the header and the footer.
 
-import { forgetLookups } from "./catalogue.js";
+import { show as showAccount } from "./account.js";
+import { show as showBlock } from "./block.js";
+import { forgetContracts, forgetLookups } from "./catalogue.js";
 import { refreshNames } from "./contacts.js";
 import { copyable, make, problem, prose, sentence, write } from "./dom.js";
 import { orderingName, short } from "./format.js";
 import { refreshInterfaces } from "./interfaces.js";
 import { chain, node } from "./live.js";
+import { show as showOrdering } from "./ordering.js";
+import { show as showOverview } from "./overview.js";
 import { mayPay } from "./pay.js";
 import { find } from "./search.js";
+import { show as showSend } from "./send.js";
 import { viewHash } from "./tabs.js";
 import { plain } from "./text.js";
 import { forgetTokens } from "./tokens.js";
+import { show as showTransaction } from "./transaction.js";
+import { inTurns } from "./turns.js";
+import { show as showMempool } from "./waiting.js";
 import { wallets } from "./wallets.js";
 
+/** The views are not imported on demand, because a browser never retries a module that failed to load. */
 const VIEWS = {
-  "": [() => import("./overview.js"), "Chain"],
-  block: [() => import("./block.js"), "Block"],
-  tx: [() => import("./transaction.js"), "Transaction"],
-  account: [() => import("./account.js"), "Account"],
-  ordering: [() => import("./ordering.js"), "Ordering"],
-  waiting: [() => import("./waiting.js"), "Mempool"],
-  send: [() => import("./send.js"), "Send"],
+  "": [showOverview, "Chain"],
+  block: [showBlock, "Block"],
+  tx: [showTransaction, "Transaction"],
+  account: [showAccount, "Account"],
+  ordering: [showOrdering, "Ordering"],
+  waiting: [showMempool, "Mempool"],
+  send: [showSend, "Send"],
 };
 
 const element = (id) => document.getElementById(id);
@@ -35,7 +44,7 @@ let isLink = false;
 
 async function go() {
   const [, name = "", argument = ""] = location.hash.split("/").map(decode);
-  const [load, title] = VIEWS[name] ?? VIEWS[""];
+  const [show, title] = VIEWS[Object.hasOwn(VIEWS, name) ? name : ""];
   leaving.abort();
   leaving = new AbortController();
   const { signal } = leaving;
@@ -56,7 +65,8 @@ async function go() {
   try {
     forgetLookups();
     forgetTokens();
-    const [{ show }] = await Promise.all([load(), refreshNames(), refreshInterfaces()]);
+    await Promise.all([chain.known(), refreshNames(), refreshInterfaces()]);
+    if (signal.aborted) return;
     await show(page, argument, signal);
   } catch (error) {
     page.replaceChildren(make("h1", null, title), problem(error));
@@ -104,12 +114,13 @@ let isUnfolded = !matchMedia("(max-width: 719px)").matches;
 /** Shows a lost connection or the node's warnings above every view. */
 function notices() {
   const list = [];
-  document.body.classList.toggle("lost", node.isLost);
-  if (node.isLost)
+  const isLost = node.isLost || !chain.isResponsive;
+  document.body.classList.toggle("lost", isLost);
+  if (isLost)
     list.push([
       "lost",
       node.reason ?? "The node is not responding.",
-      "The explorer reconnects automatically.",
+      "What the explorer shows may be out of date. It reconnects automatically.",
     ]);
   else {
     if (chain.status?.syncing && chain.hasCommittee)
@@ -168,6 +179,11 @@ addEventListener("scroll", () => shown === viewHash() && places.set(shown, scrol
 addEventListener("hashchange", go);
 chain.addEventListener("status", header);
 chain.addEventListener("status", notices);
+chain.addEventListener("responsiveness", notices);
 node.addEventListener("change", notices);
+chain.addEventListener("status", inTurns(refreshNames));
+chain.addEventListener("branch", forgetContracts);
+chain.addEventListener("branch", forgetTokens);
+chain.addEventListener("branch", inTurns(refreshInterfaces));
 history.scrollRestoration = "manual";
 go();

@@ -1,7 +1,8 @@
 // The Ordering view: a committee's leader and signatures, or the miners and their branches.
 
 import { leadership } from "./chain.js";
-import { facts, make, refill, table } from "./dom.js";
+import { derive } from "./derive.js";
+import { facts, make, refill, table, write } from "./dom.js";
 import { counted, grouped, orderingName } from "./format.js";
 import { chain, node } from "./live.js";
 import { mining } from "./mining.js";
@@ -9,19 +10,23 @@ import { block } from "./names.js";
 import { STATE_LABELS, assembly, isImpaired, memberState } from "./seats.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
-import { SHOWN, followVotes } from "./votes.js";
+import { SHOWN, followVotes, votes } from "./votes.js";
+
+const EVIDENCE_PAUSE_MS = 5000;
 
 export async function show(view, _, signal) {
-  const status = await chain.known();
-  view.append(make("h1", null, orderingName(status.ordering)));
+  const heading = make("h1");
+  view.append(heading);
   const figures = make("details", null, make("summary", null, "Consensus details of this node"), make("div"));
-  const update = () =>
+  const update = () => {
+    write(heading, orderingName(chain.status.ordering));
     refill(
       figures.lastChild,
       facts(
         Object.entries(chain.status.facts).map(([name, value]) => [name.replaceAll("_", " "), plain(value)]),
       ),
     );
+  };
   chain.addEventListener("status", update, { signal });
   update();
   if (chain.hasCommittee) await committee(view, signal);
@@ -37,22 +42,25 @@ async function committee(view, signal) {
   );
   figure.className = "figure large";
   view.append(make("div", { class: "council" }, summary, figure), members, rounds, evidence);
-  let columns = [];
   const update = () => {
     refill(summary, ...rules());
-    refill(figure, assembly(chain.committee, chain.status, leadership(chain.status).leader));
-    refill(members, ...memberTable(columns));
+    const leader = chain.isResponsive ? leadership(chain.status).leader : null;
+    refill(figure, assembly(chain.committee, chain.status, leader));
+    refill(members, ...memberTable(votes()));
     refill(rounds, ...leaders());
   };
-  chain.addEventListener("status", update, { signal });
-  followVotes(signal, (latest) => {
-    columns = latest;
-    update();
+  for (const event of ["status", "responsiveness"]) chain.addEventListener(event, update, { signal });
+  followVotes(signal, update);
+  await derive(evidence, signal, {
+    read: () => node.call("synod_evidence"),
+    dependsOn: "mempool",
+    render: faults,
+    pauseMs: EVIDENCE_PAUSE_MS,
   });
-  evidence.append(...(await faults()));
 }
 
 function rules() {
+  if (!chain.isResponsive) return [make("p", { class: "lead" }, "The committee's state is unknown.")];
   const { members, quorum, faults: tolerated, ordering, epoch } = chain.committee;
   const { leader, name, round, failed } = leadership(chain.status);
   const fault = ["pbft", "bpcon"].includes(ordering) ? "Byzantine member" : "crashed member";
@@ -197,8 +205,7 @@ function leaders() {
 }
 
 /** The section that lists the node's evidence of faulty members. */
-async function faults() {
-  const found = await node.call("synod_evidence");
+function faults(found) {
   if (found.length === 0) return [];
   return [
     make("h2", null, "Evidence of faults"),

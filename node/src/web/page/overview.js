@@ -5,7 +5,7 @@ import { counted, grouped, gwei, rate } from "./format.js";
 import { chain } from "./live.js";
 import { KEPT, leadership } from "./chain.js";
 import { latestBlocks, latestTransactions } from "./latest.js";
-import { account, block as blockLink } from "./names.js";
+import { account, block as blockLink, namesVersion } from "./names.js";
 import { STATE_LABELS, assembly, isImpaired, memberState } from "./seats.js";
 import { finality } from "./states.js";
 import { plain } from "./text.js";
@@ -17,7 +17,6 @@ const TAPE = 60;
 const FEED_PAUSE_MS = 700;
 
 export async function show(view, _, signal) {
-  await chain.known();
   const headline = make("div", { class: "headline" });
   const figure = make("div", { class: "figure" });
   const tape = make("div", { class: "tape", "aria-hidden": "true" });
@@ -40,8 +39,8 @@ export async function show(view, _, signal) {
     ),
   );
 
-  let blockRows = [];
-  let feed = [];
+  let blockRows = { items: [], branch: chain.branch };
+  let feed = { items: [], branch: chain.branch };
   const update = () => {
     head(headline);
     refill(figures, summary());
@@ -57,34 +56,35 @@ export async function show(view, _, signal) {
       (one) => row(one),
     );
   };
-  chain.addEventListener("blocks", update, { signal });
-  chain.addEventListener("status", update, { signal });
+  for (const event of ["blocks", "status", "responsiveness"])
+    chain.addEventListener(event, update, { signal });
   for (const list of [blocks, transactions]) {
     for (const event of ["pointerleave", "focusout"])
       list.addEventListener(event, () => setTimeout(update), { signal });
   }
   followLatest(signal, {
-    onBlocks({ rows, active, prunedBelow }) {
-      blockRows = rows;
+    onBlocks({ rows, active, prunedBelow }, branch) {
+      blockRows = { items: rows, branch };
       const emptyText = active.length === 0 && rows.length > 0 ? "No transactions yet." : "";
       write(feedNote, prunedBelow ? `This node has no blocks before ${grouped(prunedBelow)}.` : emptyText);
       update();
     },
-    onTransactions(records) {
-      feed = records;
+    onTransactions(records, branch) {
+      feed = { items: records, branch };
       update();
     },
   });
   update();
 }
 
-/** Updates a list, unless the user is pointing at it. */
-function renew(list, note, items, key, build) {
-  const isWaiting = isHeld(list) && list.children.length > 0;
+/** Updates a list, unless the user is pointing at it. Rows that may be false do not wait for the pointer to leave. */
+function renew(list, note, { items, branch }, itemKey, build) {
+  const names = namesVersion();
+  const key = (item) => `${itemKey(item)} ${names}`;
+  const isWaiting = isHeld(list) && list.children.length > 0 && list.dataset.branch === String(branch);
   if (!isWaiting) sync(list, items, key, build);
-  const missing = isWaiting
-    ? items.findIndex((item) => String(key(item)) === list.firstElementChild.dataset.key)
-    : 0;
+  list.dataset.branch = branch;
+  const missing = isWaiting ? items.findIndex((item) => key(item) === list.firstElementChild.dataset.key) : 0;
   // The first row may have been folded into a run of empty blocks, which leaves nothing to count from.
   write(note, missing === 0 ? "" : missing < 0 ? "paused" : `paused; ${missing} newer`);
 }
@@ -109,12 +109,13 @@ function summary() {
   // The minute may have had more blocks than the page keeps.
   const qualifier = minute.length === KEPT ? "at least " : "";
   const { peers, configured_peers: configured, mempool, base_fee: fee } = status;
+  const peerCount = configured && peers <= configured ? `${peers} of ${configured}` : grouped(peers);
   return facts(
     [
       ["In the last minute", qualifier + counted(transactions, "transaction")],
       ["Pending", make("a", { href: "#/waiting" }, counted(mempool.transactions, "transaction"))],
       ["Base fee", gwei(fee)],
-      ["Peers", configured && peers <= configured ? `${peers} of ${configured}` : grouped(peers)],
+      ["Peers", chain.isResponsive ? peerCount : "unknown"],
     ],
     "figures",
   );
@@ -124,22 +125,20 @@ function summary() {
 function picture() {
   const { committee, status } = chain;
   if (committee) {
-    const { leader } = leadership(status);
+    const leader = chain.isResponsive ? leadership(status).leader : null;
     const member = committee.members[leader];
     const name = member?.name;
     const state = member && memberState(member, committee.members);
     const role = isImpaired(state) ? ` should lead, but is ${STATE_LABELS[state]}` : " leads";
+    const leads = name ? [make("bdi", { class: "name" }, plain(name, 40)), role] : "no leader";
     return [
       make("a", { href: "#/ordering", "aria-label": "Ordering" }, assembly(committee, status, leader)),
-      make(
-        "p",
-        { class: "quiet" },
-        name ? [make("bdi", { class: "name" }, plain(name, 40)), role] : "no leader",
-      ),
+      make("p", { class: "quiet" }, chain.isResponsive ? leads : "leader unknown"),
     ];
   }
   const { fee_recipient: miner, height } = chain.head;
   const mining =
+    chain.isResponsive &&
     status.mining?.enabled &&
     make("p", { class: "quiet" }, `this node mines at ${rate(status.mining.hash_rate)}`);
   return height === 0
@@ -208,21 +207,25 @@ function emptyRunRow({ lowest, highest }) {
 /** Reports the latest blocks and transactions until `signal` aborts. The transactions of a busy chain are sampled. */
 function followLatest(signal, { onBlocks, onTransactions }) {
   let shownTip = null;
+  let shownBranch = null;
   let active = [];
   let records = new Map();
   const refreshTransactions = inTurns(async () => {
     if (signal.aborted) return;
+    const branch = shownBranch;
     records = await latestTransactions(active, records);
-    onTransactions([...records.values()].flat());
+    onTransactions([...records.values()].flat(), branch);
     await new Promise((done) => setTimeout(done, FEED_PAUSE_MS));
   });
   const refresh = inTurns(async () => {
     const tip = chain.blocks[0]?.hash;
-    if (tip !== shownTip) {
+    const { branch } = chain;
+    if (tip !== shownTip || branch !== shownBranch) {
       const latest = await latestBlocks();
       shownTip = tip;
+      shownBranch = branch;
       active = latest.active;
-      onBlocks(latest);
+      onBlocks(latest, branch);
     }
     refreshTransactions();
   });

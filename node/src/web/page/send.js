@@ -1,19 +1,19 @@
 // Test payments from `dev0` to `dev9`.
 
 import { DEV } from "./accounts.js";
-import { liveWarnings, make, problem } from "./dom.js";
+import { derive } from "./derive.js";
+import { liveWarnings, make } from "./dom.js";
 import { exact } from "./format.js";
 import { address } from "./encode.js";
-import { chain, node } from "./live.js";
-import { account, accountNamed, block, money, transaction } from "./names.js";
+import { node } from "./live.js";
+import { account, accountNamed, money, transaction } from "./names.js";
 import { amount } from "./numbers.js";
-import { included, mayPay, pay } from "./pay.js";
-
-/** The rows of the payments sent from this tab, newest first. */
-const sent = [];
+import { mayPay } from "./pay.js";
+import { payer, sendOnSubmit, showOutcome } from "./sending.js";
+import { sentTransactions } from "./sent.js";
+import { plain } from "./text.js";
 
 export async function show(view, to, signal) {
-  await chain.known();
   view.append(make("h1", null, "Send a test payment"));
   if (!mayPay()) {
     view.append(
@@ -27,11 +27,12 @@ export async function show(view, to, signal) {
     return;
   }
   const balance = make("output", { class: "quiet" });
-  const from = payer(() => showBalance());
-  const answer = make("div", { role: "status" });
+  const from = payer();
+  const button = make("button", { class: "main" }, "Send");
+  const answer = make("div", { class: "answer", role: "status" });
   const form = make(
     "form",
-    { class: "form", onsubmit: submit },
+    { class: "form" },
     make("label", null, "From", from, balance),
     make(
       "label",
@@ -60,75 +61,54 @@ export async function show(view, to, signal) {
       }),
       make("span", { class: "quiet" }, "SYN, or with a unit: 5 gwei, 7 wei"),
     ),
-    make("button", { class: "main" }, "Send"),
+    button,
+    answer,
   );
   liveWarnings(form, (warn) => {
     if (/^0x0{40}$/.test(form.elements.to.value.trim())) warn("funds sent to the zero address are lost");
     amount(form.elements.amount.value, warn);
   });
-  const list = make("ul", { class: "rows" }, sent);
+  const list = make("ul", { class: "rows" });
   view.append(
     make("p", { class: "quiet" }, "These accounts exist on test networks only, and their keys are public."),
     form,
-    answer,
     list,
   );
 
-  async function showBalance() {
-    const { balance: wei } = await node.call("synod_account", DEV[from.value]);
-    balance.textContent = `Balance: ${exact(wei)}`;
-  }
-
-  async function submit(event) {
-    event.preventDefault();
-    const button = form.querySelector("button");
-    button.disabled = true;
-    answer.replaceChildren();
-    try {
-      const target = address(form.elements.to.value, accountNamed);
-      const value = amount(form.elements.amount.value, () => {});
-      const id = await pay({ index: Number(from.value), to: target, value });
-      const state = make("span", { class: "quiet when" }, "pending");
-      const row = make(
-        "li",
-        { class: "row" },
-        make("span", { class: "parties" }, account(DEV[from.value]), " → ", account(target)),
-        make("span", { class: "sum" }, money(value)),
-        make("span", { class: "quiet" }, transaction(id)),
-        state,
-      );
-      sent.unshift(row);
-      list.prepend(row);
-      await settle(id, state, signal);
-      await showBalance();
-    } catch (error) {
-      answer.replaceChildren(problem(error));
-    }
-    button.disabled = false;
-  }
-  await showBalance();
+  const [refreshBalance, refreshList] = await Promise.all([
+    derive(balance, signal, {
+      read: async () => (await node.call("synod_account", DEV[from.value])).balance,
+      render: (wei) => `Balance: ${exact(wei)}`,
+    }),
+    derive(list, signal, {
+      read: sentTransactions,
+      // Another tab can add to the list.
+      dependsOn: "mempool",
+      render: (sent, rowSignal) => Promise.all(sent.map((one) => row(one, rowSignal))),
+    }),
+  ]);
+  from.addEventListener("change", refreshBalance);
+  sendOnSubmit({ form, button, answer, parse, onSent: refreshList });
 }
 
-/** Waits until the payment is in a block, and shows the outcome in `state`. */
-async function settle(id, state, signal) {
-  const { status, receipt, height, millis, replaced_by: other } = await included(id, signal);
-  if (other) state.replaceChildren("replaced by ", transaction(other));
-  if (status !== "included") return;
-  const took = millis < 1000 ? `${Math.ceil(millis)} ms` : `${(millis / 1000).toFixed(1)} s`;
-  state.replaceChildren(
-    receipt.succeeded ? "✓ " : "failed, ",
-    "block ",
-    block(height),
-    `, ${chain.hasCommittee ? "final " : ""}after ${took}`,
-    chain.mayBeOnOwnBranch ? "; the network may not share this block, so the payment may be reversed" : "",
-  );
+function parse(fields) {
+  return {
+    index: Number(fields.get("from")),
+    to: address(fields.get("to"), accountNamed),
+    value: amount(fields.get("amount"), () => {}),
+    data: "0x",
+  };
 }
 
-/** A drop-down list of the funded accounts. */
-export function payer(onchange) {
+async function row({ id, from, to, value, functionName }, signal) {
+  const outcome = make("span", { class: "quiet when" });
+  await showOutcome(outcome, id, signal);
   return make(
-    "select",
-    { name: "from", onchange },
-    DEV.map((_, at) => make("option", { value: at }, `dev${at}`)),
+    "li",
+    { class: "row" },
+    make("span", { class: "parties" }, account(from), " → ", account(to)),
+    make("span", { class: "sum" }, functionName && value === "0" ? plain(functionName, 40) : money(value)),
+    make("span", { class: "quiet" }, transaction(id)),
+    outcome,
   );
 }

@@ -17,16 +17,19 @@ import { balanceOf, markOf, tokenAt } from "./tokens.js";
 const HEADER = "time,block,id,kind,address,name,asset,amount,fee,balance,note";
 const PAGE = 1000;
 
-/** Reads the whole history, and offers it as a file. `progress` gets the number of items so far. */
-export async function saveStatement(address, progress) {
-  const text = await statement(address, progress);
+/** Reads the whole history, and offers it as a file. `listeners` are those of `statement`. */
+export async function saveStatement(address, listeners) {
+  const text = await statement(address, listeners);
   // Excel needs a byte order mark for non-ASCII text, but many scripts mishandle it, so it is added only when needed.
   const mark = /\P{ASCII}/u.test(text) ? "\ufeff" : "";
   download(`${address}.csv`, new Blob([mark, text], { type: "text/csv" }));
 }
 
-/** The statement as CSV. Throws if the history does not add up to the balance. */
-export async function statement(holder, progress = () => {}) {
+/**
+ * The statement as CSV. Throws if the history does not add up to the balance. `onProgress` gets the number of items so
+ * far, and `onImmature` the immature rewards if the last balance includes any.
+ */
+export async function statement(holder, { onProgress, onImmature } = {}) {
   let page = await node.call("synod_history", holder, null, PAGE, "all");
   const { height, base_height: base } = page;
   const { balance, immature } = await node.call("synod_account", holder, height);
@@ -38,7 +41,7 @@ export async function statement(holder, progress = () => {}) {
       rows.push({ ...item, amount, fee, after: item.token ? null : rest });
       if (!item.token) rest += fee - amount;
     }
-    progress(rows.length);
+    onProgress?.(rows.length);
     if (page.next_cursor === null) break;
     page = await node.call("synod_history", holder, page.next_cursor, PAGE, "all");
   }
@@ -65,6 +68,7 @@ export async function statement(holder, progress = () => {}) {
   const isEmpty = ({ kind, id, value, fee }) =>
     !kind && BigInt(value) === 0n && fee === 0n && explained.has(id);
   for (const row of rows) if (!isEmpty(row)) lines.push(await line(row, holder, base));
+  if (immature !== "0") onImmature?.(immature);
   return `${lines.join("\n")}\n`;
 }
 

@@ -8,7 +8,7 @@ import { chain } from "./live.js";
 export function finality(height) {
   if (height === 0) return "genesis";
   if (chain.hasCommittee) return chain.isSettled(height) ? "final" : "being certified";
-  const deep = `${counted(chain.head.height - height + 1, "block")} deep`;
+  const deep = `${counted(Math.max(chain.head.height - height, 0) + 1, "block")} deep`;
   return chain.isSettled(height) ? `${deep}, settled` : deep;
 }
 
@@ -16,21 +16,14 @@ export function finality(height) {
  * A finality badge that updates until `signal` aborts. With `isNeutral` it is never green, so it cannot be read as
  * success.
  */
-export function stateOf({ height, hash, isOff = false, isNeutral = false }, signal) {
+export function stateOf({ height, isOff = false, isNeutral = false }, signal) {
   const label = make("span", { class: "state" });
   const update = () => {
-    const hasLeft = isOff || hasLeftChain(hash);
-    write(label, hasLeft ? "not on the best chain" : finality(height));
-    label.classList.toggle("sure", !isNeutral && !hasLeft && (height === 0 || chain.isSettled(height)));
-    label.classList.toggle("bad", hasLeft);
+    write(label, isOff ? "not on the best chain" : finality(height));
+    label.classList.toggle("sure", !isNeutral && !isOff && (height === 0 || chain.isSettled(height)));
+    label.classList.toggle("bad", isOff);
   };
   for (const event of ["status", "blocks"]) chain.addEventListener(event, update, { signal });
   update();
   return label;
-}
-
-/** Whether a recent reorganisation removed the block, and the block has not returned. */
-export function hasLeftChain(hash) {
-  const isIt = (block) => block.hash === hash;
-  return chain.left.some(isIt) && !chain.blocks.some(isIt);
 }

@@ -1,12 +1,11 @@
 // Recognises a token contract, and shows the name, symbol, decimals and supply that it reports.
 
+import { derive } from "./derive.js";
 import { make } from "./dom.js";
 import { grouped } from "./format.js";
 import { commonFunctions } from "./interfaces.js";
-import { chain } from "./live.js";
 import { quoted } from "./text.js";
 import { callContract, numberIn, textIn, tokenAt, wholeTokens } from "./tokens.js";
-import { inTurns } from "./turns.js";
 
 const NAME = "0x06fdde03";
 const TOTAL_SUPPLY = "0x18160ddd";
@@ -38,11 +37,11 @@ export function tokenSummary(token, signal) {
     make("span", { class: "quiet" }, " (claimed by the token)"),
   ];
   const supply = make("span", null, token.supply !== null && wholeTokens(token, token.supply));
-  const refresh = inTurns(async () => {
-    const latest = numberIn(await callContract(token.address, TOTAL_SUPPLY));
-    if (latest !== null) supply.textContent = wholeTokens(token, latest);
-  });
-  if (token.supply !== null) chain.addEventListener("blocks", refresh, { signal });
+  if (token.supply !== null)
+    derive(supply, signal, {
+      read: () => callContract(token.address, TOTAL_SUPPLY),
+      render: (output) => (numberIn(output) === null ? "not reported" : wholeTokens(token, numberIn(output))),
+    });
   return [
     token.name && ["Name", claim(token.name)],
     token.symbol && ["Symbol", claim(token.symbol)],

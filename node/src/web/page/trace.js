@@ -1,7 +1,7 @@
 // Reads a result of `synod_trace`: the order of its calls and events, and the code that each of them met.
 
 import { identify, prepareDecoding } from "./catalogue.js";
-import { node } from "./live.js";
+import { chain, node } from "./live.js";
 
 /**
  * @typedef {import("./catalogue.js").Contract} Contract
@@ -128,7 +128,7 @@ export async function contractDuring(address, { id, height, log }) {
  * @param {number} height
  */
 function traceOf(id, height) {
-  const key = `${id} ${height}`;
+  const key = `${id} ${height} ${chain.branch}`;
   if (lastTrace?.key !== key)
     lastTrace = { key, trace: node.call("synod_trace", id).catch(() => ({ calls: [] })) };
   return lastTrace.trace;

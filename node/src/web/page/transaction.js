@@ -2,46 +2,39 @@
 
 import { callTree, noCodeWarning } from "./calls.js";
 import { contractAt, forgetLookups, identify, prepareDecoding, showAs } from "./catalogue.js";
-import { copyable, facts, make, rawBytes, refill } from "./dom.js";
+import { derive, transactionDependency } from "./derive.js";
+import { copyable, facts, make, problem, rawBytes } from "./dom.js";
 import { effectFacts } from "./effects.js";
 import { event } from "./events.js";
 import { failureFacts } from "./failure.js";
 import { counted, exact, grouped, gwei } from "./format.js";
 import { isCreate2Factory, readCall } from "./interfaces.js";
-import { chain, node } from "./live.js";
+import { node } from "./live.js";
 import { account, block, money, transaction, wholeAccount } from "./names.js";
-import { hasLeftChain, stateOf } from "./states.js";
+import { stateOf } from "./states.js";
 import { date, since } from "./time.js";
 import { shortfall } from "./tokens.js";
 import { emittersOf } from "./trace.js";
 import { tokenFacts } from "./transfers.js";
-import { inTurns } from "./turns.js";
 import { outline, valueTable } from "./values.js";
 
 /** How many events are added to the list at a time. */
 const EVENT_PAGE = 100;
 
 export async function show(view, id, signal) {
-  await chain.known();
-  let blockHash = null;
-  let shownState = null;
-  const update = async () => {
-    const found = await node.call("synod_transaction", id);
-    const state = JSON.stringify([found.status, found.block_hash, found.replaced_by, found.reason]);
-    if (signal.aborted || state === shownState) return;
-    const parts = found.transaction ? await content(found) : missing(found);
-    blockHash = found.block_hash;
-    shownState = state;
-    refill(view, title(found, signal), parts);
-  };
-  await update();
-  const refresh = inTurns(update);
-  chain.addEventListener("blocks", () => (blockHash && !hasLeftChain(blockHash)) || refresh(), { signal });
-  // A pending transaction can be replaced without a new block.
-  chain.addEventListener("status", () => blockHash || refresh(), { signal });
+  await derive(view, signal, {
+    read: () => node.call("synod_transaction", id),
+    dependsOn: transactionDependency,
+    identity: (found) => [found.status, found.block_hash, found.replaced_by, found.reason],
+    render: async (found, titleSignal) => [
+      title(found, titleSignal),
+      found.transaction ? await content(found) : missing(found),
+    ],
+    renderError: (error) => [make("h1", null, "Transaction"), problem(error)],
+  });
 }
 
-function title({ status, receipt, height, block_hash: hash, replaced_by: replacement }, signal) {
+function title({ status, receipt, height, replaced_by: replacement }, signal) {
   const heading = make("h1", null, "Transaction");
   if (!receipt)
     return make(
@@ -53,13 +46,7 @@ function title({ status, receipt, height, block_hash: hash, replaced_by: replace
   const outcome = receipt.succeeded
     ? make("span", { class: "state sure" }, "✓ succeeded")
     : make("span", { class: "state bad" }, "✗ failed");
-  return make(
-    "div",
-    { class: "title" },
-    heading,
-    outcome,
-    stateOf({ height, hash, isNeutral: true }, signal),
-  );
+  return make("div", { class: "title" }, heading, outcome, stateOf({ height, isNeutral: true }, signal));
 }
 
 function missing({ id, replaced_by: replacement }) {
@@ -69,7 +56,7 @@ function missing({ id, replaced_by: replacement }) {
         transaction(replacement),
         ", which has the same sender and nonce.",
       ]
-    : "This node does not know the transaction. The node may never have received it, or may have pruned its block.";
+    : "This node does not know the transaction. The node may never have received it, or its block may have been pruned or rolled back.";
   return [facts([["Hash", copyable(id, "the hash")]]), make("p", null, explanation)];
 }
 

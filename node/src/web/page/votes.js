@@ -11,15 +11,25 @@ const PAUSE_MS = 400;
 
 /** `{ height, leader, signers }`, the newest first. Leaders and signers are members' indexes. */
 let columns = [];
-let epoch = null;
+/** The result of `currentSource` when the columns were read. */
+let source = null;
 
-/** Calls `tell` with the columns now and after each change, until `signal` aborts. */
+/** The columns of the current committee and branch. */
+export function votes() {
+  return source === currentSource() ? columns : [];
+}
+
+function currentSource() {
+  return `${chain.committee?.epoch} ${chain.branch}`;
+}
+
+/** Calls `tell` now and after each change of `votes`, until `signal` aborts. */
 export function followVotes(signal, tell) {
   let isBusy = false;
   const update = async () => {
     if (isBusy || signal.aborted) return;
     isBusy = true;
-    if (await extend()) tell(columns);
+    if (await extend()) tell();
     setTimeout(() => {
       isBusy = false;
       if (isBehind()) update();
@@ -27,35 +37,39 @@ export function followVotes(signal, tell) {
   };
   chain.addEventListener("blocks", update, { signal });
   chain.addEventListener("status", () => isBehind() && update(), { signal });
-  tell(columns);
+  tell();
   update();
 }
 
 function isBehind() {
-  return chain.committee !== null && chain.settled > (columns[0]?.height ?? 0);
+  return chain.committee !== null && chain.settled > (votes()[0]?.height ?? 0);
 }
 
 /** Adds the newest certified blocks, and returns whether there were any. */
 async function extend() {
   const { committee, status } = chain;
   if (!committee || !status) return false;
-  if (epoch !== committee.epoch) [columns, epoch] = [[], committee.epoch];
+  const begun = currentSource();
+  const known = votes();
   const newest = chain.settled;
-  const seen = columns[0]?.height ?? Math.max(committee.base, status.base_height);
-  const count = Math.min(newest - seen, columns.length === 0 ? SHOWN : 3);
+  const seen = known[0]?.height ?? Math.max(committee.base, status.base_height);
+  const count = Math.min(newest - seen, known.length === 0 ? SHOWN : 3);
   const heights = Array.from({ length: Math.max(count, 0) }, (_, at) => newest - at);
-  const found = await Promise.all(heights.map(one));
-  columns = [...found.filter(Boolean), ...columns].slice(0, SHOWN);
+  const found = await Promise.all(heights.map((height) => one(height, committee)));
+  columns = [...found.filter(Boolean), ...known].slice(0, SHOWN);
+  source = begun;
   return found.length > 0;
 }
 
-async function one(height) {
+async function one(height, { epoch, members }) {
   try {
-    const [{ commitment }, { signers }] = await Promise.all([
+    const [{ commitment }, { signers, position }] = await Promise.all([
       node.call("synod_block", height, false),
       node.call("synod_certificate", height),
     ]);
-    const leader = chain.committee.members.find((member) => member.address === commitment.proposer);
+    // The indexes of another epoch mean other members.
+    if (position.epoch !== epoch) return null;
+    const leader = members.find((member) => member.address === commitment.proposer);
     return { height, leader: leader?.index ?? null, signers };
   } catch {
     // Pruned, or not certified yet.

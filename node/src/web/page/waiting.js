@@ -1,26 +1,29 @@
 // The Mempool view: pending transactions, and why each is still pending.
 
+import { derive } from "./derive.js";
 import { make } from "./dom.js";
 import { bytes, counted, grouped, gwei } from "./format.js";
-import { chain, node } from "./live.js";
+import { node } from "./live.js";
 import { row } from "./transactions.js";
-import { inTurns } from "./turns.js";
 
 const SHOWN = 200;
+/** A busy chain has many blocks per second, and a full mempool is a large response. */
+const PAUSE_MS = 700;
 
 export async function show(view, _, signal) {
-  await chain.known();
   const content = make("div");
   view.append(make("h1", null, "Mempool"), content);
-  let seen = null;
-  const update = async () => {
-    const pool = await node.call("synod_pool");
-    const state = JSON.stringify(pool.entries.map(({ id, reason }) => [id, reason]));
-    if (state !== seen && !signal.aborted) content.replaceChildren(...list(pool));
-    seen = state;
-  };
-  await update();
-  chain.addEventListener("status", inTurns(update), { signal });
+  await derive(content, signal, {
+    read: () => node.call("synod_pool"),
+    dependsOn: "mempool",
+    identity: (pool) => [
+      pool.transactions,
+      pool.fee_to_enter,
+      pool.entries.map(({ id, reason }) => [id, reason]),
+    ],
+    render: list,
+    pauseMs: PAUSE_MS,
+  });
 }
 
 function list({ transactions, bytes: size, bytes_limit: limit, senders, fee_to_enter: fee, entries }) {
