@@ -5,6 +5,7 @@
 
 mod contracts;
 mod diff;
+mod explorer;
 mod init;
 mod mining;
 mod priority;

@@ -140,4 +140,7 @@ fn the_miner_and_the_explorer_show_an_accounts_mining_rewards() {
     let Some(mut browser) = Browser::open(&format!("{web}/#/account/{account}")) else { return };
     browser.until_text("Earned by mining");
     browser.until_text("in part by block 101 (in about 99 s), in full by block 102");
+    browser.allow_downloads(net.0.path());
+    browser.click("button", "Download the statement");
+    browser.until_text("includes 10 SYN of immature rewards");
 }

@@ -2,8 +2,10 @@
 //! zero byte.
 
 use std::io::{BufRead, BufReader, Write};
+use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, sync_channel};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -11,8 +13,10 @@ use super::deadline::{DEADLINE, until};
 
 /// The most unread messages.
 const WAITING: usize = 1 << 12;
+/// The time between the clicks of a person's double click.
+const DOUBLE_CLICK_GAP: Duration = Duration::from_millis(250);
 
-/// A browser with one page.
+/// A browser, of whose tabs one is selected.
 pub struct Browser {
     process: Child,
     stdin: ChildStdin,
@@ -22,6 +26,11 @@ pub struct Browser {
     /// Errors in the page: exceptions, and requests that its security policy refused.
     pub complaints: Vec<String>,
     _profile: tempfile::TempDir,
+}
+
+/// A tab of a [`Browser`].
+pub struct Tab {
+    session: String,
 }
 
 impl Browser {
@@ -71,17 +80,48 @@ impl Browser {
             complaints: Vec::new(),
             _profile: profile,
         };
-        let target = browser.call("Target.createTarget", json!({ "url": "about:blank" }));
-        let session = json!({ "targetId": target["targetId"], "flatten": true });
-        let session = browser.call("Target.attachToTarget", session);
-        browser.session = session["sessionId"].as_str().map(str::to_owned);
-        for domain in ["Runtime.enable", "Log.enable", "Page.enable"] {
-            browser.call(domain, json!({}));
-        }
-        browser.call("Page.navigate", json!({ "url": url }));
-        let is_coming = "location.href === 'about:blank' || document.readyState !== 'complete'";
-        until("the page to load", || browser.evaluate(is_coming) != true);
+        browser.open_tab(url);
         Some(browser)
+    }
+
+    /// Opens a page in a new tab, and selects that tab.
+    pub fn open_tab(&mut self, url: &str) -> Tab {
+        self.session = None;
+        let target = self.call("Target.createTarget", json!({ "url": "about:blank" }));
+        let session = json!({ "targetId": target["targetId"], "flatten": true });
+        let session = self.call("Target.attachToTarget", session);
+        let tab = Tab { session: session["sessionId"].as_str().unwrap().to_owned() };
+        self.select(&tab);
+        for domain in ["Runtime.enable", "Log.enable", "Page.enable"] {
+            self.call(domain, json!({}));
+        }
+        self.load(url);
+        tab
+    }
+
+    fn load(&mut self, url: &str) {
+        self.call("Page.navigate", json!({ "url": url }));
+        let is_coming = "location.href === 'about:blank' || document.readyState !== 'complete'";
+        until("the page to load", || self.evaluate(is_coming) != true);
+    }
+
+    /// Brings a tab to the front, and directs all further calls to it.
+    pub fn select(&mut self, tab: &Tab) {
+        self.session = Some(tab.session.clone());
+        self.call("Page.bringToFront", json!({}));
+    }
+
+    /// Loads the page again.
+    pub fn reload(&mut self) {
+        let url = self.evaluate("location.href");
+        // Unlike `Page.reload`, this call returns only after the old page is gone.
+        self.call("Page.navigate", json!({ "url": "about:blank" }));
+        self.load(url.as_str().unwrap());
+    }
+
+    /// Saves the page's downloads in `directory`.
+    pub fn allow_downloads(&mut self, directory: &Path) {
+        self.call("Browser.setDownloadBehavior", json!({ "behavior": "allow", "downloadPath": directory }));
     }
 
     fn call(&mut self, method: &str, params: Value) -> Value {
@@ -137,6 +177,12 @@ impl Browser {
         self.until(&format!("document.querySelector('main').innerText.includes({})", json!(text)));
     }
 
+    /// Waits until the page's main part no longer contains this text.
+    #[track_caller]
+    pub fn until_text_is_gone(&mut self, text: &str) {
+        self.until(&format!("!document.querySelector('main').innerText.includes({})", json!(text)));
+    }
+
     /// Waits for the first element of `selector` with this text that a mouse could click, and clicks it.
     ///
     /// The page finds and clicks the element in one step. Mouse events would arrive later, at a position from
@@ -145,6 +191,37 @@ impl Browser {
     pub fn click(&mut self, selector: &str, text: &str) {
         let script = include_str!("click.js").trim_end().trim_end_matches(';');
         self.until(&format!("({script})({}, {})", json!(selector), json!(text)));
+    }
+
+    /// Clicks twice with the mouse at the place of the first element of `selector`, as a person's double click does.
+    /// The second click hits whatever is there by then. It waits until `first_is_done` holds in the page, so that a
+    /// slow machine does not hide a repeated action.
+    #[track_caller]
+    pub fn double_click_until(&mut self, selector: &str, first_is_done: &str) {
+        let element = format!("document.querySelector({})", json!(selector));
+        self.until(&format!("{element}?.disabled === false"));
+        let centre = self.evaluate(&format!(
+            "{{ {element}.scrollIntoView({{ block: 'center', behavior: 'instant' }}); \
+             const box = {element}.getBoundingClientRect(); [box.x + box.width / 2, box.y + box.height / 2] }}"
+        ));
+        for count in [1, 2] {
+            if count == 2 {
+                std::thread::sleep(DOUBLE_CLICK_GAP);
+                self.until(first_is_done);
+            }
+            for kind in ["mousePressed", "mouseReleased"] {
+                let event = json!({ "type": kind, "x": centre[0], "y": centre[1], "button": "left", "clickCount": count });
+                self.call("Input.dispatchMouseEvent", event);
+            }
+        }
+    }
+
+    /// Replaces the text in the first field of `selector`.
+    #[track_caller]
+    pub fn fill(&mut self, selector: &str, text: &str) {
+        self.click(selector, "");
+        self.evaluate("document.activeElement.select()");
+        self.type_text(text);
     }
 
     /// Types into the focused element.

@@ -215,7 +215,15 @@ fn the_search_accepts_every_spelling_of_a_block() {
     for text in ["45", "#45", "0x2d", " 0X2D "] {
         assert_eq!(find(&json!(text)), "#/block/45");
     }
+    for text in ["1,234,567", "1.234.567", "1 234 567"] {
+        assert_eq!(find(&json!(text)), "#/block/1234567");
+    }
     for text in [&hash, &ethereum_hash] {
         assert_eq!(find(text), format!("#/block/{}", hash.as_str().unwrap()));
+    }
+    for text in ["12.5", "12,5", "0.125", "1 2", "1,234.567"] {
+        let search = format!("import('/page/search.js').then(({{ find }}) => find('{text}')).catch(String)");
+        let result = browser.evaluate(&search);
+        assert!(result.as_str().unwrap().contains("is not a block height"), "{text}: {result}");
     }
 }

@@ -2,11 +2,14 @@
 //! through it in a browser.
 
 mod catalogue;
+mod changes;
 mod decoding;
 mod effects;
 mod explanations;
 mod fixture;
+mod names;
 mod overview;
+mod sending;
 mod tree;
 
 use std::process::Output;
@@ -93,15 +96,10 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     assert_eq!(browser.evaluate(&format!("({script})({examples})")), json!([]));
 
     browser.click("nav a", "Send");
-    let amount = |browser: &mut Browser, text: &str| {
-        browser.click("input[name=amount]", "");
-        browser.evaluate("document.activeElement.select()");
-        browser.type_text(text);
-    };
-    amount(&mut browser, "0,001");
+    browser.fill("input[name=amount]", "0,001");
     browser.click("form.form button", "Send");
     browser.until_text("is not an amount");
-    amount(&mut browser, "1.000");
+    browser.fill("input[name=amount]", "1.000");
     browser.until_text("the point in 1.000 is read as a decimal point");
     browser.click("form.form button", "Send");
     browser.until_text("✓ block 1, final after");
@@ -311,9 +309,7 @@ fn assert_names_tokens_and_statements_are_shown(net: &Net, browser: &mut Browser
     browser.type_text("dev0");
     browser.click("button", "Save the name");
     browser.until_text("is already the name of 0x");
-    browser.click(".naming input", "");
-    browser.evaluate("document.activeElement.select()");
-    browser.type_text("=<b>Bob</b>");
+    browser.fill(".naming input", "=<b>Bob</b>");
     browser.click("button", "Save the name");
     browser.until_text("payer → =<b>Bob</b>");
     search(browser, "gold");

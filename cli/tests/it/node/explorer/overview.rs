@@ -1,4 +1,4 @@
-//! The explorer's home view on a chain that consists mostly of empty blocks.
+//! The explorer's home view on a chain that consists mostly of empty blocks, and on a phone.
 
 use serde_json::json;
 use synod_types::Address;
@@ -32,4 +32,20 @@ fn old_transactions_stay_listed_and_empty_blocks_are_folded() {
     assert!(count.replace(',', "").parse::<u64>().unwrap() >= IDLE_BLOCKS - 10, "{rows}");
     assert!(range.starts_with(&format!("{} to ", height + 1)), "{rows}");
     assert!(rows[2].as_str().unwrap().starts_with(&format!("{height}1 transaction")), "{rows}");
+}
+
+#[test]
+fn large_text_on_a_phone_breaks_no_word_of_the_menu_and_fits_the_screen() {
+    let mut fixture = Fixture::new();
+    let hash = fixture.send(json!({ "to": Address::repeat_byte(0x12), "value": "0x1" }));
+    let Some(browser) = &mut fixture.browser else { return };
+    browser.until_text(&abbreviate_hex(&hash));
+    browser.set_viewport_width(360);
+    browser.evaluate("document.body.style.fontSize = '28px'");
+    let line_counts = browser.evaluate(
+        "[...document.querySelectorAll('nav a')].map((link) => { \
+         const range = new Range(); range.selectNodeContents(link); return range.getClientRects().length; })",
+    );
+    assert_eq!(line_counts, json!([1, 1, 1, 1]));
+    assert_eq!(browser.evaluate("document.documentElement.scrollWidth"), 360);
 }

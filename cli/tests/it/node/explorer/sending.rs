@@ -1,0 +1,93 @@
+//! The explorer's forms send a transaction once, and report what has become of it.
+
+use serde_json::json;
+
+use super::fixture::Fixture;
+use super::web_address;
+use crate::support::browser::Browser;
+use crate::support::call_rpc;
+use crate::support::net::Net;
+
+const SEND_BUTTON: &str = "form.form button.main";
+const SHOWS_SUCCESS: &str = "document.querySelector('main').innerText.includes('✓')";
+
+/// The number of transactions that `dev0` has sent, including pending ones.
+fn sent_by_dev0(net: &Net) -> u64 {
+    let (_, address) = &synod_testnet::accounts::dev_accounts()[0];
+    let account = call_rpc(&net.rpc(0), "synod_account", json!([address])).unwrap();
+    account["pending_nonce"].to_string().trim_matches('"').parse().unwrap()
+}
+
+#[test]
+fn a_double_click_pays_once_and_a_repetition_needs_its_own_button() {
+    let Fixture { browser: Some(mut browser), net } = Fixture::new() else { return };
+    browser.click("nav a", "Send");
+    browser.double_click_until(SEND_BUTTON, SHOWS_SUCCESS);
+    browser.until_text("You have already sent this payment");
+    assert_eq!(sent_by_dev0(&net), 1);
+
+    browser.double_click_until(".repeat button", "document.querySelectorAll('.row').length === 2");
+    browser.until_text("✓ block 2, final");
+
+    // Another amount is another payment, which needs no confirmation.
+    browser.fill("input[name=amount]", "3");
+    browser.click(SEND_BUTTON, "Send");
+    browser.until("document.querySelector('.row').innerText.match(/^dev0 → dev1\\s+3 SYN[^]*✓ block 3/)");
+    assert_eq!(sent_by_dev0(&net), 3);
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+#[test]
+fn a_double_click_calls_a_contract_once() {
+    let mut fixture = Fixture::new();
+    let contract = fixture.import_and_deploy("Counter", &["function add()"], "0 SLOAD 1 ADD 0 SSTORE");
+    fixture.assert_contract_tab_shows(&contract, "Functions", &["add()"]);
+    let Some(browser) = &mut fixture.browser else { return };
+    browser.click(".function summary", "add");
+    browser.double_click_until(".function button.main", SHOWS_SUCCESS);
+    browser.until_text("You have already sent this call");
+    assert_eq!(sent_by_dev0(&fixture.net), 1);
+}
+
+#[test]
+fn a_pending_payment_survives_a_reload_and_is_updated_after_a_visit_to_another_view() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "2", "--no-sync"]);
+    let Some(mut browser) = Browser::open(&format!("{}/#/send", web_address(&net, 0))) else { return };
+    net.json(&["testnet", "stop", "1"]);
+    browser.until("!!document.querySelector('select[name=from]')");
+    // The payer is changed before the payment is signed.
+    browser.evaluate(
+        "{ const form = document.querySelector('form.form'); form.requestSubmit(); form.from.value = 4; }",
+    );
+    browser.until("document.querySelector('.row')?.innerText.match(/^dev0 → dev1[^]*pending/)");
+
+    browser.reload();
+    browser.until_text("pending");
+    browser.click(SEND_BUTTON, "Send");
+    browser.until_text("You have already sent this payment");
+    assert_eq!(sent_by_dev0(&net), 1);
+
+    browser.click(".row a", "dev1");
+    browser.until("document.querySelector('main').innerText.match(/Pending in\\s+12.5 SYN/)");
+    net.json(&["wallet", "send", "--from", "dev2", "--to", "dev1", "1", "--wait", "submitted", "--yes"]);
+    browser.until("document.querySelector('main').innerText.match(/Pending in\\s+13.5 SYN/)");
+
+    browser.click("nav a", "Send");
+    browser.until("document.querySelector('.send .row')?.innerText.includes('pending')");
+    net.json(&["testnet", "start", "1"]);
+    browser.until_text("✓ block");
+}
+
+#[test]
+fn insufficient_funds_are_stated_in_syn() {
+    let mut fixture = Fixture::new();
+    let Some(browser) = &mut fixture.browser else { return };
+    browser.click("nav a", "Send");
+    // The second amount fits the balance, but leaves nothing for the fee.
+    for (amount, needed) in [("2000000", "needs 2,000,000 SYN"), ("1000000", "needs 1,000,000.0000")] {
+        browser.fill("input[name=amount]", amount);
+        browser.click(SEND_BUTTON, "Send");
+        browser.until_text(&format!("dev0 has 1,000,000 SYN, but this transaction {needed}"));
+    }
+    browser.until("document.querySelectorAll('.row').length === 0");
+}
