@@ -158,7 +158,7 @@ codes! {
     }
     "Wallet recovery" {
         JOURNAL_DAMAGED = "journal_damaged", "the payment journal is damaged", documented;
-        JOURNAL_INCOMPLETE = "journal_incomplete", "the journal has lost payments that no node shows", documented;
+        JOURNAL_INCOMPLETE = "journal_incomplete", "neither the journal nor a node has some of the account's transactions", documented;
         RECORD_DAMAGED = "record_damaged", "a stored payment record is damaged", documented;
         CHAIN_BEHIND = "chain_behind", "the node lacks blocks that the wallet's records depend on", documented;
         ROLLED_BACK = "rolled_back", "the chain no longer has payments that the wallet recorded as made", documented;

@@ -90,8 +90,7 @@ fn the_operators_decision_determines_whether_an_ambiguous_payment_is_made_again(
     for (decision, total) in [(Decision::Paid, 1), (Decision::NotPaid, 2)] {
         let fixture = WalletFixture::open(false);
         leave_lost_payment_pending(&fixture);
-        let other_home = Home::new();
-        let other = pay_invoice(&open_wallet(&fixture, other_home.folder())).unwrap();
+        let other = fixture.run_in(&Home::new(), &(fixture.send_command(0) + " --json")).json();
 
         let wallet = open_wallet(&fixture, fixture.home.folder());
         let account = wallet.address("dev1").unwrap();
@@ -101,22 +100,32 @@ fn the_operators_decision_determines_whether_an_ambiguous_payment_is_made_again(
 
         wallet.resolve(account, listed[0].id, decision).unwrap();
         let receipt = pay_invoice(&wallet).unwrap();
-        assert_eq!(receipt.id == other.id, decision == Decision::Paid);
+        assert_eq!(other["id"] == receipt.id.to_string(), decision == Decision::Paid);
         assert_eq!(fixture.balances_once_executed(), [total, 0, 0]);
     }
 }
 
 #[test]
+fn a_wallet_without_its_home_directory_returns_the_receipt_of_a_paid_reference() {
+    let fixture = WalletFixture::open(false);
+    let paid = pay_invoice(&open_wallet(&fixture, fixture.home.folder())).unwrap();
+    let restored_home = Home::new();
+    assert_eq!(pay_invoice(&open_wallet(&fixture, restored_home.folder())).unwrap(), paid);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+}
+
+#[test]
 fn a_wallet_returns_each_warning_once() {
     let fixture = WalletFixture::open(false);
-    pay_invoice(&open_wallet(&fixture, fixture.home.folder())).unwrap();
-
-    let restored_home = Home::new();
-    let restored = open_wallet(&fixture, restored_home.folder());
-    pay_invoice(&restored).unwrap();
-    let warnings = restored.take_warnings();
-    assert!(warnings.iter().any(|warning| warning.contains("this wallet has not recorded")), "{warnings:?}");
-    assert!(restored.take_warnings().is_empty());
+    fixture.proxy.respond_with(|call| match call.method {
+        "synod_fees" => call.forward_with_field("/suggested_tip", "900000000000".into()),
+        _ => call.forward(),
+    });
+    let wallet = open_wallet(&fixture, fixture.home.folder());
+    pay_invoice(&wallet).unwrap();
+    let warnings = wallet.take_warnings();
+    assert!(warnings.iter().any(|warning| warning.contains("which is capped")), "{warnings:?}");
+    assert!(wallet.take_warnings().is_empty());
 }
 
 #[test]

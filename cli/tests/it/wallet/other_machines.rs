@@ -25,7 +25,7 @@ fn submit_elsewhere(fixture: &WalletFixture, line: &str) -> Value {
 }
 
 fn lose_wallet(fixture: &WalletFixture) {
-    std::fs::remove_dir_all(fixture.home.folder().join("wallet/payments")).unwrap();
+    std::fs::remove_dir_all(fixture.home.folder().join("wallet")).unwrap();
 }
 
 fn valid_until(fixture: &WalletFixture, payment: &Value) -> Value {
@@ -158,14 +158,16 @@ fn a_run_stops_after_the_loss_of_the_journal_until_its_transactions_are_dismisse
     assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
 
     json_elsewhere(&fixture, &fixture.send_command(2));
-    let stopped = fixture.expect_error_code(&reference_command(&fixture, 2, "bonus"), "outcome_ambiguous");
+    // The reference fetches the equal transaction, which must not stop the plain payment.
+    fixture.json(&reference_command(&fixture, 1, "travel"));
     fixture.json(&fixture.send_command(2));
+    let stopped = fixture.expect_error_code(&reference_command(&fixture, 2, "bonus"), "outcome_ambiguous");
     fixture.run_hinted_command(&stopped, "--finish");
     json_elsewhere(&fixture, &fixture.send_command(0));
     fixture.json("wallet salvage --from dev1");
     fixture.json(&fixture.write_list_command("april", &[2]));
     fixture.expect_error_code(&fixture.write_list_command("may", &[0]), "outcome_ambiguous");
-    assert_eq!(fixture.balances_once_executed(), [2, 1, 3]);
+    assert_eq!(fixture.balances_once_executed(), [2, 2, 3]);
 }
 
 #[test]
@@ -273,19 +275,21 @@ fn a_nonce_that_an_authorization_has_used_needs_no_decision() {
             access_list: Vec::new(),
             authorizations: vec![Authorization::signed(chain_id, Address::ZERO, authorized_nonce, &owner)],
         };
-        let raw = Bytes::from(Transaction::Ethereum(request.sign(sender)).to_bytes());
+        let raw = request.sign(sender).raw().clone();
         call_rpc(&fixture.rpc, "eth_sendRawTransactionSync", json!([raw])).unwrap();
     }
     fixture.settle();
     std::fs::write(fixture.home.folder().join("owner.key"), "17".repeat(32)).unwrap();
     std::fs::write(fixture.home.folder().join("password"), "a password that is long enough").unwrap();
-    fixture.json("wallet import owner --kind ethereum --password-file password < owner.key");
+    let import = "wallet import owner --kind ethereum --password-file password --from-file owner.key";
+    fixture.json(import);
 
     let send =
         format!("wallet send --from owner --to {} 1wei --reference rent --password-file password", person(0));
     assert_eq!(fixture.json(&send)["nonce"], 3);
-    lose_wallet(&fixture);
     // An Ethereum transaction has no tag.
+    lose_wallet(&fixture);
+    fixture.json(import);
     fixture.expect_error_code(&send, "outcome_ambiguous");
 }
 

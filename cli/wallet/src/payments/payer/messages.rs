@@ -79,18 +79,13 @@ impl Payer<'_> {
                     describe_equal_payment(journal.payment(key)),
                     journal.id(key)
                 )),
-                Notice::PaidTwice(first, second) => {
-                    let named =
-                        [first, second].into_iter().find_map(|key| journal.payment(key).origin.as_ref());
-                    warn(format!(
-                        "{} was made twice ({}), because one machine did not see the other's transaction; ask the \
-                         recipient to return one of them: {}, {}",
-                        named.map_or_else(|| "a payment with a reference".to_owned(), describe_origin),
-                        amount_and_recipient(journal.payment(second)),
-                        journal.id(first),
-                        journal.id(second)
-                    ));
-                }
+                Notice::PaidTwice(first, second) => warn(format!(
+                    "a payment with a reference was made twice ({}), because one machine did not see the other's \
+                     transaction; ask the recipient to return one of them: {}, {}",
+                    amount_and_recipient(journal.payment(second)),
+                    journal.id(first),
+                    journal.id(second)
+                )),
                 Notice::Needless(key) => warn(format!(
                     "this reference has a second transaction, which the wallet no longer submits, but which a node \
                      may still execute; stop it with `synod wallet cancel {}`",

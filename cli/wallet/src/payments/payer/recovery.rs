@@ -204,7 +204,7 @@ impl<'a> Payer<'a> {
             count += self.store.update(|journal| record_observation(journal, &seen))?;
             match batch.last() {
                 Some(lowest) if batch.len() == SALVAGE_BATCH && seen.inclusions.contains_key(lowest) => {
-                    end = *lowest
+                    end = *lowest;
                 }
                 _ => return Ok(count),
             }
