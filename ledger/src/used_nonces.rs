@@ -34,6 +34,10 @@ pub struct UsedNonce {
     pub nonce: u64,
     /// The transaction's id.
     pub id: TransactionId,
+    /// The height of the transaction's block.
+    pub height: Height,
+    /// The transaction's index in its block.
+    pub index: u32,
     /// True if an EIP-7702 authorisation in the transaction has used the nonce.
     pub is_authorization: bool,
 }
@@ -187,7 +191,7 @@ impl<H: BlockHistory> Search<'_, H> {
         for &(nonce, index, is_authorization) in &uses {
             if self.wanted.remove(&nonce) {
                 let id = block.transactions[index].id(genesis);
-                self.found.push(UsedNonce { nonce, id, is_authorization });
+                self.found.push(UsedNonce { nonce, id, height, index: index as u32, is_authorization });
             }
         }
         if let Some(lowest) = first_nonce.or(uses.first().map(|(nonce, ..)| *nonce)) {

@@ -33,7 +33,7 @@ use crate::wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting
 pub(crate) struct Reference {
     /// Idempotency key, such as invoice-17: the wallet pays only once under this name
     ///
-    /// Repeating the command with the same reference resumes the payment or shows its receipt, also on another machine.
+    /// Repeating the command with the same reference resumes the payment or shows its receipt. No other machine pays it again.
     #[arg(id = "reference", long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
     pub(crate) name: Option<String>,
 }

@@ -150,6 +150,7 @@ pub(crate) struct Checks {
     observer: Option<Box<dyn Observer>>,
     warnings: Mutex<Vec<String>>,
     has_dropped_warning: AtomicBool,
+    keeps_nonces_in_memory: AtomicBool,
     pub(crate) ignores_hints: AtomicBool,
 }
 
@@ -247,7 +248,17 @@ impl Node {
 
     /// Records that `account` is proven to have reached `nonce`.
     pub fn record_proven_nonce(&self, account: Address, nonce: u64) {
-        self.checks.store.store_if_greater(&format!("nonce-{account}"), nonce);
+        let name = format!("nonce-{account}");
+        if self.checks.keeps_nonces_in_memory.load(Ordering::Relaxed) {
+            self.checks.store.remember_if_greater(&name, nonce);
+        } else {
+            self.checks.store.store_if_greater(&name, nonce);
+        }
+    }
+
+    /// Stops writing proven nonces to disk, for a command that stores no receipts either.
+    pub fn keep_proven_nonces_in_memory(&self) {
+        self.checks.keeps_nonces_in_memory.store(true, Ordering::Relaxed);
     }
 
     /// Stores a warning and passes it to the observer. Duplicate warnings are ignored.

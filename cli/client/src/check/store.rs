@@ -50,13 +50,19 @@ impl Store {
         self.read(name).max(locked(&self.numbers).get(name).copied()).unwrap_or_default()
     }
 
-    /// Stores `number` under `name` if it is greater than the stored value.
-    pub(super) fn store_if_greater(&self, name: &str, number: u64) {
+    /// Keeps `number` under `name` for this process only. Returns false if the stored value is at least as great.
+    pub(super) fn remember_if_greater(&self, name: &str, number: u64) -> bool {
         if number <= self.read_number(name) {
-            return;
+            return false;
         }
         locked(&self.numbers).insert(name.to_owned(), number);
-        if let Some(path) = self.path_to_write(name)
+        true
+    }
+
+    /// Stores `number` under `name` if it is greater than the stored value.
+    pub(super) fn store_if_greater(&self, name: &str, number: u64) {
+        if self.remember_if_greater(name, number)
+            && let Some(path) = self.path_to_write(name)
             && let Ok(file) = File::options().create(true).truncate(false).write(true).open(path)
             && file.lock().is_ok()
         {

@@ -88,7 +88,11 @@ impl Replacement {
         }
         let key = unlock_key(context, &signer, &self.password)?;
         let mut payer = payment.lock_and_open_payer()?;
-        payer.synchronise().map_err(failure_with_hint)?;
+        let synchronised = match change {
+            Change::Bump { .. } => payer.synchronise_for_bump(id),
+            Change::Cancel => payer.synchronise(),
+        };
+        synchronised.map_err(failure_with_hint)?;
         refuse_evicting_other_payment(&payer, id)?;
         let seen = fetch_suggested_fees(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;

@@ -53,17 +53,22 @@ impl Salvage {
         let session = context.session()?;
         let sender = session.names.account(&self.from)?.address;
         let progress = context.output.progress("comparing the journal with the chain");
-        let salvage = if self.finish { Payer::finish_salvage } else { Payer::salvage };
-        let (mut payer, salvaged) = salvage(&session, &context.wallet_directory()?, sender, &context.output)
-            .map_err(failure_with_hint)?;
+        let (mut payer, salvaged) =
+            Payer::salvage(&session, &context.wallet_directory()?, sender, &context.output)
+                .map_err(failure_with_hint)?;
         drop(progress);
         if self.accept_risk {
             payer.accept_missing_payments(&salvaged)?;
         }
+        // A node that has all blocks may still show the missing transactions, which the user has not seen.
+        let is_finished = self.finish && (!salvaged.is_incomplete || self.accept_risk);
+        if is_finished {
+            payer.dismiss_salvaged_payments(&salvaged)?;
+        }
         let Salvaged { original, fetched, missing, undecided, is_incomplete, .. } = salvaged;
         let original = original.map(|path| path.display().to_string());
         let compares = payer.journal().compares_salvaged();
-        let report = Report { original, fetched, missing, undecided, compares, is_finished: self.finish };
+        let report = Report { original, fetched, missing, undecided, compares, is_finished };
         context.output.result_ignoring_closed_pipe(&report)?;
         if !is_incomplete || self.accept_risk {
             return Ok(());

@@ -53,8 +53,11 @@ fn transactions_and_authorisations_explain_the_nonces_that_they_have_used() {
     let own = node.submit(&Transaction::Ethereum(request.sign(&key)).to_bytes()).unwrap().id;
     net.until("the account's own transaction", || node.account(sender).unwrap().nonce == 3);
 
-    let expected = [(0, sponsored, true), (1, own, false), (2, own, true)]
-        .map(|(nonce, id, is_authorization)| NonceUse { nonce, id, is_authorization });
+    let expected =
+        [(0, sponsored, true), (1, own, false), (2, own, true)].map(|(nonce, id, is_authorization)| {
+            let view = node.transaction(id).unwrap();
+            NonceUse { nonce, id, height: view.height.unwrap(), index: view.index.unwrap(), is_authorization }
+        });
     let nonces: Vec<u64> = (0..=NonceUsesPage::MAX_NONCES as u64).rev().collect();
     assert_eq!(node.nonce_uses(sender, &nonces).unwrap().unwrap(), expected);
     assert_eq!(node.nonce_uses(sender, &[2]).unwrap().unwrap(), expected[2..]);
@@ -74,6 +77,8 @@ fn an_older_node_gives_no_result_and_an_endless_response_is_cut_off() {
     let items = [1, 1, 7].map(|nonce| NonceUse {
         nonce,
         id: TransactionId(Default::default()),
+        height: synod_types::Height(1),
+        index: 0,
         is_authorization: false,
     });
     let requests = Arc::new(AtomicUsize::new(0));

@@ -148,6 +148,8 @@ fn a_reference_that_two_machines_have_paid_unseen_is_reported() {
 #[test]
 fn a_run_stops_after_the_loss_of_the_journal_until_its_transactions_are_dismissed_for_good() {
     let fixture = WalletFixture::open(false);
+    // With this many transactions, the wallet asks for one proof for each block.
+    fixture.json(&fixture.write_list_command("february", &[3; 12]));
     let march = fixture.write_list_command("march", &[0, 1]);
     fixture.json(&march);
     lose_wallet(&fixture);
@@ -172,7 +174,7 @@ fn a_run_stops_after_the_loss_of_the_journal_until_its_transactions_are_dismisse
 
 #[test]
 fn a_pending_row_is_not_submitted_again_after_another_machine_has_paid_it() {
-    for (decision, balances) in [("wallet cancel", [0, 1, 0]), ("wallet resume", [0, 2, 0])] {
+    for (decision, balances) in [("wallet cancel", [0, 1, 0]), ("--not-paid", [0, 2, 0])] {
         let fixture = WalletFixture::open(false);
         fixture.set_proxy_mode(ProxyMode::Loses);
         fixture.json(&(fixture.write_list_command("march", &[0, 1]) + " --wait submitted"));
@@ -180,9 +182,111 @@ fn a_pending_row_is_not_submitted_again_after_another_machine_has_paid_it() {
         json_elsewhere(&fixture, &fixture.send_command(1));
 
         let stopped = fixture.expect_error_code(&fixture.write_list_command("march", &[1]), "equal_payment");
+        let id = stopped["details"]["id"].as_str().unwrap();
+        fixture.expect_error_code(&format!("wallet resume {id}"), "equal_payment");
+        fixture.expect_error_code(&format!("wallet bump {id}"), "equal_payment");
         fixture.run_hinted_command(&stopped, decision);
+        if decision == "--not-paid" {
+            fixture.json(&format!("wallet resume {id}"));
+        }
         assert_eq!(fixture.balances_once_executed(), balances);
     }
+}
+
+#[test]
+fn no_other_command_submits_a_lost_reference_that_another_machine_has_paid() {
+    let fixture = WalletFixture::open(false);
+    let rent = reference_command(&fixture, 0, "rent");
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    fixture.json(&(fixture.send_command(1) + " --wait submitted"));
+    let lost = fixture.json(&format!("{rent} --wait submitted"));
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    let paid = json_elsewhere(&fixture, &rent);
+
+    fixture.expect_error_code(&format!("wallet bump {}", lost["id"].as_str().unwrap()), "equal_payment");
+    let warnings = fixture.json(&fixture.send_command(2))["warnings"].to_string();
+    assert!(warnings.contains("another machine may have made"), "{warnings}");
+    assert_eq!(fixture.json(&rent)["id"], paid["id"]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
+}
+
+#[test]
+fn a_lost_reference_is_not_submitted_again_while_the_transaction_that_may_have_paid_it_is_pending_or_hidden()
+{
+    for is_hidden in [false, true] {
+        let fixture = WalletFixture::open(true);
+        let rent = reference_command(&fixture, 0, "rent");
+        fixture.set_proxy_mode(ProxyMode::Loses);
+        fixture.json(&(fixture.send_command(1) + " --wait submitted"));
+        let lost = fixture.json(&format!("{rent} --wait submitted"));
+        fixture.set_proxy_mode(ProxyMode::Forwards);
+        submit_elsewhere(&fixture, &rent);
+        let bump = format!("wallet bump {} --wait submitted --json", lost["id"].as_str().unwrap());
+        if is_hidden {
+            fixture.settle();
+            fixture.set_proxy_mode(ProxyMode::HidesHistory);
+            fixture.expect_error_code(&rent, "journal_incomplete");
+        }
+        let code = if is_hidden { "journal_incomplete" } else { "equal_payment" };
+        assert_eq!(fixture.run_unmined(&fixture.home, &bump).error_code(5), code);
+        fixture.json(&fixture.send_command(2));
+        assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
+    }
+}
+
+#[test]
+fn a_lost_reference_is_submitted_again_if_the_other_machine_has_paid_something_else() {
+    let fixture = WalletFixture::open(false);
+    json_elsewhere(&fixture, &fixture.send_command(2));
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    fixture.json(&(reference_command(&fixture, 0, "rent") + " --wait submitted"));
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.json(&fixture.send_command(1));
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
+}
+
+#[test]
+fn a_payment_that_is_only_assumed_to_be_made_does_not_explain_its_nonce() {
+    let fixture = WalletFixture::open(false);
+    let rent = reference_command(&fixture, 0, "rent");
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    fixture.json(&(fixture.send_command(1) + " --wait submitted"));
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    let paid = json_elsewhere(&fixture, &rent);
+    fixture.set_proxy_mode(ProxyMode::HidesHistory);
+    fixture.json(&fixture.send_command(2));
+    fixture.expect_error_code(&rent, "journal_incomplete");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    assert_eq!(fixture.json(&rent)["id"], paid["id"]);
+}
+
+#[test]
+fn a_request_for_all_coins_does_not_get_the_receipt_of_an_amount() {
+    let fixture = WalletFixture::open(false);
+    let closing = reference_command(&fixture, 0, "closing");
+    json_elsewhere(&fixture, &format!("{closing} --tip 3gwei --max-fee 3gwei"));
+    fixture.expect_error_code(&closing.replace("1wei", "all"), "reference_taken");
+}
+
+#[test]
+fn dismissing_the_transactions_does_not_accept_those_that_no_node_shows() {
+    let fixture = WalletFixture::open(false);
+    fixture.json(&fixture.send_command(1));
+    json_elsewhere(&fixture, &fixture.send_command(0));
+    fixture.set_proxy_mode(ProxyMode::HidesHistory);
+    fixture.expect_error_code("wallet salvage --from dev1 --finish", "journal_incomplete");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0]), "outcome_ambiguous");
+}
+
+#[test]
+fn a_dry_run_that_has_fetched_transactions_leaves_nothing_behind_for_a_rollback() {
+    let mut fixture = WalletFixture::open(false);
+    fixture.back_up();
+    json_elsewhere(&fixture, &fixture.send_command(1));
+    fixture.json(&(fixture.write_list_command("march", &[2]) + " --dry-run"));
+    fixture.roll_back();
+    assert_eq!(fixture.json(&fixture.send_command(0))["nonce"], 0);
 }
 
 #[test]

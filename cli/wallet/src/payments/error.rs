@@ -239,6 +239,19 @@ impl PaymentError {
     pub(super) fn reference_taken(journal: &Journal, payment: PaymentRef) -> Self {
         let id = journal.id_of(payment);
         let record = journal.record(payment);
+        if record.is_fetched && record.call.committee_change().is_some() {
+            let message = format!(
+                "nothing was sent, because another machine has already submitted a change with this reference, on {} \
+                 UTC: {id}",
+                date::format_to_minute(record.created_at)
+            );
+            return Failure::usage(codes::REFERENCE_TAKEN, message)
+                .hint(format!(
+                    "`synod chain tx {id}` shows that change; only for an additional one, use a new reference"
+                ))
+                .details(json!({"other": id.to_string()}))
+                .into();
+        }
         let is_owed = journal.is_wanted_and_retryable(payment);
         let owner = match &record.origin {
             Some(origin) if record.is_row() => describe_origin(origin),
@@ -270,11 +283,19 @@ impl PaymentError {
             describe_equal_payment(journal.payment(other)),
             journal.status(other).label()
         );
-        Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
-            .hint(format!(
+        let own_tag = journal.slot_of(payment).tag_of(payment.index);
+        let hint = if own_tag.is_some() && own_tag == journal.slot_of(other).tag_of(other.index) {
+            format!(
+                "that transaction has the same reference, so stop this one with `synod wallet cancel {id}`"
+            )
+        } else {
+            format!(
                 "if that was the same debt, run `synod wallet cancel {id}`; if this payment is owed in addition, run \
-                 `synod wallet resume {id}`"
-            ))
+                 `synod wallet resolve {id} --not-paid`"
+            )
+        };
+        Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
+            .hint(hint)
             .details(json!({"id": id.to_string(), "other": other_id.to_string()}))
             .into()
     }

@@ -90,11 +90,17 @@ impl Fees {
 
     /// Replaces the salt in `valid_until` with `tag`. An expiry stays, and an Ethereum transaction has no such field.
     #[must_use]
-    pub(super) fn tagged(self, tag: Tag) -> Self {
+    pub(super) fn tagged(self, tag: Tag, sends_all: bool) -> Self {
         if self.valid_until == self.expiry() {
             return self;
         }
-        Self { valid_until: Some(tag.to_height()), ..self }
+        let valid_until = if sends_all { tag.to_height_for_all() } else { tag.to_height() };
+        Self { valid_until: Some(valid_until), ..self }
+    }
+
+    /// Returns true if the transaction carries the tag of a request to send the whole balance.
+    pub(super) fn is_tagged_for_all(&self) -> bool {
+        self.tag().is_some_and(|tag| self.valid_until == Some(tag.to_height_for_all()))
     }
 
     pub(super) fn tag(&self) -> Option<Tag> {

@@ -2,8 +2,8 @@
 //! module extends [`Journal`], and does no I/O.
 //!
 //! A used nonce is *recorded* if the journal has the transaction that used it. A name is paid only while every used
-//! nonce is recorded, or the user has accepted the risk. A payment that counts as paid without a receipt also explains
-//! its nonce, or an account that pays only from this wallet would stop whenever a node prunes a block.
+//! nonce is recorded, or the user has accepted the risk. The user's decision that a payment was made also explains its
+//! nonce. The wallet's own assumption does not, because another machine may have used the nonce for a name.
 
 use synod_types::UnixMillis;
 
@@ -44,7 +44,11 @@ impl Slot {
         match self.inclusion {
             Some(inclusion) => self.attempt_with_id(inclusion.id).is_some(),
             None => {
-                self.is_carried_over || self.keys().any(|key| self.status(key.index) == Status::AssumedPaid)
+                let is_declared_paid = |key: PaymentKey| {
+                    self.status(key.index) == Status::AssumedPaid
+                        && !self.payments[key.index].is_reported_one_off_payment()
+                };
+                self.is_carried_over || self.keys().any(is_declared_paid)
             }
         }
     }

@@ -81,8 +81,11 @@ pub(super) enum Mutant {
     MissingTransactionIsIgnored,
     /// Takes a transaction with a reference's own tag for that of another reference. Breaks engine rule 10.
     TagIsIgnored,
-    /// Submits a pending row again although another machine has paid it meanwhile. Breaks engine rule 10.
+    /// Submits a pending row again although another machine has paid it meanwhile. Breaks engine rule 10. Random
+    /// walks rarely get there, so this mutant and the next have a test of their own, and are not in `ALL`.
     ResubmitsWithoutComparing,
+    /// Submits the lost reference of an earlier command, although another machine has paid it. Breaks engine rule 10.
+    ResubmitsOtherNames,
     /// Gives a reference a nonce of its own, beside an equal plain payment whose result was not shown. Breaks engine
     /// rule 4.
     AddedReferenceIsSeparate,
@@ -95,7 +98,7 @@ pub(super) enum Mutant {
 
 #[cfg(test)]
 impl Mutant {
-    pub(super) const ALL: [Self; 37] = [
+    pub(super) const ALL: [Self; 36] = [
         Self::UnsettledBlockFreesNonce,
         Self::UnsettledFailureFreesNonce,
         Self::ExpiryIgnoresNonce,
@@ -130,7 +133,6 @@ impl Mutant {
         Self::PendingTransactionsAreIgnored,
         Self::MissingTransactionIsIgnored,
         Self::TagIsIgnored,
-        Self::ResubmitsWithoutComparing,
         Self::AddedReferenceIsSeparate,
         Self::ReferenceCountsAsShown,
     ];

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use synod_api::types::{
-    AccountView, BlockReference, HistoryItem, HistoryKinds, StatusView, TransactionStatusView,
+    AccountView, BlockReference, HistoryItem, HistoryKinds, NonceUse, StatusView, TransactionStatusView,
     TransactionView,
 };
 use synod_client::check::TransactionPosition;
@@ -296,7 +296,19 @@ impl AccountReader<'_> {
         }
         let nonces = Vec::from_iter(self.missing.iter().copied());
         let Some(uses) = self.node.nonce_uses(self.sender, &nonces)? else { return self.search_history() };
-        let ids = BTreeSet::from_iter(uses.iter().map(|used| used.id));
+        // A proof covers many transactions of a block at once, but a lookup by id reads the block for each.
+        if self.node.verifies_responses() && uses.len() > SMALL_LOOKUP_LIMIT {
+            let settled_height = self.status()?.settled_height;
+            let settled = uses.iter().filter(|used| used.height <= settled_height && !used.is_authorization);
+            let positions: Vec<_> = settled
+                .map(|&NonceUse { id, height, index, .. }| TransactionPosition { id, height, index })
+                .collect();
+            for group in positions.chunks(LOOKUP_BATCH_SIZE) {
+                self.record(self.node.verify_transactions_at(group)?)?;
+            }
+        }
+        let remaining = uses.iter().filter(|used| self.missing.contains(&used.nonce));
+        let ids = BTreeSet::from_iter(remaining.map(|used| used.id));
         Vec::from_iter(ids)
             .chunks(LOOKUP_BATCH_SIZE)
             .try_for_each(|group| self.record(self.node.checked_transactions(group)?))

@@ -75,13 +75,40 @@ impl<'a> SalvagedPayments<'a> {
 impl Journal {
     /// Records that none of the `listed` transactions has made the payment `key`.
     pub(super) fn rule_out(&mut self, key: PaymentKey, listed: &[EqualTransaction]) {
-        let nonces = listed.iter().map(|transaction| transaction.key.nonce);
+        self.rule_out_nonces(key, listed.iter().map(|transaction| transaction.key.nonce));
+    }
+
+    fn rule_out_nonces(&mut self, key: PaymentKey, nonces: impl Iterator<Item = u64> + Clone) {
         let (Some(oldest), Some(newest)) = (nonces.clone().min(), nonces.max()) else { return };
         self.edit_payment(key, |payment| {
             let listed = oldest..=newest;
             let earlier = payment.ruled_out.take().unwrap_or(listed.clone());
             payment.ruled_out = Some(*listed.start().min(earlier.start())..=*listed.end().max(earlier.end()));
         });
+    }
+
+    /// Returns the transactions from elsewhere that may have made the pending, named payment `key`, and that the user
+    /// has not ruled out.
+    pub(super) fn twins_of_pending(&self, key: PaymentKey) -> Vec<PaymentKey> {
+        let payment = self.payment(key);
+        if payment.origin.is_none() || self.status(key) != Status::Pending {
+            return Vec::new();
+        }
+        let is_twin = |other: &PaymentKey| {
+            other.nonce != key.nonce
+                && self.payment(*other).call == payment.call
+                && self.may_have_made(*other, payment)
+                && !self.is_ruled_out(*other, payment)
+        };
+        self.slots().flat_map(Slot::keys).filter(is_twin).collect()
+    }
+
+    /// Records that the pending payment `key` is owed in addition to [`Self::twins_of_pending`]. Returns false if it has
+    /// no such twin.
+    pub(super) fn rule_out_twins_of_pending(&mut self, key: PaymentKey) -> bool {
+        let twins = self.twins_of_pending(key);
+        self.rule_out_nonces(key, twins.iter().map(|twin| twin.nonce));
+        !twins.is_empty()
     }
 
     /// Records that `transaction` has made the ambiguous payment `key`, which moves to that transaction's nonce.
@@ -141,8 +168,12 @@ impl Journal {
         rows.windows(2).all(|pair| pair[0].nonce + 1 == pair[1].nonce && number(pair[0]) < number(pair[1]))
     }
 
-    /// Returns true if an executed transaction with an unknown name has made the payment `key` ambiguous.
-    pub fn has_salvaged_twin(&self, key: PaymentKey) -> bool {
+    /// Returns true if the payment `key` is ambiguous because of a transaction that `salvage --finish` would dismiss.
+    pub fn has_dismissible_twin(&self, key: PaymentKey) -> bool {
+        self.has_salvaged_twin(key) && key.nonce >= self.account.dismissed_below()
+    }
+
+    pub(super) fn has_salvaged_twin(&self, key: PaymentKey) -> bool {
         self.twin_that_executed(key).is_some_and(|twin| self.payment(twin).is_salvaged)
     }
 }

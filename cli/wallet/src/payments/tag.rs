@@ -12,8 +12,11 @@ use sha2::Sha256;
 use synod_files::keyfile::AccountKey;
 use synod_types::{B256, Height};
 
-/// The most significant byte of every tag. The random salts are below 2^53, so theirs is 0.
+/// The most significant byte of a tag. The random salts are below 2^53, so theirs is 0.
 const MARKER: u8 = b'R';
+/// The marker of a request to send the whole balance. Its repeat cannot know the amount, and must not get the receipt
+/// of a request that has named one.
+const SEND_ALL_MARKER: u8 = b'A';
 
 /// Identifies the reference for which a transaction was signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -26,12 +29,20 @@ pub(super) struct TagKey(pub(super) B256);
 impl Tag {
     /// Returns the tag in a transaction's `valid_until`, unless that is an expiry or a random salt.
     pub(super) fn from_height(valid_until: Height) -> Option<Self> {
-        let [marker, ..] = valid_until.0.to_be_bytes();
-        (marker == MARKER).then_some(Self(valid_until))
+        let mut bytes = valid_until.0.to_be_bytes();
+        let marker = std::mem::replace(&mut bytes[0], MARKER);
+        [MARKER, SEND_ALL_MARKER].contains(&marker).then_some(Self(Height(u64::from_be_bytes(bytes))))
     }
 
     pub(super) fn to_height(self) -> Height {
         self.0
+    }
+
+    /// Returns the `valid_until` for a request to send the whole balance.
+    pub(super) fn to_height_for_all(self) -> Height {
+        let mut bytes = self.0.0.to_be_bytes();
+        bytes[0] = SEND_ALL_MARKER;
+        Height(u64::from_be_bytes(bytes))
     }
 }
 
@@ -79,12 +90,16 @@ mod tests {
         let tag = tag_key(1).tag("rent");
         let salted = Fees::default().salted(u64::MAX, true, 0);
         assert_eq!(salted.tag(), None);
-        assert_eq!(salted.tagged(tag).tag(), Some(tag));
-        assert_eq!(salted.tagged(tag).expiry(), None);
+        assert_eq!(salted.tagged(tag, false).tag(), Some(tag));
+        assert_eq!(salted.tagged(tag, false).expiry(), None);
+
+        let for_all = salted.tagged(tag, true);
+        assert_eq!((for_all.tag(), for_all.expiry()), (Some(tag), None));
+        assert!(for_all.is_tagged_for_all() && !salted.tagged(tag, false).is_tagged_for_all());
 
         let expiring = Fees { valid_until: Some(Height(7)), ..Fees::default() };
-        assert_eq!(expiring.tagged(tag), expiring);
+        assert_eq!(expiring.tagged(tag, false), expiring);
         let ethereum = Fees::default().salted(5, false, 0);
-        assert_eq!(ethereum.tagged(tag), ethereum);
+        assert_eq!(ethereum.tagged(tag, false), ethereum);
     }
 }

@@ -167,9 +167,13 @@ impl Payer<'_> {
             })?;
             return Ok(payment);
         }
+        self.store.load_twins_of(&[key])?;
         let is_resolved = self.store.update(|journal| {
             if decision == Decision::NotPaid {
                 journal.rule_out(key, &equal);
+                if journal.rule_out_twins_of_pending(key) {
+                    return true;
+                }
             }
             journal.resolve(key, decision)
         })?;

@@ -26,15 +26,17 @@ fn search<H: BlockHistory>(reader: &Reader<H>, nonces: &[u64], work_limit: usize
 
 fn sent_by(sender: Address, blocks: &[Block]) -> Vec<UsedNonce> {
     let genesis = genesis().hash();
-    let transactions = blocks.iter().flat_map(|block| &block.transactions);
-    transactions
-        .filter(|transaction| transaction.sender() == sender)
-        .map(|transaction| UsedNonce {
-            nonce: transaction.body().nonce,
-            id: transaction.id(genesis),
-            is_authorization: false,
-        })
-        .collect()
+    let mut sent = Vec::new();
+    for block in blocks {
+        for (transaction, index) in block.transactions.iter().zip(0..) {
+            if transaction.sender() == sender {
+                let nonce = transaction.body().nonce;
+                let id = transaction.id(genesis);
+                sent.push(UsedNonce { nonce, id, height: block.height(), index, is_authorization: false });
+            }
+        }
+    }
+    sent
 }
 
 /// Builds a chain in which each block has the given numbers of transfers from account 0, and to account 0.

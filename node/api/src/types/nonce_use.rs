@@ -32,6 +32,10 @@ pub struct NonceUse {
     /// The transaction's id.
     #[serde(with = "text")]
     pub id: TransactionId,
+    /// The height of the transaction's block.
+    pub height: Height,
+    /// The transaction's index in its block.
+    pub index: u32,
     /// True if an EIP-7702 authorisation in the transaction has used the nonce. The transaction itself then has
     /// another nonce, and may have another sender.
     pub is_authorization: bool,

@@ -29,7 +29,13 @@ impl NodeBackend {
             Err(SearchError::ChainChanged) => return Err(chain_changed_error()),
             Err(error) => return Err(refusals::internal(error)),
         };
-        let item = |UsedNonce { nonce, id, is_authorization }| NonceUse { nonce, id, is_authorization };
+        let item = |UsedNonce { nonce, id, height, index, is_authorization }| NonceUse {
+            nonce,
+            id,
+            height,
+            index,
+            is_authorization,
+        };
         Ok(NonceUsesPage {
             items: used.found.into_iter().map(item).collect(),
             next_cursor: used.next.map(|next| format!("{}.{}", next.nonce, next.height)),

@@ -197,7 +197,7 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
         _ if first_ambiguous.is_some() => {
             let step = first_ambiguous.as_ref().and_then(step_before_rerun).unwrap_or_default();
             let mut hint = format!("{step}; then run the same command again");
-            if ambiguous.iter().filter_map(|entry| entry.payment).any(|key| list.payer.journal().has_salvaged_twin(key)) {
+            if ambiguous.iter().filter_map(|entry| entry.payment).any(|key| list.payer.journal().has_dismissible_twin(key)) {
                 hint += &format!("; {}", finish_salvage_advice(list.payer.sender()));
             }
             (Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, hint)

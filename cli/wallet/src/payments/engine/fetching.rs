@@ -37,7 +37,7 @@ impl Engine {
     pub(in crate::payments) fn pays_name(&self, journal: &Journal) -> bool {
         let is_named = match self.jobs.first() {
             Some(_) => self.wanted_payment(journal, 0).origin.is_some(),
-            None => self.settings.prepares_list,
+            None => self.settings.prepares_list || self.settings.prepares_bump.is_some(),
         };
         is_named && !is_broken(Mutant::PaysWithoutFetching)
     }
@@ -161,8 +161,8 @@ impl Engine {
         pending: &[Signed],
         observations: &[Observation],
     ) {
-        if !self.fetch.is_queried || self.jobs.is_empty() || is_broken(Mutant::PendingTransactionsAreIgnored)
-        {
+        let has_no_name = self.jobs.is_empty() && self.settings.prepares_bump.is_none();
+        if !self.fetch.is_queried || has_no_name || is_broken(Mutant::PendingTransactionsAreIgnored) {
             return;
         }
         let is_known = |nonce: &u64| self.view.held.contains_key(nonce) || journal.slot(*nonce).is_some();
@@ -171,7 +171,10 @@ impl Engine {
         if pending.is_empty() {
             return;
         }
-        let wanted = self.wanted_payment(journal, 0).clone();
+        let wanted = match self.settings.prepares_bump {
+            Some(key) => journal.payment(key).clone(),
+            None => self.wanted_payment(journal, 0).clone(),
+        };
         let tag = journal.tag_of_reference(&wanted);
         let calls: BTreeSet<_> = self.jobs.iter().map(|job| &job.request.payment.call).collect();
         for transaction in pending.iter().filter(|transaction| transaction.nonce >= self.view.nonce) {
@@ -190,8 +193,8 @@ impl Engine {
         }
     }
 
-    /// Compares the pending payments of earlier commands with the equal transactions that have appeared since they got
-    /// their nonces. Returns true if one of them has given up its nonce, and must be matched again.
+    /// Compares the pending payments of earlier commands with the equal transactions from elsewhere that the user has
+    /// not ruled out. Returns true if one of them has given up its nonce, and must be matched again.
     ///
     /// A payment with a transaction of its own cannot become ambiguous, because it can still execute. The command
     /// therefore stops before it submits that payment again.
@@ -199,10 +202,14 @@ impl Engine {
         if !self.fetch.is_queried || is_broken(Mutant::ResubmitsWithoutComparing) {
             return Ok(false);
         }
-        // `wallet resume` is how the user says that both payments are owed.
-        let is_confirmed = self.requests().any(|request| matches!(request.kind, RequestKind::Resume(_)));
+        // A missing transaction may have made a payment that only this command would bring back into a mempool.
+        if self.fetch.lacks_transactions
+            && self.unsent_resumed_payments(journal).any(|key| !self.is_made_or_held(journal, key))
+        {
+            return Err(Stop::JournalIncomplete);
+        }
         let mut has_requeued = false;
-        for (key, other) in self.find_later_twins(journal) {
+        for (key, other) in self.find_undecided_twins(journal) {
             let slot = journal.slot_of(key);
             let only_joins_salvaged = !slot.has_transaction(key.index)
                 && slot.payments[..key.index].iter().any(|twin| twin.is_salvaged);
@@ -213,7 +220,7 @@ impl Engine {
                 self.jobs[index].debt = Some(PaymentRef::Signed(key));
                 self.awaiting_nonce.push_back(index);
                 has_requeued = true;
-            } else if !is_confirmed {
+            } else {
                 return Err(Stop::MayBeMadeElsewhere { payment: key, other });
             }
         }
@@ -222,7 +229,7 @@ impl Engine {
     }
 
     /// Pairs each unsent, resumed payment with an equal transaction from elsewhere that it was not compared with.
-    fn find_later_twins(&self, journal: &Journal) -> Vec<(PaymentKey, PaymentKey)> {
+    fn find_undecided_twins(&self, journal: &Journal) -> Vec<(PaymentKey, PaymentKey)> {
         let unsent: Vec<_> = self.unsent_resumed_payments(journal).collect();
         if unsent.is_empty() {
             return Vec::new();
@@ -235,24 +242,45 @@ impl Engine {
                 nameless.entry(call).or_default().push(key);
             }
         }
-        let later_twin = |key: PaymentKey| {
+        let undecided_twin = |key: PaymentKey| {
             let payment = journal.payment(key);
             let has_transaction = journal.slot_of(key).has_transaction(key.index);
             // The payment only waits for its twin, and is compared again once that has executed or vanished.
             if !has_transaction && self.foreign_transaction(journal, key.nonce).is_some() {
                 return None;
             }
-            // When the payment was signed, every lower nonce had a record. A later transaction is thus not the first
-            // in its slot, or has a higher nonce.
-            let is_later =
-                |other: &PaymentKey| other.index > 0 || other.nonce > key.nonce || !has_transaction;
             let is_undecided = |other: &PaymentKey| {
                 journal.may_have_made(*other, payment) && !journal.is_ruled_out(*other, payment)
             };
-            let other = nameless.get(&payment.call)?.iter().copied().filter(is_later).rfind(is_undecided)?;
+            let other = nameless.get(&payment.call)?.iter().copied().rfind(is_undecided)?;
             Some((key, other))
         };
-        unsent.into_iter().filter_map(later_twin).collect()
+        unsent.into_iter().filter_map(undecided_twin).collect()
+    }
+
+    /// Returns the named payment of an earlier command that this command would submit for the slot's nonce, if another
+    /// machine may have paid that name. Submitting it could pay twice, and only its own command can find out.
+    pub(super) fn withheld_payment(&self, journal: &Journal, slot: &Slot) -> Option<PaymentKey> {
+        let offer = slot.current_attempt().filter(|offer| offer.raw.is_some())?;
+        let key = PaymentKey { nonce: slot.nonce, index: offer.payment };
+        if journal.payment(key).origin.is_none() || self.active.contains_key(&key) {
+            return None;
+        }
+        let mut used = journal.account.first_unchecked_nonce()..self.view.nonce;
+        let may_be_made = used.any(|nonce| !journal.is_recorded(nonce))
+            || self.view.held.keys().any(|nonce| self.foreign_transaction(journal, *nonce).is_some())
+            || self.rival_of(journal, key).is_some();
+        (may_be_made && !is_broken(Mutant::ResubmitsOtherNames)).then_some(key)
+    }
+
+    /// Returns a recorded payment with another nonce that may have made the pending, named payment `key`, or is about to.
+    pub(in crate::payments) fn rival_of(&self, journal: &Journal, key: PaymentKey) -> Option<PaymentKey> {
+        let tag = journal.slot_of(key).tag_of(key.index);
+        let has_same_tag =
+            |other: &PaymentKey| tag.is_some() && journal.slot_of(*other).tag_of(other.index) == tag;
+        let same_reference = journal.slots().flat_map(Slot::keys).filter(has_same_tag);
+        let mut others = same_reference.chain(journal.twins_of_pending(key));
+        others.find(|other| other.nonce != key.nonce && self.is_made_or_held(journal, *other))
     }
 
     /// Returns true if the payment `key` has succeeded, or a mempool holds one of its transactions.

@@ -110,6 +110,8 @@ pub struct Settings {
     pub retries_now: bool,
     /// True if the engine fetches the account's transactions although it has no request yet, because a list follows.
     pub prepares_list: bool,
+    /// The named payment that gets a higher fee next. The engine fetches the transactions that may have made it.
+    pub prepares_bump: Option<PaymentKey>,
     /// True if the network charges fees, so that an account whose pending transactions cost nothing has none.
     pub charges_fees: bool,
     /// The payments that other running wallet commands are working on, which this command must not resume.
@@ -323,6 +325,9 @@ pub enum Notice {
     EqualPending(PaymentKey),
     /// The command makes a second payment, whose result also tells the user of this old, equal payment's success.
     MadeEarlier(PaymentKey),
+    /// The command takes the nonce of this named payment instead of submitting it again, because another machine may
+    /// have paid the name.
+    Withheld(PaymentKey),
     /// Both payments have succeeded under the same reference.
     PaidTwice(PaymentKey, PaymentKey),
     /// Another machine's transaction stands for the reference, but this payment can still execute, too.

@@ -8,6 +8,7 @@ use synod_types::{Bytes, Gas, TransactionId};
 
 use super::{Engine, Notice, Sign, Stop};
 use crate::payments::fees::{Fees, TRANSFER_GAS};
+use crate::payments::fetched::guess_purpose;
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Attempt, Call, Obligation, Payment, PaymentKey, Reporting, Slot, Status};
@@ -65,7 +66,11 @@ impl Engine {
                 {
                     break;
                 }
-                (NoncePlan::Sign(signing), Some(signer)) => Some(self.sign(journal, nonce, signing, signer)),
+                (NoncePlan::Sign(signing), Some(signer)) => {
+                    let withheld = journal.slot(nonce).and_then(|slot| self.withheld_payment(journal, slot));
+                    self.notices.extend(withheld.map(Notice::Withheld));
+                    Some(self.sign(journal, nonce, signing, signer))
+                }
                 (NoncePlan::Sign(_), None) if self.is_watching || self.jobs[0].is_signed() => None,
                 (NoncePlan::Sign(_), None) => return Err(Stop::NeedsKey),
             };
@@ -181,7 +186,9 @@ impl Engine {
         // An expired transaction of an earlier command gives way, even before its expiry is settled.
         let is_current = offering_job.is_some_and(|job| !job.is_resumed || self.is_watching);
         let offer = slot.current_attempt().filter(|offer| is_current || !self.has_reached_expiry(offer));
-        if let Some(Attempt { payment, id, raw: Some(raw), .. }) = offer {
+        let offer_to_resubmit =
+            if is_missing && self.withheld_payment(journal, slot).is_some() { None } else { offer };
+        if let Some(Attempt { payment, id, raw: Some(raw), .. }) = offer_to_resubmit {
             if !is_missing && offering_job.is_none_or(|job| job.is_accepted) {
                 return Some(NoncePlan::Skip);
             }
@@ -213,7 +220,9 @@ impl Engine {
     /// Returns the fees with which this command signs `payment` for the request at `index`.
     fn current_fees(&self, journal: &Journal, payment: &Payment, index: usize) -> Fees {
         let fees = Fees { gas_limit: self.jobs[index].request.gas_limit, ..self.settings.fees };
-        journal.tag_of_reference(payment).map_or(fees, |tag| fees.tagged(tag))
+        let purposes = payment.purpose.as_ref().zip(guess_purpose(&payment.call));
+        let sends_all = purposes.is_some_and(|(own, for_all)| own.request == for_all.request);
+        journal.tag_of_reference(payment).map_or(fees, |tag| fees.tagged(tag, sends_all))
     }
 
     /// Returns higher fees for replacing an underpriced transaction. Returns `None` if the transaction is not

@@ -5,6 +5,7 @@
 //! one stands for the reference. The others are given up, so that this wallet never submits them again.
 
 use super::{Engine, Notice, Stop};
+use crate::payments::fetched::guess_purpose;
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Ending, Payment, PaymentKey, PaymentRef, Reporting, Slot, Status};
@@ -152,10 +153,13 @@ fn name_tagged_payments(journal: &mut Journal, wanted: &Payment) -> Result<(), S
     let own_tag = journal.tag_of_reference(wanted).ok_or(Stop::NeedsTagKey)?;
     for (key, _) in tagged.into_iter().filter(|(_, tag)| *tag == own_tag) {
         let is_live = !journal.status(key).allows_retry();
+        let sends_all =
+            journal.slot_of(key).attempts_of(key.index).any(|attempt| attempt.fees.is_tagged_for_all());
         journal.edit_payment(key, |payment| {
+            payment.purpose = if sends_all { guess_purpose(&payment.call) } else { None };
             payment.origin.clone_from(&wanted.origin);
             if payment.is_duplicate_of(wanted) {
-                payment.purpose.clone_from(&wanted.purpose);
+                payment.purpose = wanted.purpose.clone().or(payment.purpose.take());
                 if is_live {
                     payment.mark_owed();
                 }

@@ -289,7 +289,7 @@ impl<R: Records> Command<R> {
             slot.attempts.iter().map(|attempt| attempt.fees.max_fee).max()?.next_multiple_of(GWEI) + GWEI;
         let fees = Fees { max_fee, ..self.settings.fees };
         let tag = slot.tag_of(key.index).filter(|_| !cancels);
-        let transaction = Key.sign(key.nonce, &call, &tag.map_or(fees, |tag| fees.tagged(tag)));
+        let transaction = Key.sign(key.nonce, &call, &tag.map_or(fees, |tag| fees.tagged(tag, false)));
         let kind =
             RequestKind::Signed { transaction: Box::new(transaction), replaces: Some(Box::new(original)) };
         Some(request(Payment { call, ..Payment::default() }, kind))

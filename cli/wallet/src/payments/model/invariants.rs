@@ -17,7 +17,7 @@ pub(super) enum Violation {
     /// with `--retry-now` and that a reorganisation has then revived, and one that was signed while another journal's
     /// transaction was hidden.
     DoublePayment,
-    /// A reference or a list has submitted a payment, although the nodes showed that another journal had made it.
+    /// A command has submitted a named payment, although the nodes showed that another journal had made it.
     KnownDuplicate,
     /// The wallet has submitted a transaction that an early retry supersedes, or a retry although it knew of the
     /// first transaction's success.
@@ -127,16 +127,22 @@ impl World {
         None
     }
 
-    /// Checks that a named command submits none of its own payments that it could have seen made.
+    /// Checks that a command submits no named payment that it could have seen made.
     pub(super) fn check_for_known_payment(&self) -> Option<Violation> {
         let command = self.command.as_ref().filter(|_| !self.is_disturbed && !self.has_lacked_blocks)?;
         let (Action::Submit(batch), Some(visible)) = (&command.action, &self.visible) else { return None };
-        if !matches!(command.line.form, Form::Reference(..) | Form::List(..)) {
+        if matches!(command.line.form, Form::Bump(_) | Form::ForcedList(..)) {
             return None;
         }
         let journal = self.user.journal_of(command.line.home);
-        let is_own = |id: &TransactionId| {
-            command.journal.find(*id).is_some_and(|key| command.payments().contains(&key))
+        // A plain request that pays a row is the user's own decision.
+        let is_plain =
+            matches!(command.line.form, Form::Send(_) | Form::SendExpiring(_) | Form::SendAgain(_));
+        let is_named = |id: &TransactionId| {
+            command.journal.find(*id).is_some_and(|key| {
+                command.journal.payment(key).origin.is_some()
+                    && !(is_plain && command.payments().contains(&key))
+            })
         };
         let is_made = |id: TransactionId| {
             let mut earlier = self.user.signed_elsewhere(self.user.owners[&id], journal);
@@ -145,7 +151,7 @@ impl World {
                 has_succeeded && visible.contains(&other) && nonce_of(other) < self.nonce_at_start
             })
         };
-        let mut submitted = batch.iter().map(|raw| Transaction::decode(raw).id()).filter(is_own);
+        let mut submitted = batch.iter().map(|raw| Transaction::decode(raw).id()).filter(is_named);
         submitted.any(is_made).then_some(Violation::KnownDuplicate)
     }
 
@@ -232,6 +238,7 @@ impl World {
                         Status::Pending | Status::Unpaid | Status::Failed(_) if cancels || is_given_up => {
                             Form::Cancel(id)
                         }
+                        Status::Pending => self.user.advised_for_pending(home, journal, id),
                         _ => Form::Resume(id),
                     };
                     self.run(home, form);
@@ -247,13 +254,18 @@ impl World {
 
     /// Runs a command against an honest node and a node that rejects everything. Returns true on success.
     fn run(&mut self, home: usize, form: Form) -> bool {
-        self.apply(Event::Begin(CommandLine { home, form, wait: Wait::Final, retries_now: false }));
+        self.run_until(home, form, Wait::Final, Delivery::RejectedAndHonest)
+    }
+
+    /// Runs a command up to the stage `wait`, against nodes that respond to queries honestly. Returns true on success.
+    pub(super) fn run_until(&mut self, home: usize, form: Form, wait: Wait, delivery: Delivery) -> bool {
+        self.apply(Event::Begin(CommandLine { home, form, wait, retries_now: false }));
         let mut retries = 0..4;
         loop {
             let command = self.command.as_ref().expect("the command is running");
             let event = match command.action {
                 Action::Observe(_) => Event::Observe(Source::Honest),
-                Action::Submit(_) => Event::Deliver(Delivery::RejectedAndHonest),
+                Action::Submit(_) => Event::Deliver(delivery),
                 Action::Sleep => {
                     self.network.execute_mempool();
                     retries.next().map_or(Event::Timeout, |_| Event::Retry)

@@ -50,9 +50,11 @@ mod world;
 
 use self::commands::{ADDED_REFERENCE, Form, UNNAMED};
 use self::invariants::Violation;
+use self::network::{ChainEvent, Delivery};
 use self::search::{Counterexample, Scenario};
+use self::world::{Event, World};
 use super::engine::Wait;
-use super::mutants::Mutant;
+use super::mutants::{ACTIVE, Mutant};
 
 const SEND_AND_LIST: [Form; 2] = [Form::Send(1), Form::List("march", &[1, 2])];
 const PLAIN_AND_AGAIN: [Form; 2] = [Form::Send(1), Form::SendAgain(1)];
@@ -281,6 +283,28 @@ fn a_wallet_that_only_trusts_its_journal_pays_twice_from_a_second_home_and_after
 }
 
 #[test]
+fn submitting_a_lost_name_that_the_other_home_has_paid_breaks_an_invariant() {
+    let [first_invoice, second_invoice, both_rows, second_row] = NAMES;
+    let cases = [
+        (Mutant::ResubmitsOtherNames, vec![first_invoice, second_invoice], second_invoice, Form::Send(2)),
+        (Mutant::ResubmitsWithoutComparing, vec![both_rows], second_row, second_row),
+    ];
+    for (mutant, lost, paid_elsewhere, last) in cases {
+        for (active, expected) in [(None, None), (Some(mutant), Some(Violation::KnownDuplicate))] {
+            ACTIVE.set(active);
+            let mut world = World::new(true);
+            for form in &lost {
+                world.run_until(0, *form, Wait::Submitted, Delivery::Honest);
+            }
+            world.apply(Event::Chain(ChainEvent::LoseMempool));
+            world.run_until(1, paid_elsewhere, Wait::Final, Delivery::Honest);
+            world.run_until(0, last, Wait::Submitted, Delivery::Honest);
+            assert_eq!(world.check(), expected, "{mutant:?}");
+        }
+    }
+}
+
+#[test]
 fn each_mutant_breaks_an_invariant() {
     let mut survivors = Vec::new();
     for mutant in Mutant::ALL {
@@ -319,8 +343,7 @@ fn forms_for(mutant: Mutant) -> Vec<Form> {
         }
         Mutant::PendingTransactionsAreIgnored
         | Mutant::MissingTransactionIsIgnored
-        | Mutant::TagIsIgnored
-        | Mutant::ResubmitsWithoutComparing => NAMES.to_vec(),
+        | Mutant::TagIsIgnored => NAMES.to_vec(),
         Mutant::AddedReferenceIsSeparate | Mutant::ReferenceCountsAsShown => {
             vec![Form::Send(1), Form::Reference(ADDED_REFERENCE, 1)]
         }

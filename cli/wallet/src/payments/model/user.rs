@@ -144,13 +144,11 @@ impl User {
         let new: Vec<_> = self.owners.iter().filter(is_new).map(|(id, owner)| (*id, *owner)).collect();
         let is_plain =
             |id| command.journal.find(id).is_none_or(|key| command.journal.payment(key).origin.is_none());
-        let keeps_nonce = |resumed, id| command.journal.find(resumed) == command.journal.find(id);
         for (id, owner) in new {
-            let intention = &self.intentions[owner];
-            // These commands compare no name with the chain, or are the user's way to pay a row in any case.
+            // The other commands compare no name with the pending transactions.
             let is_blind = match command.line.form {
                 Form::Reference(..) | Form::List(..) | Form::ForcedList(..) => false,
-                Form::Resume(resumed) => is_plain(id) || intention.is_row && keeps_nonce(resumed, id),
+                Form::Resume(_) => is_plain(id),
                 _ => true,
             };
             let is_unknown =
@@ -252,9 +250,30 @@ impl User {
         }
     }
 
+    /// Chooses how to go on with a pending payment, which a transaction from elsewhere may have made.
+    pub(super) fn advised_for_pending(&self, home: usize, journal: &Journal, id: TransactionId) -> Form {
+        let Some(key) = journal.find(id) else { return Form::Resume(id) };
+        let twins = journal.twins_of_pending(key);
+        let own = self.intention_of_key(home, journal, key);
+        let is_same_debt =
+            |twin: &PaymentKey| own.is_some_and(|own| self.is_same_debt(own, journal.id(*twin)));
+        if twins.is_empty()
+            || !journal.slot_of(key).has_transaction(key.index) && twins.iter().any(is_same_debt)
+        {
+            Form::Resume(id)
+        } else if twins.iter().any(is_same_debt) {
+            Form::Cancel(id)
+        } else {
+            Form::Resolve(id)
+        }
+    }
+
     /// Decides an ambiguous payment. The user knows for what purpose the other transaction was signed.
     pub(super) fn resolve(&mut self, home: usize, journal: &mut Journal, id: TransactionId) {
         let Some(key) = journal.find(id) else { return };
+        if self.advised_for_pending(home, journal, id) == Form::Resolve(id) {
+            journal.rule_out_twins_of_pending(key);
+        }
         let (Status::Ambiguous(other), Some(own)) =
             (journal.status(key), self.intention_of_key(home, journal, key))
         else {

@@ -5,11 +5,13 @@ use synod_api::codes;
 use synod_api::types::AccountView;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::AccountKey;
+use synod_types::TransactionId;
 use synod_types::address::format_address;
 
 use super::Payer;
 use crate::payments::engine::Settings;
 use crate::payments::error::{PaymentError, Remedy};
+use crate::payments::record::Status;
 use crate::payments::tag::TagKey;
 
 impl Payer<'_> {
@@ -38,9 +40,32 @@ impl Payer<'_> {
 
     /// Synchronises the journal, and records the account's executed transactions that it lacks.
     pub(crate) fn catch_up(&mut self) -> Result<(), PaymentError> {
+        // After a rollback, a stored nonce without a receipt would make every later payment skip nonces.
+        if !self.is_writer {
+            self.session.node.keep_proven_nonces_in_memory();
+        }
         self.skip_nonces_of_separate_network()?;
         self.begin(Settings { prepares_list: true, ..Settings::default() }, Vec::new());
         self.run(None).map(drop)
+    }
+
+    /// Synchronises the journal before the payment `id` gets a higher fee. Fails if that payment has a name, which
+    /// another machine may have paid.
+    pub fn synchronise_for_bump(&mut self, id: TransactionId) -> Result<(), PaymentError> {
+        let Some(key) = self.journal().find(id).filter(|key| self.journal().payment(*key).origin.is_some())
+        else {
+            return self.synchronise();
+        };
+        self.skip_nonces_of_separate_network()?;
+        self.begin(Settings { prepares_bump: Some(key), ..Settings::default() }, Vec::new());
+        self.run(None)?;
+        self.require_all_transactions()?;
+        self.store.load_twins_of(&[key])?;
+        let journal = self.journal();
+        match self.engine.rival_of(journal, key) {
+            Some(other) => Err(PaymentError::may_be_made_elsewhere(journal, key, other)),
+            None => Ok(()),
+        }
     }
 
     /// Fails if [`Self::catch_up`] has found a used nonce that no node explains.
@@ -63,9 +88,19 @@ impl Payer<'_> {
         let failure = |message: String| Failure::new(Exit::Indeterminate, codes::JOURNAL_INCOMPLETE, message);
         let genesis_nonce = self.genesis_nonce().unwrap_or_default();
         if self.journal().account.first_unchecked_nonce() >= genesis_nonce {
-            let message = "nothing was sent, because the account has sent transactions that neither this wallet nor a \
-                           node has, and one of them may have made this payment";
-            return PaymentError::new(failure(message.to_owned()), Remedy::Salvage(self.sender));
+            let mut message =
+                "nothing was sent, because no node shows which transactions have used some of the \
+                               account's nonces, and one of them may have made this payment"
+                    .to_owned();
+            let journal = self.journal();
+            if let Some(own) = journal.unresolved().find(|key| journal.status(*key) == Status::Unknown) {
+                let id = journal.id(own);
+                message += &format!(
+                    "\nthis wallet's payment {id} has one of those nonces; if you know that it was made, `synod wallet \
+                     resolve {id} --paid` explains that nonce"
+                );
+            }
+            return PaymentError::new(failure(message), Remedy::Salvage(self.sender));
         }
         let failure = failure(format!(
             "nothing was sent, because the account's nonces below {genesis_nonce} were used before this network began, \
@@ -77,9 +112,8 @@ impl Payer<'_> {
             }
             None => failure
                 .hint(format!(
-                    "copy `wallet/payments` from the machine that paid on the earlier network, and repeat the \
-                     command; if there is none, check your books, and run `synod wallet salvage --from {} \
-                     --accept-risk`",
+                    "if another machine has all payment records of the earlier network, pay from there; otherwise check \
+                     your books, and run `synod wallet salvage --from {} --accept-risk`",
                     format_address(&self.sender)
                 ))
                 .into(),

@@ -86,6 +86,12 @@ impl Payer<'_> {
                     journal.id(first),
                     journal.id(second)
                 )),
+                Notice::Withheld(key) => warn(format!(
+                    "this command takes the nonce of {}, which another machine may have made; `synod wallet resume \
+                     {}` checks that, and pays it if it is still owed",
+                    describe_equal_payment(journal.payment(key)),
+                    journal.id(key)
+                )),
                 Notice::Needless(key) => warn(format!(
                     "this reference has a second transaction, which the wallet no longer submits, but which a node \
                      may still execute; stop it with `synod wallet cancel {}`",

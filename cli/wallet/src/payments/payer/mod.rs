@@ -392,7 +392,7 @@ impl<'a> Payer<'a> {
     fn outcome(&self) -> Result<PaymentKey, PaymentError> {
         let key = self.engine.payment(0).expect("a finished request has a payment");
         let Some(error) = PaymentError::of_status(self.journal(), key) else { return Ok(key) };
-        let dismissible = self.journal().has_salvaged_twin(key).then_some(self.sender);
+        let dismissible = self.journal().has_dismissible_twin(key).then_some(self.sender);
         Err(PaymentError { dismissible, ..error })
     }
 

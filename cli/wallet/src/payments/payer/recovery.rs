@@ -47,14 +47,8 @@ pub struct Salvaged {
     pub is_incomplete: bool,
     /// The nonce above the newest missing transaction.
     missing_below: u64,
-}
-
-/// What it means for an intact journal that no node shows some of the account's transactions.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum GapPolicy {
-    StopNewNames,
-    /// The user will repeat no old command.
-    AreExpected,
+    /// The account's next nonce on the chain.
+    used_below: u64,
 }
 
 impl<'a> Payer<'a> {
@@ -77,30 +71,6 @@ impl<'a> Payer<'a> {
         sender: Address,
         output: &'a dyn Observer,
     ) -> Result<(Self, Salvaged), PaymentError> {
-        Self::salvage_with(session, wallet, sender, output, GapPolicy::StopNewNames)
-    }
-
-    /// Salvages the journal, and then ignores the transactions so far. Missing transactions stop unknown names only
-    /// if the journal was damaged, or was already incomplete.
-    pub fn finish_salvage(
-        session: &'a Session,
-        wallet: &Path,
-        sender: Address,
-        output: &'a dyn Observer,
-    ) -> Result<(Self, Salvaged), PaymentError> {
-        let (mut payer, salvaged) =
-            Self::salvage_with(session, wallet, sender, output, GapPolicy::AreExpected)?;
-        payer.dismiss_salvaged_payments()?;
-        Ok((payer, salvaged))
-    }
-
-    fn salvage_with(
-        session: &'a Session,
-        wallet: &Path,
-        sender: Address,
-        output: &'a dyn Observer,
-        gaps: GapPolicy,
-    ) -> Result<(Self, Salvaged), PaymentError> {
         let lock = locks::lock(wallet, &session.network, sender, &session.node, output)?;
         let original = Store::rebuild(wallet, &session.network, sender, &lock)?;
         drop(lock);
@@ -108,10 +78,8 @@ impl<'a> Payer<'a> {
         payer.store.whole_journal()?;
         payer.synchronise()?;
         payer.skip_nonces_of_separate_network()?;
-        if gaps == GapPolicy::StopNewNames {
-            payer.store.update(enable_checks_against_nameless_payments)?;
-        }
-        let salvaged = payer.fetch_unrecorded(gaps)?;
+        payer.store.update(enable_checks_against_nameless_payments)?;
+        let salvaged = payer.fetch_unrecorded()?;
         let journal = payer.journal();
         let undecided = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some()).count();
         Ok((payer, Salvaged { original, undecided, ..salvaged }))
@@ -128,8 +96,8 @@ impl<'a> Payer<'a> {
     }
 
     /// Stops comparing new requests with the transactions so far. A tag still identifies its reference's payment.
-    fn dismiss_salvaged_payments(&mut self) -> Outcome<()> {
-        let used_below = self.session.node.checked_account(self.sender, false)?.value.nonce;
+    pub fn dismiss_salvaged_payments(&mut self, salvaged: &Salvaged) -> Outcome<()> {
+        let used_below = salvaged.used_below;
         self.store.update(|journal| {
             // Salvaged transactions that are still pending count, too.
             let pending = journal.slots_from(used_below).zip(used_below..);
@@ -139,18 +107,18 @@ impl<'a> Payer<'a> {
             let dismissed_below = used_below + pending_count as u64;
             journal.account.compares_salvaged = false;
             journal.account.dismissed_below = Some(dismissed_below);
-            // A pending transaction can still be replaced by one that carries a tag.
-            journal.account.explained_below = used_below;
+            // Release 0.8.0 reads only this field.
+            journal.account.explained_below = journal.account.explained_below.max(used_below);
         })
     }
 
-    fn fetch_unrecorded(&mut self, gaps: GapPolicy) -> Outcome<Salvaged> {
+    fn fetch_unrecorded(&mut self) -> Outcome<Salvaged> {
         let node = &self.session.node;
         // A lagging node would hide the newest payments, which are the most likely to be repeated.
         demand_no_lag(node, &self.session.status)?;
         let next_nonce =
             node.checked_account(self.sender, false)?.value.nonce.max(node.proven_nonce(self.sender));
-        let mut salvaged = Salvaged::default();
+        let mut salvaged = Salvaged { used_below: next_nonce, ..Salvaged::default() };
         let mut problem = None;
         for peer in self.peers.clone() {
             let node = peer.verified_client().map_err(Failure::from);
@@ -169,11 +137,9 @@ impl<'a> Payer<'a> {
         let newest_missing = (0..next_nonce).rfind(|nonce| !journal.is_recorded(*nonce));
         salvaged.missing_below = newest_missing.map_or(0, |nonce| nonce + 1);
         let account = &journal.account;
-        // A rebuilt journal is already marked as incomplete.
-        let may_have_lost_names = account.is_incomplete || gaps == GapPolicy::StopNewNames;
         let is_accepted = salvaged.missing_below <= account.first_unchecked_nonce()
             || salvaged.missing <= account.accepted_missing;
-        salvaged.is_incomplete = may_have_lost_names && !is_accepted;
+        salvaged.is_incomplete = !is_accepted;
         if salvaged.is_incomplete {
             self.store.update(|journal| {
                 journal.skip_recorded_nonces();

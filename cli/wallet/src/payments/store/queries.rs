@@ -10,7 +10,7 @@ use super::Store;
 use super::index::Key;
 use crate::payments::journal::Journal;
 use crate::payments::list::RunPayment;
-use crate::payments::record::{Call, Payment, PaymentKey, PaymentRef, Slot};
+use crate::payments::record::{Call, Payment, PaymentKey, PaymentRef, Slot, Status};
 use crate::payments::unresolved::UnresolvedPayment;
 
 /// The maximum number of earlier payments to load when checking one recipient for lookalike addresses.
@@ -116,6 +116,14 @@ impl Store {
         }
         let mut records = self.journal.all().map(|payment| self.journal.record(payment));
         Ok(records.any(|record| record.origin.is_some() && calls.contains(&record.call)))
+    }
+
+    /// Loads the payments from elsewhere that equal one of the pending ones among `keys`, or carry its tag.
+    pub(crate) fn load_twins_of(&mut self, keys: &[PaymentKey]) -> Outcome<()> {
+        let pending = keys.iter().filter(|key| self.journal.status(**key) == Status::Pending);
+        let records: Vec<_> = pending.map(|key| self.journal.payment(*key).clone()).collect();
+        records.iter().try_for_each(|record| self.load_tagged(record))?;
+        self.load_equal_salvaged(&records)
     }
 
     /// Returns those of `payments` that an equal salvaged transaction may have made.

@@ -13,7 +13,7 @@ use super::index::Key;
 use crate::payments::engine::{Action, Engine, Input, Observation, Request, RequestKind, Sign, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Inclusion, Slot};
+use crate::payments::record::{Inclusion, PaymentKey, Slot};
 
 impl Store {
     /// Passes one input to the engine, and makes the journal's changes durable before it returns the next action.
@@ -75,7 +75,14 @@ impl Store {
         }
         let rows = engine.requests().filter(|request| matches!(request.kind, RequestKind::Row(_)));
         self.load_equal_salvaged(rows.map(|request| &request.payment))?;
-        if engine.pays_name(&self.journal) {
+        // The engine may have to decide whether it submits the names of earlier commands again.
+        let journal = &self.journal;
+        let is_resubmittable = |key: &PaymentKey| {
+            journal.payment(*key).origin.is_some() && journal.latest_attempt(*key).raw.is_some()
+        };
+        let earlier_names: Vec<_> = journal.unresolved().filter(is_resubmittable).collect();
+        self.load_twins_of(&earlier_names)?;
+        if engine.pays_name(&self.journal) || !earlier_names.is_empty() {
             self.load_from(self.journal.account.first_unchecked_nonce())?;
         }
         self.load_last_receipt(u64::MAX)?;
