@@ -7,7 +7,7 @@ use crate::support::{Home, ran};
 use crate::wallet::bookkeeping::write;
 
 #[test]
-fn a_statement_without_fees_has_one_row_for_a_token_payment_with_the_lists_name() {
+fn a_statement_of_one_token_has_one_row_for_a_payment_with_the_lists_name() {
     let (net, _) = Net::up(&[&ONE_NODE[..], &["--free"]].concat());
     let token = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
     net.json(&[
@@ -22,7 +22,7 @@ fn a_statement_without_fees_has_one_row_for_a_token_payment_with_the_lists_name(
     // The name is no part of the digest, so the list resumes its run.
     assert_eq!(pay("Ann Miller")["run"], paid["run"]);
 
-    let statement = ran(net.synod(&["wallet", "history", "dev5", "--csv"])).stdout;
+    let statement = ran(net.synod(&["wallet", "history", "dev5", "--csv", "--token", "gold"])).stdout;
     let rows: Vec<_> = statement.lines().filter(|row| row.ends_with(",wage")).collect();
     assert!(matches!(rows[..], [row] if row.contains(",Ann Lee,gold (GLD),")), "{statement}");
 }

@@ -29,6 +29,7 @@ use crate::text::amount::decimal;
 use crate::text::date::{self, Period};
 use crate::text::{count, escape_and_truncate};
 use crate::tokens::Token;
+use crate::tokens::asset::Asset;
 
 /// The warning shown when an older node's history contains only transactions.
 pub const OF_AN_EARLIER_RELEASE: &str = "this node runs an earlier release, so the history may lack items: payments by contracts, rewards, \
@@ -61,11 +62,17 @@ pub struct Statement {
     pub warnings: Vec<String>,
 }
 
-/// Builds the account's statement for `period`.
+/// Builds the account's statement for `period`. With `only`, it has only the rows in that asset.
 ///
 /// # Errors
 /// Fails if the node's history does not add up to the account's balance.
-pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: Mark) -> Outcome<Statement> {
+pub fn make(
+    output: &dyn Observer,
+    book: &mut Book<'_>,
+    period: &Period,
+    only: Option<&Asset>,
+    mark: Mark,
+) -> Outcome<Statement> {
     let mut counted = read_history(output, book, period)?;
     for _ in 1..ATTEMPTS {
         if counted.is_whole && !counted.matches_balance() {
@@ -76,7 +83,12 @@ pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: M
         return Err(counted.incomplete_history_error());
     }
     let mut text = format_csv_row(HEADER.map(Cell::Own), mark);
-    for row in counted.all_rows(book)? {
+    let mut rows = counted.all_rows(book)?;
+    if let Some(asset) = only {
+        let token = asset.token().map(|token| token.contract.address);
+        rows.retain(|row| row.token == token);
+    }
+    for row in rows {
         let is_end = matches!(row.cause, Cause::Opening | Cause::Closing);
         if !is_end || *period != (i64::MIN..i64::MAX) {
             text += &format_row(book, &row, counted.row_time(book, &row, period)?, counted.span.base, mark)?;
@@ -179,7 +191,6 @@ impl Counted<'_> {
             let transfers = transfers.remove(&Some(*token)).unwrap_or_default();
             rows.extend(rows::reconcile_token_balances(book, &self.span, *token, *first, transfers)?);
         }
-        rows::remove_empty_transactions(&mut items);
         rows.append(&mut items);
         rows.sort_by_key(Row::sort_key);
         Ok(rows)

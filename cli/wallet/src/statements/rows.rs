@@ -8,7 +8,7 @@
 //! A transfer's balance stays empty if the node has pruned the state of its block, if the contract reports no
 //! balance, or if the block's transfers do not fully explain the change.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use alloy_primitives::aliases::{I512, U512};
@@ -100,24 +100,6 @@ impl Span {
     pub(super) fn balance_before_history(&self) -> Option<U256> {
         (self.base == 0).then_some(U256::ZERO)
     }
-}
-
-/// Removes the row of each successful transaction that moves no SYN and costs the account no fee, if another row shows
-/// what it has done. Without fees, each token payment would otherwise have a second row of 0 SYN.
-pub(super) fn remove_empty_transactions(rows: &mut Vec<Row>) {
-    let mut explained = HashSet::new();
-    for row in rows.iter() {
-        if let Cause::Item(item) = &row.cause
-            && item.kind != HistoryKind::Transaction
-        {
-            explained.extend(item.id);
-        }
-    }
-    rows.retain(|row| {
-        let Cause::Item(item) = &row.cause else { return true };
-        let is_empty = item.kind == HistoryKind::Transaction && item.value.is_zero() && row.fee.is_zero();
-        !is_empty || !item.id.is_some_and(|id| explained.contains(&id))
-    });
 }
 
 /// Fills in the running balances of one token's `transfers`, and returns its opening, closing and adjustment

@@ -63,11 +63,7 @@ export async function statement(holder, { onProgress, onImmature } = {}) {
       rows.push({ ...row, time: times.get(row.height) ?? (await node.call("synod_block", row.height)).time });
   rows.sort((one, other) => one.height - other.height);
   const lines = [HEADER];
-  // Without fees, each token payment would otherwise have a second row of 0 SYN.
-  const explained = new Set(rows.filter(({ kind }) => kind).map(({ id }) => id));
-  const isEmpty = ({ kind, id, value, fee }) =>
-    !kind && BigInt(value) === 0n && fee === 0n && explained.has(id);
-  for (const row of rows) if (!isEmpty(row)) lines.push(await line(row, holder, base));
+  for (const row of rows) lines.push(await line(row, holder, base));
   if (immature !== "0") onImmature?.(immature);
   return `${lines.join("\n")}\n`;
 }

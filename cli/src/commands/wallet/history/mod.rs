@@ -25,6 +25,7 @@ use crate::date::{self, Period};
 use crate::failure::{Failure, Outcome};
 use crate::output::shell_quote;
 use crate::table::Mark;
+use crate::wallet::asset::Asset;
 use crate::wallet::pages::{PAGE, Pages};
 use crate::wallet::statements::book::Book;
 use crate::wallet::statements::{self, OF_AN_EARLIER_RELEASE};
@@ -52,6 +53,9 @@ pub(crate) struct History {
     /// Write the whole history as CSV, with the balance after each row
     #[arg(long, conflicts_with_all = ["limit", "cursor"])]
     csv: bool,
+    /// Limit the CSV output to this ERC-20 token (contract name or address); the fees are rows in SYN, and are left out
+    #[arg(long, value_name = "TOKEN", requires = "csv")]
+    token: Option<String>,
     /// Start at this day, month or time, such as 2026-03-01, 2026-03 or "2026-03-01 14:30"
     #[arg(long, value_name = "DATE", value_parser = date::parse_period)]
     since: Option<Period>,
@@ -104,8 +108,9 @@ impl History {
         let mut warnings = Vec::from_iter(session.lag_warning());
         warnings.iter().for_each(|warning| context.output.warning(warning));
         if self.csv {
-            let statement =
-                statements::make(&context.output, &mut book, &period, self.decimal.unwrap_or(Mark::Point))?;
+            let only = self.token.as_deref().map(|token| Asset::named(&session, Some(token))).transpose()?;
+            let mark = self.decimal.unwrap_or(Mark::Point);
+            let statement = statements::make(&context.output, &mut book, &period, only.as_ref(), mark)?;
             context.output.text(&statement.csv);
             statement.warnings.iter().for_each(|warning| context.output.warning(warning));
             return Ok(());
