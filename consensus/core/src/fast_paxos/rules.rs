@@ -98,8 +98,8 @@ impl Rules for FastPaxos {
         for record in records {
             machine.replay_record(record, cx);
         }
-        if is_restart {
-            // Another member probably leads by now.
+        // Another member probably leads by now, unless there is no other member.
+        if is_restart && machine.common.config.committee.len() > 1 {
             machine.leadership.restart_leader_timeout(&machine.common, cx);
         }
         machine.common.attest_uncertified_blocks(history, cx);
