@@ -17,7 +17,7 @@
 //! - [`files`] reads files that users supply, and [`password`] handles the equivalent forms of a typed
 //!   password.
 //! - [`attack`], [`faults`] and `test_time` give test networks Byzantine members, fault injection and an
-//!   adjustable clock. [`ports`] allocates ports for benchmarks and tests.
+//!   adjustable clock. [`test_controls`] lets their gateway set that clock and propose blocks. [`ports`] allocates ports for benchmarks and tests.
 //!
 //! The network, the mempool, the miner, the RPC types and the file utilities are separate crates in
 //! subdirectories of this crate.
@@ -46,6 +46,7 @@ mod serving;
 #[doc(hidden)]
 pub mod signals;
 mod tasks;
+pub mod test_controls;
 #[doc(hidden)]
 pub mod test_time;
 #[cfg(test)]

@@ -5,6 +5,7 @@
 //! reject the next block of a node that jumped earlier.
 
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
@@ -25,6 +26,9 @@ const LIMIT: usize = 1024;
 /// The most recently read clock offset. It is global, because a process runs a single node.
 static LAST: RwLock<Jump> = RwLock::new(Jump { at: UnixMillis(0), before_ms: 0, ahead_ms: 0 });
 
+/// The offset that the test controls have set. It applies at once, while the file is read only at intervals.
+static LEAST_AHEAD_MS: AtomicU64 = AtomicU64::new(0);
+
 /// The most recent change of a test network's clock offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Jump {
@@ -40,7 +44,13 @@ pub struct Jump {
 pub(crate) fn view(now: UnixMillis) -> TestTimeView {
     let Jump { at, before_ms, ahead_ms } = *LAST.read().unwrap_or_else(PoisonError::into_inner);
     let ahead_ms = if now < at { before_ms } else { ahead_ms };
+    let ahead_ms = ahead_ms.max(LEAST_AHEAD_MS.load(Ordering::Relaxed));
     TestTimeView { ahead_ms, moved_to: UnixMillis(at.0.saturating_add(ahead_ms)) }
+}
+
+/// Puts the clock at least `ahead_ms` ahead of the machine's clock, until the process ends.
+pub(crate) fn raise_offset(ahead_ms: u64) {
+    LEAST_AHEAD_MS.fetch_max(ahead_ms, Ordering::Relaxed);
 }
 
 /// Reads the clock offset file in the parent of the data directory. An unreadable file leaves the offset

@@ -40,6 +40,7 @@ use super::types::{
     ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView, StorageView, SubmitView,
     TemplateView, TraceView, TransactionStatusView,
 };
+use crate::test_controls::{self, Operation};
 
 /// The newest block, and the newest settled (final or deeply confirmed) block. Subscriptions watch these two
 /// blocks for changes.
@@ -250,6 +251,16 @@ pub trait Backend: Send + Sync + 'static {
     /// networks allow this, and by default only if the RPC listens on loopback.
     fn unlocks_test_accounts(&self) -> bool {
         false
+    }
+
+    /// Returns true if the node accepts the operations of [`crate::test_controls`].
+    fn has_test_controls(&self) -> bool {
+        false
+    }
+
+    /// Performs an operation of the test controls, if the node has them and `secret` is theirs.
+    fn test_operation(&self, _secret: B256, _operation: Operation) -> Result<(), Refusal> {
+        Err(test_controls::unavailable_error())
     }
 
     /// Returns true if the Ethereum RPC methods present Synod's native (ed25519-signed) transactions as

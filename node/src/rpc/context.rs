@@ -46,7 +46,9 @@ pub(super) struct Context<B> {
 impl<B: Backend> Context<B> {
     pub(super) fn new(backend: Arc<B>, limits: &RpcLimits, stop: StopHandle) -> Self {
         Self {
-            test_accounts: backend.unlocks_test_accounts().then(TestAccounts::new),
+            test_accounts: backend
+                .unlocks_test_accounts()
+                .then(|| TestAccounts::new(backend.has_test_controls())),
             backend,
             limits: limits.clone(),
             readers: Readers::new(limits.readers, limits.waiting_reads),

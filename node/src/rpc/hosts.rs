@@ -35,7 +35,7 @@ pub fn is_accepted_host(host: &str, listed: &[String]) -> bool {
 }
 
 /// Returns true if a `Host` header is `localhost` or a loopback address.
-pub(crate) fn is_loopback(host: &str) -> bool {
+pub fn is_loopback(host: &str) -> bool {
     let name = host_without_port(host);
     name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }

@@ -15,6 +15,7 @@ use super::context::{Answer, Call, Context};
 use super::limits::RpcLimits;
 use super::{
     catalogue, chain, committee, contracts, discover, ethereum, failed_calls, mining, subscriptions,
+    test_controls,
 };
 
 /// The maximum number of headers that one call returns.
@@ -168,6 +169,10 @@ methods! {
         "a block template to mine; with `wait_for_change_of`, waits until that template is outdated";
     "synod_solve" [TEMPLATE_ID, EXTRA_NONCE, TIME, NONCE] => mining::solve,
         "submits a proof-of-work solution for a template";
+    "synod_test_clock" [SECRET, AHEAD_MS] => test_controls::set_clock,
+        "only for the gateway of `--test-controls`: moves the node's clock forward";
+    "synod_test_propose" [SECRET, GIVEN_BLOCKS] => test_controls::propose,
+        "only for the gateway of `--test-controls`: proposes the given blocks, and waits until they are final";
     "rpc.discover" [] => discover::document,
         "an OpenRPC document that describes all methods, including the Ethereum methods";
 }
@@ -183,6 +188,7 @@ pub(super) const UNSUBSCRIBE: Method =
     Method { name: "synod_unsubscribe", parameters: &[SUBSCRIPTION], returns: "ends a subscription" };
 
 const ADDRESS: Parameter = Parameter::new("address", AN_ADDRESS);
+const AHEAD_MS: Parameter = Parameter::new("ahead_ms", "a number of milliseconds");
 const AN_ADDRESS: &str =
     "an address: 0x and 40 hex digits, with a valid EIP-55 checksum if the case is mixed";
 const BELOW: Parameter = Parameter::new("below", "a height");
@@ -203,6 +209,8 @@ const EXTRA_NONCE: Parameter = Parameter::new("extra_nonce", "a number, or a dec
 const FROM_EPOCH: Parameter = Parameter::new("from_epoch", "the number of an epoch");
 const FROM_HEIGHT: Parameter = Parameter::new("from_height", "a height");
 const FULL: Parameter = Parameter::new("full", "true or false");
+const GIVEN_BLOCKS: Parameter =
+    Parameter::new("blocks", "an object with height, count, time, interval_ms, transactions and standby");
 const ID: Parameter = Parameter::new("id", "a transaction's id: 0x and 64 hex digits");
 const IMPLEMENTATIONS: Parameter = Parameter::new("implementations", "the implementations of a traced call");
 const INDEXES: Parameter = Parameter::new("indexes", "a list of zero-based transaction indexes in the block");
@@ -220,6 +228,7 @@ const OPTIONS: Parameter = Parameter::new(
      filter (for logs)",
 );
 const REWARD_TO: Parameter = Parameter::new("reward_to", AN_ADDRESS);
+const SECRET: Parameter = Parameter::new("secret", "0x and 64 hex digits");
 const SELECTOR: Parameter =
     Parameter::new("selector", "0x and 8 hex digits, or the 64 hex digits of an event's topic");
 const SLOT: Parameter = Parameter::new("slot", "0x and 64 hex digits");

@@ -45,6 +45,7 @@ pub(crate) mod stream;
 mod submissions;
 mod subscriber;
 mod subscriptions;
+mod test_controls;
 pub mod tokens;
 
 #[cfg(test)]

@@ -30,6 +30,7 @@ use crate::rpc::types::{
     RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
     TransactionStatusView,
 };
+use crate::test_controls::Operation;
 
 /// The backend with which the driver starts the RPC server.
 pub(in crate::driver) enum AnyBackend {
@@ -80,6 +81,8 @@ impl Backend for AnyBackend {
         fn chain(&self) -> Chain;
         fn arrivals(&self) -> broadcast::Receiver<TransactionId>;
         fn unlocks_test_accounts(&self) -> bool;
+        fn has_test_controls(&self) -> bool;
+        fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal>;
         fn shows_native_as_type_2(&self) -> bool;
         fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal>;
         fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal>;

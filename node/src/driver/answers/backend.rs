@@ -44,6 +44,7 @@ use crate::rpc::types::{
     RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
     TransactionStatusView,
 };
+use crate::test_controls::{Operation, Secret};
 
 /// The suggested priority fee in wei per gas, which is enough for the next block while blocks are not full.
 const SUGGESTED_TIP: u128 = 1_000_000_000;
@@ -54,6 +55,8 @@ pub(in crate::driver) type RequestProof = Box<dyn Fn(Address, Sender<AccountProo
 
 /// The RPC backend of a running node.
 pub(in crate::driver) struct NodeBackend {
+    /// The secret of the test controls, or `None` if this node has none.
+    pub(in crate::driver) test_secret: Option<Secret>,
     pub(in crate::driver) config: Config,
     pub(in crate::driver) catalogue: CatalogueFile,
     /// The free space on the disk of the data directory.
@@ -160,6 +163,14 @@ impl Backend for NodeBackend {
         genesis.testnet
             && self.intake.pool.rules().ethereum_transactions
             && (self.config.rpc.listen.ip().is_loopback() || self.config.rpc.unlock_test_accounts)
+    }
+
+    fn has_test_controls(&self) -> bool {
+        self.test_secret.is_some()
+    }
+
+    fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal> {
+        self.perform_test_operation(secret, operation)
     }
 
     fn shows_native_as_type_2(&self) -> bool {

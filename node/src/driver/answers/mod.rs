@@ -42,6 +42,7 @@ mod probes;
 mod refusals;
 mod rules;
 mod status;
+mod test_controls;
 mod traces;
 mod transactions;
 mod warning_log;

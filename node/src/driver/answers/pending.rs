@@ -49,7 +49,10 @@ impl NodeBackend {
         let mut block =
             if trial.is_behind_others && !as_latest { self.next_transactions() } else { Vec::new() };
         block.retain(is_before);
-        Next { now: self.clock.wall(), block, waiting: waiting.unwrap_or_default(), as_latest }
+        // Test suites expect a call to see the time of the latest block, as it does on Hardhat Network.
+        let is_time_frozen = as_latest && self.test_secret.is_some();
+        let now = if is_time_frozen { self.chain.reader().head().time() } else { self.clock.wall() };
+        Next { now, block, waiting: waiting.unwrap_or_default(), as_latest }
     }
 
     /// Returns an account and one of its storage slots in the state after the pending block.

@@ -26,7 +26,7 @@ use super::payload::{InvalidPayload, clamp_time_to_parent, payload_of, payload_r
 use super::seat::keys::OwnKeys;
 use crate::driver::check_ahead::execute_while_verifying;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
-use crate::driver::intake::CurrentProposer;
+use crate::driver::intake::{CurrentProposer, NextProposal};
 use crate::mempool::{BlockCapacity, Selection};
 
 /// A task for the ledger's thread on a network with a committee.
@@ -105,8 +105,17 @@ impl LedgerWorker for CommitteeExecutor {
                 self.append(position, &body, digest, context)
             }
             CommitteeTask::Assemble { max_bytes, max_transactions } => {
-                let Some(time) = self.timestamp_or_postpone(task) else { return Ok(()) };
-                let payload = self.assemble(time, max_bytes, max_transactions, context);
+                let payload = match context.intake.demand.given.next_proposal(context.ledger.head().height())
+                {
+                    NextProposal::FromMempool => {
+                        let Some(time) = self.timestamp_or_postpone(task) else { return Ok(()) };
+                        self.assemble(time, max_bytes, max_transactions, context)
+                    }
+                    NextProposal::Given(time, transactions) => {
+                        self.assemble_given(time, transactions, context)
+                    }
+                    NextProposal::Nothing => None,
+                };
                 let is_given = payload.is_some();
                 context.send_result(Input::Done(Outcome::Assembled(payload)));
                 // The protocol subtracts this payload from the last reported demand, which may already
@@ -255,6 +264,7 @@ impl CommitteeExecutor {
         if let Some(digest) = digest {
             context.intake.pool.left_out(digest, &extended.left_out, &extended.executed.view);
             context.note_decided(digest);
+            context.intake.demand.note_payload_ended(digest);
         }
         Ok(())
     }
@@ -318,6 +328,23 @@ impl CommitteeExecutor {
         context.intake.pool.mark_proposed(payload.digest(), &selection);
         self.clocks.record_proposal(time);
         let transactions = selection.into_transactions();
+        self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions });
+        Some(payload)
+    }
+
+    /// Builds the payload of a block from the test controls.
+    fn assemble_given(
+        &self,
+        time: UnixMillis,
+        transactions: Vec<VerifiedTransaction>,
+        context: &CommitteeContext,
+    ) -> Option<Payload> {
+        if self.shared_epoch.current().epoch() != self.record.epoch {
+            return None;
+        }
+        let (proposer, fee_recipient) = self.proposer_and_fee_recipient();
+        let payload = payload_of(time, proposer, fee_recipient, &transactions)?;
+        context.intake.demand.given.note_proposed(payload.digest());
         self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions });
         Some(payload)
     }

@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use synod_consensus_core::Time;
 use synod_consensus_core::committee::Pickup;
-use synod_types::{TransactionId, UnixMillis, VerifiedTransaction};
+use synod_types::{B256, TransactionId, UnixMillis, VerifiedTransaction};
 
+use super::given::GivenQueue;
 use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::{DemandBoard, PendingSummary};
@@ -30,6 +31,8 @@ const COUNTED_BYTES: usize = 2 * 1024 * 1024;
 /// Reports the size and age of the pending transactions to the consensus thread.
 pub(in crate::driver) struct DemandReport {
     pool: Arc<SharedPool>,
+    /// The blocks from the test controls, which take precedence over the mempool.
+    pub(in crate::driver) given: GivenQueue,
     board: DemandBoard,
     /// What the consensus thread was last told about pending transactions. The lock is held while a report is
     /// sent, so that a stale report cannot overwrite a newer one.
@@ -68,12 +71,24 @@ impl DemandReport {
         let mut salt = [0; 8];
         getrandom::fill(&mut salt).map_err(std::io::Error::other)?;
         let waits = Waits { pickup: Pickup::AtOnce, salt: u64::from_be_bytes(salt), round_trip_ms: 0 };
-        Ok(Self { pool, board, last: Mutex::default(), waits: Mutex::new(waits), clock })
+        Ok(Self {
+            pool,
+            given: GivenQueue::default(),
+            board,
+            last: Mutex::default(),
+            waits: Mutex::new(waits),
+            clock,
+        })
     }
 
     /// Reports the current size and age of the pending transactions to the consensus thread.
     pub(in crate::driver) fn report(&self) {
         self.report_locked(&mut self.last());
+    }
+
+    /// Records that a payload was executed or abandoned, in case it holds a given block.
+    pub(in crate::driver) fn note_payload_ended(&self, digest: B256) {
+        self.given.note_ended(digest, self.clock.now());
     }
 
     /// Counts bytes that have entered the mempool, and notifies the consensus thread if a report is due.
@@ -176,7 +191,8 @@ impl DemandReport {
             demand.bytes = due.bytes as u64;
             *last = LastDemand { waits: due.bytes > 0, unreported_bytes: 0, due_at: due.next_at };
         }
-        self.board.write(demand);
+        let given = self.given.demand(self.pool.height_and_base_fee().0, waits.pickup == Pickup::AtOnce);
+        self.board.write(given.unwrap_or(demand));
     }
 
     fn summarise_pending(&self) -> PendingSummary {

@@ -9,7 +9,8 @@
 //!
 //! - [`SignatureCheck`] verifies each signature once (CRY-1), and inserts the valid transactions.
 //! - [`SharedPool`] holds the mempool, its chain tip, and the payloads in flight.
-//! - [`DemandReport`] tells the consensus thread how much is pending.
+//! - [`DemandReport`] tells the consensus thread how much is pending. On a network with test controls, that includes
+//!   the blocks in [`given`].
 //!
 //! Two threads and a task use these components:
 //!
@@ -27,6 +28,7 @@ mod demand;
 mod direct;
 mod execution_timer;
 pub(super) mod fuzzing;
+mod given;
 #[cfg(test)]
 mod golden;
 mod pipeline;
@@ -53,6 +55,7 @@ pub(super) use self::demand::DemandReport;
 use self::direct::OutgoingTransaction;
 pub(super) use self::direct::{CurrentProposer, ProposerRoute};
 use self::execution_timer::ExecutionTimer;
+pub(super) use self::given::NextProposal;
 use self::pipeline::Pipeline;
 use self::pool_sync::PoolSync;
 pub(super) use self::shared_pool::{SharedPool, SubmitError};

@@ -93,7 +93,7 @@ use crate::network::{self, Network};
 use crate::port_mapping::{NatStatus, PortMapper};
 use crate::serving::descriptors::Shares;
 use crate::web::WebServer;
-use crate::{faults, lean_genesis};
+use crate::{faults, lean_genesis, test_controls};
 
 /// A future that resolves to the running node once startup is complete.
 pub type Starting = std::pin::Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
@@ -294,6 +294,7 @@ impl<'a> Startup<'a> {
 
     fn backend(&self, shared: &NodeHandles, running: ConsensusHandles) -> NodeBackend {
         NodeBackend {
+            test_secret: test_controls::Secret::load(self.config, &self.genesis),
             catalogue: CatalogueFile::new(
                 self.config.rpc.catalogue.clone(),
                 &self.config.folder,

@@ -61,8 +61,9 @@ use super::{failed_calls, log_cache};
 use events::RecentEvents;
 use filters::Filters;
 pub(super) use signing::TestAccounts;
-pub use signing::WELL_KNOWN_KEYS;
+pub use signing::{WELL_KNOWN_KEYS, hardhat_keys};
 pub(super) use simulators::no_method;
+pub use transaction::pending_transaction_json;
 
 /// The state behind Ethereum subscriptions and polling filters: a cache of recent event logs, and the
 /// installed filters.

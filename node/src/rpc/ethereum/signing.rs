@@ -1,4 +1,4 @@
-//! Signs with the ten well-known development accounts of Hardhat and anvil. A node does so only on a test
+//! Signs with the well-known development accounts of Hardhat and anvil. A node does so only on a test
 //! network, and by default only if it listens on loopback.
 //!
 //! The keys are public, and only test networks fund these accounts. Any other node has no [`TestAccounts`],
@@ -48,9 +48,30 @@ pub const WELL_KNOWN_KEYS: [[u8; 32]; 10] = [
     hex!("2a871d0798f97d79848a013d4936a73bf4cc922c825d33c1cf7073dff6d409c6"),
 ];
 
+/// The next ten keys of that phrase. Hardhat Network has twenty accounts, and so has a network with test controls.
+const FURTHER_KEYS: [[u8; 32]; 10] = [
+    hex!("f214f2b2cd398c806f84e317254e0f0b801d0643303237d97a22a48e01628897"),
+    hex!("701b615bbdfb9de65240bc28bd21bbc0d996645a3dd57e7b12bc2bdf6f192c82"),
+    hex!("a267530f49f8280200edf313ee7af6b827f2a8bce2897751d06a843f644967b1"),
+    hex!("47c99abed3324a2707c28affff1267e45918ec8c3f20b8aa892e8b065d2942dd"),
+    hex!("c526ee95bf44d8fc405a158bb884d9d1238d99f0612e9f33d006bb0789009aaa"),
+    hex!("8166f546bab6da521a8369cab06c5d2b9e46670292d85c875ee9ec20e84ffb61"),
+    hex!("ea6c44ac03bff858b476bba40716402b03e41b8e97e276d1baec7c37d42484a0"),
+    hex!("689af8efa8c651a91ad287602527f3af2fe9f6501a7ac4b061667b5a93e037fd"),
+    hex!("de9be858da4a475276426320d5e9262ecfc3ba460bfac56360bfa6c4c28b4ee0"),
+    hex!("df57089febbacf7ba0bc227dafbffa9fc08a93fdc68e1e42411a14efcf23656e"),
+];
+
+/// Returns the keys of Hardhat Network's twenty accounts.
+#[doc(hidden)]
+pub fn hardhat_keys() -> impl Iterator<Item = EthereumKey> {
+    let keys = WELL_KNOWN_KEYS.iter().chain(&FURTHER_KEYS);
+    keys.map(|bytes| EthereumKey::from_bytes(bytes).expect("the keys are valid"))
+}
+
 /// The well-known development accounts, in the order in which `eth_accounts` returns them.
 #[derive(Debug)]
-pub(in crate::rpc) struct TestAccounts([TestAccount; 10]);
+pub(in crate::rpc) struct TestAccounts(Vec<TestAccount>);
 
 #[derive(Debug)]
 struct TestAccount {
@@ -61,9 +82,9 @@ struct TestAccount {
 }
 
 impl TestAccounts {
-    pub(in crate::rpc) fn new() -> Self {
-        let key = |bytes| EthereumKey::from_bytes(&bytes).expect("the keys are valid");
-        Self(WELL_KNOWN_KEYS.map(|bytes| TestAccount { key: key(bytes), sending: Mutex::new(()) }))
+    pub(in crate::rpc) fn new(has_test_controls: bool) -> Self {
+        let count = WELL_KNOWN_KEYS.len() + if has_test_controls { FURTHER_KEYS.len() } else { 0 };
+        Self(hardhat_keys().take(count).map(|key| TestAccount { key, sending: Mutex::new(()) }).collect())
     }
 }
 
@@ -207,7 +228,7 @@ fn find_test_account<B>(context: &Context<B>, address: Option<Address>) -> Resul
         return Err(Refusal::new(ErrorCode::Unavailable, sentence).hint(elsewhere));
     };
     accounts.0.iter().find(|account| Some(account.key.address()) == address).ok_or_else(|| {
-        let sentence = "unknown account: this node signs only for the ten accounts of eth_accounts";
+        let sentence = "unknown account: this node signs only for the accounts of eth_accounts";
         Refusal::new(ErrorCode::Unavailable, sentence).hint(format!("name one of them, or {elsewhere}"))
     })
 }

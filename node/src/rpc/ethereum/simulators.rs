@@ -22,7 +22,8 @@ pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
     let Some(("evm" | "hardhat" | "anvil", action)) = method.split_once('_') else {
         return Refusal::new(ErrorCode::MethodNotFound, sentence);
     };
-    let fork = "`anvil --fork-url` with this node's address has all such methods";
+    let alternatives = "`synod testnet up --test-controls` serves snapshots, time and mining on its gateway's port, and \
+        `anvil --fork-url` with this node's address has all such methods";
     let command = match action {
         "snapshot" | "revert" => "; `synod testnet snapshot` and `restore` roll a whole test network back",
         "mine" => "; `synod testnet mine` makes blocks on a test network",
@@ -37,9 +38,9 @@ pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
     };
     Refusal::new(
         ErrorCode::MethodNotFound,
-        format!("{sentence}: Synod is a real network, not a simulator; {fork}{command}"),
+        format!("{sentence}: Synod is a real network, not a simulator; {alternatives}{command}"),
     )
-    .hint(format!("{fork}{command}"))
+    .hint(format!("{alternatives}{command}"))
 }
 
 #[derive(Serialize)]

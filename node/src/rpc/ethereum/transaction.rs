@@ -11,7 +11,7 @@
 
 use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Serialize;
-use synod_types::ethereum::{Authorization, EthereumKind};
+use synod_types::ethereum::{Authorization, EthereumKind, EthereumTransaction};
 use synod_types::transaction::{AccessListItem, Chain};
 use synod_types::{Block, BlockHash, Height, Transaction, TransactionId};
 
@@ -63,6 +63,27 @@ pub(super) fn raw(transaction: &Transaction) -> Bytes {
         Transaction::Ethereum(signed) => signed.raw().clone(),
         native => [vec![NATIVE_TYPE], native.to_bytes()].concat().into(),
     }
+}
+
+/// Returns an Ethereum transaction that is in no block yet, as `eth_getTransactionByHash` shows it.
+#[doc(hidden)]
+pub fn pending_transaction_json(signed: &EthereumTransaction) -> serde_json::Value {
+    let hash = TransactionId(signed.hash());
+    let transaction = Transaction::Ethereum(signed.clone());
+    // The style affects only native transactions.
+    let chain = Chain {
+        id: 0,
+        genesis: B256::ZERO,
+        takes_ethereum: true,
+        takes_unprotected: true,
+        takes_authorizations: true,
+    };
+    serde_json::json!(TransactionAnswer::new(
+        &transaction,
+        hash,
+        None,
+        Style { chain, native_as_type_2: false }
+    ))
 }
 
 #[derive(Debug, Default, Serialize)]

@@ -153,6 +153,7 @@ impl CommitteeOutlet {
             }
             Event::Abandoned { digest } => {
                 self.pool.end_proposal(digest);
+                self.demand.note_payload_ended(digest);
                 self.demand.report();
             }
             Event::LeaderChanged { view, leader } => {

@@ -1,0 +1,68 @@
+//! Performs the operations of [`crate::test_controls`].
+
+use synod_types::{B256, Bytes, Transaction, VerifiedTransaction};
+
+use super::backend::NodeBackend;
+use crate::rpc::types::{ErrorCode, Refusal};
+use crate::test_controls::{
+    GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, decode_transaction, unavailable_error,
+};
+use crate::test_time;
+
+impl NodeBackend {
+    pub(super) fn perform_test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal> {
+        self.test_secret.ok_or_else(unavailable_error)?.check(secret)?;
+        match operation {
+            Operation::SetClock { ahead_ms } => {
+                let (machine_time, _) = self.clock.wall_and_test_offset();
+                check_time(machine_time.0.saturating_add(ahead_ms))?;
+                test_time::raise_offset(ahead_ms);
+                Ok(())
+            }
+            Operation::Propose(blocks) => self.accept_given_blocks(blocks),
+        }
+    }
+
+    fn accept_given_blocks(&self, mut blocks: GivenBlocks) -> Result<(), Refusal> {
+        // Two empty payloads with the same time would have the same digest.
+        if !(1..=MAX_BLOCKS).contains(&blocks.count) || blocks.interval_ms == 0 {
+            let message = format!("the count must be from 1 to {MAX_BLOCKS}, and the interval at least 1 ms");
+            return Err(Refusal::new(ErrorCode::Malformed, message));
+        }
+        check_time(blocks.time_at(blocks.last_height()).0)?;
+        let transactions = self.verify_given_transactions(std::mem::take(&mut blocks.transactions))?;
+        let demand = &self.intake.demand;
+        if !blocks.standby || demand.has_one_proposer() {
+            demand.given.replace(blocks, transactions, self.clock.now());
+            demand.report();
+        }
+        Ok(())
+    }
+
+    /// Applies the checks that the other members apply to a payload. They would treat the proposer of an invalid
+    /// payload as faulty.
+    fn verify_given_transactions(&self, raw: Vec<Bytes>) -> Result<Vec<VerifiedTransaction>, Refusal> {
+        let decode = |raw| decode_transaction(raw).map(Transaction::Ethereum);
+        let transactions = raw.into_iter().map(decode).collect::<Result<Vec<_>, _>>()?;
+        let rules = self.intake.pool.rules();
+        let bytes: usize = transactions.iter().map(Transaction::encoded_length).sum();
+        let limits = &rules.limits;
+        if bytes > limits.block_bytes as usize || transactions.len() > limits.block_transactions as usize {
+            return Err(Refusal::new(ErrorCode::TooLarge, "the transactions do not fit into one block"));
+        }
+        let mut verified = Vec::new();
+        for verdict in self.intake.signatures.verify(transactions) {
+            let transaction = verdict.map_err(|error| Refusal::from(&error))?;
+            rules.chain().takes(&transaction).map_err(|error| Refusal::from(&error))?;
+            verified.push(transaction);
+        }
+        Ok(verified)
+    }
+}
+
+fn check_time(time_ms: u64) -> Result<(), Refusal> {
+    if time_ms / 1_000 > LATEST_SECONDS {
+        return Err(Refusal::new(ErrorCode::Malformed, "the time must be before February 2106"));
+    }
+    Ok(())
+}

@@ -1,0 +1,139 @@
+//! The two operations with which the gateway of `synod testnet up --test-controls` steers a node: setting its clock,
+//! and making it propose given blocks.
+//!
+//! Neither operation bypasses consensus or removes anything. The committee votes on a given block as on any other.
+//! A node accepts the operations only if it belongs to a test network with a committee, listens on loopback alone,
+//! and has found [`SECRET_FILE`] in its data directory at startup. Each request must present that secret.
+
+use serde::{Deserialize, Serialize};
+use synod_api::types::{ErrorCode, Refusal};
+use synod_types::codec::TRANSACTION_LIMIT;
+use synod_types::ethereum::EthereumTransaction;
+use synod_types::transaction::TransactionError;
+use synod_types::{B256, Bytes, Genesis, Height, UnixMillis};
+
+use crate::config::Config;
+use crate::serving::authorization::constant_time_eq;
+use crate::{faults, files};
+
+/// The name of the file in the data directory that holds the secret, as 0x and 64 hex digits.
+pub const SECRET_FILE: &str = "test-controls.secret";
+/// The maximum number of blocks in one request.
+pub const MAX_BLOCKS: u64 = 500;
+/// The latest time of a block or a clock, in seconds. A header stores its time in 32 bits.
+pub const LATEST_SECONDS: u64 = u32::MAX as u64;
+const SECRET_FILE_BYTES: usize = 128;
+
+/// An operation that needs the secret.
+#[derive(Debug, Clone)]
+pub enum Operation {
+    /// Puts the node's clock at least this many milliseconds ahead of the machine's clock.
+    SetClock {
+        /// The offset from the machine's clock.
+        ahead_ms: u64,
+    },
+    /// Makes the node propose these blocks, instead of the transactions in its mempool.
+    Propose(GivenBlocks),
+}
+
+/// Consecutive blocks for a member to propose. They replace the blocks of an earlier request.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GivenBlocks {
+    /// The height of the first block. A height that another block has taken is skipped.
+    pub height: Height,
+    /// The number of blocks.
+    pub count: u64,
+    /// The time of the first block.
+    pub time: UnixMillis,
+    /// The time between two blocks.
+    pub interval_ms: u64,
+    /// The signed Ethereum transactions of the first block. The other blocks are empty.
+    pub transactions: Vec<Bytes>,
+    /// True if another member has received the same blocks. A standby member responds at once. It ignores the blocks
+    /// under a protocol in which all members propose, where each member would otherwise add its own copy.
+    pub standby: bool,
+}
+
+impl GivenBlocks {
+    /// Returns the height of the last block.
+    pub fn last_height(&self) -> Height {
+        Height(self.height.0.saturating_add(self.count.saturating_sub(1)))
+    }
+
+    /// Returns the time of the block at `height`.
+    pub fn time_at(&self, height: Height) -> UnixMillis {
+        let earlier_blocks = height.0.saturating_sub(self.height.0);
+        UnixMillis(self.time.0.saturating_add(self.interval_ms.saturating_mul(earlier_blocks)))
+    }
+}
+
+/// Decodes a transaction for a given block, and recovers its sender.
+///
+/// # Errors
+/// Fails if the transaction is too large or malformed.
+pub fn decode_transaction(raw: Bytes) -> Result<EthereumTransaction, Refusal> {
+    if raw.len() > TRANSACTION_LIMIT {
+        let message = format!("oversized data: a transaction is at most {TRANSACTION_LIMIT} bytes");
+        return Err(Refusal::new(ErrorCode::TooLarge, message));
+    }
+    EthereumTransaction::from_raw(raw).map_err(|error| Refusal::from(&TransactionError::from(error)))
+}
+
+/// The secret of a node that accepts the operations.
+#[derive(Clone, Copy)]
+pub(crate) struct Secret(B256);
+
+impl Secret {
+    /// Reads the secret, or returns `None` if this node must not accept the operations.
+    pub(crate) fn load(config: &Config, genesis: &Genesis) -> Option<Self> {
+        // On any other node, whoever obtains the file could end time locks and keep transactions out of blocks.
+        if !faults::are_possible(config, genesis) || !genesis.ordering.has_committee() {
+            return None;
+        }
+        let text = files::read_text(&config.folder.join(SECRET_FILE), SECRET_FILE_BYTES).ok()?;
+        text.trim().parse().ok().map(Self)
+    }
+
+    /// Rejects a request that presents another secret.
+    pub(crate) fn check(self, presented: B256) -> Result<(), Refusal> {
+        if constant_time_eq(&self.0, &presented) {
+            return Ok(());
+        }
+        Err(Refusal::new(ErrorCode::Unavailable, "the secret of the test controls is wrong")
+            .hint("call the evm_*, hardhat_* and anvil_* methods of the network's gateway instead"))
+    }
+}
+
+/// Returns the error of a node that does not accept the operations.
+pub(crate) fn unavailable_error() -> Refusal {
+    Refusal::new(ErrorCode::Unavailable, "this node has no test controls")
+        .hint("only the nodes of `synod testnet up --test-controls` have them")
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_types::genesis::Ordering;
+
+    use super::*;
+
+    #[test]
+    fn only_a_member_of_a_test_network_on_loopback_loads_its_secret() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let config = Config { folder: folder.path().to_owned(), ..Config::default() };
+        let genesis = Genesis { testnet: true, ordering: Ordering::Pbft, ..synod_ledger::testing::genesis() };
+        assert!(Secret::load(&config, &genesis).is_none(), "there is no file yet");
+
+        let own = B256::repeat_byte(7);
+        std::fs::write(folder.path().join(SECRET_FILE), own.to_string()).expect("written");
+        let secret = Secret::load(&config, &genesis).expect("all conditions hold");
+        assert!(secret.check(own).is_ok());
+        assert!(secret.check(B256::ZERO).is_err());
+
+        assert!(Secret::load(&config, &Genesis { testnet: false, ..genesis.clone() }).is_none());
+        assert!(Secret::load(&config, &Genesis { ordering: Ordering::Pow, ..genesis.clone() }).is_none());
+        let mut exposed = config;
+        exposed.rpc.listen = ([0, 0, 0, 0], 8545).into();
+        assert!(Secret::load(&exposed, &genesis).is_none());
+    }
+}
