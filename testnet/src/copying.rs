@@ -9,6 +9,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
+use rustix::fs::{SeekFrom, seek};
+use rustix::io::Errno;
 use synod_files::write::sync_folder;
 
 use crate::error::TestnetError;
@@ -16,7 +18,7 @@ use crate::folder::file_error;
 
 /// The entries of a node's data directory that a snapshot omits, because they belong to the running process
 /// and not to the node's state.
-const LEFT_OUT: [&str; 3] = ["lock", "node.pid", "logs"];
+pub(crate) const LEFT_OUT: [&str; 3] = ["lock", "node.pid", "logs"];
 /// The maximum directory depth to copy. A node's data directory has four levels.
 const MOST_LEVELS: usize = 16;
 /// The size of the copy buffer, which is also the smallest hole in a sparse copy.
@@ -32,12 +34,14 @@ static ZEROS: [u8; CHUNK] = [0; CHUNK];
 pub(crate) enum Zeros {
     /// Runs of zeros become holes in a sparse file, and take no disk space.
     Skip,
+    /// Like `Skip`, and the copy is not synced. This is for networks that never sync.
+    SkipWithoutSync,
     /// Runs of zeros are written to disk like any other data.
     Write,
 }
 
 /// Copies a file or a directory tree, creating the parent of `to` if needed. File contents are synced before
-/// this returns. Call [`sync_folders`] after the last copy to sync the directories.
+/// this returns, unless `zeros` says otherwise. Call [`sync_folders`] after the last copy to sync the directories.
 ///
 /// # Errors
 /// Fails with [`TestnetError::File`] on an I/O error, or with [`TestnetError::Interrupted`] once
@@ -91,11 +95,12 @@ fn copy_file(from: &Path, to: &Path, zeros: Zeros) -> io::Result<()> {
             fs::copy(from, to)?;
             File::open(to)?.sync_all()
         }
-        Zeros::Skip => copy_with_holes(&File::open(from)?, to),
+        Zeros::Skip => copy_with_holes(&File::open(from)?, to)?.sync_all(),
+        Zeros::SkipWithoutSync => copy_with_holes(&File::open(from)?, to).map(drop),
     }
 }
 
-fn copy_with_holes(from: &File, to: &Path) -> io::Result<()> {
+fn copy_with_holes(from: &File, to: &Path) -> io::Result<File> {
     let metadata = from.metadata()?;
     let mode = metadata.permissions().mode();
     let copy = OpenOptions::new().write(true).create_new(true).mode(mode).open(to)?;
@@ -103,6 +108,13 @@ fn copy_with_holes(from: &File, to: &Path) -> io::Result<()> {
     let mut chunk = vec![0; CHUNK];
     let mut at = 0;
     while at < metadata.len() {
+        match seek(from, SeekFrom::Data(at)) {
+            Ok(data_at) => at = data_at,
+            // The rest of the file is a hole.
+            Err(Errno::NXIO) => break,
+            // The file system does not report holes, so they are read as zeros.
+            Err(_) => {}
+        }
         let length = usize::try_from(metadata.len() - at).unwrap_or(CHUNK).min(CHUNK);
         from.read_exact_at(&mut chunk[..length], at)?;
         if chunk[..length] != ZEROS[..length] {
@@ -110,7 +122,7 @@ fn copy_with_holes(from: &File, to: &Path) -> io::Result<()> {
         }
         at += length as u64;
     }
-    copy.sync_all()
+    Ok(copy)
 }
 
 /// Syncs a directory tree, so that the copied files' directory entries survive a power cut. [`copy`] has

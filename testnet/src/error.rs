@@ -76,6 +76,17 @@ pub enum TestnetError {
     /// The fault proxy failed, or rejected a command.
     #[error("the fault proxy: {0}")]
     Proxy(String),
+    /// The gateway of the test controls failed.
+    #[error("the gateway: {0}")]
+    Gateway(String),
+    /// The gateway's port cannot be bound.
+    #[error("the gateway of --test-controls cannot listen on port {port}: {source}")]
+    GatewayPort {
+        /// The port.
+        port: u16,
+        /// The underlying I/O error.
+        source: std::io::Error,
+    },
     /// A process could not be started.
     #[error("cannot start {name}: {source}")]
     Spawn {

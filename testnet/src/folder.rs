@@ -9,6 +9,7 @@
 //!   deleted          exists while the network is being deleted
 //!   lock             held by one command at a time
 //!   snapshots/       copies of the whole network
+//!   gateway/         the files of the gateway of `--test-controls`
 //!   node0/ node1/ …  the nodes' data directories
 //! ```
 
@@ -22,11 +23,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_api::client::{Credentials, Url};
 use synod_files::listing;
-use synod_files::write::{Existing, write_public};
+use synod_files::write::{Existing, write_private, write_public};
 use synod_node::config::{Config, ConfigError};
 use synod_node::driver::begin_seat;
 use synod_node::network::PeerName;
-use synod_node::{home, identity, test_time};
+use synod_node::{home, identity, test_controls, test_time};
 use synod_types::Genesis;
 
 use crate::accounts;
@@ -42,6 +43,8 @@ const POLL: Duration = Duration::from_millis(20);
 const DELETED_FILE: &str = "deleted";
 /// The name of the directory that holds the network's snapshots.
 pub(crate) const SNAPSHOTS: &str = "snapshots";
+/// The name of the directory of the test controls' gateway.
+pub(crate) const GATEWAY: &str = "gateway";
 
 /// The contents of `endpoints.json`, a stable format that describes the test network to other programs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +57,9 @@ pub struct Endpoints {
     pub ordering: String,
     /// The name and addresses of each node.
     pub nodes: Vec<Endpoint>,
+    /// The URL of the gateway that serves the test controls over HTTP and WebSocket, if the network has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<String>,
     /// The funded accounts whose keys the wallet knows.
     pub accounts: Vec<FundedAccount>,
 }
@@ -251,6 +257,11 @@ impl Folder {
         write_text(&folder.join("node.toml"), &node.config.to_toml())?;
         let key = folder.join(identity::NODE_KEY_FILE);
         identity::write_plain(&key, &node.key_seed).map_err(|error| damaged(&key, &error))?;
+        if let Some(secret) = node.test_secret {
+            let path = folder.join(test_controls::SECRET_FILE);
+            write_private(&path, secret.to_string().as_bytes(), Existing::Replace)
+                .map_err(|source| file_error(&path, source))?;
+        }
         if let Some(seed) = &node.validator_seed {
             let key = folder.join(identity::VALIDATOR_KEY_FILE);
             identity::write_plain(&key, seed).map_err(|error| damaged(&key, &error))?;
@@ -400,7 +411,7 @@ impl Folder {
         for folder in self.node_folders() {
             remove(&folder)?;
         }
-        for name in ["endpoints.json", home::GENESIS_FILE, test_time::FILE, SNAPSHOTS] {
+        for name in ["endpoints.json", home::GENESIS_FILE, test_time::FILE, SNAPSHOTS, GATEWAY] {
             remove(&self.root.join(name))?;
         }
         remove(&deleted)
@@ -454,6 +465,7 @@ fn endpoints_from_genesis(genesis: &Genesis, nodes: Vec<Endpoint>) -> Endpoints 
         genesis_hash: genesis.hash().to_string(),
         ordering: genesis.ordering.name().to_owned(),
         nodes,
+        gateway: None,
         accounts: accounts.collect(),
     }
 }

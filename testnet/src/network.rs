@@ -20,7 +20,7 @@ use crate::listen::Listen;
 use crate::plan::{Options, Plan};
 use crate::ports::{self, Moved};
 use crate::process::{self, State};
-use crate::proxy;
+use crate::{gateway, proxy};
 
 /// A handle to a test network on this machine.
 #[derive(Debug)]
@@ -99,9 +99,10 @@ impl Testnet {
         &self.root
     }
 
-    /// Locks the network's directory, and cleans up after an interrupted snapshot restore.
+    /// Locks the network's directory, and cleans up after an interrupted snapshot restore or revert.
     pub(crate) fn lock(&self) -> Result<Folder, TestnetError> {
         let folder = Folder::lock(&self.root)?;
+        gateway::finish_interrupted_revert(&self.root)?;
         self.recover_interrupted_restore(&folder)?;
         Ok(folder)
     }
@@ -167,6 +168,7 @@ impl Testnet {
         let folder = self.lock_to_start()?;
         let created = !folder.has_network();
         if created {
+            gateway::require_port(&self.root, options)?;
             folder.clear_leftovers()?;
             folder.write(&Plan::new(options)?, options)?;
         }
@@ -194,6 +196,8 @@ impl Testnet {
     ) -> Result<Started, TestnetError> {
         Self::adopt_edited_ports(folder)?;
         let mut endpoints = self.add_tokens(folder.endpoints()?);
+        let options = folder.network()?.options;
+        gateway::require_port(&self.root, &options)?;
         Self::end_orphaned_faults(folder)?;
         // A paused node is an error, but must not keep the others from starting.
         let mut paused = None;
@@ -225,12 +229,18 @@ impl Testnet {
         paused.map_or(Ok(()), Err)?;
         started.sort();
         wait_until_nodes_connected(&endpoints, left_out);
+        if options.test_controls
+            && let Some(address) = gateway::start(&self.synod, &self.root)?
+        {
+            endpoints.gateway = Some(format!("http://{address}"));
+            folder.write_endpoints(&endpoints)?;
+        }
         Ok(Started { started, created, ready_ms: milliseconds(begun.elapsed()), moved, endpoints })
     }
 
     /// Starts the stopped nodes, waits for all of them, and adds those that became ready to `started`. Returns the first
     /// failure.
-    fn start_stopped(
+    pub(crate) fn start_stopped(
         &self,
         endpoints: &Endpoints,
         left_out: &[String],
@@ -377,7 +387,7 @@ impl Testnet {
         process::stop(&find(folder.endpoints()?, name)?, kill)
     }
 
-    /// Stops every node and the fault proxy, but keeps all data. Returns the names of the nodes that were
+    /// Stops every node, the fault proxy and the gateway, but keeps all data. Returns the names of the nodes that were
     /// running.
     ///
     /// # Errors
@@ -395,7 +405,7 @@ impl Testnet {
         self.endpoints().is_ok_and(|endpoints| endpoints.nodes.iter().any(|node| is_locked(&node.folder)))
     }
 
-    /// Stops every node and the proxy. Returns the names of the nodes that were running.
+    /// Stops every node, the proxy and the gateway. Returns the names of the nodes that were running.
     pub(crate) fn stop_all(&self, folder: &Folder, kill: bool) -> Result<Vec<String>, TestnetError> {
         // Check every node first, so that nothing is stopped if any node cannot be stopped.
         let nodes = folder.nodes_at_hand();
@@ -407,18 +417,8 @@ impl Testnet {
         if let Ok(mut network) = folder.network() {
             stop_proxy(folder, &mut network)?;
         }
-        // Signal all nodes first, then wait for each.
-        let mut running = Vec::new();
-        for node in &nodes {
-            running.extend(process::stoppable_pid(node)?.map(|pid| (node, pid)));
-        }
-        for (_, pid) in &running {
-            process::end(*pid, kill);
-        }
-        for (node, pid) in &running {
-            process::wait_gone(node, *pid)?;
-        }
-        Ok(running.iter().map(|(node, _)| node.name.clone()).collect())
+        gateway::stop(folder.root())?;
+        process::stop_all(&nodes, kill)
     }
 
     /// Runs a `synod` command with this network's executable and home directory, and waits for it to exit.

@@ -4,6 +4,7 @@
 //! The same `--seed` reproduces a network's keys, salt and chain id. The genesis hash still differs, because
 //! the genesis contains its creation time.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -16,7 +17,10 @@ use synod_node::config::{
 };
 use synod_node::getwork::{GetworkConfig, Password};
 use synod_node::network::PeerName;
+use synod_node::rpc::ethereum::hardhat_keys;
+use synod_types::amount::SYN;
 use synod_types::committee::{Quorums, fault_model};
+use synod_types::ethereum::EthereumKey;
 use synod_types::genesis::{
     CHAIN_ID_LIMIT, CREATE2_DEPLOYER, Contract, Fees, Genesis, Limits, Member, Ordering, ProofOfWork,
 };
@@ -32,6 +36,8 @@ use crate::ports::Ports;
 pub const MOST_NODES: usize = 16;
 /// The block gas limit, and the gas target per second, of a network with [`Options::roomy`].
 pub const ROOMY_GAS: u64 = 1_000_000_000;
+/// The initial balance of each of Hardhat's accounts, in SYN. Hardhat Network has the same.
+pub const HARDHAT_FUNDS_SYN: u128 = 10_000;
 
 /// The options for creating a test network.
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
@@ -85,6 +91,16 @@ pub struct Options {
     /// can be minted. They apply only under a committee.
     #[serde(default, skip_serializing_if = "Consortium::is_default")]
     pub consortium: Consortium,
+    /// True if a gateway serves the test methods of Hardhat Network and anvil at [`Self::rpc_port`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub test_controls: bool,
+}
+
+impl Options {
+    /// Returns the first RPC port to try for a node, which follows the gateway's port if there is a gateway.
+    pub(crate) fn first_node_rpc_port(&self) -> u16 {
+        self.rpc_port.saturating_add(self.test_controls.into())
+    }
 }
 
 /// Returns the consensus protocol to assume if a test network's stored options name none. Such options come
@@ -111,6 +127,8 @@ pub struct NodePlan {
     pub key_seed: [u8; 32],
     /// The seed of the node's validator key, or `None` under proof of work.
     pub validator_seed: Option<[u8; 32]>,
+    /// The secret with which the gateway steers the node, if the network has test controls.
+    pub test_secret: Option<B256>,
     /// The node's peer id.
     pub peer: PeerName,
     /// The address on which the node listens for peers.
@@ -193,6 +211,10 @@ fn salt(seed: Option<u64>) -> Result<B256, TestnetError> {
     if let Some(seed) = seed {
         return Ok(sha256(&[b"synod/testnet/salt/v1", &seed.to_be_bytes()]));
     }
+    random_bytes()
+}
+
+fn random_bytes() -> Result<B256, TestnetError> {
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes).map_err(|error| TestnetError::Entropy(error.to_string()))?;
     Ok(B256::new(bytes))
@@ -226,6 +248,10 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
     let mut pow = ProofOfWork { limit_bits, ..ProofOfWork::of_new_network(options.ordering, bits) };
     pow.spacing_seconds = options.spacing_seconds;
     pow.half_life_seconds = options.spacing_seconds.saturating_mul(4);
+    let mut alloc = accounts::funded();
+    if options.test_controls {
+        alloc.extend(test_control_accounts());
+    }
     Genesis {
         chain_id,
         salt,
@@ -233,7 +259,7 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
         ordering: options.ordering,
         ethereum_transactions: true,
         members: members(options, salt),
-        alloc: accounts::funded(),
+        alloc,
         fees,
         limits,
         pow,
@@ -247,6 +273,20 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
             .into_iter()
             .collect(),
     }
+}
+
+/// Returns the accounts that a network with test controls funds: Hardhat's, and the reserve.
+fn test_control_accounts() -> BTreeMap<Address, U256> {
+    let mut funded: BTreeMap<_, _> =
+        hardhat_keys().map(|key| (key.address(), U256::from(HARDHAT_FUNDS_SYN * SYN))).collect();
+    // This is half of the highest supply that a genesis may have.
+    funded.insert(reserve_key().address(), U256::ONE << 127);
+    funded
+}
+
+/// Returns the key of the account that pays when a test raises a balance.
+pub(crate) fn reserve_key() -> EthereumKey {
+    EthereumKey::from_bytes(&sha256(&[b"synod/testnet/reserve/v1"]).0).expect("this hash is a valid key")
 }
 
 /// Returns the genesis committee: all initial nodes, or nobody under proof of work.
@@ -305,7 +345,7 @@ fn plan_node(
         threads: None,
         keys: Default::default(),
         rpc: RpcConfig {
-            listen: ports.reserve_next_free(options.rpc_port, number)?,
+            listen: ports.reserve_next_free(options.first_node_rpc_port(), number)?,
             native_as_type_2: options.native_as_type_2,
             ..RpcConfig::default()
         },
@@ -331,7 +371,9 @@ fn plan_node(
         storage: StorageConfig { sync: options.sync, ..StorageConfig::default() },
         log: LogConfig::default(),
     };
-    Ok(NodePlan { name: config.name.clone(), key_seed, validator_seed, peer, p2p, config })
+    // The salt is public, so the secret must not be derived from it.
+    let test_secret = options.test_controls.then(random_bytes).transpose()?;
+    Ok(NodePlan { name: config.name.clone(), key_seed, validator_seed, test_secret, peer, p2p, config })
 }
 
 /// Returns the address of `dev<i>`, which receives the rewards of node `i`.
@@ -407,6 +449,7 @@ pub(crate) mod tests {
             hash_rate: 1e6,
             spacing_seconds: 2,
             roomy: false,
+            test_controls: false,
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,

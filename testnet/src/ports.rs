@@ -80,13 +80,14 @@ fn addresses(node: &Endpoint, has_miners: bool) -> impl Iterator<Item = SocketAd
     urls.filter_map(|url| socket_address_of(url)).chain([node.p2p])
 }
 
-fn socket_address_of(url: &str) -> Option<SocketAddr> {
+/// Returns the address in a URL of `endpoints.json`.
+pub fn socket_address_of(url: &str) -> Option<SocketAddr> {
     url.split_once("://")?.1.parse().ok()
 }
 
 /// Returns the base ports for RPC, peers, the web server and getwork, in that order.
 pub fn first_ports(options: &Options) -> [u16; 4] {
-    [options.rpc_port, options.p2p_port, options.web_port, options.getwork_port]
+    [options.first_node_rpc_port(), options.p2p_port, options.web_port, options.getwork_port]
 }
 
 /// Returns a node's listen addresses, in the order of [`first_ports`].
@@ -149,7 +150,8 @@ pub(crate) fn reassign_from_base_ports(
         apply_new_addresses(endpoints, network, &new_addresses);
     }
     let options = &mut network.options;
-    [options.rpc_port, options.p2p_port, options.web_port, options.getwork_port] = firsts;
+    [_, options.p2p_port, options.web_port, options.getwork_port] = firsts;
+    options.rpc_port = wanted.rpc_port;
     Ok(before != firsts || !new_addresses.is_empty())
 }
 

@@ -1,6 +1,6 @@
 //! Runs one node as a process: starts it detached, checks whether it is ready, and sends it signals.
 
-use std::io::ErrorKind;
+use std::io::{BufRead, BufReader, ErrorKind};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -95,6 +95,42 @@ pub fn start_with(synod: &Path, endpoint: &Endpoint, arguments: &[&str]) -> Resu
         .process_group(0)
         .spawn()
         .map_err(|source| TestnetError::Spawn { name: endpoint.name.clone(), source })
+}
+
+/// Starts `synod testnet SUBCOMMAND` as a detached process for the network in `root`, and returns the address that it
+/// prints once it listens. If the process exits before, `to_error` wraps its message.
+pub(crate) fn start_helper(
+    synod: &Path,
+    root: &Path,
+    subcommand: &str,
+    name: &str,
+    to_error: fn(String) -> TestnetError,
+) -> Result<SocketAddr, TestnetError> {
+    let failed = |source| TestnetError::Spawn { name: name.to_owned(), source };
+    let mut child = Command::new(synod)
+        .args(["testnet", subcommand, "--root"])
+        .arg(root)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .process_group(0)
+        .spawn()
+        .map_err(failed)?;
+    let stdout = child.stdout.take().expect("stdout is piped");
+    let mut line = String::new();
+    BufReader::new(stdout).read_line(&mut line).map_err(failed)?;
+    if let Ok(address) = line.trim().parse() {
+        return Ok(address);
+    }
+    // The process has normally exited already. If it has printed something else, the wait must still end.
+    let _ = child.kill();
+    let output = child.wait_with_output().map_err(failed)?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    let cause = match errors.trim().trim_start_matches("error: ") {
+        "" => output.status.to_string(),
+        message => message.to_owned(),
+    };
+    Err(to_error(format!("it could not start: {cause}")))
 }
 
 /// Returns the environment variable that gives a node its share of this machine's cores. Returns `None` if the
@@ -221,6 +257,21 @@ pub fn stop(endpoint: &Endpoint, kill: bool) -> Result<bool, TestnetError> {
     Ok(true)
 }
 
+/// Stops the nodes together, like [`stop`]. Returns the names of those that were running.
+pub(crate) fn stop_all(nodes: &[Endpoint], kill: bool) -> Result<Vec<String>, TestnetError> {
+    let mut running = Vec::new();
+    for node in nodes {
+        running.extend(stoppable_pid(node)?.map(|pid| (node, pid)));
+    }
+    for (_, pid) in &running {
+        end(*pid, kill);
+    }
+    for (node, pid) in &running {
+        wait_gone(node, *pid)?;
+    }
+    Ok(running.iter().map(|(node, _)| node.name.clone()).collect())
+}
+
 /// Sends SIGTERM to a process, or SIGKILL if `kill` is set. SIGCONT follows, so that a suspended process can
 /// handle the signal.
 pub fn end(pid: i32, kill: bool) {
@@ -253,7 +304,7 @@ pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
     let reap = || {
         let _ = Pid::from_raw(pid).map(|pid| waitpid(Some(pid), WaitOptions::NOHANG));
     };
-    while (exists(pid) && !is_zombie(pid)) || is_locked(&endpoint.folder) {
+    while !has_exited(pid) || is_locked(&endpoint.folder) {
         if begun.elapsed() > TIMEOUT {
             return Err(timeout_error(endpoint, "stop"));
         }
@@ -262,6 +313,10 @@ pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
     }
     reap();
     Ok(())
+}
+
+pub(crate) fn has_exited(pid: i32) -> bool {
+    !exists(pid) || is_zombie(pid)
 }
 
 fn exists(pid: i32) -> bool {

@@ -21,6 +21,13 @@ pub fn is_paused(pid: i32) -> bool {
     is_in_state(pid, 'T')
 }
 
+/// Returns true if every thread of the process is suspended. Without `/proc`, only the process's state is known.
+pub(crate) fn are_all_threads_paused(pid: i32) -> bool {
+    let Ok(threads) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return is_paused(pid) };
+    let mut ids = threads.flatten().filter_map(|thread| thread.file_name().to_str()?.parse().ok());
+    ids.all(is_paused)
+}
+
 fn is_in_state(pid: i32, letter: char) -> bool {
     if !*HAS_PROC {
         return ps_column(pid, "state").is_some_and(|state| state.starts_with(letter));

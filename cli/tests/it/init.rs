@@ -452,6 +452,27 @@ fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs
 }
 
 #[test]
+fn a_member_of_a_real_network_rejects_the_test_controls_even_with_their_secret() {
+    let home = Home::new();
+    let first = support::ports();
+    let node = format!("a=127.0.0.1:{first}");
+    home.run(&["init", "--json", "net", "--ordering", "paxos", "--node", &node]).json();
+    let secret = format!("0x{}", "7".repeat(64));
+    std::fs::write(home.folder().join("net/a").join(synod_node::test_controls::SECRET_FILE), &secret)
+        .unwrap();
+    let address = format!("127.0.0.1:{}", first + 1);
+    let _node = start_member(&home, "net/a", &address, first + 2);
+    let rpc = format!("http://{address}");
+    until(&home, &["chain", "status", "--json", "--rpc", &rpc], |status| status["ready"] == true);
+    for (method, argument) in crate::testnet::controls::operations() {
+        let refusal = support::call_rpc(&rpc, method, json!([secret, argument])).unwrap_err();
+        assert_eq!(refusal.message, "this node has no test controls");
+    }
+    let refusal = support::call_rpc(&rpc, "evm_snapshot", json!([])).unwrap_err();
+    assert!(refusal.message.contains("--test-controls"), "{refusal}");
+}
+
+#[test]
 fn a_cancun_genesis_omits_newer_fields_and_unprotected_transactions_cause_a_warning() {
     let home = Home::new();
     let make = |folder, flags: &[&str]| {

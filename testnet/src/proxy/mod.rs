@@ -17,9 +17,7 @@ mod tests;
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -27,6 +25,7 @@ use serde::{Deserialize, Serialize};
 pub use self::controller::serve;
 pub use self::nodes::{Nodes, forget};
 use crate::error::TestnetError;
+use crate::process;
 
 /// The effect of a fault. Links carry encrypted TCP connections, so link faults are modelled as an
 /// application sees them through TCP.
@@ -133,31 +132,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// # Errors
 /// Fails if the process cannot be started, or exits before it listens.
 pub fn start(synod: &Path, root: &Path) -> Result<SocketAddr, TestnetError> {
-    let failed = |source| TestnetError::Spawn { name: "the fault proxy".to_owned(), source };
-    let mut child = Command::new(synod)
-        .args(["testnet", "proxy", "--root"])
-        .arg(root)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .process_group(0)
-        .spawn()
-        .map_err(failed)?;
-    let stdout = child.stdout.take().expect("stdout is piped");
-    let mut line = String::new();
-    BufReader::new(stdout).read_line(&mut line).map_err(failed)?;
-    if let Ok(control) = line.trim().parse() {
-        return Ok(control);
-    }
-    // The process has normally exited already. If it has printed something else, the wait must still end.
-    let _ = child.kill();
-    let output = child.wait_with_output().map_err(failed)?;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    let cause = match errors.trim().trim_start_matches("error: ") {
-        "" => output.status.to_string(),
-        message => message.to_owned(),
-    };
-    Err(TestnetError::Proxy(format!("it could not start: {cause}")))
+    process::start_helper(synod, root, "proxy", "the fault proxy", TestnetError::Proxy)
 }
 
 /// Returns true if a fault proxy responds at `control`.

@@ -25,7 +25,7 @@ pub(super) struct ContainerFlags {
     #[arg(long)]
     foreground: bool,
     /// Serve the RPC and the explorer on 0.0.0.0 or :: until the network stops [default: 127.0.0.1]
-    #[arg(long, value_name = "IP", value_parser = parse_listen_ip, conflicts_with = "faults")]
+    #[arg(long, value_name = "IP", value_parser = parse_listen_ip, conflicts_with_all = ["faults", "test_controls"])]
     listen: Option<IpAddr>,
     /// Let remote callers send transactions that the nodes sign with the well-known test accounts
     #[arg(long, requires = "listen")]

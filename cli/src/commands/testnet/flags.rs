@@ -19,6 +19,8 @@ use crate::testnet_errors::reset_hint;
 /// The offset of a node's getwork port from its RPC port. Networks with different RPC ports thus get
 /// different getwork ports too.
 const GETWORK_OFFSET: u16 = 9332 - 8545;
+/// The chain id that Hardhat and anvil use by default.
+pub(super) const HARDHAT_CHAIN_ID: u64 = 31_337;
 
 #[derive(Debug, Args)]
 pub(super) struct Flags {
@@ -58,6 +60,10 @@ pub(super) struct Flags {
     /// Present native transactions to Ethereum tools as type 2, which the Go client and `cast run` require
     #[arg(long)]
     native_as_type_2: bool,
+    /// Serve the snapshots, time and mining methods of Hardhat and anvil at the RPC port, and move the nodes to the
+    /// following ports; implies --no-sync and --chain-id 31337
+    #[arg(long, conflicts_with = "heartbeat")]
+    test_controls: bool,
     /// Route all peer links through a proxy, so that `synod testnet fault` can disrupt them
     #[arg(long)]
     faults: bool,
@@ -105,6 +111,7 @@ impl Flags {
             hash_rate: 1e6,
             spacing_seconds: 2,
             roomy: false,
+            test_controls: false,
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,
@@ -139,13 +146,18 @@ impl Flags {
             p2p_port: self.p2p_port.unwrap_or(old.p2p_port),
             web_port: self.web_port.unwrap_or(old.web_port),
             getwork_port: self.getwork_port.unwrap_or(getwork_port),
-            sync: old.sync && !self.no_sync,
+            sync: old.sync && !self.no_sync && !self.test_controls,
             faults: old.faults || self.faults,
             hash_rate: 1e6,
             spacing_seconds: self.spacing.unwrap_or(old.spacing_seconds),
             roomy: old.roomy,
-            heartbeat: self.heartbeat.unwrap_or(old.heartbeat),
-            chain_id: self.chain_id.or(old.chain_id),
+            test_controls: old.test_controls || self.test_controls,
+            heartbeat: self.heartbeat.unwrap_or(if self.test_controls {
+                Span::default()
+            } else {
+                old.heartbeat
+            }),
+            chain_id: self.chain_id.or(self.test_controls.then_some(HARDHAT_CHAIN_ID)).or(old.chain_id),
             fork: self.fork.or(old.fork).or(Some(ForkName::NEWEST)),
             code_bytes: self.code_bytes.or(old.code_bytes),
             native_as_type_2: old.native_as_type_2 || self.native_as_type_2,
@@ -277,6 +289,7 @@ impl Flags {
             switch("--free", self.free, has.consortium.free),
             switch("--mintable", self.mintable, has.consortium.mintable),
             switch("--native-as-type-2", self.native_as_type_2, has.native_as_type_2),
+            switch("--test-controls", self.test_controls, has.test_controls),
             switch("--faults", self.faults, has.faults),
             switch("--no-sync", self.no_sync, !has.sync),
         ];

@@ -5,6 +5,7 @@
 //! - [`nodes`] shows, stops and starts nodes.
 //! - [`logs`] prints the nodes' logs.
 //! - [`fault`] injects faults into links and nodes.
+//! - [`gateway`] checks the options of `--test-controls`, and runs its gateway.
 //! - [`attack`] makes a member Byzantine.
 //! - [`soak`] kills nodes under load.
 //! - [`snapshot`] saves and restores the network.
@@ -20,6 +21,7 @@ mod container;
 mod faucet;
 mod fault;
 mod flags;
+mod gateway;
 mod leader;
 mod logs;
 pub(crate) mod names;
@@ -77,6 +79,13 @@ pub(crate) enum TestnetCommand {
         #[arg(long)]
         root: PathBuf,
     },
+    /// Run the gateway process of --test-controls (internal)
+    #[command(hide = true)]
+    Gateway {
+        /// The test network's directory
+        #[arg(long)]
+        root: PathBuf,
+    },
 }
 
 impl TestnetCommand {
@@ -109,6 +118,7 @@ impl TestnetCommand {
             Self::Attack(attack) => attack.run(require_rpc_access(&testnet, context)?, context),
             Self::Soak(soak) => soak.run(require_rpc_access(&testnet, context)?, context),
             Self::Proxy { root } => fault::run_proxy(&root),
+            Self::Gateway { root } => gateway::run(&root),
         }
     }
 }

@@ -7,14 +7,12 @@ use std::path::Path;
 use serde::Serialize;
 use synod_testnet::folder::{Endpoint, Endpoints};
 use synod_testnet::network::Started;
-use synod_testnet::plan::MINERS;
+use synod_testnet::plan::{HARDHAT_FUNDS_SYN, MINERS};
 use synod_types::address::format_address;
 use synod_types::test_accounts::WELL_KNOWN;
 
+use super::flags::HARDHAT_CHAIN_ID;
 use crate::output::{count, shell_quote};
-
-/// The chain id that Hardhat and anvil use by default.
-const HARDHAT_CHAIN_ID: u64 = 31_337;
 
 /// The output of `synod testnet up`.
 #[derive(Serialize)]
@@ -89,7 +87,11 @@ impl fmt::Display for Renewed {
 fn write_chain(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
     writeln!(formatter, "  ordering (consensus protocol): {}", endpoints.ordering)?;
     writeln!(formatter, "  chain {}", endpoints.chain_id)?;
-    writeln!(formatter, "  genesis {}", endpoints.genesis_hash)
+    writeln!(formatter, "  genesis {}", endpoints.genesis_hash)?;
+    if let Some(gateway) = &endpoints.gateway {
+        writeln!(formatter, "  gateway {gateway:<24} for test suites, also over WebSocket")?;
+    }
+    Ok(())
 }
 
 fn write_addresses(formatter: &mut fmt::Formatter<'_>, node: &Endpoint) -> fmt::Result {
@@ -111,6 +113,12 @@ fn write_funded_accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoin
     }
     writeln!(formatter, "These do not work in MetaMask. The default accounts of Hardhat and anvil do,")?;
     writeln!(formatter, "and are funded too. For their private keys: synod testnet status --keys")?;
+    if endpoints.gateway.is_some() {
+        return writeln!(
+            formatter,
+            "The gateway signs for twenty of them, with {HARDHAT_FUNDS_SYN} SYN each."
+        );
+    }
     if endpoints.chain_id == HARDHAT_CHAIN_ID {
         for (index, address) in WELL_KNOWN.iter().enumerate() {
             writeln!(formatter, "  {index:<5} {}", format_address(address))?;

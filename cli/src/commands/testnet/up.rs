@@ -40,7 +40,7 @@ const TO_MINE: &str = "add --ordering pow";
 /// existing network are rejected; use `synod testnet reset` to apply them.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --closed --free\n  synod testnet up --faults\n  synod testnet up --foreground --listen 0.0.0.0"
+    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --test-controls --ordering paxos --nodes 1\n  synod testnet up --closed --free\n  synod testnet up --faults\n  synod testnet up --foreground --listen 0.0.0.0"
 )]
 pub(crate) struct Up {
     #[command(flatten)]
@@ -91,6 +91,7 @@ impl Up {
             Some(made) => self.reconcile_flags(testnet, made)?,
             None => prepare_new_options(&self.flags, self.flags.new_network_options())?,
         };
+        super::gateway::check_options(testnet, &options)?;
         let mut started = testnet.up(&options).map_err(to_failure)?;
         if !started.created {
             let made = testnet.options().map_err(to_failure)?;
@@ -251,6 +252,10 @@ impl Reset {
         };
         let options = self.flags.override_options(&old);
         self.flags.check_applicable_to_ordering(options.ordering, TO_MINE)?;
+        super::gateway::check_options(testnet, &options)?;
+        if !testnet.is_running() {
+            synod_testnet::gateway::require_port(testnet.root(), &options).map_err(to_failure)?;
+        }
         Plan::new(&options).map_err(to_failure)?;
         let before = testnet.endpoints().ok();
         testnet.remove().map_err(to_failure)?;
@@ -301,7 +306,9 @@ type PortMismatch = (usize, &'static str, u16, u16);
 
 /// Returns the port flags whose values differ from the first node's actual ports.
 fn mismatched_ports(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = PortMismatch> {
-    let has = endpoints.nodes.first().map(ports::of_node).unwrap_or_default();
+    let mut has = endpoints.nodes.first().map(ports::of_node).unwrap_or_default();
+    // With test controls, --rpc-port is the port of the gateway.
+    has[0] = endpoints.gateway.as_deref().and_then(ports::socket_address_of).or(has[0]);
     flags.ports().into_iter().enumerate().filter_map(move |(kind, given)| {
         let (flag, port) = given?;
         let has = has[kind]?.port();

@@ -216,6 +216,7 @@ pub(crate) fn bench_testnet_options(ordering: Ordering, nodes: usize, sync: bool
         hash_rate: 1e6,
         spacing_seconds: 2,
         roomy: true,
+        test_controls: false,
         heartbeat: Span::default(),
         chain_id: None,
         fork: None,

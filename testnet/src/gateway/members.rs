@@ -1,0 +1,191 @@
+//! Calls the network's nodes.
+//!
+//! One node, the *reader*, serves all reads, and a write waits until that node has its block. A write is therefore
+//! visible as soon as it returns. If the reader is stopped, the next node takes over.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use alloy_primitives::B256;
+use serde_json::{Value, json};
+use synod_api::client::{HttpError, Pool, RequestTimeout, Url, encode_request};
+use synod_api::types::ErrorCode;
+use synod_node::test_controls::{GivenBlocks, SECRET_FILE};
+
+use super::request::{Outcome, RpcError, decode, decode_number};
+use crate::error::TestnetError;
+use crate::folder::{Endpoint, file_error, read_endpoints};
+
+/// The timeout for the reader's response, which may wait for many blocks.
+const READER_TIMEOUT: Duration = Duration::from_secs(120);
+/// The timeout for another node's response. Such a node may be paused, which must not stop the network.
+const STANDBY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The nodes of the network.
+pub(super) struct Members {
+    root: PathBuf,
+    genesis_hash: String,
+    /// The nodes, and the time at which the `endpoints.json` that lists them was written.
+    known: Mutex<(Option<SystemTime>, Arc<[Member]>)>,
+    reader: AtomicUsize,
+}
+
+struct Member {
+    name: String,
+    url: Url,
+    pool: Pool,
+    secret: String,
+    /// True if the node has shown the network's genesis since its port was last closed.
+    is_verified: AtomicBool,
+}
+
+/// A block as the gateway needs it.
+pub(super) struct Head {
+    pub(super) height: u64,
+    pub(super) hash: B256,
+    pub(super) seconds: u64,
+    pub(super) gas_limit: u64,
+    pub(super) transactions: Vec<B256>,
+}
+
+impl Members {
+    pub(super) fn new(root: &Path) -> Outcome<Self> {
+        let genesis_hash = read_endpoints(root)?.genesis_hash;
+        Ok(Self { root: root.to_owned(), genesis_hash, known: Mutex::default(), reader: AtomicUsize::new(0) })
+    }
+
+    /// Sends a request to the reader, and returns the response's text.
+    pub(super) fn forward(&self, body: &[u8]) -> Outcome<String> {
+        self.with_reader(|reader, _| self.post(reader, body, READER_TIMEOUT))
+    }
+
+    /// Calls a method of the reader.
+    pub(super) fn call(&self, method: &str, params: Value) -> Outcome {
+        result_of(&self.forward(&encode_request(1, method, params))?)
+    }
+
+    /// Returns the latest block.
+    pub(super) fn head(&self) -> Outcome<Head> {
+        self.block("latest".into())
+    }
+
+    pub(super) fn block(&self, reference: Value) -> Outcome<Head> {
+        let block = self.call("eth_getBlockByNumber", json!([reference, false]))?;
+        Ok(Head {
+            height: decode_number(&block["number"])?,
+            hash: decode(&block["hash"])?,
+            seconds: decode_number(&block["timestamp"])?,
+            gas_limit: decode_number(&block["gasLimit"])?,
+            transactions: decode(&block["transactions"])?,
+        })
+    }
+
+    /// Moves the clocks of the running nodes forward.
+    pub(super) fn set_clocks(&self, ahead_ms: u64) -> Outcome<()> {
+        self.operate("synod_test_clock", |_| json!(ahead_ms))
+    }
+
+    /// Gives the blocks to all running nodes, and waits until the reader has them as final.
+    pub(super) fn propose(&self, blocks: &GivenBlocks) -> Outcome<()> {
+        self.operate("synod_test_propose", |standby| json!(GivenBlocks { standby, ..blocks.clone() }))
+    }
+
+    /// Sends an operation of the test controls to every node, and to the reader last. `argument` is told whether the
+    /// node is another one than the reader.
+    fn operate(&self, method: &str, argument: impl Fn(bool) -> Value) -> Outcome<()> {
+        let response = self.with_reader(|reader, all| {
+            let request = |member: &Member, is_standby| {
+                encode_request(1, method, json!([member.secret, argument(is_standby)]))
+            };
+            for member in all.iter().filter(|member| member.name != reader.name) {
+                // The committee may work without this node. Otherwise, the reader reports the failure.
+                let _ = self.post(member, &request(member, true), STANDBY_TIMEOUT);
+            }
+            self.post(reader, &request(reader, false), READER_TIMEOUT)
+        })?;
+        result_of(&response).map(drop)
+    }
+
+    /// Runs `exchange` with the reader and all nodes. Another node becomes the reader if nothing could be sent.
+    fn with_reader(
+        &self,
+        exchange: impl Fn(&Member, &[Member]) -> Result<String, HttpError>,
+    ) -> Outcome<String> {
+        let all = self.current()?;
+        let first = self.reader.load(Ordering::Relaxed);
+        let mut problem = String::new();
+        for index in (first..first + all.len()).map(|index| index % all.len()) {
+            match exchange(&all[index], &all) {
+                Ok(response) => {
+                    self.reader.store(index, Ordering::Relaxed);
+                    return Ok(response);
+                }
+                Err(error) => {
+                    problem = format!("{}: {error}", all[index].name);
+                    if !matches!(error, HttpError::Connect(_)) {
+                        break;
+                    }
+                }
+            }
+        }
+        let message =
+            format!("the gateway cannot reach the network ({problem}); start it with `synod testnet up`");
+        Err(RpcError::new(ErrorCode::NotReady, message))
+    }
+
+    fn post(&self, member: &Member, body: &[u8], timeout: Duration) -> Result<String, HttpError> {
+        let send = |body: &[u8]| {
+            let response = member.pool.post(&member.url, body, RequestTimeout::of(timeout));
+            let response = response.inspect_err(|_| member.is_verified.store(false, Ordering::Relaxed))?;
+            String::from_utf8(response).map_err(|error| HttpError::Answer(error.to_string()))
+        };
+        // Another network may have taken the port of a stopped node. Tests must never read or change that chain.
+        if !member.is_verified.load(Ordering::Relaxed) {
+            let status = result_of(&send(&encode_request(1, "synod_status", json!([])))?);
+            if !status.is_ok_and(|status| status["genesis_hash"] == self.genesis_hash.as_str()) {
+                return Err(HttpError::Connect(std::io::Error::other("its port serves another chain")));
+            }
+            member.is_verified.store(true, Ordering::Relaxed);
+        }
+        send(body)
+    }
+
+    /// Returns the nodes. They are read again if a command has added one or changed its port.
+    fn current(&self) -> Result<Arc<[Member]>, TestnetError> {
+        let written_at = self.root.join("endpoints.json").metadata().and_then(|file| file.modified()).ok();
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if written_at.is_none() || known.0 != written_at {
+            let nodes = read_endpoints(&self.root)?.nodes;
+            *known = (written_at, nodes.iter().map(Member::new).collect::<Result<_, _>>()?);
+        }
+        Ok(Arc::clone(&known.1))
+    }
+}
+
+impl Member {
+    fn new(node: &Endpoint) -> Result<Self, TestnetError> {
+        let path = node.folder.join(SECRET_FILE);
+        let secret = std::fs::read_to_string(&path).map_err(|source| file_error(&path, source))?;
+        let url = Url::parse(&node.rpc)
+            .map_err(|problem| TestnetError::Rpc { node: node.name.clone(), problem })?;
+        Ok(Self {
+            name: node.name.clone(),
+            url,
+            pool: Pool::default(),
+            secret: secret.trim().to_owned(),
+            is_verified: AtomicBool::new(false),
+        })
+    }
+}
+
+fn result_of(response: &str) -> Outcome {
+    let Ok(Value::Object(mut response)) = response.parse() else {
+        return Err(RpcError::new(ErrorCode::Internal, "a node's response is not a JSON object"));
+    };
+    match response.remove("error") {
+        Some(error) => Err(decode(&error)?),
+        None => Ok(response.remove("result").unwrap_or_default()),
+    }
+}
