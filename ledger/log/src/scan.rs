@@ -231,9 +231,9 @@ impl<D: Disk> Walk<'_, D> {
     }
 
     fn load(&mut self, segment: u32) -> Result<SegmentImage, LogError> {
-        let file = read_segment_file(self.disk, segment)?;
+        let file = read_up_to_zeros(self.disk, segment)?;
         let missing = file.is_none();
-        let bytes = file.unwrap_or_default();
+        let (bytes, zeros_from) = file.unwrap_or_default();
         let header = match self.header(segment, &bytes)? {
             Some(header) => header,
             None => self.reconstruct_header(segment, &bytes)?,
@@ -242,7 +242,7 @@ impl<D: Disk> Walk<'_, D> {
         if !missing && !SEGMENT_HEADERS.iter().all(intact) {
             self.scan.repairs.push(SegmentRepair::Headers(header));
         }
-        Ok(SegmentImage { segment, header, bytes, missing })
+        Ok(SegmentImage { segment, header, bytes, zeros_from, missing })
     }
 
     /// Reads the segment's header from the first copy that is valid.
@@ -290,6 +290,8 @@ struct SegmentImage {
     segment: u32,
     header: SegmentHeader,
     bytes: Vec<u8>,
+    /// An offset from which `bytes` holds only zeros.
+    zeros_from: usize,
     missing: bool,
 }
 
@@ -309,7 +311,7 @@ impl SegmentImage {
         if synod_types::mutant!("sto-1-ignore-middle") {
             return None;
         }
-        (start..self.bytes.len())
+        (start..self.zeros_from)
             .step_by(SECTOR)
             .filter_map(|offset| Some((offset, self.plausible_header(offset)?)))
             .filter(|(_, header)| header.number >= number)
@@ -335,7 +337,7 @@ impl SegmentImage {
     fn zeroing_repairs(&self, start: usize) -> impl Iterator<Item = SegmentRepair> + use<> {
         let segment = self.segment;
         let size = self.header.bytes as usize;
-        let rest = self.bytes.get(start..).unwrap_or_default();
+        let rest = self.bytes.get(start..self.zeros_from).unwrap_or_default();
         // Compare whole sectors: most of a segment may be blank, and this is fast.
         let is_dirty = |sector: &[u8]| sector != &[0; SECTOR][..sector.len()];
         let sectors = rest.len().div_ceil(SECTOR);
@@ -362,6 +364,12 @@ impl SegmentImage {
 /// Reads a whole segment file, or returns `None` if it is missing. The scan treats a missing file as damage
 /// if later frames exist, and otherwise as a lost end of the log.
 pub(super) fn read_segment_file<D: Disk>(disk: &D, segment: u32) -> Result<Option<Vec<u8>>, LogError> {
+    Ok(read_up_to_zeros(disk, segment)?.map(|(bytes, _)| bytes))
+}
+
+/// Reads a segment file like [`read_segment_file`], and also returns [`DiskFile::zeros_from`]. The buffer's pages after
+/// that offset stay untouched, which saves a test network's node much of its startup time.
+fn read_up_to_zeros<D: Disk>(disk: &D, segment: u32) -> Result<Option<(Vec<u8>, usize)>, LogError> {
     let name = segment_name(segment);
     let file = match disk.open(&name) {
         Ok(file) => file,
@@ -373,8 +381,9 @@ pub(super) fn read_segment_file<D: Disk>(disk: &D, segment: u32) -> Result<Optio
         return Err(LogError::Unreadable { file: name, what: "it is larger than any segment" });
     }
     let mut bytes = segment_buffer(length as usize);
-    file.read_at(0, &mut bytes)?;
-    Ok(Some(bytes))
+    let zeros_from = file.zeros_from()?.min(length) as usize;
+    file.read_at(0, &mut bytes[..zeros_from])?;
+    Ok(Some((bytes, zeros_from)))
 }
 
 /// Returns `length` zero bytes, whose memory returns to the operating system when they are dropped.

@@ -62,6 +62,12 @@ pub trait DiskFile {
     /// Returns the size of the file, in bytes.
     fn length(&self) -> Result<u64, DiskError>;
 
+    /// Returns an offset from which the rest of the file is known to hold only zeros. An implementation that creates
+    /// sparse holes can thereby save its callers from reading them.
+    fn zeros_from(&self) -> Result<u64, DiskError> {
+        self.length()
+    }
+
     /// Fills `buffer` with the bytes at `offset`. Fails with [`DiskError::ShortRead`] if the file is too
     /// short.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), DiskError>;

@@ -121,6 +121,26 @@ impl RealFile {
     pub fn end_at(&self, length: u64) -> Result<(), DiskError> {
         self.file.set_len(length).map_err(|error| DiskError::from_io(Operation::Write, &self.name, error))
     }
+
+    /// Returns the offset at which the file's last hole begins, or its length if it does not end with a hole.
+    ///
+    /// # Errors
+    /// Fails if the file's length cannot be read.
+    pub fn last_hole(&self) -> Result<u64, DiskError> {
+        use rustix::fs::{SeekFrom, seek};
+        let mut hole = 0;
+        loop {
+            let next_data = match seek(&self.file, SeekFrom::Data(hole)) {
+                Err(rustix::io::Errno::NXIO) => return Ok(hole),
+                next_data => next_data,
+            };
+            match next_data.and_then(|data| seek(&self.file, SeekFrom::Hole(data))) {
+                Ok(next_hole) if next_hole > hole => hole = next_hole,
+                // The file system does not report holes.
+                _ => return self.length(),
+            }
+        }
+    }
 }
 
 impl DiskFile for RealFile {
@@ -217,6 +237,17 @@ mod tests {
         assert!(matches!(RealDisk::open(&path), Err(DiskError::Locked { .. })));
         drop(first);
         assert!(RealDisk::open(&path).is_ok());
+    }
+
+    #[test]
+    fn the_last_hole_begins_after_all_data() {
+        let home = tempfile::tempdir().unwrap();
+        let file = RealDisk::open(home.path()).unwrap().create("sparse").unwrap();
+        file.end_at(16 << 20).unwrap();
+        for offset in [0, 4 << 20, (16 << 20) - 1] {
+            file.write_at(offset, b"x").unwrap();
+            assert!((offset + 1..=16 << 20).contains(&file.last_hole().unwrap()), "{offset}");
+        }
     }
 
     #[test]

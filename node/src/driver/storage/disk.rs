@@ -111,6 +111,10 @@ impl DiskFile for NodeFile {
         self.real.length()
     }
 
+    fn zeros_from(&self) -> Result<u64, DiskError> {
+        if self.sync { self.length() } else { watch_disk_operation(|| self.real.last_hole()) }
+    }
+
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), DiskError> {
         watch_disk_operation(|| self.real.read_at(offset, buffer))
     }
