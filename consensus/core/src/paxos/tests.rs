@@ -116,6 +116,17 @@ fn mpx_12_the_pre_vote_stops_an_isolated_member_from_deposing_a_live_leader() {
     assert!(deaf.last_prepare_ballot().is_none() && deaf.records.is_empty(), "it asks, and raises nothing");
 }
 
+/// MPX-12: nobody else can lead a committee of one, so its member does not wait for a leader after a restart.
+#[test]
+fn mpx_12_a_lone_member_leads_at_once_after_a_restart() {
+    let mut stage = Stage::with(1, 0, super::Limits::default());
+    stage.advance_ms(1);
+    assert!(stage.replica.protocol().is_leading());
+    stage.restart(crate::committee::History::default());
+    stage.advance_ms(1);
+    assert!(stage.replica.protocol().is_leading());
+}
+
 /// MPX-12: a leader that no quorum follows steps down.
 #[test]
 fn mpx_12_a_leader_without_followers_steps_down() {
