@@ -152,6 +152,10 @@ impl Testnet {
             return Ok(false);
         }
         stop_proxy(&folder, &mut network)?;
+        if wanted.rpc_port != network.options.rpc_port {
+            gateway::stop(&self.root)?;
+            gateway::require_port(&self.root, wanted)?;
+        }
         if ports::reassign_from_base_ports(folder.root(), &mut endpoints, &mut network, wanted)? {
             folder.write_endpoints(&endpoints)?;
             folder.write_network(&network)?;

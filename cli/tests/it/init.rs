@@ -455,15 +455,16 @@ fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs
 fn a_member_of_a_real_network_rejects_the_test_controls_even_with_their_secret() {
     let home = Home::new();
     let first = support::ports();
-    let node = format!("a=127.0.0.1:{first}");
-    home.run(&["init", "--json", "net", "--ordering", "paxos", "--node", &node]).json();
+    let nodes =
+        [("a", 0), ("b", 3), ("c", 4)].map(|(name, at)| format!("--node={name}=127.0.0.1:{}", first + at));
+    home.run(&["init", "--json", "net", "--ordering", "paxos", &nodes[0], &nodes[1], &nodes[2]]).json();
     let secret = format!("0x{}", "7".repeat(64));
     std::fs::write(home.folder().join("net/a").join(synod_node::test_controls::SECRET_FILE), &secret)
         .unwrap();
     let address = format!("127.0.0.1:{}", first + 1);
     let _node = start_member(&home, "net/a", &address, first + 2);
     let rpc = format!("http://{address}");
-    until(&home, &["chain", "status", "--json", "--rpc", &rpc], |status| status["ready"] == true);
+    until(&home, &["chain", "status", "--json", "--rpc", &rpc], |status| status["testnet"] == false);
     for (method, argument) in crate::testnet::controls::operations() {
         let refusal = support::call_rpc(&rpc, method, json!([secret, argument])).unwrap_err();
         assert_eq!(refusal.message, "this node has no test controls");

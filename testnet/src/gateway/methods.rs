@@ -59,7 +59,10 @@ impl Gateway {
         if head.height == 0 {
             snapshots.save_genesis(testnet.root(), head.hash)?;
         }
-        let state = State { pending: Pending::default(), snapshots, automine: true, interval_mining: None };
+        let mut pending = Pending::default();
+        let now = node_seconds(testnet.root());
+        pending.clock.set(now.max(head.seconds), now)?;
+        let state = State { pending, snapshots, automine: true, interval_mining: None };
         Ok(Self { testnet, members, state: RwLock::new(state), filters: Mutex::default() })
     }
 

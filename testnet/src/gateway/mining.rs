@@ -85,16 +85,20 @@ impl Miner<'_> {
             return Ok(Sent { hash, failure });
         }
         for _ in 0..ATTEMPTS {
+            let parent_seconds = head.seconds;
             head = self.mine_held(&head).inspect_err(|_| {
                 self.pending.held.remove(hash);
             })?;
             if self.pending.held.find(hash).is_none() {
                 return Ok(Sent { hash, failure });
             }
+            // A new leader's filler block has its parent's time. Any other empty block has rejected the transaction.
+            if head.transactions.is_empty() && head.seconds > parent_seconds {
+                break;
+            }
         }
         self.pending.held.remove(hash);
-        let message =
-            "the committee has left the transaction out of its block; `synod chain rules` shows who may send";
+        let message = "the committee has left the transaction out of its block; `synod chain rules` shows the limits and who may send";
         Err(RpcError::new(ErrorCode::NotPermitted, message))
     }
 

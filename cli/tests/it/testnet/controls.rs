@@ -86,7 +86,7 @@ fn a_revert_restores_all_members_and_every_block_is_certified(ordering: &str) {
         assert!(chain.call("synod_certificate", json!([height]))["height"].as_u64() >= Some(height));
     }
     chain.net.until_same_tip(&[0, 1, 2]);
-    chain.net.json(&["chain", "audit"]);
+    chain.net.json(&["chain", "audit", "0", "1", "2"]);
 }
 
 #[test]
@@ -201,6 +201,24 @@ fn the_gateway_rejects_web_pages_and_foreign_hosts() {
         assert!(std::io::read_to_string(stream).unwrap().starts_with("HTTP/1.1 403"), "{headers}");
     }
     assert!(WebSocket::open_with(&url, "Host: localhost\r\n", request_timeout()).is_ok());
+}
+
+#[test]
+fn the_gateway_does_not_use_a_node_of_another_network() {
+    let chain = Controlled::up(&ONE_NODE);
+    let (other, _) = Net::up(&ONE_NODE);
+    let path = chain.net.0.path().join("testnet/endpoints.json");
+    let endpoints = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(&path, endpoints.replace(&chain.net.rpc(0), &other.rpc(0))).unwrap();
+    chain.assert_fails("eth_blockNumber", json!([]), "another chain");
+}
+
+#[test]
+fn the_oldest_snapshots_are_dropped_at_the_limit() {
+    let chain = Controlled::up(&ONE_NODE);
+    let ids: Vec<Value> = (0..=1_000).map(|_| chain.call("evm_snapshot", json!([]))).collect();
+    chain.assert_fails("evm_revert", json!([ids[0]]), "too old");
+    assert_eq!(chain.call("evm_revert", json!([ids[1]])), true);
 }
 
 #[test]
