@@ -10,11 +10,7 @@ use synod_api::types::{ErrorCode, Refusal};
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::ethereum::EthereumTransaction;
 use synod_types::transaction::TransactionError;
-use synod_types::{B256, Bytes, Genesis, Height, UnixMillis};
-
-use crate::config::Config;
-use crate::serving::authorization::constant_time_eq;
-use crate::{faults, files};
+use synod_types::{Bytes, Height, UnixMillis};
 
 /// The name of the file in the data directory that holds the secret, as 0x and 64 hex digits.
 pub const SECRET_FILE: &str = "test-controls.secret";
@@ -22,7 +18,6 @@ pub const SECRET_FILE: &str = "test-controls.secret";
 pub const MAX_BLOCKS: u64 = 500;
 /// The latest time of a block or a clock, in seconds. A header stores its time in 32 bits.
 pub const LATEST_SECONDS: u64 = u32::MAX as u64;
-const SECRET_FILE_BYTES: usize = 128;
 
 /// An operation that needs the secret.
 #[derive(Debug, Clone)]
@@ -80,60 +75,8 @@ pub fn decode_transaction(raw: Bytes) -> Result<EthereumTransaction, Refusal> {
     EthereumTransaction::from_raw(raw).map_err(|error| Refusal::from(&TransactionError::from(error)))
 }
 
-/// The secret of a node that accepts the operations.
-#[derive(Clone, Copy)]
-pub(crate) struct Secret(B256);
-
-impl Secret {
-    /// Reads the secret, or returns `None` if this node must not accept the operations.
-    pub(crate) fn load(config: &Config, genesis: &Genesis) -> Option<Self> {
-        // On any other node, whoever obtains the file could end time locks and keep transactions out of blocks.
-        if !faults::are_possible(config, genesis) || !genesis.ordering.has_committee() {
-            return None;
-        }
-        let text = files::read_text(&config.folder.join(SECRET_FILE), SECRET_FILE_BYTES).ok()?;
-        text.trim().parse().ok().map(Self)
-    }
-
-    /// Rejects a request that presents another secret.
-    pub(crate) fn check(self, presented: B256) -> Result<(), Refusal> {
-        if constant_time_eq(&self.0, &presented) {
-            return Ok(());
-        }
-        Err(Refusal::new(ErrorCode::Unavailable, "the secret of the test controls is wrong")
-            .hint("call the evm_*, hardhat_* and anvil_* methods of the network's gateway instead"))
-    }
-}
-
 /// Returns the error of a node that does not accept the operations.
 pub(crate) fn unavailable_error() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "this node has no test controls")
         .hint("only the nodes of `synod testnet up --test-controls` have them")
-}
-
-#[cfg(test)]
-mod tests {
-    use synod_types::genesis::Ordering;
-
-    use super::*;
-
-    #[test]
-    fn only_a_member_of_a_test_network_on_loopback_loads_its_secret() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let config = Config { folder: folder.path().to_owned(), ..Config::default() };
-        let genesis = Genesis { testnet: true, ordering: Ordering::Pbft, ..synod_ledger::testing::genesis() };
-        assert!(Secret::load(&config, &genesis).is_none(), "there is no file yet");
-
-        let own = B256::repeat_byte(7);
-        std::fs::write(folder.path().join(SECRET_FILE), own.to_string()).expect("written");
-        let secret = Secret::load(&config, &genesis).expect("all conditions hold");
-        assert!(secret.check(own).is_ok());
-        assert!(secret.check(B256::ZERO).is_err());
-
-        assert!(Secret::load(&config, &Genesis { testnet: false, ..genesis.clone() }).is_none());
-        assert!(Secret::load(&config, &Genesis { ordering: Ordering::Pow, ..genesis.clone() }).is_none());
-        let mut exposed = config;
-        exposed.rpc.listen = ([0, 0, 0, 0], 8545).into();
-        assert!(Secret::load(&exposed, &genesis).is_none());
-    }
 }

@@ -10,7 +10,8 @@
 //! - [`network`] and `time` implement the commands of `synod testnet`.
 //! - [`listen`] lets the nodes serve clients on all interfaces.
 //! - [`proxy`] is the process that injects faults into links and nodes.
-//! - [`gateway`] is the process that serves the test methods of Hardhat Network and anvil.
+//! - [`gateway`] is the process that serves the test methods of Hardhat Network and anvil, and
+//!   [`gateway_process`] starts and stops it.
 //! - [`snapshots`] saves and restores whole networks, using `copying` and `atomic_replace`.
 //! - `rival` runs the temporary node that causes a reorganisation.
 //! - [`accounts`] defines the accounts that every test network funds.
@@ -24,6 +25,7 @@ mod copying;
 pub mod error;
 pub mod folder;
 pub mod gateway;
+pub mod gateway_process;
 pub mod listen;
 pub mod load;
 pub mod network;

@@ -20,7 +20,7 @@ use crate::listen::Listen;
 use crate::plan::{Options, Plan};
 use crate::ports::{self, Moved};
 use crate::process::{self, State};
-use crate::{gateway, proxy};
+use crate::{gateway_process, proxy};
 
 /// A handle to a test network on this machine.
 #[derive(Debug)]
@@ -102,7 +102,7 @@ impl Testnet {
     /// Locks the network's directory, and cleans up after an interrupted snapshot restore or revert.
     pub(crate) fn lock(&self) -> Result<Folder, TestnetError> {
         let folder = Folder::lock(&self.root)?;
-        gateway::finish_interrupted_revert(&self.root)?;
+        gateway_process::finish_revert(&self.root)?;
         self.recover_interrupted_restore(&folder)?;
         Ok(folder)
     }
@@ -153,8 +153,8 @@ impl Testnet {
         }
         stop_proxy(&folder, &mut network)?;
         if wanted.rpc_port != network.options.rpc_port {
-            gateway::stop(&self.root)?;
-            gateway::require_port(&self.root, wanted)?;
+            gateway_process::stop(&self.root)?;
+            gateway_process::require_port(&self.root, wanted)?;
         }
         if ports::reassign_from_base_ports(folder.root(), &mut endpoints, &mut network, wanted)? {
             folder.write_endpoints(&endpoints)?;
@@ -172,7 +172,7 @@ impl Testnet {
         let folder = self.lock_to_start()?;
         let created = !folder.has_network();
         if created {
-            gateway::require_port(&self.root, options)?;
+            gateway_process::require_port(&self.root, options)?;
             folder.clear_leftovers()?;
             folder.write(&Plan::new(options)?, options)?;
         }
@@ -201,7 +201,7 @@ impl Testnet {
         Self::adopt_edited_ports(folder)?;
         let mut endpoints = self.add_tokens(folder.endpoints()?);
         let options = folder.network()?.options;
-        gateway::require_port(&self.root, &options)?;
+        gateway_process::require_port(&self.root, &options)?;
         Self::end_orphaned_faults(folder)?;
         // A paused node is an error, but must not keep the others from starting.
         let mut paused = None;
@@ -234,7 +234,7 @@ impl Testnet {
         started.sort();
         wait_until_nodes_connected(&endpoints, left_out);
         if options.test_controls
-            && let Some(address) = gateway::start(&self.synod, &self.root)?
+            && let Some(address) = gateway_process::start(&self.synod, &self.root)?
         {
             endpoints.gateway = Some(format!("http://{address}"));
             folder.write_endpoints(&endpoints)?;
@@ -421,7 +421,7 @@ impl Testnet {
         if let Ok(mut network) = folder.network() {
             stop_proxy(folder, &mut network)?;
         }
-        gateway::stop(folder.root())?;
+        gateway_process::stop(folder.root())?;
         process::stop_all(&nodes, kill)
     }
 

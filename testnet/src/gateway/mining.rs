@@ -16,6 +16,7 @@ use super::members::{Head, Members};
 use super::request::{Outcome, RpcError, decode, decode_number, quantity};
 use crate::error::TestnetError;
 use crate::folder::{file_error, read_json};
+use crate::gateway_process;
 use crate::plan::{self, reserve_key};
 
 /// The maximum number of blocks that one call may ask for. The committee decides each of them.
@@ -278,7 +279,7 @@ pub(super) fn node_seconds(root: &Path) -> u64 {
 /// Stores the offset of the nodes' clocks for their next start. Like their own files, it is not synced.
 fn store_node_offset(root: &Path, ahead_ms: u64) -> Result<(), TestnetError> {
     let jump = Jump { at: plan::now(), before_ms: ahead_ms, ahead_ms };
-    let draft = super::folder(root).join(test_time::FILE);
+    let draft = gateway_process::folder(root).join(test_time::FILE);
     std::fs::write(&draft, json!(jump).to_string())
         .and_then(|()| std::fs::rename(&draft, root.join(test_time::FILE)))
         .map_err(|source| file_error(&draft, source))

@@ -11,13 +11,6 @@
 //! - `mining` makes blocks from the transactions in `held`, at the times that `clock` chooses.
 //! - `snapshots` saves and restores the nodes.
 //! - `filters` follows the chain for filters and subscriptions, so that they survive a revert.
-//!
-//! ```text
-//! $SYNOD_HOME/testnet/gateway/   exists until the network is stopped
-//!   lock, node.pid               identify the process, as in a node's data directory
-//!   0/ 1/ …                      copies of the nodes' data directories
-//!   reverting                    names the copy that is being restored
-//! ```
 
 mod clock;
 mod filters;
@@ -29,69 +22,14 @@ mod request;
 mod server;
 mod snapshots;
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::net::SocketAddr;
 
 use synod_node::home::{self, PID_FILE};
-use synod_node::network::listen;
 
-pub(crate) use self::snapshots::finish_interrupted_revert;
 use crate::error::TestnetError;
-use crate::folder::{GATEWAY, file_error, remove};
+use crate::folder::{file_error, remove};
+use crate::gateway_process::{bind, folder};
 use crate::network::Testnet;
-use crate::plan::Options;
-use crate::{node_pid, process};
-
-/// Fails if the network in `root` needs a gateway, and another program has its port. The gateway never moves to
-/// another port, because the tests would then run against that program.
-///
-/// # Errors
-/// Fails with [`TestnetError::GatewayPort`].
-pub fn require_port(root: &Path, options: &Options) -> Result<(), TestnetError> {
-    if options.test_controls && running_pid(root).is_none() {
-        bind(options)?;
-    }
-    Ok(())
-}
-
-fn bind(options: &Options) -> Result<TcpListener, TestnetError> {
-    let port = options.rpc_port;
-    listen::bind((Ipv4Addr::LOCALHOST, port).into())
-        .map_err(|source| TestnetError::GatewayPort { port, source })
-}
-
-/// Starts the gateway of the network in `root` unless it is running, and returns its address if it was started.
-pub(crate) fn start(synod: &Path, root: &Path) -> Result<Option<SocketAddr>, TestnetError> {
-    if running_pid(root).is_some() {
-        return Ok(None);
-    }
-    process::start_helper(synod, root, "gateway", "the gateway", TestnetError::Gateway).map(Some)
-}
-
-/// Stops the gateway of the network in `root`, and removes its snapshots. The caller must hold the network's lock,
-/// without which the gateway neither suspends nor replaces a node.
-pub(crate) fn stop(root: &Path) -> Result<(), TestnetError> {
-    if let Some(pid) = running_pid(root) {
-        process::end(pid, true);
-        let begun = Instant::now();
-        while home::is_locked(&folder(root)) || !process::has_exited(pid) {
-            if begun.elapsed() > process::TIMEOUT {
-                return Err(TestnetError::Gateway(format!("its process {pid} does not stop")));
-            }
-            std::thread::sleep(Duration::from_millis(3));
-        }
-    }
-    remove(&folder(root))
-}
-
-fn running_pid(root: &Path) -> Option<i32> {
-    node_pid::listening_pid(&folder(root))
-}
-
-fn folder(root: &Path) -> PathBuf {
-    root.join(GATEWAY)
-}
 
 /// Runs the gateway until its directory disappears. `listening` is called with its address.
 ///

@@ -14,14 +14,14 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::B256;
 use synod_api::types::ErrorCode;
-use synod_node::driver::forget_journal_identity;
 use synod_node::test_time;
 
 use super::mining::{Pending, node_seconds};
 use super::request::{Outcome, RpcError};
-use crate::copying::{LEFT_OUT, Zeros, copy, sizes};
+use crate::copying::{Zeros, copy, sizes};
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, file_error, read_endpoints, remove};
+use crate::gateway_process::{self, MARKER_FILE, finish_revert};
 use crate::network::{Testnet, stopped_nodes};
 use crate::process::{self, Signal};
 use crate::process_table::are_all_threads_paused;
@@ -30,9 +30,6 @@ use crate::process_table::are_all_threads_paused;
 const MAX_COUNT: usize = 1_000;
 /// The maximum disk space and memory of all snapshots but the newest, in bytes.
 const MAX_BYTES: u64 = 2 << 30;
-const MARKER_FILE: &str = "reverting";
-/// A node's settings, which a revert keeps, because its ports may have changed.
-const SETTINGS_FILE: &str = "node.toml";
 
 /// The snapshots that a test may revert to.
 #[derive(Default)]
@@ -141,7 +138,7 @@ impl Snapshots {
 
     fn save_image(&mut self, root: &Path, head: B256) -> Result<Arc<Image>, TestnetError> {
         let nodes = read_endpoints(root)?.nodes;
-        let folder = super::folder(root).join(self.image_count.to_string());
+        let folder = gateway_process::folder(root).join(self.image_count.to_string());
         self.image_count += 1;
         let mut image = Image { folder, head, node_count: nodes.len(), bytes: 0 };
         let suspended = Suspended::all(&nodes)?;
@@ -165,64 +162,15 @@ impl Snapshots {
                 return Err(RpcError::new(ErrorCode::Unavailable, message));
             }
             let stopped = stopped_nodes(&endpoints);
-            let marker = super::folder(testnet.root()).join(MARKER_FILE);
+            let marker = gateway_process::folder(testnet.root()).join(MARKER_FILE);
             let name = image.folder.file_name().unwrap_or_default();
             std::fs::write(&marker, name.as_encoded_bytes()).map_err(|source| file_error(&marker, source))?;
-            finish_interrupted_revert(testnet.root())?;
+            finish_revert(testnet.root())?;
             testnet.start_stopped(&endpoints, &stopped, &mut Vec::new())?;
         }
         self.recent = Some(image);
         Ok(())
     }
-}
-
-/// Kills all nodes and replaces their files, if the marker file names an image. The caller must hold the network's
-/// lock.
-///
-/// # Errors
-/// Fails if a node does not stop, or on an I/O error. The marker then stays.
-pub(crate) fn finish_interrupted_revert(root: &Path) -> Result<(), TestnetError> {
-    let marker = super::folder(root).join(MARKER_FILE);
-    let Some(number) = std::fs::read_to_string(&marker).ok().and_then(|text| text.parse::<u64>().ok()) else {
-        return Ok(());
-    };
-    let image = super::folder(root).join(number.to_string());
-    let nodes = read_endpoints(root)?.nodes;
-    process::stop_all(&nodes, true)?;
-    for node in &nodes {
-        replace_files(node, &image.join(&node.name))?;
-    }
-    let saved_time = image.join(test_time::FILE);
-    remove(&root.join(test_time::FILE))?;
-    if saved_time.exists() {
-        copy(&saved_time, &root.join(test_time::FILE), Zeros::SkipWithoutSync, &|| false)?;
-    }
-    remove(&marker)
-}
-
-fn replace_files(node: &Endpoint, saved: &Path) -> Result<(), TestnetError> {
-    // List the image first, so that nothing is deleted if the image is missing.
-    let saved_names = replaced_names(saved)?;
-    for name in replaced_names(&node.folder)? {
-        remove(&node.folder.join(name))?;
-    }
-    for name in saved_names {
-        copy(&saved.join(&name), &node.folder.join(&name), Zeros::SkipWithoutSync, &|| false)?;
-    }
-    // The members are restored together, so none has to wait for the others before it votes.
-    forget_journal_identity(&node.folder).map_err(|source| file_error(&node.folder, source))
-}
-
-/// Returns the entries of a data directory that a revert replaces.
-fn replaced_names(folder: &Path) -> Result<Vec<PathBuf>, TestnetError> {
-    let mut names = Vec::new();
-    for entry in std::fs::read_dir(folder).map_err(|source| file_error(folder, source))? {
-        let name = entry.map_err(|source| file_error(folder, source))?.file_name();
-        if name != SETTINGS_FILE && !LEFT_OUT.iter().any(|kept| name == *kept) {
-            names.push(name.into());
-        }
-    }
-    Ok(names)
 }
 
 /// The processes of suspended nodes, which resume when this value is dropped.

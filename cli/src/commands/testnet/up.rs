@@ -10,6 +10,7 @@ use synod_node::miner::{Kernel, measure};
 use synod_node::network::listen;
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoints, Folder};
+use synod_testnet::gateway_process;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::{Started, Testnet};
 use synod_testnet::plan::{Options, Plan};
@@ -254,7 +255,7 @@ impl Reset {
         self.flags.check_applicable_to_ordering(options.ordering, TO_MINE)?;
         super::gateway::check_options(testnet, &options)?;
         if !testnet.is_running() {
-            synod_testnet::gateway::require_port(testnet.root(), &options).map_err(to_failure)?;
+            gateway_process::require_port(testnet.root(), &options).map_err(to_failure)?;
         }
         Plan::new(&options).map_err(to_failure)?;
         let before = testnet.endpoints().ok();

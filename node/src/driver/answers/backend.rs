@@ -21,6 +21,7 @@ use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
 use super::peer_history::PeerHistory;
+use super::test_controls::Secret;
 use crate::blocking::Polled;
 use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
@@ -44,7 +45,7 @@ use crate::rpc::types::{
     RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
     TransactionStatusView,
 };
-use crate::test_controls::{Operation, Secret};
+use crate::test_controls::Operation;
 
 /// The suggested priority fee in wei per gas, which is enough for the next block while blocks are not full.
 const SUGGESTED_TIP: u128 = 1_000_000_000;

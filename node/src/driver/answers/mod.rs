@@ -47,6 +47,7 @@ mod traces;
 mod transactions;
 mod warning_log;
 
+pub(super) use self::test_controls::Secret as TestSecret;
 pub(super) use any_backend::AnyBackend;
 pub(super) use backend::{NodeBackend, OrderingBackend, RequestProof};
 pub(super) use health::HealthFigures;

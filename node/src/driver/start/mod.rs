@@ -63,7 +63,7 @@ use self::opening::{StartupContext, peer_addresses};
 use self::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers};
 use self::progress::StartupProgress;
 use self::servers::NodeServers;
-use super::answers::{NodeBackend, PeerHistory, hold_settling_on_own_branch, log_warnings};
+use super::answers::{NodeBackend, PeerHistory, TestSecret, hold_settling_on_own_branch, log_warnings};
 use super::chain::SharedChain;
 use super::clock::Clock;
 use super::committee::changes::allowlist;
@@ -93,7 +93,7 @@ use crate::network::{self, Network};
 use crate::port_mapping::{NatStatus, PortMapper};
 use crate::serving::descriptors::Shares;
 use crate::web::WebServer;
-use crate::{faults, lean_genesis, test_controls};
+use crate::{faults, lean_genesis};
 
 /// A future that resolves to the running node once startup is complete.
 pub type Starting = std::pin::Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
@@ -294,7 +294,7 @@ impl<'a> Startup<'a> {
 
     fn backend(&self, shared: &NodeHandles, running: ConsensusHandles) -> NodeBackend {
         NodeBackend {
-            test_secret: test_controls::Secret::load(self.config, &self.genesis),
+            test_secret: TestSecret::load(self.config, &self.genesis),
             catalogue: CatalogueFile::new(
                 self.config.rpc.catalogue.clone(),
                 &self.config.folder,
