@@ -2,7 +2,7 @@
 pragma solidity ^0.8.28;
 
 contract Auction {
-    error Ended(uint256 at);
+    error Ended(uint256 time);
     event Bid(address bidder, uint256 amount);
 
     uint256 public immutable endsAt = block.timestamp + 7 days;
