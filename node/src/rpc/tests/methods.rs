@@ -69,6 +69,10 @@ async fn every_method_accepts_its_declared_parameters_and_rejects_one_more() {
         "below" | "count" | "from_epoch" | "from_height" | "limit" | "extra_nonce" | "time" | "nonce" => {
             json!(1)
         }
+        "ahead_ms" => json!(1),
+        "blocks" => {
+            json!({ "height": 1, "count": 1, "time": 0, "interval_ms": 1, "transactions": [], "standby": true })
+        }
         "full" | "epochs" => json!(true),
         "indexes" | "nonces" => json!([0]),
         "kinds" => json!("all"),

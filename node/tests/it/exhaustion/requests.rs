@@ -127,7 +127,11 @@ impl FullChain {
             ("transaction", _) => json!(signed(8, 0, UNLOCKED, 600_000, self.scaled(130_000))),
             ("kinds", _) => return vec![json!("all"), json!("tokens"), json!("transactions")],
             ("percentiles", _) => (0..100).collect(),
-            ("slot" | "selector", _) => json!(B256::ZERO),
+            ("blocks", _) => {
+                json!({ "height": 1, "count": 1, "time": 0, "interval_ms": 1, "transactions": [], "standby": true })
+            }
+            ("ahead_ms", _) => json!(1),
+            ("slot" | "selector" | "secret", _) => json!(B256::ZERO),
             ("full" | "epochs", _) => json!(true),
             ("indexes", _) => (0..self.scaled(190_000)).collect(),
             ("nonces", _) => return vec![(0..5_000).collect(), (0..self.scaled(190_000)).collect()],
