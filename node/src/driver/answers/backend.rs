@@ -21,7 +21,7 @@ use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
 use super::peer_history::PeerHistory;
-use super::test_controls::Secret;
+use super::test_secret::Secret;
 use crate::blocking::Polled;
 use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;

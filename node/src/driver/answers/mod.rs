@@ -43,15 +43,16 @@ mod refusals;
 mod rules;
 mod status;
 mod test_controls;
+mod test_secret;
 mod traces;
 mod transactions;
 mod warning_log;
 
-pub(super) use self::test_controls::Secret as TestSecret;
 pub(super) use any_backend::AnyBackend;
 pub(super) use backend::{NodeBackend, OrderingBackend, RequestProof};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};
 pub(super) use own_branch::hold_settling_on_own_branch;
 pub(super) use peer_history::{MARKER_FILE as PEERS_SEEN_FILE, PeerHistory};
+pub(super) use test_secret::Secret as TestSecret;
 pub(super) use warning_log::log_warnings;

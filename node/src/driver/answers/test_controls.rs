@@ -1,42 +1,13 @@
-//! Guards and performs the operations of [`crate::test_controls`].
+//! Performs the operations of [`crate::test_controls`].
 
-use synod_types::{B256, Bytes, Genesis, Transaction, VerifiedTransaction};
+use synod_types::{B256, Bytes, Transaction, VerifiedTransaction};
 
 use super::backend::NodeBackend;
-use crate::config::Config;
 use crate::rpc::types::{ErrorCode, Refusal};
-use crate::serving::authorization::constant_time_eq;
 use crate::test_controls::{
-    GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, SECRET_FILE, decode_transaction, unavailable_error,
+    GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, decode_transaction, unavailable_error,
 };
-use crate::{faults, files, test_time};
-
-const SECRET_FILE_BYTES: usize = 128;
-
-/// The secret of a node that accepts the operations.
-#[derive(Clone, Copy)]
-pub(in crate::driver) struct Secret(B256);
-
-impl Secret {
-    /// Reads the secret, or returns `None` if this node must not accept the operations.
-    pub(in crate::driver) fn load(config: &Config, genesis: &Genesis) -> Option<Self> {
-        // On any other node, whoever obtains the file could end time locks and keep transactions out of blocks.
-        if !faults::are_possible(config, genesis) || !genesis.ordering.has_committee() {
-            return None;
-        }
-        let text = files::read_text(&config.folder.join(SECRET_FILE), SECRET_FILE_BYTES).ok()?;
-        text.trim().parse().ok().map(Self)
-    }
-
-    /// Rejects a request that presents another secret.
-    fn check(self, presented: B256) -> Result<(), Refusal> {
-        if constant_time_eq(&self.0, &presented) {
-            return Ok(());
-        }
-        Err(Refusal::new(ErrorCode::Unavailable, "the secret of the test controls is wrong")
-            .hint("call the evm_*, hardhat_* and anvil_* methods of the network's gateway instead"))
-    }
-}
+use crate::test_time;
 
 impl NodeBackend {
     pub(super) fn perform_test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal> {
@@ -94,31 +65,4 @@ fn check_time(time_ms: u64) -> Result<(), Refusal> {
         return Err(Refusal::new(ErrorCode::Malformed, "the time must be before February 2106"));
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use synod_types::genesis::Ordering;
-
-    use super::*;
-
-    #[test]
-    fn only_a_member_of_a_test_network_on_loopback_loads_its_secret() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let config = Config { folder: folder.path().to_owned(), ..Config::default() };
-        let genesis = Genesis { testnet: true, ordering: Ordering::Pbft, ..synod_ledger::testing::genesis() };
-        assert!(Secret::load(&config, &genesis).is_none(), "there is no file yet");
-
-        let own = B256::repeat_byte(7);
-        std::fs::write(folder.path().join(SECRET_FILE), own.to_string()).expect("written");
-        let secret = Secret::load(&config, &genesis).expect("all conditions hold");
-        assert!(secret.check(own).is_ok());
-        assert!(secret.check(B256::ZERO).is_err());
-
-        assert!(Secret::load(&config, &Genesis { testnet: false, ..genesis.clone() }).is_none());
-        assert!(Secret::load(&config, &Genesis { ordering: Ordering::Pow, ..genesis.clone() }).is_none());
-        let mut exposed = config;
-        exposed.rpc.listen = ([0, 0, 0, 0], 8545).into();
-        assert!(Secret::load(&exposed, &genesis).is_none());
-    }
 }
