@@ -1,5 +1,5 @@
-//! Parses block references in the Ethereum RPC: a tag, a number, a hash, or an object that contains a number
-//! or a hash.
+//! Parses block references in the Ethereum RPC: a tag, a number, a hash, or an object that contains one of
+//! them.
 //!
 //! # The tag `pending`
 //!
@@ -66,24 +66,34 @@ enum Form {
     Number {
         block_number: U64,
     },
+    #[serde(rename_all = "camelCase")]
+    Tag {
+        block_number: String,
+    },
 }
 
 impl<'de> Deserialize<'de> for Reference {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let block = match Form::deserialize(deserializer)? {
-            Form::Hash { block_hash } => BlockReference::Hash(BlockHash(block_hash)),
-            Form::Number { block_number } => BlockReference::Height(Height(block_number.to())),
-            Form::Text(text) => match text.as_str() {
-                "pending" => return Ok(Self::Pending),
-                "latest" => BlockReference::Latest,
-                "earliest" => return Ok(Self::Earliest),
-                "safe" => BlockReference::Safe,
-                "finalized" => BlockReference::Settled,
-                text => parse_hash_or_height(text)
-                    .ok_or_else(|| D::Error::custom("not a block tag, number or hash"))?,
-            },
+        let reference = match Form::deserialize(deserializer)? {
+            Form::Hash { block_hash } => Some(Self::Block(BlockReference::Hash(BlockHash(block_hash)))),
+            Form::Number { block_number } => {
+                Some(Self::Block(BlockReference::Height(Height(block_number.to()))))
+            }
+            Form::Tag { block_number } => parse_tag(&block_number),
+            Form::Text(text) => parse_tag(&text).or_else(|| parse_hash_or_height(&text).map(Self::Block)),
         };
-        Ok(Self::Block(block))
+        reference.ok_or_else(|| D::Error::custom("not a block tag, number or hash"))
+    }
+}
+
+fn parse_tag(text: &str) -> Option<Reference> {
+    match text {
+        "pending" => Some(Reference::Pending),
+        "latest" => Some(Reference::Block(BlockReference::Latest)),
+        "earliest" => Some(Reference::Earliest),
+        "safe" => Some(Reference::Block(BlockReference::Safe)),
+        "finalized" => Some(Reference::Block(BlockReference::Settled)),
+        _ => None,
     }
 }
 
@@ -116,12 +126,17 @@ mod tests {
             ("\"safe\"".to_owned(), Reference::Block(BlockReference::Safe)),
             ("\"finalized\"".to_owned(), Reference::Block(BlockReference::Settled)),
             ("\"0x1f\"".to_owned(), Reference::Block(BlockReference::Height(Height(31)))),
+            (r#"{"blockNumber": "latest"}"#.to_owned(), Reference::default()),
+            (r#"{"blockNumber": "pending"}"#.to_owned(), Reference::Pending),
+            (r#"{"blockNumber": "earliest"}"#.to_owned(), Reference::Earliest),
+            (r#"{"blockNumber": "finalized"}"#.to_owned(), Reference::Block(BlockReference::Settled)),
             ("{\"blockNumber\": \"0x0\"}".to_owned(), Reference::Block(BlockReference::Height(Height(0)))),
             (format!("\"{hash}\""), of_hash),
             (format!("{{\"blockHash\": \"{hash}\", \"requireCanonical\": true}}"), of_hash),
         ] {
             assert_eq!(read(&json), Ok(reference), "{json}");
         }
+        assert!(read(&format!(r#"{{"blockNumber": "{hash}"}}"#)).is_err());
         for json in
             ["\"\"", "\"0x\"", "\"31\"", "\"0x+1\"", "\"settled\"", "{}", "null", "\"0x10000000000000000\""]
         {
