@@ -521,6 +521,12 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails in the same cases as [`Self::call`].
     fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal>;
 
+    /// Returns the highest gas limit that [`Self::estimate_gas`] tries, if it is known.
+    #[doc(hidden)]
+    fn estimate_ceiling(&self, trial: &Trial) -> Option<u64> {
+        trial.call.gas_limit
+    }
+
     /// Executes an included transaction or a simulated call with a tracer.
     ///
     /// # Errors

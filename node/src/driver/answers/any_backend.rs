@@ -113,6 +113,7 @@ impl Backend for AnyBackend {
         fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal>;
         fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal>;
         fn call(&self, trial: &Trial) -> Result<CallView, Refusal>;
+        fn estimate_ceiling(&self, trial: &Trial) -> Option<u64>;
         fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal>;
         fn trace(&self, id: TransactionId) -> Result<TraceView, Refusal>;
         fn logs(&self, request: LogsRequest) -> Result<LogsPage, Refusal>;

@@ -338,6 +338,10 @@ impl Backend for NodeBackend {
         self.simulate_call(trial)
     }
 
+    fn estimate_ceiling(&self, trial: &Trial) -> Option<u64> {
+        Some(self.gas_ceiling(trial).gas())
+    }
+
     fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
         self.estimate_call_gas(trial)
     }

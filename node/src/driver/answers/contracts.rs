@@ -14,6 +14,7 @@ use synod_vm::{Estimate, Execution, Halt, Host, Refusal as Refused, Status, Tran
 
 use super::backend::NodeBackend;
 use super::console::ConsoleTracer;
+use super::gas_ceiling::GasCeiling;
 use super::refusals;
 use crate::rpc::Trial;
 use crate::rpc::backend::pruned_block_error;
@@ -76,6 +77,26 @@ impl NodeBackend {
 
     /// Estimates the gas that a call needs.
     pub(super) fn estimate_call_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
+        let ceiling = self.gas_ceiling(trial);
+        let mut trial = trial.clone();
+        trial.call.gas_limit = Some(ceiling.gas());
+        let mut estimate = self.search_gas_limit(&trial).map_err(|refusal| match refusal.code {
+            ErrorCode::GasTooLow => refusal.hint(ceiling.advice()),
+            _ => refusal,
+        })?;
+        if estimate.reason == Some(Halt::OutOfGas.to_string()) {
+            estimate.reason = Some(format!("out of gas: {}", ceiling.advice()));
+        }
+        Ok(estimate)
+    }
+
+    /// Returns the highest gas limit that an estimate of this call tries.
+    pub(super) fn gas_ceiling(&self, trial: &Trial) -> GasCeiling {
+        let affordable = self.affordable_gas(trial);
+        GasCeiling::lowest(&self.intake.pool.rules().limits, affordable, trial.call.gas_limit)
+    }
+
+    fn search_gas_limit(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
         let reader = self.chain.reader();
         let transaction = self.to_vm_transaction(trial);
         let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };

@@ -30,6 +30,7 @@ mod code_size;
 mod console;
 mod contracts;
 mod events;
+mod gas_ceiling;
 mod health;
 mod history;
 mod metrics;

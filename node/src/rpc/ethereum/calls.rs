@@ -54,9 +54,9 @@ pub(super) fn estimate<B: Backend>(backend: &B, trial: &Trial) -> Result<u64, Re
         Err(refusal) => refusal.code == ErrorCode::GasTooLow,
     };
     let gas = tried.and_then(|tried| tried.gas.ok_or_else(|| failed_call_error(&tried.output, tried.reason)));
-    gas.map_err(
-        |refusal| if lacks_gas { with_gas_allowance_prefix(refusal, trial.call.gas_limit) } else { refusal },
-    )
+    gas.map_err(|refusal| {
+        if lacks_gas { with_gas_allowance_prefix(refusal, backend.estimate_ceiling(trial)) } else { refusal }
+    })
 }
 
 #[derive(Serialize)]
