@@ -6,6 +6,7 @@ mod block_relay;
 mod ethereum;
 mod exhaustion;
 mod explorer;
+mod geth_behaviour;
 mod getwork;
 mod hostile_decoders;
 mod hostile_pool;

@@ -12,11 +12,13 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::B256;
 use serde::Serialize;
+use serde_json::value::RawValue;
 use synod_types::TransactionId;
 use tokio::sync::broadcast::{self, error::TryRecvError};
 
 use super::Followers;
-use super::logs::{self, MOST, MOST_BYTES, TIME};
+use super::blocks::find_transaction;
+use super::logs::{self, ENVELOPE_BYTES, MOST, MOST_BYTES, TIME};
 use super::receipt::LogAnswer;
 use super::request::{Filter as EventFilter, Search};
 use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
@@ -56,7 +58,23 @@ struct Filter {
 enum Follows {
     Blocks(DeliveryCursor),
     Events(Search, DeliveryCursor),
-    Arrivals(broadcast::Receiver<TransactionId>),
+    Arrivals(Arrivals),
+}
+
+/// The transactions that have entered the mempool since a filter's previous poll.
+#[derive(Debug)]
+struct Arrivals {
+    receiver: broadcast::Receiver<TransactionId>,
+    /// The transactions that did not fit into a response, at most one for each concurrent poll.
+    deferred: VecDeque<TransactionId>,
+    /// True if the filter returns whole transactions instead of their hashes.
+    full: bool,
+}
+
+impl Arrivals {
+    fn new(receiver: broadcast::Receiver<TransactionId>, full: bool) -> Self {
+        Self { receiver, deferred: VecDeque::new(), full }
+    }
 }
 
 /// The position in the chain up to which a filter has delivered its results.
@@ -79,7 +97,7 @@ impl From<Cursor> for DeliveryCursor {
 enum FilterPosition {
     Blocks(DeliveryCursor),
     Events(Search, DeliveryCursor),
-    Arrivals,
+    Arrivals { full: bool },
 }
 
 #[derive(Debug, Serialize)]
@@ -88,19 +106,22 @@ enum FilterChanges {
     Blocks(Vec<B256>),
     Events(Vec<LogAnswer>),
     Arrivals(Vec<TransactionId>),
+    Transactions(Vec<Box<RawValue>>),
 }
 
 pub(super) async fn new_block_filter<B: Backend>(call: Call<'_, B>) -> Answer {
     install_filter(call, |context| Follows::Blocks(context.tips().borrow().head.into()))
 }
 
-pub(super) async fn new_pending_transaction_filter<B: Backend>(call: Call<'_, B>) -> Answer {
-    install_filter(call, |backend| Follows::Arrivals(backend.arrivals()))
+pub(super) async fn new_pending_transaction_filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let full = call.arguments.optional()?.unwrap_or(false);
+    install_filter(call, |backend| Follows::Arrivals(Arrivals::new(backend.arrivals(), full)))
 }
 
 pub(super) async fn new_log_filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: EventFilter = call.arguments.required()?;
     let search = filter.into_search(call.limits().filter_values)?;
+    logs::require_unpruned(call.backend(), search.from)?;
     install_filter(call, |backend| {
         let head = backend.tips().borrow().head;
         Follows::Events(
@@ -131,7 +152,7 @@ pub(super) async fn filter_logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let FilterPosition::Events(filter, _) = call.followers().filters.touch_and_get_position(&name)? else {
         return Err(Refusal::new(ErrorCode::Malformed, "this filter is not a log filter"));
     };
-    call.read(move |backend| logs::find(backend, &filter)).await
+    logs::respond(call, filter).await
 }
 
 /// Handles `eth_getFilterChanges`, which returns the changes since the previous poll.
@@ -143,7 +164,11 @@ pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let read = move |backend: &B| {
         let most = available_bytes();
         let news = match followers.filters.touch_and_get_position(&name)? {
-            FilterPosition::Arrivals => Ok(FilterChanges::Arrivals(
+            FilterPosition::Arrivals { full: true } => followers
+                .filters
+                .take_pending_transactions(backend, &name, most)
+                .map(FilterChanges::Transactions),
+            FilterPosition::Arrivals { full: false } => Ok(FilterChanges::Arrivals(
                 followers.filters.take_pending_transaction_ids(&name, most / HASH_JSON_BYTES),
             )),
             FilterPosition::Blocks(from) => followers.collect_changes(backend, &name, &from, None, most),
@@ -280,7 +305,7 @@ impl Filters {
         Ok(match &filter.follows {
             Follows::Blocks(cursor) => FilterPosition::Blocks(cursor.clone()),
             Follows::Events(filter, cursor) => FilterPosition::Events(filter.clone(), cursor.clone()),
-            Follows::Arrivals(_) => FilterPosition::Arrivals,
+            Follows::Arrivals(arrivals) => FilterPosition::Arrivals { full: arrivals.full },
         })
     }
 
@@ -290,7 +315,7 @@ impl Filters {
         let mut ids = Vec::new();
         if let Some(Filter { follows: Follows::Arrivals(arrivals), .. }) = self.table().get_mut(name) {
             while ids.len() < most {
-                match arrivals.try_recv() {
+                match arrivals.deferred.pop_front().map_or_else(|| arrivals.receiver.try_recv(), Ok) {
                     Ok(id) => ids.push(id),
                     Err(TryRecvError::Lagged(_)) => {}
                     Err(TryRecvError::Empty | TryRecvError::Closed) => break,
@@ -298,6 +323,49 @@ impl Filters {
             }
         }
         ids
+    }
+
+    /// Takes as many new pending transactions from a filter as fit into `answer_bytes`. A transaction that the node
+    /// has dropped since its arrival is skipped.
+    fn take_pending_transactions<B: Backend>(
+        &self,
+        backend: &B,
+        name: &str,
+        answer_bytes: usize,
+    ) -> Result<Vec<Box<RawValue>>, Refusal> {
+        let begun = Instant::now();
+        let mut free_bytes = answer_bytes.saturating_sub(ENVELOPE_BYTES);
+        let mut transactions = Vec::new();
+        while transactions.len() < MOST && begun.elapsed() < TIME {
+            let Some(id) = self.take_pending_transaction_ids(name, 1).pop() else { break };
+            let found = find_transaction(backend, id)
+                .and_then(|found| found.map(|transaction| json_within(&transaction, free_bytes)).transpose());
+            match found {
+                Ok(None) => {}
+                Ok(Some(transaction)) => {
+                    free_bytes = free_bytes.saturating_sub(transaction.get().len() + ",".len());
+                    transactions.push(transaction);
+                }
+                Err(_) if !transactions.is_empty() => {
+                    self.defer(name, id);
+                    break;
+                }
+                Err(_) if answer_bytes == SMALL_RESPONSE_BYTES => {
+                    self.defer(name, id);
+                    return Err(response_budget_error());
+                }
+                // A transaction that fails on its own is not deferred, because it would block the filter forever.
+                Err(refusal) => return Err(refusal),
+            }
+        }
+        Ok(transactions)
+    }
+
+    /// Returns a pending transaction to a filter, so that the next poll begins with it.
+    fn defer(&self, name: &str, id: TransactionId) {
+        if let Some(Filter { follows: Follows::Arrivals(arrivals), .. }) = self.table().get_mut(name) {
+            arrivals.deferred.push_front(id);
+        }
     }
 
     /// Advances a filter from `from` to `to`, unless a concurrent poll has already moved it.
@@ -347,7 +415,7 @@ mod tests {
         const FILTERS_OF_ONE: usize = 4;
         let filters = Filters::new(&RpcLimits { filters: FILTERS, ..RpcLimits::default() });
         let add = |owner: [u8; 4], asked_at| {
-            let follows = Follows::Arrivals(broadcast::Sender::new(1).subscribe());
+            let follows = Follows::Arrivals(Arrivals::new(broadcast::Sender::new(1).subscribe(), false));
             filters.add(Filter { follows, owner: Client::Address(owner.into()), asked_at })
         };
         let now = Instant::now();

@@ -3,6 +3,10 @@
 //! A range that this node does not have in full is rejected. An indexer would mistake a partial response for
 //! a complete one, and never query those blocks again.
 //!
+//! Indexers split a range when an error says "query returned more than 10000 results", and repeat the request
+//! after any other error. Every limit that a smaller range would avoid is therefore reported in those words. A
+//! single block cannot be split, so only the maximum response size limits its logs.
+//!
 //! The ledger's index has a Bloom filter for each block with logs, so blocks without matches are cheap to
 //! skip.
 
@@ -14,49 +18,79 @@ use synod_types::{BlockHash, Height};
 use super::receipt::LogAnswer;
 use super::reference::Reference;
 use super::request::{Filter, Search, reversed_range_error};
+use super::with_prefix;
 use crate::rpc::backend::{Backend, pruned_block_error};
-use crate::rpc::context::{Answer, Call};
+use crate::rpc::caller::Lane;
+use crate::rpc::context::{Answer, Call, json_within, response_too_large_error};
 use crate::rpc::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
 
-/// The maximum number of logs in one `eth_getLogs` response. `MOST_BYTES` roughly limits their total size
-/// before hex encoding doubles it.
+/// The maximum number of logs in a response that covers several blocks. `MOST_BYTES` roughly limits their total
+/// size before hex encoding doubles it.
 pub(super) const MOST: usize = 10_000;
 pub(super) const MOST_BYTES: usize = 6 * 1024 * 1024;
 /// The time limit of one log query.
 pub(super) const TIME: Duration = Duration::from_secs(10);
+/// The part of the maximum response size that is left for the JSON-RPC object around a result. Without it, the
+/// server would reject a result that barely fits, in words that no indexer recognises.
+pub(super) const ENVELOPE_BYTES: usize = 256;
 /// geth's error text for a block range that ends above the chain tip.
 pub(super) const BEYOND: &str = "block range extends beyond current head block";
+const FEWER_BLOCKS: &str = "ask for fewer blocks";
 
 pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: Filter = call.arguments.required()?;
     let search = filter.into_search(call.limits().filter_values)?;
-    call.read(move |backend| find(backend, &search)).await
+    respond(call, search).await
 }
 
-/// Returns all logs that match a filter. Logs of the pending block have a zero block hash.
-pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
-    if search.to != Reference::Pending {
-        return search_range(backend, search);
+/// Responds with all logs that match a filter.
+pub(super) async fn respond<B: Backend>(call: Call<'_, B>, search: Search) -> Answer {
+    let steps = call.into_steps()?;
+    let max_bytes = steps.max_response_bytes();
+    steps.run_on(Lane::Reads, move |backend| find(backend, &search, max_bytes)?.into_json()).await
+}
+
+fn find<B: Backend>(backend: &B, search: &Search, max_bytes: usize) -> Result<Matches, Refusal> {
+    if search.to == Reference::Pending {
+        return find_up_to_pending(backend, search, max_bytes);
     }
+    let (from, to) = resolve_range(backend, search.from, search.to)?;
+    let mut matches = Matches::new(from == to, max_bytes);
+    search_range(backend, search, from, to, &mut matches)?;
+    Ok(matches)
+}
+
+/// Searches a range that ends with the pending block, whose logs have a zero block hash.
+fn find_up_to_pending<B: Backend>(
+    backend: &B,
+    search: &Search,
+    max_bytes: usize,
+) -> Result<Matches, Refusal> {
     let (next, receipts) = backend.pending_block()?;
     let tip = Reference::Block(BlockReference::Height(Height(next.height().0.saturating_sub(1))));
     let is_alone =
         [Reference::Pending, Reference::Block(BlockReference::Height(next.height()))].contains(&search.from);
-    let from = if search.from == Reference::default() { tip } else { search.from };
-    let mut found = if is_alone {
-        Vec::new()
-    } else {
-        search_range(backend, &Search { from, to: tip, ..search.clone() })?
-    };
+    let mut matches = Matches::new(is_alone, max_bytes);
+    if !is_alone {
+        let from = if search.from == Reference::default() { tip } else { search.from };
+        let (from, to) = resolve_range(backend, from, tip)?;
+        search_range(backend, search, from, to, &mut matches)?;
+    }
     let filter =
         LogFilter { addresses: search.events.addresses.clone(), topics: search.events.topics.clone() };
-    let expected = each_matching(&filter, next.height(), BlockHash::default(), next.time(), &receipts);
-    found.extend(expected.take(MOST + 1).map(|log| LogAnswer::from(&log)));
-    check_size(found.len(), found.iter().map(LogAnswer::memory_bytes).sum()).map(|()| found)
+    for log in each_matching(&filter, next.height(), BlockHash::default(), next.time(), &receipts) {
+        matches.push(LogAnswer::from(&log))?;
+    }
+    Ok(matches)
 }
 
-fn search_range<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
-    let (from, to) = resolve_range(backend, search.from, search.to)?;
+fn search_range<B: Backend>(
+    backend: &B,
+    search: &Search,
+    from: Height,
+    to: Height,
+    matches: &mut Matches,
+) -> Result<(), Refusal> {
     let mut request = LogsRequest {
         filter: search.events.clone(),
         from_height: Some(from),
@@ -65,31 +99,69 @@ fn search_range<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswe
         limit: Some(MOST as u32),
     };
     let begun = Instant::now();
-    let mut found = Vec::new();
-    let mut bytes = 0;
     loop {
         let page = backend.logs(request.clone())?;
         // Each page is checked, since a reorganisation can make the chain shorter.
         if to > page.height {
             return Err(beyond_head_error(BEYOND, to, page.height));
         }
-        let logs: Vec<LogAnswer> = page.logs.into_iter().map(LogAnswer::from).collect();
-        bytes += logs.iter().map(LogAnswer::memory_bytes).sum::<usize>();
-        found.extend(logs);
-        check_size(found.len(), bytes)?;
+        for log in page.logs.into_iter().map(LogAnswer::from) {
+            // The range is read by height, and another block may be there by now.
+            if search.block_hash().is_none_or(|hash| log.is_in_block(hash.0)) {
+                matches.push(log)?;
+            }
+        }
         request.cursor = page.next_cursor;
         if request.cursor.is_none() {
-            break;
+            return Ok(());
         }
-        if begun.elapsed() > TIME {
-            return Err(too_many_results_error("query timeout exceeded"));
+        if from < to && begun.elapsed() > TIME {
+            return Err(split_range_error("query timeout exceeded"));
         }
     }
-    // The range was read by height, and another block may be there by now.
-    if let Some(hash) = search.block_hash() {
-        found.retain(|log| log.is_in_block(hash.0));
+}
+
+/// The logs that a search has found so far.
+struct Matches {
+    logs: Vec<LogAnswer>,
+    memory_bytes: usize,
+    is_single_block: bool,
+    max_response_bytes: usize,
+}
+
+impl Matches {
+    fn new(is_single_block: bool, max_response_bytes: usize) -> Self {
+        Self { logs: Vec::new(), memory_bytes: 0, is_single_block, max_response_bytes }
     }
-    Ok(found)
+
+    fn push(&mut self, log: LogAnswer) -> Result<(), Refusal> {
+        self.memory_bytes += log.memory_bytes();
+        self.logs.push(log);
+        // A log's JSON is larger than the log, so this check rejects nothing that would fit.
+        if self.memory_bytes > self.max_response_bytes {
+            return Err(self.too_large_error());
+        }
+        if self.is_single_block {
+            return Ok(());
+        }
+        if self.logs.len() > MOST {
+            return Err(Refusal::new(ErrorCode::LimitExceeded, too_many_results()).hint(FEWER_BLOCKS));
+        }
+        if self.memory_bytes > MOST_BYTES {
+            return Err(split_range_error(&format!("the events exceed {} MiB", MOST_BYTES >> 20)));
+        }
+        Ok(())
+    }
+
+    fn into_json(self) -> Answer {
+        let most = self.max_response_bytes.saturating_sub(ENVELOPE_BYTES);
+        json_within(&self.logs, most).map_err(|_| self.too_large_error())
+    }
+
+    fn too_large_error(&self) -> Refusal {
+        let refusal = response_too_large_error(self.max_response_bytes);
+        if self.is_single_block { refusal } else { with_split_range_wording(refusal) }
+    }
 }
 
 /// Returns the error for a block that this node does not have yet.
@@ -98,31 +170,40 @@ pub(super) fn beyond_head_error(words: &str, asked: Height, head: Height) -> Ref
         .hint("try again when this node has the block; eth_blockNumber returns its current height")
 }
 
-fn check_size(events: usize, bytes: usize) -> Result<(), Refusal> {
-    if events > MOST || bytes > MOST_BYTES {
-        return Err(too_many_results_error(&format!("query returned more than {MOST} results")));
-    }
-    Ok(())
+/// Returns the error for a limit that a smaller block range would avoid.
+pub(super) fn split_range_error(reason: &str) -> Refusal {
+    with_split_range_wording(Refusal::new(ErrorCode::LimitExceeded, reason).hint(FEWER_BLOCKS))
 }
 
-/// Returns the error that tells an indexer to narrow its block range.
-pub(super) fn too_many_results_error(words: &str) -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, words).hint("ask for fewer blocks")
+/// Prefixes an error with the words that make an indexer split its block range.
+pub(super) fn with_split_range_wording(refusal: Refusal) -> Refusal {
+    with_prefix(&format!("{} or reached another limit", too_many_results()), refusal)
 }
 
-/// Returns the first and last height of a block range, or an error if the range is reversed or if it begins at
-/// `earliest` on a node that lacks early blocks.
+fn too_many_results() -> String {
+    format!("query returned more than {MOST} results")
+}
+
+/// Fails if a range begins below the lowest block that this node has. `earliest` asks for the whole chain, so
+/// without this check a search would silently omit the missing blocks.
+pub(super) fn require_unpruned<B: Backend>(backend: &B, from: Reference) -> Result<(), Refusal> {
+    let first = match from {
+        Reference::Earliest => Height(0),
+        Reference::Block(BlockReference::Height(height)) => height,
+        Reference::Block(_) | Reference::Pending => return Ok(()),
+    };
+    let lowest = backend.heights().0;
+    if first < lowest { Err(pruned_block_error(lowest)) } else { Ok(()) }
+}
+
+/// Returns the first and last height of a block range, or an error if the range is reversed or if it begins
+/// below the blocks that this node has.
 pub(super) fn resolve_range<B: Backend>(
     backend: &B,
     from: Reference,
     to: Reference,
 ) -> Result<(Height, Height), Refusal> {
-    // A search from `earliest` asks for the whole chain. Without this check, it would silently omit the blocks below
-    // the lowest one that this node has.
-    let lowest = backend.heights().0;
-    if from == Reference::Earliest && lowest > Height(0) {
-        return Err(pruned_block_error(lowest));
-    }
+    require_unpruned(backend, from)?;
     // Resolve `from` before `to`, so that a block that arrives in between cannot invert the range.
     let from = height_of(backend, from.resolve_pending_as_latest(backend))?;
     let to = height_of(backend, to.resolve_pending_as_latest(backend))?;

@@ -89,7 +89,7 @@ pub(super) fn limit_descriptions() -> Vec<(&'static str, String)> {
             "`eth_getLogs`, `eth_getFilterChanges`",
             format!(
                 "{events} events, {} MiB of event data, {time} s; a filter returns the rest at its \
-                 next poll",
+                 next poll; `eth_getLogs` returns a single block up to `rpc.max_response_size`",
                 mib(logs::MOST_BYTES)
             ),
         ),

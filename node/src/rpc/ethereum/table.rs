@@ -41,10 +41,10 @@ methods! {
     "eth_createAccessList" [CALL, BLOCK.optional(), ACCOUNTS.optional()] => calls::access_list,
         "the accounts and storage slots that a call accesses, and the gas used with that access list";
     "eth_simulateV1" [SIMULATION, BLOCK.optional()] => simulate::simulate, "the results of a simulated sequence of blocks, whose calls build on each other";
-    "eth_getLogs" [FILTER] => logs::logs, "up to 10,000 matching logs, from a block range of any length";
+    "eth_getLogs" [FILTER] => logs::logs, "up to 10,000 matching logs from a block range of any length, or all those of a single block";
     "eth_newFilter" [FILTER] => filters::new_log_filter, "the id of a new filter for future logs";
     "eth_newBlockFilter" [] => filters::new_block_filter, "the id of a new filter for new blocks";
-    "eth_newPendingTransactionFilter" [] => filters::new_pending_transaction_filter, "the id of a new filter for transactions that enter the mempool";
+    "eth_newPendingTransactionFilter" [FULL.optional()] => filters::new_pending_transaction_filter, "the id of a new filter for transactions that enter the mempool; it returns their hashes, or with `full` the transactions";
     "eth_getFilterChanges" [NAME] => filters::changes, "a filter's results since the previous poll";
     "eth_getFilterLogs" [NAME] => filters::filter_logs, "all logs that match a filter";
     "eth_uninstallFilter" [NAME] => filters::remove, "removes a filter; filters also expire after 5 minutes without a poll";

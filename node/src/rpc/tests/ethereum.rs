@@ -191,11 +191,11 @@ async fn a_search_from_earliest_fails_with_4444_on_a_node_that_lacks_early_block
     mock.add_best_branch(0, 3, 1, &[]);
     let mut http = Http::connect(address).await;
     let range = |to: &str| json!([{ "fromBlock": "earliest", "toBlock": to }]);
-    let filter = http.result("eth_newFilter", range("latest")).await;
     for (method, params) in [
         ("eth_getLogs", range("latest")),
         ("eth_getLogs", range("earliest")),
-        ("eth_getFilterLogs", json!([filter])),
+        ("eth_newFilter", range("latest")),
+        ("eth_newFilter", json!([{ "fromBlock": "0x1" }])),
         ("trace_filter", range("latest")),
         ("trace_filter", json!([{}])),
     ] {

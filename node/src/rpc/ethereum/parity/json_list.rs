@@ -24,9 +24,9 @@ impl JsonList {
 
     /// Appends an item, or fails if the list would exceed its limit.
     pub(super) fn push(&mut self, item: &impl Serialize) -> Result<(), Refusal> {
-        let item =
-            json_within(item, self.max_bytes - self.bytes).map_err(|_| too_many_traces(self.max_bytes))?;
-        self.bytes += item.get().len();
+        let free_bytes = self.max_bytes.saturating_sub(self.bytes);
+        let item = json_within(item, free_bytes).map_err(|_| too_many_traces(self.max_bytes))?;
+        self.bytes += item.get().len() + ",".len();
         self.items.push(item);
         Ok(())
     }

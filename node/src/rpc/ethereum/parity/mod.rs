@@ -175,7 +175,7 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Re
     let from = filter.from_block.unwrap_or(Reference::Earliest);
     let (from, to) = logs::resolve_range(backend, from, filter.to_block.unwrap_or_default())?;
     if to.0 - from.0 >= FILTER_BLOCKS {
-        return Err(logs::too_many_results_error(&format!(
+        return Err(logs::split_range_error(&format!(
             "block range too large: the limit is {FILTER_BLOCKS} blocks"
         )));
     }
@@ -185,7 +185,7 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Re
     }
     let started = Instant::now();
     let selection = TraceSelection { filter, hidden_precompiles: None, max_bytes };
-    let mut traces = JsonList::new(max_bytes);
+    let mut traces = JsonList::new(max_bytes.saturating_sub(logs::ENVELOPE_BYTES));
     let mut match_count = 0;
     let mut previous_hash = None;
     for height in from.0..=to.0 {
@@ -193,7 +193,7 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Re
             break;
         }
         if started.elapsed() > FILTER_TIMEOUT {
-            return Err(logs::too_many_results_error("query timeout exceeded"));
+            return Err(logs::split_range_error("query timeout exceeded"));
         }
         let block = backend.whole_block(BlockReference::Height(Height(height)))?;
         // Blocks are read by height, so a reorganisation could otherwise mix two branches into one result.
@@ -203,7 +203,8 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Re
         previous_hash = Some(block.hash());
         match_count =
             for_each_transaction(backend, &block, selection, match_count, |location, _, tracer| {
-                append(&mut traces, tracer, location)
+                let appended = append(&mut traces, tracer, location);
+                if from < to { appended.map_err(logs::with_split_range_wording) } else { appended }
             })?;
     }
     Ok(traces)
