@@ -3,6 +3,7 @@
 //!
 //! As on Hardhat Network, a revert moves the cursors back, and does not report the reverted logs as removed.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
@@ -28,7 +29,10 @@ pub(super) enum Topic {
     /// The logs that match these criteria.
     Logs(Value),
     Blocks,
-    PendingTransactions,
+    /// The hashes of sent transactions, or with `full` the transactions.
+    PendingTransactions {
+        full: bool,
+    },
 }
 
 /// All filters and subscriptions, by id.
@@ -104,10 +108,14 @@ impl Filters {
         Ok(filter)
     }
 
-    pub(super) fn note_transaction(&mut self, hash: B256) {
-        for filter in self.entries.values_mut() {
-            if matches!(filter.topic, Topic::PendingTransactions) && filter.unreported.len() < STEP {
-                filter.unreported.push_back(json!(hash));
+    /// Records a sent transaction. `load` is called only if a filter reports whole transactions.
+    pub(super) fn note_transaction(&mut self, hash: B256, load: impl FnOnce() -> Option<Value>) {
+        let transaction = LazyCell::new(load);
+        for filter in self.entries.values_mut().filter(|filter| filter.unreported.len() < STEP) {
+            match filter.topic {
+                Topic::PendingTransactions { full: true } => filter.unreported.extend((*transaction).clone()),
+                Topic::PendingTransactions { full: false } => filter.unreported.push_back(json!(hash)),
+                Topic::Logs(_) | Topic::Blocks => {}
             }
         }
     }
@@ -183,7 +191,7 @@ impl Filter {
                     self.next_height = height + 1;
                 }
             }
-            Topic::PendingTransactions => {}
+            Topic::PendingTransactions { .. } => {}
         }
         Ok(())
     }

@@ -132,7 +132,6 @@ impl Gateway {
 
     /// Handles a call, or returns `None` if a node should.
     fn handle(&self, request: &Request, subscriber: Option<&Sender<String>>) -> Outcome<Option<Value>> {
-        let is_for_pending_block = |index| request.param(index) == "pending";
         let result = match request.method.as_str() {
             "web3_clientVersion" => CLIENT_VERSION.into(),
             "eth_sendTransaction" => self.send_unsigned(request)?,
@@ -140,12 +139,12 @@ impl Gateway {
             "eth_sendRawTransactionSync" => self.send_for_receipt(request)?,
             "eth_call" | "eth_estimateGas" => self.simulate(request)?,
             "eth_getTransactionByHash" => return Ok(self.held_transaction(request.param(0))),
-            "eth_getTransactionCount" if is_for_pending_block(1) => self.pending_nonce(request)?,
-            "eth_getBlockByNumber" if is_for_pending_block(0) => self.pending_block(request)?,
+            "eth_getTransactionCount" if request.is_pending_block(1) => self.pending_nonce(request)?,
+            "eth_getBlockByNumber" if request.is_pending_block(0) => self.pending_block(request)?,
             "eth_pendingTransactions" => held_json(&self.read().pending.held),
             "eth_newFilter" => self.add_filter(log_topic(request, 0)?, None)?,
             "eth_newBlockFilter" => self.add_filter(Topic::Blocks, None)?,
-            "eth_newPendingTransactionFilter" => self.add_filter(Topic::PendingTransactions, None)?,
+            "eth_newPendingTransactionFilter" => self.add_filter(pending_topic(request, 0)?, None)?,
             "eth_subscribe" => self.subscribe(request, subscriber)?,
             "eth_uninstallFilter" | "eth_unsubscribe" => self.filters().remove(request.number(0)?).into(),
             "eth_getFilterChanges" => {
@@ -302,7 +301,10 @@ impl Gateway {
             let outcome = self.write(|state| {
                 let mut miner = self.miner(state);
                 let sent = miner.send(sign(&miner)?)?;
-                self.filters().note_transaction(sent.hash);
+                self.filters().note_transaction(sent.hash, || match state.pending.held.find(sent.hash) {
+                    Some(held) => Some(pending_transaction_json(held)),
+                    None => self.members.call("eth_getTransactionByHash", json!([sent.hash])).ok(),
+                });
                 finish(sent)
             });
             match outcome {
@@ -320,7 +322,7 @@ impl Gateway {
         let state = self.read();
         let mut params = request.params.clone();
         let block = request.param(1);
-        if block == "pending" || (block.is_null() && request.method == "eth_estimateGas") {
+        if request.is_pending_block(1) || (block.is_null() && request.method == "eth_estimateGas") {
             params.resize(params.len().max(4), Value::Null);
             params[1] = "pending".into();
             if (params[3].is_null() || params[3].is_object()) && params[3]["time"].is_null() {
@@ -367,7 +369,7 @@ impl Gateway {
         let topic = match request.param(0).as_str() {
             Some("newHeads") => Topic::Blocks,
             Some("logs") => log_topic(request, 1)?,
-            Some("newPendingTransactions") => Topic::PendingTransactions,
+            Some("newPendingTransactions") => pending_topic(request, 1)?,
             _ => return Err(request.malformed(0, "newHeads, logs or newPendingTransactions")),
         };
         self.add_filter(topic, subscriber.cloned())
@@ -407,6 +409,11 @@ impl Gateway {
 
 fn held_json(held: &Held) -> Value {
     held.in_block_order().into_iter().map(pending_transaction_json).collect()
+}
+
+fn pending_topic(request: &Request, index: usize) -> Outcome<Topic> {
+    let full: Option<bool> = request.parse(index, "true or false")?;
+    Ok(Topic::PendingTransactions { full: full.unwrap_or(false) })
 }
 
 fn log_topic(request: &Request, index: usize) -> Outcome<Topic> {

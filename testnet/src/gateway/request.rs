@@ -78,6 +78,12 @@ impl Request {
         self.params.get(index).unwrap_or(&Value::Null)
     }
 
+    /// Returns true if the parameter at `index` names the pending block, as a bare tag or inside an object.
+    pub(super) fn is_pending_block(&self, index: usize) -> bool {
+        let block = self.param(index);
+        block == "pending" || block["blockNumber"] == "pending"
+    }
+
     /// Parses the parameter at `index`. `expected` describes it in the error.
     pub(super) fn parse<T: DeserializeOwned>(&self, index: usize, expected: &str) -> Outcome<T> {
         T::deserialize(self.param(index)).map_err(|_| self.malformed(index, expected))

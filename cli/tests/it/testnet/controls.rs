@@ -283,3 +283,16 @@ fn no_network_is_created_if_the_gateways_port_is_taken_or_a_flag_conflicts() {
     net.assert_fails_with(&testnet_up_arguments(&["--test-controls"], &ports), "cannot listen on port");
     assert!(!net.0.path().join("testnet/network.json").exists());
 }
+
+#[test]
+fn the_gateway_takes_the_flag_for_whole_transactions_and_a_tag_inside_an_object() {
+    let chain = Controlled::up(&ONE_NODE);
+    let filter = chain.call("eth_newPendingTransactionFilter", json!([true]));
+    let mined = chain.log_event();
+    chain.call("evm_setAutomine", json!([false]));
+    let held = chain.log_event();
+    let changes = chain.call("eth_getFilterChanges", json!([filter]));
+    assert_eq!([&changes[0]["hash"], &changes[1]["hash"]], [&mined, &held]);
+    let pending = json!({ "blockNumber": "pending" });
+    assert_eq!(chain.call("eth_getTransactionCount", json!([WELL_KNOWN[0], pending])), "0x2");
+}
