@@ -1,9 +1,11 @@
 //! Sets up new nodes and networks, for `synod init`, `synod join` and `synod validator`.
 //!
 //! - [`invitation`] obtains the genesis for an invitation, and [`checks`] checks a genesis.
+//! - [`allocation`] collects the initial balances and contracts, also for `synod testnet up`.
 //! - [`state`] carries the accounts and rules of a network that has ended into a new genesis.
 //! - [`nodes`] writes the data directories and configurations, and [`keys`] writes the encrypted keys.
 
+pub(crate) mod allocation;
 pub(crate) mod checks;
 pub(crate) mod invitation;
 pub(crate) mod keys;

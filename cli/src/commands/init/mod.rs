@@ -9,18 +9,14 @@
 //!
 //! - [`committee`] selects the ordering and the first members.
 //! - [`network`] builds the genesis.
-//! - [`allocation`] collects the initial balances, and [`ethereum_genesis`] imports them from geth or Besu.
 //! - [`machine`] sets the EVM rules, and [`consortium`] sets the remaining rules.
 //!
-//! [`crate::setup`] writes the data directories.
+//! [`crate::setup`] collects the initial balances, and writes the data directories.
 
-mod allocation;
 mod committee;
 mod consortium;
-mod ethereum_genesis;
 mod machine;
 mod network;
-mod table;
 
 use std::collections::BTreeMap;
 use std::fmt;

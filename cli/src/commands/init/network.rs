@@ -19,10 +19,10 @@ use synod_types::amount::parse_amount;
 use synod_types::genesis::{CHAIN_ID_LIMIT, Fees, Genesis, Limits, Member, Ordering, ProofOfWork};
 use synod_types::{B256, ForkName, U256, UnixMillis};
 
-use super::allocation::Allocation;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::formats::hash_rate;
+use crate::setup::allocation::Allocation;
 use crate::setup::checks::reject_mining_flags_on_committee;
 use crate::wallet::keystore::random;
 
@@ -99,7 +99,7 @@ impl NetworkOptions {
         members: Vec<Member>,
         miners: usize,
     ) -> Outcome<(Genesis, Option<String>)> {
-        let mut alloc = Allocation::new(context);
+        let mut alloc = Allocation::for_real_network(context);
         if let Some(path) = &self.alloc_file {
             alloc.add_file(path, self.decimal)?;
         }

@@ -1,4 +1,9 @@
 //! Collects the initial balances of a new network from `--alloc` arguments and from `--alloc-file`.
+//!
+//! [`ethereum_genesis`] imports them from geth or Besu, and [`table`] reads them from a table.
+
+mod ethereum_genesis;
+mod table;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,7 +14,6 @@ use synod_types::amount::parse_amount;
 use synod_types::genesis::Contract;
 use synod_types::{Address, U256};
 
-use super::ethereum_genesis;
 use crate::amount::ambiguity_warning;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -20,27 +24,40 @@ use crate::table::Mark;
 const FILE_LIMIT: usize = 128 * 1024 * 1024;
 
 /// A builder for the balances and contracts in a new genesis.
-pub(super) struct Allocation<'a> {
+pub(crate) struct Allocation<'a> {
     context: &'a Context,
+    /// True if accounts with public keys, such as `dev0`, may be funded.
+    is_test_network: bool,
     balances: BTreeMap<Address, U256>,
     /// The contracts imported from a geth or Besu genesis file.
-    pub(super) contracts: BTreeMap<Address, Contract>,
+    pub(crate) contracts: BTreeMap<Address, Contract>,
     /// A warning about the first ambiguous initial balance, such as `1.000`, whose decimal point may have
     /// been meant as a thousands separator.
     doubt: Option<String>,
 }
 
 impl<'a> Allocation<'a> {
-    /// Creates a builder with no genesis balances or contracts.
-    pub(super) fn new(context: &'a Context) -> Self {
-        Self { context, balances: BTreeMap::new(), contracts: BTreeMap::new(), doubt: None }
+    /// Creates an empty builder, which rejects accounts with public keys.
+    pub(crate) fn for_real_network(context: &'a Context) -> Self {
+        Self {
+            context,
+            is_test_network: false,
+            balances: BTreeMap::new(),
+            contracts: BTreeMap::new(),
+            doubt: None,
+        }
+    }
+
+    /// Creates an empty builder, which accepts accounts with public keys.
+    pub(crate) fn for_test_network(context: &'a Context) -> Self {
+        Self { is_test_network: true, ..Self::for_real_network(context) }
     }
 
     /// Adds a balance given as `NAME=AMOUNT` or `ADDRESS=AMOUNT`.
     ///
     /// # Errors
     /// Fails if the text is invalid, or if the account already has a balance.
-    pub(super) fn add(&mut self, text: &str) -> Outcome<()> {
+    pub(crate) fn add(&mut self, text: &str) -> Outcome<()> {
         let text = plain(text);
         let Some((account, amount)) = unquoted(&text).split_once('=') else {
             return Err(Failure::usage(
@@ -52,7 +69,7 @@ impl<'a> Allocation<'a> {
         let account = unquoted(account);
         let amount = unquoted(amount);
         self.doubt = self.doubt.take().or_else(|| ambiguity_warning(amount));
-        let address = resolve_recipient(self.context, account, false)?;
+        let address = resolve_recipient(self.context, account, self.is_test_network)?;
         let amount =
             parse_amount(amount).map_err(|error| Failure::usage(codes::BAD_AMOUNT, error.to_string()))?;
         if self.balances.insert(address, amount).is_some() {
@@ -66,7 +83,7 @@ impl<'a> Allocation<'a> {
     ///
     /// # Errors
     /// Fails if the file cannot be read or has an invalid entry, which the error identifies.
-    pub(super) fn add_file(&mut self, path: &Path, decimal: Option<Mark>) -> Outcome<()> {
+    pub(crate) fn add_file(&mut self, path: &Path, decimal: Option<Mark>) -> Outcome<()> {
         let text = crate::table::read_text(path, FILE_LIMIT)?;
         if ethereum_genesis::is_json(&text) {
             let accounts = ethereum_genesis::read(&text)
@@ -75,12 +92,13 @@ impl<'a> Allocation<'a> {
             self.contracts = accounts.contracts;
             return Ok(());
         }
-        if super::table::is_table(&text) {
-            return super::table::add_rows_to_balances(
+        if table::is_table(&text) {
+            return table::add_rows_to_balances(
                 self.context,
                 path,
                 &text,
                 decimal,
+                self.is_test_network,
                 &mut self.balances,
             );
         }
@@ -100,7 +118,7 @@ impl<'a> Allocation<'a> {
 
     /// Returns the collected balances, and warns if a decimal point may have been meant as a thousands
     /// separator.
-    pub(super) fn into_balances(self) -> BTreeMap<Address, U256> {
+    pub(crate) fn into_balances(self) -> BTreeMap<Address, U256> {
         self.doubt.iter().for_each(|doubt| self.context.output.warning(doubt));
         self.balances
     }

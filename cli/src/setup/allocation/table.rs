@@ -42,11 +42,12 @@ pub(super) fn add_rows_to_balances(
     path: &Path,
     text: &str,
     decimal: Option<Mark>,
+    is_test_network: bool,
     balances: &mut BTreeMap<Address, U256>,
 ) -> Outcome<()> {
     let file = path.display().to_string();
     let units = Units::of_coin();
-    let resolve = |name: &str| resolve_recipient(context, name, false);
+    let resolve = |name: &str| resolve_recipient(context, name, is_test_network);
     let table = Reader::new(&units, decimal, MOST_ROWS, &resolve).read(text);
     let Table { rows, mut faults, doubt, ignored } = table.map_err(|failure| failure.with_location(&file))?;
     for row in rows {
