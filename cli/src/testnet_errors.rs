@@ -13,6 +13,8 @@ pub(crate) fn to_failure(error: TestnetError) -> Failure {
     let message = error.to_string();
     match error {
         TestnetError::NodeCount { .. } => Failure::usage(codes::NODE_COUNT, message),
+        TestnetError::ImportedAccounts(_) => Failure::usage(codes::BAD_ALLOC, message)
+            .hint("correct the file of --alloc-file; its balances add to those of the test accounts"),
         TestnetError::NoSuchNode { .. } => Failure::usage(codes::NO_SUCH_NODE, message),
         TestnetError::NoNetwork(_) => Failure::failed(codes::NO_NETWORK, message),
         TestnetError::NotRunning => {

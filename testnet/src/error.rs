@@ -16,6 +16,9 @@ pub enum TestnetError {
     /// There are too few nodes for a committee.
     #[error(transparent)]
     Committee(#[from] synod_consensus::committee::QuorumError),
+    /// The imported accounts make the genesis invalid.
+    #[error("the imported accounts do not fit into the genesis: {0}")]
+    ImportedAccounts(String),
     /// No port could be bound.
     #[error(
         "no free port from {0} upwards: stop the programs that use these ports, or choose others with --rpc-port"

@@ -94,6 +94,24 @@ pub struct Options {
     /// True if a gateway serves the test methods of Hardhat Network and anvil at [`Self::rpc_port`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test_controls: bool,
+    /// The balances and contracts that the genesis has besides the usual ones.
+    #[serde(default, skip_serializing_if = "ImportedAccounts::is_empty")]
+    pub imported: ImportedAccounts,
+}
+
+/// The accounts of `--alloc-file`. They take precedence over the usual balance or contract at the same address.
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct ImportedAccounts {
+    /// The balances, in wei.
+    pub balances: BTreeMap<Address, U256>,
+    /// The accounts with code, storage or a nonce.
+    pub contracts: BTreeMap<Address, Contract>,
+}
+
+impl ImportedAccounts {
+    fn is_empty(&self) -> bool {
+        self.balances.is_empty() && self.contracts.is_empty()
+    }
 }
 
 impl Options {
@@ -165,7 +183,8 @@ impl Plan {
     /// Plans a network: generates the genesis and the keys, and finds free ports.
     ///
     /// # Errors
-    /// Fails if the number of nodes is out of range, no ports are free, or no random bytes are available.
+    /// Fails if the number of nodes is out of range, the imported accounts are invalid, no ports are free, or no
+    /// random bytes are available.
     pub fn new(options: &Options) -> Result<Self, TestnetError> {
         if !(1..=MOST_NODES).contains(&options.nodes) {
             return Err(TestnetError::NodeCount { wanted: options.nodes, most: MOST_NODES });
@@ -174,7 +193,12 @@ impl Plan {
             Quorums::new(options.nodes, model)?;
         }
         let salt = salt(options.seed)?;
-        let genesis = genesis(options, salt);
+        let mut genesis = genesis(options, salt);
+        if !options.imported.is_empty() {
+            genesis.alloc.extend(options.imported.balances.clone());
+            genesis.contracts.extend(options.imported.contracts.clone());
+            genesis.check().map_err(|error| TestnetError::ImportedAccounts(error.to_string()))?;
+        }
         let mut ports = Ports::default();
         let mut nodes = Vec::with_capacity(options.nodes);
         for index in 0..options.nodes {
@@ -450,6 +474,7 @@ pub(crate) mod tests {
             spacing_seconds: 2,
             roomy: false,
             test_controls: false,
+            imported: ImportedAccounts::default(),
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,

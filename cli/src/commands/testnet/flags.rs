@@ -1,20 +1,27 @@
 //! The flags of `synod testnet up` and `reset`. Every flag is either applied or rejected, never silently
 //! ignored.
 
+use std::path::PathBuf;
+
 use clap::Args;
 use synod_api::codes;
+use synod_api::shell::shell_quote;
 use synod_node::config::{CommitteeConfig, Span};
 use synod_testnet::folder::Endpoints;
-use synod_testnet::plan::Options;
+use synod_testnet::plan::{ImportedAccounts, Options};
 use synod_types::ForkName;
 use synod_types::committee::{Quorums, fault_model, usual_members};
 use synod_types::genesis::{CHAIN_ID_LIMIT, DEFAULT_CODE_BYTES, Ordering};
 use synod_types::rules::Consortium;
 
 use crate::choice::{fork_parser, ordering_parser};
+use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::rules::parse_code_bytes;
+use crate::setup::allocation::Allocation;
+use crate::table::Mark;
 use crate::testnet_errors::reset_hint;
+use crate::wallet::values::decimal_mark_parser;
 
 /// The offset of a node's getwork port from its RPC port. Networks with different RPC ports thus get
 /// different getwork ports too.
@@ -42,6 +49,15 @@ pub(super) struct Flags {
     /// Chain id; the project templates of Ethereum tools expect 31337 [default: random]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..CHAIN_ID_LIMIT))]
     chain_id: Option<u64>,
+    /// Add the accounts and contracts of a geth or Besu genesis, or a list of balances, as `synod init` does
+    #[arg(long, value_name = "FILE")]
+    alloc_file: Option<PathBuf>,
+    /// Decimal separator in the --alloc-file table, if it cannot be detected from the amounts
+    #[arg(long, value_parser = decimal_mark_parser(), ignore_case = true, value_name = "MARK", requires = "alloc_file")]
+    decimal: Option<Mark>,
+    /// The contents of `alloc_file`, once [`Self::read_alloc_file`] has run.
+    #[arg(skip)]
+    imported: Option<ImportedAccounts>,
     /// EVM hard fork to run [default: osaka]
     #[arg(long, value_parser = fork_parser())]
     pub(super) fork: Option<ForkName>,
@@ -94,6 +110,27 @@ fn parse_heartbeat(text: &str) -> Result<Span, String> {
 }
 
 impl Flags {
+    /// Reads the file of `--alloc-file`, if the flag was given.
+    pub(super) fn read_alloc_file(&mut self, context: &Context) -> Outcome<()> {
+        let Some(path) = &self.alloc_file else { return Ok(()) };
+        let mut allocation = Allocation::for_test_network(context);
+        allocation.add_file(path, self.decimal)?;
+        let contracts = std::mem::take(&mut allocation.contracts);
+        self.imported = Some(ImportedAccounts { balances: allocation.into_balances(), contracts });
+        Ok(())
+    }
+
+    /// Returns `--alloc-file` with its value, if the file's accounts differ from `has`.
+    fn differing_alloc_file(&self, has: &ImportedAccounts) -> Option<String> {
+        let path = self.alloc_file.as_ref().filter(|_| self.imported.as_ref() != Some(has))?;
+        let decimal = match self.decimal {
+            Some(Mark::Point) => " --decimal point",
+            Some(Mark::Comma) => " --decimal comma",
+            None => "",
+        };
+        Some(format!("--alloc-file {}{decimal}", shell_quote(path.display())))
+    }
+
     /// Returns the options for a new network: the defaults, overridden by these flags.
     pub(super) fn new_network_options(&self) -> Options {
         let ordering = self.ordering.unwrap_or(Ordering::Pbft);
@@ -112,6 +149,7 @@ impl Flags {
             spacing_seconds: 2,
             roomy: false,
             test_controls: false,
+            imported: ImportedAccounts::default(),
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,
@@ -152,6 +190,7 @@ impl Flags {
             spacing_seconds: self.spacing.unwrap_or(old.spacing_seconds),
             roomy: old.roomy,
             test_controls: old.test_controls || self.test_controls,
+            imported: self.imported.as_ref().unwrap_or(&old.imported).clone(),
             heartbeat: self.heartbeat.unwrap_or(if self.test_controls {
                 Span::default()
             } else {
@@ -285,6 +324,7 @@ impl Flags {
             value("--fork", self.fork, Some(has.fork.unwrap_or_default())),
             value("--code-bytes", self.code_bytes, Some(has.code_bytes.unwrap_or(DEFAULT_CODE_BYTES))),
             value("--seed", self.seed, has.seed),
+            self.differing_alloc_file(&has.imported).map(|flag| (flag, String::new())),
             switch("--closed", self.closed, has.consortium.closed),
             switch("--free", self.free, has.consortium.free),
             switch("--mintable", self.mintable, has.consortium.mintable),

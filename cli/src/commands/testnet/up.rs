@@ -76,7 +76,8 @@ impl Up {
         Self { flags, container: ContainerFlags::default() }
     }
 
-    pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+    pub(super) fn run(mut self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        self.flags.read_alloc_file(context)?;
         self.container.run(testnet, context, || {
             super::fault::run_and_report_ended_faults(testnet, context, || self.start(testnet, context))?;
             super::attack::warn_of_former_attackers(testnet, context);
@@ -236,7 +237,8 @@ fn stop_started_nodes(testnet: &Testnet, started: &Started) -> Outcome<()> {
 }
 
 impl Reset {
-    pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+    pub(super) fn run(mut self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        self.flags.read_alloc_file(context)?;
         self.confirm_loss_of_snapshots(testnet, context)?;
         if self.only || !testnet.is_running() {
             Listen::store(testnet.root(), None).map_err(to_failure)?;

@@ -1,5 +1,6 @@
 //! Tests `synod testnet`.
 
+mod alloc_file;
 mod attack;
 pub(crate) mod controls;
 mod faults;

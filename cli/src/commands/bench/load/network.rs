@@ -217,6 +217,7 @@ pub(crate) fn bench_testnet_options(ordering: Ordering, nodes: usize, sync: bool
         spacing_seconds: 2,
         roomy: true,
         test_controls: false,
+        imported: Default::default(),
         heartbeat: Span::default(),
         chain_id: None,
         fork: None,
