@@ -10,6 +10,7 @@ use synod_api::codes;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 
+use super::watchdog::Watchdog;
 use super::{logs, to_failure};
 use crate::client::interrupt;
 use crate::context::Context;
@@ -21,7 +22,7 @@ const IDLE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default, Args)]
 pub(super) struct ContainerFlags {
-    /// Stay in the foreground, print the nodes' logs, and stop the nodes on SIGTERM or Ctrl-C
+    /// Stay in the foreground, print the nodes' logs, and stop the nodes when this command ends or is killed
     #[arg(long)]
     foreground: bool,
     /// Serve the RPC and the explorer on 0.0.0.0 or :: until the network stops [default: 127.0.0.1]
@@ -59,12 +60,18 @@ impl ContainerFlags {
             return outcome;
         }
         let earlier = logs::Tails::at_ends(testnet);
+        let watchdog = Watchdog::start(testnet.root())?;
         let outcome = match start() {
             // A rejected command must not stop a network that was already running.
-            Err(refusal) if was_running => return Err(refusal),
+            Err(refusal) if was_running => {
+                watchdog.dismiss();
+                return Err(refusal);
+            }
             started => started.and_then(|()| follow_logs_until_stopped(testnet, context, earlier)),
         };
-        outcome.and(testnet.down(false).map(drop).map_err(to_failure))
+        let stopped = testnet.down(false).map(drop).map_err(to_failure);
+        watchdog.dismiss();
+        outcome.and(stopped)
     }
 
     fn apply_listen_flags(&self, testnet: &Testnet, context: &Context, is_running: bool) -> Outcome<()> {

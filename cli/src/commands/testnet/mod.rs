@@ -1,6 +1,7 @@
 //! `synod testnet`: runs a local network of real nodes.
 //!
 //! - [`up`] starts and resets the network, using [`flags`], and prints a [`summary`].
+//! - [`watchdog`] stops the network if `up --foreground` is killed.
 //! - [`time`] moves the network's time forward.
 //! - [`nodes`] shows, stops and starts nodes.
 //! - [`logs`] prints the nodes' logs.
@@ -33,6 +34,7 @@ mod soak;
 mod summary;
 mod time;
 mod up;
+mod watchdog;
 
 use std::path::PathBuf;
 
@@ -86,6 +88,13 @@ pub(crate) enum TestnetCommand {
         #[arg(long)]
         root: PathBuf,
     },
+    /// Run the watchdog process of --foreground (internal)
+    #[command(hide = true)]
+    Watchdog {
+        /// The test network's directory
+        #[arg(long)]
+        root: PathBuf,
+    },
 }
 
 impl TestnetCommand {
@@ -119,6 +128,7 @@ impl TestnetCommand {
             Self::Soak(soak) => soak.run(require_rpc_access(&testnet, context)?, context),
             Self::Proxy { root } => fault::run_proxy(&root),
             Self::Gateway { root } => gateway::run(&root),
+            Self::Watchdog { root } => watchdog::run(&root),
         }
     }
 }
