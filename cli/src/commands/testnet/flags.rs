@@ -86,16 +86,16 @@ pub(super) struct Flags {
     /// Derive the keys and the genesis salt from this seed, to make them reproducible
     #[arg(long)]
     seed: Option<u64>,
-    /// The first RPC port to try [default: 8545]
+    /// The first RPC port, which must be free [default: 8545, or the next free port]
     #[arg(long)]
     rpc_port: Option<u16>,
-    /// The first peer port to try [default: 30300]
+    /// The first peer port, which must be free [default: 30300, or the next free port]
     #[arg(long)]
     p2p_port: Option<u16>,
-    /// The first port to try for metrics and health checks [default: 9100]
+    /// The first port for metrics and health checks, which must be free [default: 9100, or the next free port]
     #[arg(long)]
     web_port: Option<u16>,
-    /// Under proof of work: the first port to try for getwork miners, such as minerd and cpuminer-opt [default: 9332,
+    /// Under proof of work: the first port for getwork miners, such as minerd and cpuminer-opt [default: 9332,
     /// shifted like --rpc-port from 8545]
     #[arg(long)]
     getwork_port: Option<u16>,

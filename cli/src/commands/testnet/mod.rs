@@ -1,6 +1,7 @@
 //! `synod testnet`: runs a local network of real nodes.
 //!
 //! - [`up`] starts and resets the network, using [`flags`], and prints a [`summary`].
+//! - [`requested_ports`] makes sure that the network gets the ports of those flags.
 //! - [`watchdog`] stops the network if `up --foreground` is killed.
 //! - [`time`] moves the network's time forward.
 //! - [`nodes`] shows, stops and starts nodes.
@@ -29,6 +30,7 @@ pub(crate) mod names;
 mod nodes;
 mod payer;
 mod reorg;
+mod requested_ports;
 mod snapshot;
 mod soak;
 mod summary;

@@ -1,26 +1,25 @@
 //! `synod testnet up` and `reset`. `up` starts the test network, and creates it first if needed. `reset`
 //! replaces it with a new network.
 
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use clap::Args;
 use synod_api::codes;
 use synod_node::miner::{Kernel, measure};
-use synod_node::network::listen;
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::gateway_process;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::{Started, Testnet};
 use synod_testnet::plan::{Options, Plan};
-use synod_testnet::ports::{self, Moved};
+use synod_testnet::ports::Moved;
 use synod_testnet::process::{LISTEN_VARIABLES, NODE_VARIABLES};
 use synod_types::genesis::DEFAULT_CODE_BYTES;
 
 use super::container::ContainerFlags;
 use super::flags::Flags;
 use super::nodes::{Done, client, responding_statuses};
+use super::requested_ports::{self, Mismatch};
 use super::summary::{Ready, Renewed};
 use super::to_failure;
 use crate::client::local_node::switch_network_command;
@@ -91,7 +90,11 @@ impl Up {
         let before = testnet.endpoints().ok();
         let options = match &existing {
             Some(made) => self.reconcile_flags(testnet, made)?,
-            None => prepare_new_options(&self.flags, self.flags.new_network_options())?,
+            None => {
+                let options = prepare_new_options(&self.flags, self.flags.new_network_options())?;
+                requested_ports::require_free(&self.flags, testnet, &options)?;
+                options
+            }
         };
         super::gateway::check_options(testnet, &options)?;
         let mut started = testnet.up(&options).map_err(to_failure)?;
@@ -108,6 +111,7 @@ impl Up {
                 return Err(refusal);
             }
         }
+        stop_unless_on_requested_ports(&self.flags, testnet, &started)?;
         drop(progress);
         report_changed_rpc_addresses(context, before.as_ref(), &started);
         warn_of_differences(&self.flags, &started, context);
@@ -134,16 +138,12 @@ impl Up {
         // Ignore errors here: startup repairs an interrupted restore, and reports any other damage.
         let Ok(endpoints) = endpoints else { return Ok(wanted) };
         flags.require_match_with_network(made, &endpoints)?;
+        requested_ports::require_free(flags, testnet, &wanted)?;
         if testnet.set_ports(&wanted).map_err(to_failure)? {
             return Ok(wanted);
         }
-        // If the requested port was taken at startup and still is, repeating the same command must succeed.
-        let is_lost = |(kind, _, port, _): &PortMismatch| {
-            ports::first_ports(made)[*kind] == *port
-                && listen::bind((Ipv4Addr::LOCALHOST, *port).into()).is_err()
-        };
-        let Some((_, flag, port, has)) =
-            mismatched_ports(flags, &endpoints).find(|mismatch| !is_lost(mismatch))
+        let Some(Mismatch { flag, requested, actual }) =
+            requested_ports::mismatches(flags, &endpoints).next()
         else {
             return Ok(wanted);
         };
@@ -151,7 +151,7 @@ impl Up {
             flags.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}")).collect();
         Err(Failure::failed(
             codes::OTHER_OPTIONS,
-            format!("the network runs on port {has}, so {flag} {port} cannot be applied"),
+            format!("the network runs on port {actual}, so {flag} {requested} cannot be applied"),
         )
         .hint(format!(
             "restart the network, which keeps its chain: synod testnet down && synod testnet up {}",
@@ -229,6 +229,14 @@ impl Up {
     }
 }
 
+fn stop_unless_on_requested_ports(flags: &Flags, testnet: &Testnet, started: &Started) -> Outcome<()> {
+    let obtained = requested_ports::require_obtained(flags, testnet, &started.endpoints);
+    if obtained.is_err() {
+        stop_started_nodes(testnet, started)?;
+    }
+    obtained
+}
+
 fn stop_started_nodes(testnet: &Testnet, started: &Started) -> Outcome<()> {
     if started.started.len() == started.endpoints.nodes.len() {
         return testnet.down(false).map(drop).map_err(to_failure);
@@ -259,6 +267,7 @@ impl Reset {
         if !testnet.is_running() {
             gateway_process::require_port(testnet.root(), &options).map_err(to_failure)?;
         }
+        requested_ports::require_free(&self.flags, testnet, &options)?;
         Plan::new(&options).map_err(to_failure)?;
         let before = testnet.endpoints().ok();
         testnet.remove().map_err(to_failure)?;
@@ -267,6 +276,7 @@ impl Reset {
         }
         let progress = context.output.progress("starting a new chain");
         let started = testnet.up(&prepare_new_options(&self.flags, options)?).map_err(to_failure)?;
+        stop_unless_on_requested_ports(&self.flags, testnet, &started)?;
         drop(progress);
         warn_of_differences(&self.flags, &started, context);
         context.output.result(&Renewed { started, before, changed_flags: self.flags.changed_flags(&old) });
@@ -303,22 +313,6 @@ fn prepare_new_options(flags: &Flags, mut options: Options) -> Outcome<Options> 
     Ok(options)
 }
 
-/// A port flag whose requested port the network does not use. The fields are the flag's index in
-/// `Flags::ports`, its name, the requested port, and the first node's actual port.
-type PortMismatch = (usize, &'static str, u16, u16);
-
-/// Returns the port flags whose values differ from the first node's actual ports.
-fn mismatched_ports(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = PortMismatch> {
-    let mut has = endpoints.nodes.first().map(ports::of_node).unwrap_or_default();
-    // With test controls, --rpc-port is the port of the gateway.
-    has[0] = endpoints.gateway.as_deref().and_then(ports::socket_address_of).or(has[0]);
-    flags.ports().into_iter().enumerate().filter_map(move |(kind, given)| {
-        let (flag, port) = given?;
-        let has = has[kind]?.port();
-        (port != has && port != 0).then_some((kind, flag, port, has))
-    })
-}
-
 /// Warns wherever the started network differs from what the user requested.
 fn warn_of_differences(flags: &Flags, started: &Started, context: &Context) {
     let pinned = context.wallet_directory().and_then(|wallet| Pin::new(&wallet).read()).unwrap_or_default();
@@ -340,12 +334,10 @@ fn warn_of_differences(flags: &Flags, started: &Started, context: &Context) {
             ));
         }
     }
-    let network = context.home().ok().and_then(|home| Folder::read_network(&home.testnet()).ok());
-    let edited_ports = network.map(|network| network.edited_ports).unwrap_or_default();
-    for (_, flag, port, has) in mismatched_ports(flags, &started.endpoints) {
-        let reason =
-            if edited_ports.contains(&has) { "is overridden by node0/node.toml" } else { "is taken" };
-        context.output.warning(format_args!("{flag} {port} {reason}, so node0 has port {has}"));
+    for Mismatch { flag, requested, actual } in requested_ports::mismatches(flags, &started.endpoints) {
+        context.output.warning(format_args!(
+            "{flag} {requested} is overridden by node0/node.toml, so node0 has port {actual}"
+        ));
     }
     report_moved_ports(context, started);
 }
