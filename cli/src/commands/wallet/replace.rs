@@ -89,7 +89,7 @@ impl Replacement {
         let key = unlock_key(context, &signer, &self.password)?;
         let mut payer = payment.lock_and_open_payer()?;
         let synchronised = match change {
-            Change::Bump { .. } => payer.synchronise_for_bump(id),
+            Change::Bump { .. } => payer.synchronise_for_bump(id, &key),
             Change::Cancel => payer.synchronise(),
         };
         synchronised.map_err(failure_with_hint)?;

@@ -235,6 +235,25 @@ fn a_lost_reference_is_not_submitted_again_while_the_transaction_that_may_have_p
 }
 
 #[test]
+fn a_lost_reference_is_not_submitted_again_if_only_one_of_the_two_transactions_has_a_tag() {
+    const UNTAGGED: &str = "--valid-until 1000000";
+    for (flag_here, flag_elsewhere) in [(UNTAGGED, ""), ("", UNTAGGED)] {
+        let fixture = WalletFixture::open(false);
+        let rent = reference_command(&fixture, 0, "rent");
+        fixture.set_proxy_mode(ProxyMode::Loses);
+        fixture.json(&(fixture.send_command(1) + " --wait submitted"));
+        let lost = fixture.json(&format!("{rent} {flag_here} --wait submitted"));
+        fixture.set_proxy_mode(ProxyMode::Forwards);
+        json_elsewhere(&fixture, &format!("{rent} {flag_elsewhere}"));
+
+        fixture.expect_error_code(&format!("wallet bump {}", lost["id"].as_str().unwrap()), "equal_payment");
+        fixture.json("wallet salvage --from dev1 --finish");
+        fixture.json(&reference_command(&fixture, 2, "other"));
+        assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
+    }
+}
+
+#[test]
 fn a_lost_reference_is_submitted_again_if_the_other_machine_has_paid_something_else() {
     let fixture = WalletFixture::open(false);
     json_elsewhere(&fixture, &fixture.send_command(2));

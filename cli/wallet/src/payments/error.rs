@@ -283,8 +283,7 @@ impl PaymentError {
             describe_equal_payment(journal.payment(other)),
             journal.status(other).label()
         );
-        let own_tag = journal.slot_of(payment).tag_of(payment.index);
-        let hint = if own_tag.is_some() && own_tag == journal.slot_of(other).tag_of(other.index) {
+        let hint = if journal.carries_reference_of(other, payment) {
             format!(
                 "that transaction has the same reference, so stop this one with `synod wallet cancel {id}`"
             )

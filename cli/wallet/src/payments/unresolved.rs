@@ -177,7 +177,12 @@ impl Payer<'_> {
             }
             journal.resolve(key, decision)
         })?;
-        if is_resolved { Ok(payment) } else { Err(no_decision_needed_error(id, self.journal().status(key))) }
+        if !is_resolved {
+            return Err(no_decision_needed_error(id, self.journal().status(key)));
+        }
+        // Once a plain payment is shown, its record no longer tells this decision from the wallet's own assumption.
+        self.store.skip_recorded_nonces()?;
+        Ok(payment)
     }
 
     /// Records that the equal `transaction` has made the ambiguous payment `id`. Returns the payment's state from

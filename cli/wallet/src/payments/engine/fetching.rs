@@ -275,9 +275,7 @@ impl Engine {
 
     /// Returns a recorded payment with another nonce that may have made the pending, named payment `key`, or is about to.
     pub(in crate::payments) fn rival_of(&self, journal: &Journal, key: PaymentKey) -> Option<PaymentKey> {
-        let tag = journal.slot_of(key).tag_of(key.index);
-        let has_same_tag =
-            |other: &PaymentKey| tag.is_some() && journal.slot_of(*other).tag_of(other.index) == tag;
+        let has_same_tag = |other: &PaymentKey| journal.carries_reference_of(*other, key);
         let same_reference = journal.slots().flat_map(Slot::keys).filter(has_same_tag);
         let mut others = same_reference.chain(journal.twins_of_pending(key));
         others.find(|other| other.nonce != key.nonce && self.is_made_or_held(journal, *other))

@@ -26,6 +26,19 @@ impl Journal {
     pub(in crate::payments) fn tag_of_reference(&self, payment: &Payment) -> Option<Tag> {
         Some(self.account.tag_key?.tag(payment.reference()?))
     }
+
+    /// Returns true if `other` carries the tag of the reference of `key`, whose own transactions may have none. Without
+    /// the key that derives tags, any tag on an equal payment counts.
+    pub(in crate::payments) fn carries_reference_of(&self, other: PaymentKey, key: PaymentKey) -> bool {
+        let payment = self.payment(key);
+        let (Some(carried), Some(_)) = (self.slot_of(other).tag_of(other.index), payment.reference()) else {
+            return false;
+        };
+        match self.slot_of(key).tag_of(key.index).or_else(|| self.tag_of_reference(payment)) {
+            Some(own) => own == carried,
+            None => self.payment(other).call == payment.call,
+        }
+    }
 }
 
 impl Engine {

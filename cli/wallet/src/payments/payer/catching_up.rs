@@ -51,11 +51,16 @@ impl Payer<'_> {
 
     /// Synchronises the journal before the payment `id` gets a higher fee. Fails if that payment has a name, which
     /// another machine may have paid.
-    pub fn synchronise_for_bump(&mut self, id: TransactionId) -> Result<(), PaymentError> {
+    pub fn synchronise_for_bump(
+        &mut self,
+        id: TransactionId,
+        signing_key: &AccountKey,
+    ) -> Result<(), PaymentError> {
         let Some(key) = self.journal().find(id).filter(|key| self.journal().payment(*key).origin.is_some())
         else {
             return self.synchronise();
         };
+        self.remember_tag_key(signing_key)?;
         self.skip_nonces_of_separate_network()?;
         self.begin(Settings { prepares_bump: Some(key), ..Settings::default() }, Vec::new());
         self.run(None)?;

@@ -99,6 +99,15 @@ impl<'a> Payer<'a> {
     pub fn dismiss_salvaged_payments(&mut self, salvaged: &Salvaged) -> Outcome<()> {
         let used_below = salvaged.used_below;
         self.store.update(|journal| {
+            // Once its twin is dismissed, another command would submit a lost name again, which the user has not repeated.
+            let has_twin = |key: &PaymentKey| !journal.twins_of_pending(*key).is_empty();
+            for key in Vec::from_iter(journal.unresolved().filter(has_twin)) {
+                journal.edit(key.nonce, |slot| {
+                    for attempt in slot.attempts.iter_mut().filter(|attempt| attempt.payment == key.index) {
+                        attempt.raw = None;
+                    }
+                });
+            }
             // Salvaged transactions that are still pending count, too.
             let pending = journal.slots_from(used_below).zip(used_below..);
             let pending_count = pending

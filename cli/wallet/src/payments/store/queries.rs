@@ -166,13 +166,18 @@ impl Store {
     /// Records that this wallet has used `nonces` for empty transactions outside the journal, so that no payment needs
     /// to fetch them.
     pub fn record_filler_nonces(&mut self, nonces: Range<u64>) -> Outcome<()> {
-        self.load_from(self.journal.account.first_unchecked_nonce())?;
+        self.skip_recorded_nonces()?;
         self.update(|journal| {
-            journal.skip_recorded_nonces();
             if nonces.contains(&journal.account.recorded_below) {
                 journal.account.recorded_below = nonces.end;
             }
         })
+    }
+
+    /// Stores that the nonces that the journal explains so far need no further check.
+    pub(crate) fn skip_recorded_nonces(&mut self) -> Outcome<()> {
+        self.load_from(self.journal.account.first_unchecked_nonce())?;
+        self.update(Journal::skip_recorded_nonces)
     }
 
     /// Returns true if a transaction that the journal lacks may have used a nonce below `end`.
