@@ -23,7 +23,7 @@ const SAMPLE: usize = 100;
 const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "sum", "summe", "gesamt", "gesamtsumme", "totale", "totaal"];
 /// The marks with which people comment out a row.
-const COMMENT_MARKS: [&str; 2] = ["#", "//"];
+const COMMENT_MARKS: [&str; 10] = ["#", "//", ";", "--", "/*", "%", "REM ", "<!--", "'#", "＃"];
 const ADD_A_HEADER: &str =
     "put a header above the payments, with the titles to, amount and, optionally, note";
 
@@ -39,8 +39,10 @@ pub(super) struct Layout {
     pub(super) to: usize,
     /// The other columns with a recipient's title. They may hold labels, but must not name another account.
     pub(super) other_recipients: Vec<usize>,
-    /// The column that is titled `name`.
-    pub(super) name: Option<usize>,
+    /// The columns with the recipient's name, most likely first. They must not name another account either.
+    pub(super) names: Vec<usize>,
+    /// The columns that describe the payer.
+    pub(super) payers: Vec<usize>,
     pub(super) amount: usize,
     pub(super) note: Option<usize>,
     /// The meaning of each column of the payment list, such as note or token address, where it is known.
@@ -103,6 +105,10 @@ impl Layout {
         let (column, cell) = row.cells().enumerate().find(|(_, cell)| !cell.is_empty())?;
         let cell = trim_pasted(cell);
         let mark = COMMENT_MARKS.into_iter().find(|mark| cell.starts_with(mark))?;
+        // Dashes alone are a common placeholder for an empty cell.
+        if cell.chars().all(|character| character == '-') {
+            return None;
+        }
         // A recipient such as `#N/A` is a spreadsheet's error, and is reported as an unknown name.
         let rest = cell[mark.len()..].trim();
         (column != self.to || rest.is_empty() || reader.is_recipient(rest)).then_some(mark)
@@ -158,7 +164,8 @@ impl Layout {
             width: header.width(),
             to,
             other_recipients,
-            name: titles.name_column(),
+            names: titles.name_columns(),
+            payers: Titles::with_camel_case_split(header).payer_columns(),
             amount,
             note: roles.iter().position(|role| *role == Role::Note),
             roles,
@@ -274,14 +281,31 @@ fn find_amount_column(
                 below.iter().map(|row| row.cell(column)).filter(|cell| !cell.is_empty()).peekable();
             cells.peek().is_some() && cells.all(|cell| !cell.contains(char::is_numeric))
         };
-        let rivals = titles.rival_amount_columns(amount, reader.units);
-        columns.extend(rivals.into_iter().filter(|column| !holds_only_text(*column)));
+        let holds_numbers = |column: usize| {
+            let mut cells = below.iter().map(|row| row.cell(column));
+            cells.any(|cell| Number::looks_like_amount(cell, reader.units) && !is_date(cell))
+        };
+        let mut rivals = BTreeSet::new();
+        for titles in [titles, &Titles::with_camel_case_split(header)] {
+            let by_title = titles.rival_amount_columns(amount, reader.units);
+            rivals.extend(by_title.into_iter().filter(|column| !holds_only_text(*column)));
+            rivals
+                .extend(titles.sum_columns(reader.units).into_iter().filter(|column| holds_numbers(*column)));
+        }
+        rivals.remove(&amount);
+        columns.extend(rivals);
     }
     match columns[..] {
         [amount] => Ok(amount),
         _ => Err(rival_titles_error(header, columns, "amounts")
             .hint("keep the column to pay, and delete the others or give them a title such as info")),
     }
+}
+
+/// Returns true for a date such as `2026-03-31` or `31.3.26`, but not for the amount `1.234.567`.
+fn is_date(cell: &str) -> bool {
+    let parts: Vec<&str> = cell.split(['-', '/', '.']).collect();
+    matches!(parts[..], [first, middle, _] if !first.is_empty() && middle.len() <= 2)
 }
 
 fn rival_titles_error(header: &Record, mut columns: Vec<usize>, content: &str) -> Failure {

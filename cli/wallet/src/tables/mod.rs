@@ -260,7 +260,7 @@ impl<'a> Reader<'a> {
         Some(Candidate { number, to, amount, note, name })
     }
 
-    /// Returns the column with the recipient's name: the one titled `name`, or else a `recipient` column of labels.
+    /// Returns the column with the recipient's name: one with a title such as `name`, or else a `recipient` column of labels.
     fn name_column(&self, layout: &Layout, record: &Record) -> Option<usize> {
         if !self.keeps_names {
             return None;
@@ -269,7 +269,7 @@ impl<'a> Reader<'a> {
             layout.title(*column).is_some_and(|title| !title.to_lowercase().contains("address"))
                 && !is_address_like(record.cell(*column))
         };
-        layout.name.or_else(|| layout.other_recipients.iter().copied().find(holds_label))
+        layout.names.first().copied().or_else(|| layout.other_recipients.iter().copied().find(holds_label))
     }
 
     /// Rejects a row whose cells do not line up with the table's columns, or that is not a payment.
@@ -344,13 +344,21 @@ impl<'a> Reader<'a> {
     fn recipient_of_row(&self, layout: &Layout, record: &Record) -> Outcome<Address> {
         let cell = record.cell(layout.to);
         let to = self.recipient(cell)?;
-        for &column in &layout.other_recipients {
-            let other_cell = record.cell(column);
+        for (column, role, other_cell) in layout.other_cells(record) {
             // Beside a standard column of addresses, a `wallet` column of addresses may well be the payer's.
-            if is_address_like(cell) && is_address_like(other_cell) || !self.is_recipient(other_cell) {
+            let other_address = address_with_optional_prefix(other_cell);
+            if is_address_like(cell) && (other_address.is_some() || is_address_like(other_cell)) {
                 continue;
             }
-            let other = self.recipient(other_cell)?;
+            let names_recipient = layout.other_recipients.contains(&column) || layout.names.contains(&column);
+            let has_no_meaning =
+                role == Role::Ignored && layout.note != Some(column) && !layout.payers.contains(&column);
+            let other = match other_address {
+                // Whatever its title, this column may hold the contact's new address.
+                Some(address) if names_recipient || has_no_meaning => self.recipient(&address)?,
+                None if names_recipient && self.is_recipient(other_cell) => self.recipient(other_cell)?,
+                _ => continue,
+            };
             if other != to {
                 let message = format!(
                     "{} means {}, but {} means {}",
@@ -360,8 +368,8 @@ impl<'a> Reader<'a> {
                     format_address(&other)
                 );
                 return Err(Failure::usage(codes::BAD_ROW, message).hint(
-                    "check which address is right; then correct the row or the wallet's contact, or give the column \
-                     that is not to be paid a title such as info",
+                    "check which address is right; then correct the row or the wallet's contact, or delete the \
+                     column that is not to be paid",
                 ));
             }
         }
@@ -413,6 +421,17 @@ fn is_one_number(cell: &str) -> bool {
 fn is_address_like(cell: &str) -> bool {
     let text = trim_pasted(cell);
     text.starts_with("0x") && text.chars().all(char::is_alphanumeric) || is_mangled_address(&text)
+}
+
+/// Returns the text of the address that a cell is meant to hold, and adds a missing `0x`.
+fn address_with_optional_prefix(cell: &str) -> Option<String> {
+    let text = trim_pasted(cell);
+    if text.len() == 40 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Some(format!("0x{text}"));
+    }
+    // A transaction id is no address, but an address that lacks a digit is a mistyped one.
+    let is_address = is_address_like(cell) && (is_mangled_address(&text) || (38..=46).contains(&text.len()));
+    is_address.then_some(text)
 }
 
 /// Shortens and quotes a cell's text for use in a message.

@@ -204,7 +204,12 @@ fn token_amounts_are_in_the_smallest_unit_if_their_title_says_so() {
 
 #[test]
 fn a_name_is_kept_apart_from_the_note() {
-    for (header, name) in [("Name,Wallet", "Ann Lee"), ("Recipient,Wallet", "Ann Lee"), ("Address,To", "")] {
+    for (header, name) in [
+        ("Name,Wallet", "Ann Lee"),
+        ("Recipient,Wallet", "Ann Lee"),
+        ("Recipient name,Recipient address", "Ann Lee"),
+        ("Address,To", ""),
+    ] {
         let table = table(&format!("{header},Amount,Note\nAnn Lee,@a,7,March"), None).unwrap();
         assert_eq!([&table.rows[0].name, &table.rows[0].note], [name, "March"], "{header}");
         assert_eq!(table.ignored.is_empty(), !name.is_empty(), "{header}");
@@ -254,4 +259,63 @@ fn unknown_column_titles_are_reported_with_the_expected_titles() {
         ["payee", "points", "\"to\"", "\"amount\""].iter().all(|title| message.contains(title)),
         "{message}"
     );
+}
+
+#[test]
+fn a_known_name_must_match_an_address_in_any_column() {
+    let titles = ["WalletAddress", "New wallet", "SYN address", "Wallet ID", "Account", "Wallet"];
+    let headers = titles.map(|title| format!("Recipient,{title}"));
+    for header in &headers {
+        for prefix_length in [0, 2] {
+            let read = |address: &str| {
+                read_with(&format!("{header},Amount\nBob,{},5", &address[prefix_length..]), None)
+            };
+            assert!(read(A).unwrap_err().to_string().contains("means 0x3054"), "{header}");
+            assert_eq!(read(B).unwrap()[0].to.to_string(), B, "{header}");
+        }
+    }
+    for header in ["Recipient name,Recipient address", "Name,Wallet", "Payee,Address"] {
+        let error = read_with(&format!("{header},Amount\nBob,@a,5"), None).unwrap_err();
+        assert!(error.to_string().contains("means 0x5aAe"), "{header}");
+    }
+    let transaction_id = format!("0x{}", "ab".repeat(32));
+    for (title, cell) in
+        [("From", A), ("senderAddress", A), ("Note", A), ("Token", "@g"), ("Last id", &transaction_id)]
+    {
+        let rows = read_with(&format!("To,{title},Amount\nBob,{cell},5"), None).unwrap();
+        assert_eq!(rows[0].to.to_string(), B, "{title}");
+    }
+}
+
+#[test]
+fn a_numeric_column_that_could_be_the_sum_to_pay_is_a_rival() {
+    let rivals = "NetAmount,netAmount,Net amt,Net amounts,Net wage,Net wages,Net income,Net after tax,Net 2026,\
+        Net pay March 2026,Netto,To pay,Payable,Payment,Take-home pay,Take home,Due,Outstanding,Balance due,Total";
+    for title in rivals.split(',') {
+        for amount in ["Amount", "Gross amount"] {
+            let error = read_with(&format!("to,{amount},Tax,{title}\n@a,100,20,80"), None).unwrap_err();
+            assert!(error.to_string().contains("hold amounts"), "{title}: {error}");
+        }
+    }
+    for (title, cell) in [
+        ("Due date", "20260331"),
+        ("Due", "31.3.2026"),
+        ("Due", "2026-03-31"),
+        ("Payment", "monthly"),
+        ("Payment reference", "17"),
+        ("taxAmount", "20"),
+        ("Total tax", "20"),
+        ("Total (USD)", "20"),
+    ] {
+        assert_eq!(amounts(&format!("to,Amount,{title}\n@a,100.5,{cell}"), None), ["100.5"], "{title}");
+    }
+}
+
+#[test]
+fn a_row_that_begins_with_any_comment_mark_is_rejected() {
+    for mark in ["; ", "-- ", "/* ", "%", "REM ", "<!-- ", "'#", "＃"] {
+        let error = read_with(&format!("id,to,amount\n1,@a,5\n{mark}2,@b,7"), None).unwrap_err();
+        assert!(error.to_string().contains("row 3: this row begins with"), "{mark}: {error}");
+    }
+    assert_eq!(amounts("id;to;amount\n;@a;5\n--;@b;7\nREMY;@b;8", None), ["5", "7", "8"]);
 }

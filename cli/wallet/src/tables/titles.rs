@@ -11,6 +11,15 @@ const RECIPIENTS: &[&str] =
 /// The titles that other tools use for the recipient column. They apply only if no title from `RECIPIENTS` is
 /// present.
 const RECEIVERS: &[&str] = &["receiver", "wallet", "receiver address"];
+/// The titles of a column with the recipient's name, in order of preference. Such a column never selects an account.
+const NAMES: &[&str] =
+    &["recipient name", "receiver name", "payee name", "beneficiary name", "name", "payee", "beneficiary"];
+/// The words that mark a column as the payer's.
+const PAYERS: &str = "from sender payer source";
+/// The words that make a column of numbers a possible sum to pay, if its title has no unknown word.
+const SUMS: &str = "net netto amt amounts payout payable payment due outstanding owed total takehome";
+/// The words that may accompany one of `SUMS`, besides `PLAIN_WORDS`.
+const SUM_DETAILS: &str = "wage wages income earnings balance sum grand take home after";
 /// The words that may appear in the amount column's title without naming a unit. Any other word is treated as
 /// a unit.
 const PLAIN_WORDS: &str = "amount value a approved at be bonus claim claimed due final for gross in invoice invoiced month \
@@ -62,6 +71,16 @@ impl Titles {
         Self(row.cells().take(row.filled_width()).map(title).collect())
     }
 
+    /// Like [`Self::of`], but also splits a title such as `netAmount` into words. These titles serve only to reject
+    /// a table, and never select a column.
+    pub(super) fn with_camel_case_split(row: &Record) -> Self {
+        let title = |cell| {
+            let spaced = split_camel_case(&trim_pasted(cell)).to_lowercase();
+            words(&spaced).collect::<Vec<_>>().join(" ")
+        };
+        Self(row.cells().take(row.filled_width()).map(title).collect())
+    }
+
     /// Ranks this row as a header candidate, where the lowest rank wins. Returns `None` if the row is not a
     /// header.
     pub(super) fn header_rank(&self) -> Option<usize> {
@@ -83,9 +102,32 @@ impl Titles {
             .map(|names| Vec::from_iter(names.iter().flat_map(|name| self.columns(|title| title == *name))))
     }
 
-    /// Returns the column that is titled `name`.
-    pub(super) fn name_column(&self) -> Option<usize> {
-        self.columns(|title| title == "name").first().copied()
+    /// Returns the columns with the recipient's name, most likely first.
+    pub(super) fn name_columns(&self) -> Vec<usize> {
+        NAMES.iter().flat_map(|name| self.columns(|title| title == *name)).collect()
+    }
+
+    /// Returns the columns that describe the payer, such as `from` or `sender address`.
+    pub(super) fn payer_columns(&self) -> Vec<usize> {
+        self.columns(|title| words(title).any(|word| list_contains_word(PAYERS, word)))
+    }
+
+    /// Returns the columns with a title such as `Net wage` or `Due`, which could be paid if they hold numbers.
+    pub(super) fn sum_columns(&self, own: &Units) -> Vec<usize> {
+        let is_known = |word: &str| {
+            [PLAIN_WORDS, SUMS, SUM_DETAILS].iter().any(|list| list_contains_word(list, word))
+                || word.bytes().all(|byte| byte.is_ascii_digit())
+                || own.decimals_of(word).is_some()
+        };
+        self.columns(|title| {
+            let names_sum = words(title).any(|word| list_contains_word(SUMS, word))
+                || ["to pay", "to be paid", "take home", "after tax"]
+                    .iter()
+                    .any(|phrase| title.contains(phrase));
+            // In any other position, `tax` makes the column a charge, as in `tax due`.
+            let title = title.replace("after tax", "").replace("net of tax", "");
+            names_sum && words(&title).all(is_known)
+        })
     }
 
     /// Returns the columns that may hold the amounts.
@@ -231,6 +273,17 @@ pub(super) fn is_like_a_symbol(text: &str) -> bool {
 pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     let is_between = |character: char| character.is_whitespace() || "_-:.*/#\"()[]".contains(character);
     text.split(is_between).filter(|word| !word.is_empty())
+}
+
+fn split_camel_case(text: &str) -> String {
+    let mut spaced = String::new();
+    for character in text.chars() {
+        if character.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+            spaced.push(' ');
+        }
+        spaced.push(character);
+    }
+    spaced
 }
 
 fn list_contains_word(list: &str, word: &str) -> bool {
