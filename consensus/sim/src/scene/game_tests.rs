@@ -157,7 +157,9 @@ const RECOVERY_TIMEOUTS: usize = 16;
 
 /// Ends the faults of a game, except that member `down` stays down. Then submits Z to the running members, and
 /// plays only timeouts and deliveries. Returns the script as an error unless all of these members decide Z.
-fn recover(mut script: String, down: Option<usize>) -> Result<(), String> {
+///
+/// If `loses_first_round` is true, all messages up to each member's first timeout are lost.
+fn recover(mut script: String, down: Option<usize>, loses_first_round: bool) -> Result<(), String> {
     let position = played(&script);
     let running: Vec<usize> = (0..position.states.len()).filter(|member| Some(*member) != down).collect();
     for offer in &position.moves {
@@ -172,6 +174,14 @@ fn recover(mut script: String, down: Option<usize>) -> Result<(), String> {
         }
     }
     script += &format!("\nsubmit Z to {}", list(&running));
+    if loses_first_round {
+        for member in &running {
+            script += &format!("\ntimeout {member}");
+        }
+        while let Some(offer) = played(&script).moves.into_iter().find(|offer| offer.verb == "drop") {
+            script += &format!("\n{}", offer.line);
+        }
+    }
     for member in running.iter().cycle().take(RECOVERY_TIMEOUTS) {
         script += &format!("\ntimeout {member}\nrun");
         let states = played(&script).states;
@@ -194,7 +204,9 @@ fn check_recovery(seeds: std::ops::Range<u64>) {
             });
             // Three of every four games keep one member down.
             let down = Some(seed as usize % 4).filter(|member| *member < 3);
-            stuck_games.extend(recover(script, down).err());
+            for loses_first_round in [false, true] {
+                stuck_games.extend(recover(script.clone(), down, loses_first_round).err());
+            }
         }
     }
     assert!(stuck_games.is_empty(), "Z is not decided in\n{}", stuck_games.join("\n\n"));
@@ -209,6 +221,13 @@ fn timeouts_and_deliveries_alone_decide_a_value_after_a_random_game() {
 #[ignore = "long: .ci/long runs it"]
 fn timeouts_and_deliveries_alone_decide_a_value_after_many_random_games() {
     check_recovery(seed_range(40));
+}
+
+#[test]
+fn a_complaint_that_has_expired_at_its_receiver_is_renewed() {
+    let script = "protocol bpcon\nsubmit A to 0\ndrop PRE-PREPARE from 0 to 1\ncrash 3\ncrash 2\nsubmit B to 1\n\
+        timeout 0\nrun\ntimeout 1";
+    assert_eq!(recover(script.to_owned(), Some(3), false), Ok(()));
 }
 
 #[test]

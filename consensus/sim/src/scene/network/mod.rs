@@ -3,7 +3,8 @@
 //!
 //! Disk writes are instant, and housekeeping messages such as heartbeats arrive immediately. There is one
 //! clock, but a member's timers fire only in its `timeout` and `repeat` steps. Retransmissions are dropped if
-//! they are redundant, or during a `timeout` step. The asynchronous model allows all of this.
+//! they are redundant, or during a `timeout` step. The asynchronous model allows all of this, as long as no message
+//! is dropped for ever. A `timeout` step that yields nothing new therefore ends with a retransmission.
 
 mod injection;
 mod possible_moves;
@@ -149,6 +150,8 @@ pub(super) struct Network<H: Host> {
     /// True if a protocol message other than housekeeping (such as a heartbeat) has been sent in this step.
     has_news: bool,
     lost_repeats: Lost,
+    /// True if a retransmission has been dropped in this step.
+    has_lost_repeat: bool,
 }
 
 impl<H: Host + 'static> Network<H> {
@@ -166,6 +169,7 @@ impl<H: Host + 'static> Network<H> {
             sent: BTreeMap::new(),
             has_news: false,
             lost_repeats: Lost::Needless,
+            has_lost_repeat: false,
         };
         (0..count).for_each(|at| network.start(at, log));
         network.process_queued_inputs(log)?;
@@ -340,6 +344,7 @@ impl<H: Host> Network<H> {
         }
         let flight = InFlight { from, to, message, text, ticket, is_delayed: false };
         if is_lost {
+            self.has_lost_repeat = true;
             flight.mark(Kind::Lose, log);
         } else if is_chore {
             self.work.push_back(Work::Deliver(flight));

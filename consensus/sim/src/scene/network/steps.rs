@@ -89,8 +89,26 @@ impl<H: Host> Network<H> {
         for at in members {
             log.note(Kind::Act, *at, if is_timeout { "waits for a timeout" } else { "tries again" });
         }
-        let mut end = self.now.plus_ms(WAIT_LIMIT * 1000);
         self.lost_repeats = if is_timeout { Lost::All } else { Lost::None };
+        self.fire_timers_until_news(members, log)?;
+        if !self.has_news && self.has_lost_repeat {
+            // The receiver may have lost or forgotten the first copy, as it forgets a complaint. If every later copy
+            // were dropped too, no timeout could ever help.
+            self.lost_repeats = Lost::None;
+            self.fire_timers_until_news(members, log)?;
+        }
+        if self.has_news {
+            return Ok(());
+        }
+        for at in members.iter().copied() {
+            log.note(Kind::Know, at, format!("has nothing new to send, even after {WAIT_LIMIT} seconds"));
+            self.log_wait_reason(at, log);
+        }
+        Ok(())
+    }
+
+    fn fire_timers_until_news(&mut self, members: &[usize], log: &mut Log) -> Result<(), String> {
+        let mut end = self.now.plus_ms(WAIT_LIMIT * 1000);
         for _ in 0..INPUTS {
             let due = |at: &usize| Some((self.members[*at].running.as_ref()?.0.wake_at()?, *at));
             let Some((due, at)) = members.iter().filter_map(due).min().filter(|(due, _)| *due <= end) else {
@@ -103,13 +121,6 @@ impl<H: Host> Network<H> {
             if self.has_news {
                 end = self.now;
             }
-        }
-        if self.has_news {
-            return Ok(());
-        }
-        for at in members.iter().copied() {
-            log.note(Kind::Know, at, format!("has nothing new to send, even after {WAIT_LIMIT} seconds"));
-            self.log_wait_reason(at, log);
         }
         Ok(())
     }
@@ -207,6 +218,7 @@ impl<H: Host> Stage for Network<H> {
 
     fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String> {
         self.has_news = false;
+        self.has_lost_repeat = false;
         self.lost_repeats = Lost::Needless;
         match action {
             Move::Deliver(filter) => self.deliver(&self.selected_flights(filter)?, log)?,
