@@ -100,7 +100,7 @@ keys! {
         "`idle` mines only with the CPU time that other programs leave; `normal` shares the CPU with them", "", "SYNOD_MINE_PRIORITY";
     mining.reward_to: "the account that receives the mining rewards or, under a committee, the tips", "--reward-to", "SYNOD_REWARD_TO";
     mining.allow_unsafe_recipient:
-        "outside test networks, accept the zero address or a public test account as `reward_to`", "--allow-unsafe-recipient", "";
+        "outside test networks, accept the zero address or a public test account for mining rewards", "--allow-unsafe-recipient", "";
     getwork.enabled: "serve external miners over the `getwork` protocol", "--getwork-listen", "";
     getwork.listen: "the listen address for `getwork` miners", "--getwork-listen", "SYNOD_GETWORK_LISTEN";
     getwork.user: "the user name whose rewards go to `getwork.reward_to`", "", "";

@@ -7,6 +7,7 @@
 //!
 //! Credentials are compared as hashes in constant time, so response times reveal nothing about them.
 
+use synod_api::recipient::UnsafeRecipient;
 use synod_types::address::parse_address;
 use synod_types::hash::sha256;
 use synod_types::{Address, B256};
@@ -20,6 +21,7 @@ pub(super) struct Credentials {
     user: B256,
     password: B256,
     reward_to: Option<Address>,
+    allows_unsafe_recipient: bool,
 }
 
 /// The reason why a miner's request is denied.
@@ -29,15 +31,22 @@ pub(super) enum Denied {
     Unknown,
     /// The credentials are right, but there is no address for the reward.
     NoReward,
+    /// The password is right, but the user name is an address at which the reward would be lost.
+    Unsafe(UnsafeRecipient),
 }
 
 impl Credentials {
     /// Hashes the configured credentials. `reward_to` receives the rewards of the configured user.
-    pub(super) fn new(config: &GetworkConfig, reward_to: Option<Address>) -> Self {
+    pub(super) fn new(
+        config: &GetworkConfig,
+        reward_to: Option<Address>,
+        allows_unsafe_recipient: bool,
+    ) -> Self {
         Self {
             user: digest(config.user.as_bytes()),
             password: digest(config.password.as_str().as_bytes()),
             reward_to,
+            allows_unsafe_recipient,
         }
     }
 
@@ -54,7 +63,10 @@ impl Credentials {
         let address = str::from_utf8(without_worker).ok().and_then(|text| parse_address(text).ok());
         match (is_password, is_user, address) {
             (true, true, _) => self.reward_to.ok_or(Denied::NoReward),
-            (true, false, Some(address)) => Ok(address),
+            (true, false, Some(address)) => match UnsafeRecipient::of(address, false) {
+                Some(reason) if !self.allows_unsafe_recipient => Err(Denied::Unsafe(reason)),
+                _ => Ok(address),
+            },
             _ => Err(Denied::Unknown),
         }
     }
@@ -77,7 +89,17 @@ mod tests {
             password: Password::new("a:b"),
             ..GetworkConfig::default()
         };
-        Credentials::new(&config, reward_to)
+        Credentials::new(&config, reward_to, false)
+    }
+
+    #[test]
+    fn an_unsafe_address_is_denied_as_a_user_name_unless_it_is_allowed() {
+        // 0x0000000000000000000000000000000000000000:a:b
+        let zero = b"Basic MHgwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwOmE6Yg==";
+        let strict = credentials(None);
+        assert_eq!(strict.authenticate(Some(zero)), Err(Denied::Unsafe(UnsafeRecipient::Zero)));
+        let lenient = Credentials { allows_unsafe_recipient: true, ..strict };
+        assert_eq!(lenient.authenticate(Some(zero)), Ok(Address::ZERO));
     }
 
     #[test]

@@ -18,6 +18,7 @@ use hyper::header::{self, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use serde_json::{Value, json};
+use synod_api::recipient::UnsafeRecipient;
 use synod_types::Address;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -115,10 +116,12 @@ struct ServerState<B> {
 impl GetworkServer {
     /// Starts the server in the current tokio runtime. `reward_to` is paid for the work of the configured
     /// user. Extra nonces begin at `first_extra_nonce`, which should be random. `connections` limits the open
-    /// connections.
+    /// connections. Unless `allows_unsafe_recipient` is true, a miner cannot log in with a public test account or the
+    /// zero address.
     pub async fn start<B: Backend>(
         config: &GetworkConfig,
         reward_to: Option<Address>,
+        allows_unsafe_recipient: bool,
         first_extra_nonce: u64,
         connections: usize,
         backend: Arc<B>,
@@ -132,7 +135,7 @@ impl GetworkServer {
         }
         let server_state = Arc::new(ServerState {
             dispatcher: Dispatcher::new(backend, first_extra_nonce),
-            credentials: Credentials::new(config, reward_to),
+            credentials: Credentials::new(config, reward_to, allows_unsafe_recipient),
             wrong_passwords: Rates::new(WRONG_PASSWORDS, WRONG_PASSWORDS_HERE),
             requests: Rates::new(REQUESTS, REQUESTS_HERE),
         });
@@ -319,6 +322,19 @@ impl<B: Backend> ServerState<B> {
                 StatusCode::FORBIDDEN,
                 "there is no address for the reward: set getwork.reward_to in node.toml, or use an address \
                  as the user name\n",
+            ))),
+            Err(Denied::Unsafe(reason)) => Err(Box::new(plain_text_response(
+                StatusCode::FORBIDDEN,
+                match reason {
+                    UnsafeRecipient::PublicKey(_) => {
+                        "the user name is a public test account, so anybody could take the reward: use an address of \
+                         your own, or set mining.allow_unsafe_recipient in node.toml\n"
+                    }
+                    UnsafeRecipient::Zero => {
+                        "the user name is the zero address, so the reward would be lost: use an address of your own, \
+                         or set mining.allow_unsafe_recipient in node.toml\n"
+                    }
+                },
             ))),
             Err(Denied::Unknown) => {
                 self.wrong_passwords.try_take_token(address);

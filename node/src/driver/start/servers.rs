@@ -30,7 +30,8 @@ impl NodeServers {
     ) -> Result<Self, NodeError> {
         let running = AnyBackend::Running(Arc::clone(&backend));
         let rpc = RpcServer::start(opening.rpc(), Arc::new(running)).await?;
-        let getwork = serve_getwork(opening.config, opening.shares, &backend).await?;
+        let getwork =
+            serve_getwork(opening.config, opening.genesis.testnet, opening.shares, &backend).await?;
         registry.register_collector(Box::new(NodeFigures(Arc::clone(&backend))));
         registry.register_collector(Box::new(HealthFigures(Arc::clone(&backend))));
         if let Some(getwork) = &getwork {
@@ -69,6 +70,7 @@ fn probes(backend: Arc<NodeBackend>) -> Probes {
 
 async fn serve_getwork<B: Backend>(
     config: &Config,
+    is_testnet: bool,
     shares: Shares,
     backend: &Arc<B>,
 ) -> Result<Option<GetworkServer>, NodeError> {
@@ -76,11 +78,19 @@ async fn serve_getwork<B: Backend>(
         return Ok(None);
     }
     let reward_to = config.getwork.reward_to.or(config.mining.reward_to);
+    let allows_unsafe_recipient = is_testnet || config.mining.allow_unsafe_recipient;
     let first_extra_nonce = u64::from_be_bytes(random_bytes::<8>()?);
     let config = &config.getwork;
     let connections = shares.getwork;
-    let server =
-        GetworkServer::start(config, reward_to, first_extra_nonce, connections, Arc::clone(backend)).await?;
+    let server = GetworkServer::start(
+        config,
+        reward_to,
+        allows_unsafe_recipient,
+        first_extra_nonce,
+        connections,
+        Arc::clone(backend),
+    )
+    .await?;
     tracing::info!(address = %server.address(), user = %config.user, "getwork: ready for miners");
     Ok(Some(server))
 }
