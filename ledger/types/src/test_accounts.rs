@@ -32,6 +32,20 @@ pub const WELL_KNOWN: [Address; 10] = [
     address!("a0Ee7A142d267C1f36714E4a8F75612F20a79720"),
 ];
 
+/// Hardhat's accounts 10 to 19. Their keys are as public as the first ten, but test networks do not fund them.
+const UNFUNDED_WELL_KNOWN: [Address; 10] = [
+    address!("Bcd4042DE499D14e55001CcbB24a551F3b954096"),
+    address!("71bE63f3384f5fb98995898A86B02Fb2426c5788"),
+    address!("FABB0ac9d68B0B445fB7357272Ff202C5651694a"),
+    address!("1CBd3b2770909D4e10f157cABC84C7264073C9Ec"),
+    address!("dF3e18d64BC6A983f673Ab319CCaE4f1a57C7097"),
+    address!("cd3B766CCDd6AE721141F452C550Ca635964ce71"),
+    address!("2546BcD3c84621e976D8185a91A922aE77ECEc30"),
+    address!("bDA5747bFD65F08deb54cb465eB87D40e51B197E"),
+    address!("dD2FD4581271e230360230F9337D5c0430Bf44C0"),
+    address!("8626f6940E2eb28930eFb4CeF49B2d1F2C9C1199"),
+];
+
 /// Returns the secret key of the test account `dev<index>`.
 pub fn dev_key(index: u8) -> SecretKey {
     SecretKey::from_seed(&sha256(&[b"synod/testnet/dev/v1", &[index]]).0)
@@ -51,7 +65,9 @@ pub fn dev_accounts() -> Vec<(String, Address)> {
 /// Returns true if `address` is a test account whose secret key is publicly known, so that anyone can spend
 /// its funds.
 pub fn is_public(address: &Address) -> bool {
-    WELL_KNOWN.contains(address) || DEV.iter().any(|(_, dev)| dev == address)
+    WELL_KNOWN.contains(address)
+        || UNFUNDED_WELL_KNOWN.contains(address)
+        || DEV.iter().any(|(_, dev)| dev == address)
 }
 
 /// Returns all funded test accounts with their initial balances, in wei.

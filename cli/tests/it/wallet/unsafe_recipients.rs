@@ -36,6 +36,7 @@ fn every_command_that_pays_refuses_an_unsafe_recipient_even_with_force() {
     for (to, code) in [
         (WELL_KNOWN[0], "dev_account"),
         (dev_accounts()[9].1, "dev_account"),
+        ("0x8626f6940E2eb28930eFb4CeF49B2d1F2C9C1199".parse().unwrap(), "dev_account"),
         (Address::ZERO, "zero_address"),
     ] {
         write_list(&home, &[person(0), to]);
@@ -131,4 +132,15 @@ fn the_library_refuses_a_new_payment_to_an_unsafe_recipient_but_reports_a_signed
         pay(open().with_unsafe_recipients()).unwrap()
     });
     assert_eq!(pay(open()).unwrap(), receipt);
+}
+
+#[test]
+fn an_allowance_for_a_public_key_is_refused_but_can_be_revoked() {
+    let (_node, home) = real_network();
+    let approve = |amount: u8| {
+        let data = format!("0x095ea7b3{:0>64}{amount:064x}", alloy_primitives::hex::encode(WELL_KNOWN[0]));
+        run(&home, &format!("contract send {} {data} --from alice --force", person(1)))
+    };
+    assert_eq!(approve(1).error_code(2), "dev_account");
+    assert!(!approve(0).stderr.contains("dev_account"));
 }

@@ -27,6 +27,9 @@ use crate::session::pages::{PAGE, Pages};
 /// page is small, because most recipients appear in the newest entries.
 const SEARCHED: [u32; 3] = [50, PAGE - 50, PAGE];
 
+/// The selectors of ERC-20's `approve`, and of the common extension `increaseAllowance`.
+const APPROVALS: [[u8; 4]; 2] = [[0x09, 0x5e, 0xa7, 0xb3], [0x39, 0x50, 0x93, 0x51]];
+
 /// Fails if anybody, or nobody, could spend what `to` receives.
 ///
 /// Never apply this check to a payment that is already signed. That payment may still execute, so the wallet must
@@ -38,13 +41,24 @@ pub fn require_safe_recipient(to: Address, is_testnet: bool) -> Outcome<()> {
     }
 }
 
-/// Applies [`require_safe_recipient`] to the accounts to which `call` sends coins or tokens.
+/// Applies [`require_safe_recipient`] to the accounts to which `call` sends coins or tokens, or which it allows
+/// to take tokens.
 pub fn require_safe_call(call: &Call, is_testnet: bool) -> Outcome<()> {
     let Some(called) = call.to else { return Ok(()) };
     if !call.value.is_zero() {
         require_safe_recipient(called, is_testnet)?;
     }
-    recipient_in_call(&call.data).map_or(Ok(()), |to| require_safe_recipient(to, is_testnet))
+    let recipient = recipient_in_call(&call.data).or_else(|| approved_spender(&call.data));
+    recipient.map_or(Ok(()), |to| require_safe_recipient(to, is_testnet))
+}
+
+/// Returns the account to which `data` grants an allowance. Revoking one, with a zero amount or with ERC-721's zero
+/// address, must remain possible.
+fn approved_spender(data: &[u8]) -> Option<Address> {
+    let arguments = APPROVALS.iter().find_map(|selector| data.strip_prefix(selector))?;
+    let spender = Address::from_slice(arguments.get(12..32)?);
+    let is_revocation = spender.is_zero() || arguments.get(32..64)?.iter().all(|byte| *byte == 0);
+    (!is_revocation).then_some(spender)
 }
 
 /// The addresses that an account has paid before. They are sorted by their first and last four hex digits, so
