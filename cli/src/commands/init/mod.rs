@@ -30,7 +30,7 @@ use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
 use synod_types::rules::Consortium;
-use synod_types::{Address, B256, ForkName, Genesis};
+use synod_types::{Address, B256, ForkName, Genesis, U256};
 
 use self::committee::CommitteeOptions;
 use self::consortium::RuleOptions;
@@ -191,7 +191,7 @@ impl Init {
             }
         };
         let target = validate_genesis(&genesis)?;
-        match public_key_funding_problem(&genesis) {
+        match unsafe_funding_problem(&genesis) {
             Some(problem) if is_own_money => return Err(Failure::usage(codes::GENESIS, problem)),
             // Only warn about inherited balances. Anyone can pay an account whose key is public, and that
             // must not block a recovery.
@@ -323,8 +323,16 @@ fn account_kinds(context: &Context) -> BTreeMap<Address, AccountKind> {
     kinds
 }
 
-/// Returns a message if the genesis funds a test account whose private key is publicly known.
-fn public_key_funding_problem(genesis: &Genesis) -> Option<String> {
+/// Returns a message if the genesis funds a test account whose private key is publicly known, or the zero
+/// address.
+fn unsafe_funding_problem(genesis: &Genesis) -> Option<String> {
+    // Ethereum's genesis files customarily give 1 wei to each of the lowest addresses, starting at zero.
+    if genesis.alloc.get(&Address::ZERO).is_some_and(|balance| *balance > U256::ONE) {
+        return Some(
+            "alloc: nobody could spend the balance of the zero address; correct or delete that entry"
+                .to_owned(),
+        );
+    }
     let address = genesis.alloc.keys().find(|address| synod_testnet::accounts::is_public(address))?;
     let address = synod_types::address::format_address(address);
     Some(format!("alloc: the key of {address} is public, so anyone could spend its balance"))

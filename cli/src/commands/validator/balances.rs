@@ -154,8 +154,8 @@ fn sum(balances: &[(Address, U256)]) -> U256 {
     balances.iter().fold(U256::ZERO, |sum, (_, balance)| sum + balance)
 }
 
-/// Formats the balances file. Accounts with publicly known private keys are commented out, because a
-/// production network rejects them.
+/// Formats the balances file. The zero address and accounts with publicly known private keys are commented out,
+/// because a production network rejects them.
 fn format_balances_file(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
     let mut text = format!(
         "# Balances after block {} ({}) of network {}, genesis {}.\n# {} members signed that block {} is final.\n",
@@ -167,8 +167,14 @@ fn format_balances_file(found: &CertifiedBalances, balances: &[(Address, U256)])
         found.height.0 - found.uncertified
     );
     for (address, balance) in balances {
-        let public = if is_public(address) { "# this key is public: " } else { "" };
-        writeln!(text, "{public}{}={balance}wei", format_address(address))
+        let comment = if is_public(address) {
+            "# this key is public: "
+        } else if address.is_zero() {
+            "# nobody can spend this: "
+        } else {
+            ""
+        };
+        writeln!(text, "{comment}{}={balance}wei", format_address(address))
             .expect("writing to a string cannot fail");
     }
     text

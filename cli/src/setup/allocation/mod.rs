@@ -18,7 +18,7 @@ use crate::amount::ambiguity_warning;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::settings::resolve_recipient;
-use crate::table::Mark;
+use crate::table::{Mark, format_row_ranges};
 
 /// The maximum size of an allocation file, in bytes. This is enough for two million accounts.
 const FILE_LIMIT: usize = 128 * 1024 * 1024;
@@ -79,7 +79,7 @@ impl<'a> Allocation<'a> {
     }
 
     /// Adds the balances in a file: a geth or Besu genesis, a table, or `ACCOUNT=AMOUNT` lines. Empty lines
-    /// and `#` comments are skipped.
+    /// and `#` comments are skipped, with a warning if a comment looks like an entry.
     ///
     /// # Errors
     /// Fails if the file cannot be read or has an invalid entry, which the error identifies.
@@ -108,6 +108,19 @@ impl<'a> Allocation<'a> {
             self.add(&line)
                 .map_err(|failure| failure.with_location(&format!("{}, line {number}", path.display())))?;
         }
+        let skipped = commented_entries(&text).map(|rows| {
+            format!(
+                "{}: skipped {rows}, which may list an account, because # starts a comment",
+                path.display()
+            )
+        });
+        if let Some(skipped) = skipped {
+            if is_empty {
+                return Err(Failure::usage(codes::BAD_ALLOC, skipped)
+                    .hint("remove the #, or put the header and another column first"));
+            }
+            self.context.output.warning(skipped);
+        }
         if is_empty {
             let problem = format!("{}: the file lists no accounts", path.display());
             return Err(Failure::usage(codes::BAD_ALLOC, problem)
@@ -122,6 +135,22 @@ impl<'a> Allocation<'a> {
         self.doubt.iter().for_each(|doubt| self.context.output.warning(doubt));
         self.balances
     }
+}
+
+/// Returns the numbers of the comment lines that look like an entry, as in `rows 2-3`.
+fn commented_entries(text: &str) -> Option<String> {
+    let is_entry = |line: &str| {
+        let line = plain(line);
+        let Some(comment) = line.trim().strip_prefix('#') else { return false };
+        let cells: Vec<&str> = comment.split(['=', ',', ';', '\t']).map(unquoted).collect();
+        cells.windows(2).any(|pair| {
+            let is_name = !pair[0].is_empty() && !pair[0].contains(' ');
+            (is_name || pair[0].contains("0x")) && parse_amount(pair[1]).is_ok()
+        })
+    };
+    let lines = text.lines().enumerate().filter(|(_, line)| is_entry(line));
+    let rows: Vec<usize> = lines.map(|(index, _)| index + 1).collect();
+    (!rows.is_empty()).then(|| format_row_ranges(rows))
 }
 
 /// Removes the quotes that spreadsheets put around a value.

@@ -41,3 +41,25 @@ fn init_rejects_a_commented_row_and_two_amount_columns() {
         assert!(ended.code == 2 && ended.stderr.contains(problem), "{ended:?}");
     }
 }
+
+#[test]
+fn init_reports_a_commented_entry_and_rejects_the_zero_address() {
+    let home = Home::new();
+    let file = home.folder().join("alloc.txt");
+    let first = person(0);
+    let second = person(1);
+    let zero = synod_types::Address::ZERO;
+    let cases = [
+        (format!("# Founders, 2026 and later\n{first}=5\n#{second}=7\n"), 0, "skipped row 3,"),
+        (format!("#17,{first},5\n#18,{second},7\n"), 2, "skipped rows 1-2,"),
+        (format!("{zero}=5\n"), 2, "zero address"),
+        (format!("to,amount\n{zero},5\n"), 2, "zero address"),
+    ];
+    for (number, (text, code, message)) in cases.into_iter().enumerate() {
+        std::fs::write(&file, text).unwrap();
+        let directory = home.folder().join(format!("network{number}"));
+        let flags = ["--difficulty", "1000", "--alloc-file", file.to_str().unwrap()];
+        let ended = home.run(&[&["init", directory.to_str().unwrap()], &flags[..]].concat());
+        assert!(ended.code == code && ended.stderr.contains(message), "{ended:?}");
+    }
+}
