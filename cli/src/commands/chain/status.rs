@@ -21,17 +21,22 @@ use crate::wallet::network::Network;
 #[command(after_help = "Example:\n  synod chain status --json | jq .head.height")]
 pub(crate) struct Status {}
 
-/// The output of `synod chain status`. The JSON form is the node's response, unchanged.
+/// The output of `synod chain status`. The JSON form is the node's response, with the wallet's warnings.
 #[derive(Debug, Serialize)]
-#[serde(transparent)]
-struct StatusReport(StatusView);
+struct StatusReport {
+    #[serde(flatten)]
+    status: StatusView,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
 
 impl Status {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let responding = context.responding_node()?;
-        let warning = context.other_network_warning(&responding);
-        context.output.result(&StatusReport(responding.status));
-        if let Some(warning) = warning {
+        let warnings = Vec::from_iter(context.other_network_warning(&responding));
+        let report = StatusReport { status: responding.status, warnings };
+        context.output.result(&report);
+        for warning in &report.warnings {
             context.output.warning(warning);
         }
         Ok(())
@@ -40,7 +45,7 @@ impl Status {
 
 impl fmt::Display for StatusReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let status = &self.0;
+        let status = &self.status;
         let head = &status.head;
         let ready = match (&status.syncing, status.ready) {
             (Some(sync), _) => format!(

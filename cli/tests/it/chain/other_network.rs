@@ -33,6 +33,7 @@ fn a_node_of_another_network_is_rejected_once_the_wallet_has_a_network() {
     }
     let status = run("chain status");
     assert!(status.code == 0 && status.stderr.contains("but the wallet uses"), "{status:?}");
+    assert!(run("chain status --json").json()["warnings"][0].to_string().contains("but the wallet uses"));
 
     let hint = run("chain block --json").error(6)["hint"].take();
     let (_, accept) = hint.as_str().unwrap().split_once("synod ").unwrap();

@@ -92,6 +92,22 @@ fn proofs_of_an_existing_and_a_missing_account_verify_offline() {
 }
 
 #[test]
+fn a_balance_does_not_pass_for_a_payment() {
+    let home = Home::new();
+    for (byte, code_with_account) in [(7, 0), (77, 6)] {
+        let address = Address::repeat_byte(byte);
+        let proof = serde_json::to_value(proof_of(address)).unwrap();
+        let shop = address.to_string();
+        assert_eq!(verify(&home, &proof, &["--account", &shop]).code, code_with_account);
+        for flag in [["--token", "SYN"], ["--amount", "7"]] {
+            let flags = ["--account", &shop, flag[0], flag[1]];
+            assert_eq!(verify(&home, &proof, &flags).error_code(6), "proof_refuted");
+        }
+        assert!(home.run(&["chain", "verify", "proof.json"]).stdout.contains("no proof of a payment"));
+    }
+}
+
+#[test]
 fn a_genesis_does_not_vouch_for_a_mined_balance() {
     let home = Home::new();
     std::fs::write(home.folder().join("genesis.json"), support::node::genesis(false, 1).to_json()).unwrap();

@@ -47,7 +47,8 @@ pub(crate) struct Verify {
     genesis: Option<PathBuf>,
     /// Require this account as the balance's owner or the payment's recipient (name or address)
     ///
-    /// The recipient must have received a positive amount of SYN, or of the token given with --token.
+    /// The recipient must have received a positive amount of SYN, or of the token given with --token. A positive
+    /// balance passes too, so add --token or --amount to accept only a payment.
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
     /// Require a payment in this ERC-20 token, or in SYN (any contract can emit transfer events)
@@ -142,6 +143,12 @@ impl Verify {
                     format_address(address)
                 )));
             }
+            (ProofSubject::Account { balance, .. }, Some(name)) if balance.is_zero() => {
+                return Err(invalid_proof_failure(format!(
+                    "it shows no payment, only that {name} holds nothing"
+                ))
+                .hint("to verify that an account is empty, omit --account"));
+            }
             _ => return Ok(()),
         };
         let token = self
@@ -207,6 +214,9 @@ impl fmt::Display for Subject {
 impl fmt::Display for Verified {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}", self.subject)?;
+        if matches!(self.subject, Subject::Account { .. }) {
+            writeln!(formatter, "  this is a balance, and no proof of a payment")?;
+        }
         writeln!(formatter, "  at block {} {}", self.height, self.block_hash)?;
         writeln!(formatter, "  dated {} UTC", date::format_to_minute(self.time))?;
         if self.trusted && !matches!(self.ground, TrustBasis::Certificate { .. }) {
