@@ -14,7 +14,7 @@ use super::deadline::{DEADLINE, until};
 /// The most unread messages.
 const WAITING: usize = 1 << 12;
 /// The time between the clicks of a person's double click.
-const DOUBLE_CLICK_GAP: Duration = Duration::from_millis(250);
+const DOUBLE_CLICK_GAP: Duration = Duration::from_millis(280);
 
 /// A browser, of whose tabs one is selected.
 pub struct Browser {
@@ -198,19 +198,28 @@ impl Browser {
     /// slow machine does not hide a repeated action.
     #[track_caller]
     pub fn double_click_until(&mut self, selector: &str, first_is_done: &str) {
+        self.click_repeatedly_until(selector, 2, first_is_done);
+    }
+
+    /// Like [`Self::double_click_until`], with any number of clicks. The events' timestamps have a person's gaps,
+    /// however slow the machine is.
+    #[track_caller]
+    pub fn click_repeatedly_until(&mut self, selector: &str, clicks: u32, first_is_done: &str) {
         let element = format!("document.querySelector({})", json!(selector));
         self.until(&format!("{element}?.disabled === false"));
         let centre = self.evaluate(&format!(
             "{{ {element}.scrollIntoView({{ block: 'center', behavior: 'instant' }}); \
              const box = {element}.getBoundingClientRect(); [box.x + box.width / 2, box.y + box.height / 2] }}"
         ));
-        for count in [1, 2] {
-            if count == 2 {
+        let start = std::time::UNIX_EPOCH.elapsed().unwrap();
+        for count in 1..=clicks {
+            let timestamp = (start + DOUBLE_CLICK_GAP * (count - 1)).as_secs_f64();
+            if count > 1 {
                 std::thread::sleep(DOUBLE_CLICK_GAP);
                 self.until(first_is_done);
             }
             for kind in ["mousePressed", "mouseReleased"] {
-                let event = json!({ "type": kind, "x": centre[0], "y": centre[1], "button": "left", "clickCount": count });
+                let event = json!({ "type": kind, "x": centre[0], "y": centre[1], "button": "left", "clickCount": count, "timestamp": timestamp });
                 self.call("Input.dispatchMouseEvent", event);
             }
         }

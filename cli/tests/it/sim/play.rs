@@ -418,6 +418,22 @@ fn double_click(browser: &mut Browser, selector: &str) -> Value {
 }
 
 #[test]
+fn three_quick_clicks_play_one_move() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["torn-write"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    browser.until_text("○ Goal");
+    open_address(&mut browser, &json!({"script": "protocol zab\nrun"}));
+    browser.until_text("Protocol: zab");
+    let script = "document.querySelector('#script').value";
+    let has_crashed =
+        format!("{script}.includes('crash') && document.querySelector('main').ariaBusy !== 'true'");
+    browser.click_repeatedly_until("#inbox-1 .crash", 3, &has_crashed);
+    browser.until("document.querySelector('main').ariaBusy !== 'true'");
+    assert_eq!(browser.evaluate(script), "protocol zab\nrun\ncrash 1");
+}
+
+#[test]
 fn a_double_click_plays_one_move_and_space_starts_no_replay_of_a_game() {
     let home = Home::new();
     let server = PlaygroundProcess::start(&home, &["torn-write"]);

@@ -31,13 +31,15 @@ export function mayPay() {
 
 /**
  * The id of a transaction that this payment would repeat, or `undefined`. It is an equal transaction from this browser
- * that is pending, or was the last one sent.
+ * that is pending, or was the last one sent and has not been erased, as by a restore.
  */
 export async function earlierCopy(payment) {
   const digest = digestOf(payment);
   for (const [position, { id, digest: other }] of sentTransactions().entries()) {
     if (other !== digest) continue;
-    if (position === 0 || (await node.call("synod_transaction", id)).status === "pending") return id;
+    if (submitting.has(id)) return id;
+    const { status } = await node.call("synod_transaction", id);
+    if (status === "pending" || (position === 0 && status === "included")) return id;
   }
   return undefined;
 }

@@ -24,6 +24,8 @@ function onClick(event) {
   if (isSecondClick(event, action)) {
     event.preventDefault();
     event.stopPropagation();
+    // The gap before a third click counts from this click.
+    if (previous) previous = { event, action: previous.action };
   } else {
     previous = { event, action };
   }

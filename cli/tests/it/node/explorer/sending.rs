@@ -91,3 +91,17 @@ fn insufficient_funds_are_stated_in_syn() {
     }
     browser.until("document.querySelectorAll('.row').length === 0");
 }
+
+#[test]
+fn a_payment_that_a_restore_has_erased_is_sent_again_without_a_question() {
+    let Fixture { browser: Some(mut browser), net } = Fixture::new() else { return };
+    net.json(&["testnet", "snapshot", "empty"]);
+    browser.click("nav a", "Send");
+    browser.click(SEND_BUTTON, "Send");
+    browser.until(SHOWS_SUCCESS);
+    net.json(&["testnet", "restore", "empty"]);
+    browser.until_text("not in this node's chain or mempool");
+    browser.click(SEND_BUTTON, "Send");
+    browser.until(SHOWS_SUCCESS);
+    assert_eq!(sent_by_dev0(&net), 1);
+}
