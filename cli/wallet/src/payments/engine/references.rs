@@ -28,7 +28,7 @@ impl Journal {
     }
 
     /// Returns true if `other` carries the tag of the reference of `key`, whose own transactions may have none. Without
-    /// the key that derives tags, any tag on an equal payment counts.
+    /// the key that derives tags, any tag of an unknown reference counts.
     pub(in crate::payments) fn carries_reference_of(&self, other: PaymentKey, key: PaymentKey) -> bool {
         let payment = self.payment(key);
         let (Some(carried), Some(_)) = (self.slot_of(other).tag_of(other.index), payment.reference()) else {
@@ -36,7 +36,7 @@ impl Journal {
         };
         match self.slot_of(key).tag_of(key.index).or_else(|| self.tag_of_reference(payment)) {
             Some(own) => own == carried,
-            None => self.payment(other).call == payment.call,
+            None => self.payment(other).origin.is_none(),
         }
     }
 }
