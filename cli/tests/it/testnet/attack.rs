@@ -47,6 +47,11 @@ fn a_byzantine_member_stops_no_payment_and_has_no_vote_afterwards() {
     let mut real: Value = serde_json::from_str(&std::fs::read_to_string(&genesis).unwrap()).unwrap();
     real["testnet"] = json!(false);
     std::fs::write(&genesis, real.to_string()).unwrap();
+    // Such a network would first refuse the test account that receives the rewards.
+    let config = genesis.with_file_name("node.toml");
+    let settings = std::fs::read_to_string(&config).unwrap();
+    std::fs::write(&config, settings.replace("\n[mining]\n", "\n[mining]\nallow_unsafe_recipient = true\n"))
+        .unwrap();
     assert_eq!(refusal(&["testnet", "attack", "3", "silent"]), "no_attack");
     let config = net.0.path().join("testnet/node3/node.toml").display().to_string();
     assert_eq!(refusal(&["node", "--attack", "silent", "--config", &config]), "no_attack");

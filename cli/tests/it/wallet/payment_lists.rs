@@ -178,10 +178,13 @@ fn a_row_is_not_paid_again_after_the_node_prunes_its_block() {
     write_list(&home, &[1, 2, 3]);
     kill_after_submissions(&node, &home, 1, &[]);
     node.prune();
-    let ended = pay(&home, &[]);
-    let rows = serde_json::from_str::<Value>(&ended.stdout).unwrap()["rows"].clone();
-    assert_eq!([0, 1, 2].map(|row| rows[row]["result"].clone()), ["paid", "unknown", "paid"]);
-    assert!(ended.code == 5 && ended.stderr.contains("outcome_unknown"), "{ended:?}");
+    // Another machine may have used the second row's nonce for the third row.
+    assert_eq!(pay(&home, &[]).error_code(5), "journal_incomplete");
+    let listed = home.run(&["wallet", "payments", "--json"]).json();
+    assert_eq!(listed["payments"][0]["state"], "unknown");
+    home.run(&["wallet", "resolve", listed["payments"][0]["id"].as_str().unwrap(), "--paid", "--json"])
+        .json();
+    assert_eq!(row_counts(&pay(&home, &[]).json()), [1, 2, 0]);
     assert_eq!(node.nonce_of(synod_testnet::accounts::dev_accounts()[0].1), 3);
 }
 
