@@ -46,7 +46,7 @@ pub struct GivenBlocks {
     /// The signed Ethereum transactions of the first block. The other blocks are empty.
     pub transactions: Vec<Bytes>,
     /// True if another member has received the same blocks. A standby member responds at once. It ignores the blocks
-    /// under a protocol in which all members propose, where each member would otherwise add its own copy.
+    /// under EPaxos, where each member would otherwise add its own copy.
     pub standby: bool,
 }
 

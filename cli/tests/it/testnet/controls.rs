@@ -100,6 +100,11 @@ fn a_committee_without_a_leader_makes_each_given_block_once() {
 }
 
 #[test]
+fn only_one_member_proposes_a_given_block_in_a_fast_round() {
+    a_revert_restores_all_members_and_every_block_is_certified("fast-paxos");
+}
+
+#[test]
 fn another_member_proposes_the_given_blocks_when_the_leader_is_stopped() {
     let chain = Controlled::up(&[]);
     chain.net.json(&["testnet", "stop", "0", "--kill"]);

@@ -1,5 +1,6 @@
 //! Performs the operations of [`crate::test_controls`].
 
+use synod_types::genesis::Ordering;
 use synod_types::{B256, Bytes, Transaction, VerifiedTransaction};
 
 use super::backend::NodeBackend;
@@ -31,11 +32,12 @@ impl NodeBackend {
         }
         check_time(blocks.time_at(blocks.last_height()).0)?;
         let transactions = self.verify_given_transactions(std::mem::take(&mut blocks.transactions))?;
-        let demand = &self.intake.demand;
-        if !blocks.standby || demand.has_one_proposer() {
-            demand.given.replace(blocks, transactions, self.clock.now());
-            demand.report();
-        }
+        let committee = self.rpc_backend.committee().ok_or_else(unavailable_error)?;
+        let epoch = committee.shared_epoch.current();
+        let ordering =
+            Ordering::from_name(&epoch.committee().record().ordering).ok_or_else(unavailable_error)?;
+        self.intake.demand.given.replace(ordering, blocks, transactions, self.clock.now());
+        self.intake.demand.report();
         Ok(())
     }
 

@@ -105,8 +105,7 @@ impl LedgerWorker for CommitteeExecutor {
                 self.append(position, &body, digest, context)
             }
             CommitteeTask::Assemble { max_bytes, max_transactions } => {
-                let payload = match context.intake.demand.given.next_proposal(context.ledger.head().height())
-                {
+                let payload = match context.intake.demand.next_proposal(context.ledger.head().height()) {
                     NextProposal::FromMempool => {
                         let Some(time) = self.timestamp_or_postpone(task) else { return Ok(()) };
                         self.assemble(time, max_bytes, max_transactions, context)

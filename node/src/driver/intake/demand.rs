@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use synod_consensus_core::Time;
 use synod_consensus_core::committee::Pickup;
-use synod_types::{B256, TransactionId, UnixMillis, VerifiedTransaction};
+use synod_types::{B256, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
-use super::given::GivenQueue;
+use super::given::{GivenQueue, NextProposal};
 use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::{DemandBoard, PendingSummary};
@@ -84,6 +84,12 @@ impl DemandReport {
     /// Reports the current size and age of the pending transactions to the consensus thread.
     pub(in crate::driver) fn report(&self) {
         self.report_locked(&mut self.last());
+    }
+
+    /// Returns the source of this member's next payload, if its chain ends at `head`.
+    pub(in crate::driver) fn next_proposal(&self, head: Height) -> NextProposal {
+        let pickup = self.waits().pickup;
+        self.given.next_proposal(head, pickup)
     }
 
     /// Records that a payload was executed or abandoned, in case it holds a given block.
@@ -191,7 +197,7 @@ impl DemandReport {
             demand.bytes = due.bytes as u64;
             *last = LastDemand { waits: due.bytes > 0, unreported_bytes: 0, due_at: due.next_at };
         }
-        let given = self.given.demand(self.pool.height_and_base_fee().0, waits.pickup == Pickup::AtOnce);
+        let given = self.given.demand(self.pool.height_and_base_fee().0, waits.pickup);
         self.board.write(given.unwrap_or(demand));
     }
 

@@ -1,11 +1,14 @@
 //! Holds the blocks that a test network's gateway has given this member to propose ([`crate::test_controls`]).
 //!
-//! Each block is given for one height, and all members of a protocol with a leader hold the same blocks. A block is
-//! therefore proposed once, whichever member leads, and the backups replace a leader that does not propose it.
+//! Each block is given for one height, and only one member may propose it, because every decided payload becomes a
+//! block. Under a protocol with a leader, all members hold the blocks, and the backups replace a leader that does not
+//! propose them. Under EPaxos, only the member that is no standby holds them.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use synod_consensus_core::Time;
+use synod_consensus_core::committee::Pickup;
+use synod_types::genesis::Ordering;
 use synod_types::{B256, Height, UnixMillis, VerifiedTransaction};
 
 use crate::driver::ordering::PendingSummary;
@@ -16,6 +19,7 @@ use crate::test_controls::GivenBlocks;
 pub(in crate::driver) struct GivenQueue(Mutex<Option<Unfinished>>);
 
 struct Unfinished {
+    ordering: Ordering,
     blocks: GivenBlocks,
     transactions: Vec<VerifiedTransaction>,
     /// The digests of the payloads that this member has proposed, and that are neither executed nor abandoned.
@@ -36,24 +40,25 @@ impl GivenQueue {
     /// Replaces the given blocks. `transactions` are those of the first block.
     pub(in crate::driver) fn replace(
         &self,
+        ordering: Ordering,
         blocks: GivenBlocks,
         transactions: Vec<VerifiedTransaction>,
         now: Time,
     ) {
-        *self.lock() = Some(Unfinished { blocks, transactions, in_flight: Vec::new(), waiting_since: now });
+        if blocks.standby && ordering == Ordering::EPaxos {
+            return;
+        }
+        *self.lock() =
+            Some(Unfinished { ordering, blocks, transactions, in_flight: Vec::new(), waiting_since: now });
     }
 
     /// Returns the content of this member's next payload, if its chain ends at `head`.
-    pub(in crate::driver) fn next_proposal(&self, head: Height) -> NextProposal {
+    pub(super) fn next_proposal(&self, head: Height, pickup: Pickup) -> NextProposal {
         let mut queue = self.lock();
         queue.take_if(|unfinished| head >= unfinished.blocks.last_height());
-        let Some(Unfinished { blocks, transactions, in_flight, .. }) = &*queue else {
-            return NextProposal::FromMempool;
-        };
-        let height = Height(head.0 + 1 + in_flight.len() as u64);
-        if !(blocks.height..=blocks.last_height()).contains(&height) {
-            return NextProposal::Nothing;
-        }
+        let Some(unfinished) = &*queue else { return NextProposal::FromMempool };
+        let Some(height) = unfinished.height_to_propose(head, pickup) else { return NextProposal::Nothing };
+        let Unfinished { blocks, transactions, .. } = unfinished;
         let transactions = if height == blocks.height { transactions.clone() } else { Vec::new() };
         NextProposal::Given(blocks.time_at(height), transactions)
     }
@@ -74,19 +79,77 @@ impl GivenQueue {
     }
 
     /// Returns the demand to report instead of the mempool's, or `None` if no given block is missing after `head`.
-    pub(super) fn demand(&self, head: Height, has_one_proposer: bool) -> Option<PendingSummary> {
+    pub(super) fn demand(&self, head: Height, pickup: Pickup) -> Option<PendingSummary> {
         let queue = self.lock();
         let unfinished = queue.as_ref().filter(|unfinished| head < unfinished.blocks.last_height())?;
-        let in_flight = unfinished.in_flight.len() as u64;
-        let are_all_proposed = head.0 + in_flight >= unfinished.blocks.last_height().0;
-        // Without a leader, concurrent payloads may be ordered in any way, which would mix up their times.
-        let must_wait = in_flight > 0 && !has_one_proposer;
         // A large demand makes the leader propose the next block while earlier ones are undecided.
-        let bytes = if are_all_proposed || must_wait { 0 } else { u32::MAX.into() };
+        let bytes = if unfinished.height_to_propose(head, pickup).is_some() { u32::MAX.into() } else { 0 };
         Some(PendingSummary { oldest_since: Some(unfinished.waiting_since), turn_since: None, bytes })
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Unfinished>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Unfinished {
+    /// Returns the height of the given block that this member may propose now, if any.
+    fn height_to_propose(&self, head: Height, pickup: Pickup) -> Option<Height> {
+        // Without a leader's order, concurrent payloads may be decided in any order, which would mix up their times.
+        let may_propose = match self.ordering {
+            Ordering::EPaxos => self.in_flight.is_empty(),
+            // Every member could propose in a fast round. Only the leader's pickup is not late.
+            Ordering::FastPaxos => self.in_flight.is_empty() && pickup != Pickup::Late,
+            _ => true,
+        };
+        let height = Height(head.0 + 1 + self.in_flight.len() as u64);
+        let is_given = (self.blocks.height..=self.blocks.last_height()).contains(&height);
+        (may_propose && is_given).then_some(height)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn queue_with_two_blocks(ordering: Ordering, standby: bool) -> GivenQueue {
+        let transactions = Vec::new();
+        let blocks = GivenBlocks {
+            height: Height(1),
+            count: 2,
+            time: UnixMillis(0),
+            interval_ms: 1,
+            transactions,
+            standby,
+        };
+        let queue = GivenQueue::default();
+        queue.replace(ordering, blocks, Vec::new(), Time(0));
+        queue
+    }
+
+    fn proposes(queue: &GivenQueue, pickup: Pickup) -> bool {
+        matches!(queue.next_proposal(Height(0), pickup), NextProposal::Given(..))
+    }
+
+    /// An EPaxos member has the pickup of a sole proposer at its start, and just after a connection has broken.
+    #[test]
+    fn under_epaxos_one_member_proposes_one_block_at_a_time_whatever_its_pickup() {
+        for pickup in [Pickup::AtOnce, Pickup::Soon, Pickup::Late] {
+            assert!(!proposes(&queue_with_two_blocks(Ordering::EPaxos, true), pickup));
+            let queue = queue_with_two_blocks(Ordering::EPaxos, false);
+            assert!(proposes(&queue, pickup));
+            queue.note_proposed(B256::ZERO);
+            assert!(!proposes(&queue, pickup));
+        }
+    }
+
+    #[test]
+    fn under_fast_paxos_only_the_leader_proposes() {
+        for standby in [true, false] {
+            let queue = queue_with_two_blocks(Ordering::FastPaxos, standby);
+            assert!(proposes(&queue, Pickup::AtOnce));
+            assert!(proposes(&queue, Pickup::Soon));
+            assert!(!proposes(&queue, Pickup::Late));
+        }
     }
 }
