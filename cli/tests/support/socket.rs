@@ -68,7 +68,7 @@ impl Socket {
     /// The WebSocket of a node's page, for a page of `origin`. A refusal is the answer's status line.
     pub fn connect_to_explorer(url: &str, host: &str, origin: &str) -> Result<Self, String> {
         let url = Url::parse(&format!("{url}/page/rpc")).unwrap();
-        let headers = format!("Host: {host}\r\nOrigin: {origin}\r\n");
+        let headers = [("Host", host), ("Origin", origin)];
         match WebSocket::open_with(&url, &headers, request_timeout()) {
             Err(HttpError::Answer(status)) => Err(status),
             opened => Ok(Self(opened.unwrap())),

@@ -34,7 +34,7 @@ fn pass_on(client: impl Read + Write, node: &str) -> io::Result<()> {
     let mut client = BufReader::new(client);
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && client.read_line(&mut head)? > 0 {}
-    let length = head.lines().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
+    let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     let mut body = vec![0; length.ok_or(io::ErrorKind::InvalidData)?];
     client.read_exact(&mut body)?;
     let mut node = TcpStream::connect(node)?;

@@ -57,8 +57,8 @@ impl TokenProtectedNode {
 
     fn page_socket(&self, token: &str) -> Result<WebSocket, HttpError> {
         let web = &self.web;
-        let headers = format!("Host: {web}\r\nOrigin: http://{web}\r\nAuthorization: Bearer {token}\r\n");
-        WebSocket::open_with(&Url::parse(&format!("{web}/page/rpc")).unwrap(), &headers, request_timeout())
+        let url = Url::parse(&format!("{token}@{web}/page/rpc")).unwrap();
+        WebSocket::open_with(&url, &[("Origin", &format!("http://{web}"))], request_timeout())
     }
 
     /// The files of the home, the node's log among them, that contain the token.

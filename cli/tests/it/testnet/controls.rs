@@ -196,8 +196,12 @@ fn the_gateway_rejects_web_pages_and_foreign_hosts() {
     let chain = Controlled::up(&ONE_NODE);
     let url = Url::parse(&chain.url).unwrap();
     let address = chain.url.trim_start_matches("http://");
-    for headers in ["Host: localhost\r\nOrigin: http://localhost\r\n", "Host: example.invalid\r\n"] {
+    for headers in
+        [&[("Host", "localhost"), ("Origin", "http://localhost")][..], &[("Host", "example.invalid")]]
+    {
         let upgraded = WebSocket::open_with(&url, headers, request_timeout());
+        let headers =
+            headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect::<Vec<_>>().concat();
         assert!(matches!(upgraded, Err(HttpError::Answer(status)) if status.contains("403")), "{headers}");
 
         let mut stream = std::net::TcpStream::connect(address).unwrap();
@@ -205,7 +209,7 @@ fn the_gateway_rejects_web_pages_and_foreign_hosts() {
         std::io::Write::write_all(&mut stream, request.as_bytes()).unwrap();
         assert!(std::io::read_to_string(stream).unwrap().starts_with("HTTP/1.1 403"), "{headers}");
     }
-    assert!(WebSocket::open_with(&url, "Host: localhost\r\n", request_timeout()).is_ok());
+    assert!(WebSocket::open_with(&url, &[("Host", "localhost")], request_timeout()).is_ok());
 }
 
 #[test]

@@ -32,9 +32,9 @@ impl Credentials {
         }
     }
 
-    /// Returns the `Authorization` header line, including its line break.
-    pub(super) fn header(&self) -> String {
-        format!("Authorization: {}\r\n", *self.0)
+    /// Returns the value of the `Authorization` header.
+    pub(super) fn header(&self) -> &str {
+        &self.0
     }
 }
 

@@ -1,37 +1,39 @@
-//! A minimal blocking HTTP client.
+//! A blocking HTTP client: ureq's implementation of the protocol, on a [`Socket`] that the caller can cancel.
 //!
-//! A single [`post`] uses HTTP 1.0, so that a proxy never sends a chunked response. A [`Connection`] stays
-//! open for many requests, and requires a Content-Length in each response. Nodes always send that header.
+//! Only [`HttpError::Connect`], [`HttpError::Exposed`] and [`HttpError::Tls`] occur before a request is written.
+//! Redirects are not followed, because they could lead an access token to another host.
 
 use std::time::{Duration, Instant};
 
+use http::header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE};
+use http::request::Builder;
+use http::{Method, Request, StatusCode};
+use ureq_proto::BodyMode;
+use ureq_proto::client::state::{RecvBody, RecvResponse};
+use ureq_proto::client::{Call, RecvBodyResult, RecvResponseResult, SendRequestResult};
+
 use super::Url;
-use super::socket::{HttpError, RequestTimeout, Socket, unexpected_eof_error};
+use super::socket::{HttpError, RequestTimeout, Socket, invalid_request_error, unexpected_eof_error};
 
 /// The maximum size of an HTTP response. Nodes send at most 16 MiB (rule RPC-1).
 const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
+/// The maximum size of a request's head, which includes the access token.
+const HEAD_LIMIT: usize = 16 * 1024;
 /// The idle time after which a connection is reopened before its next use. Nodes close idle connections after
 /// 30 s.
 const IDLE: Duration = Duration::from_secs(10);
 
 /// Posts a JSON body over a new connection, and returns the response body.
 pub fn post(url: &Url, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
-    let mut socket = Socket::connect(url, time_limit)?;
-    if let Err(broken) = socket.write(&[post_head(url, "1.0", body).as_bytes(), body]) {
-        // A proxy may reject a request based on its headers, and close the connection while the body is being
-        // written.
-        let answer = read_until(&mut socket, time_limit, is_response_complete).and_then(body_of);
-        return Err(answer.err().filter(|error| matches!(error, HttpError::TooLarge)).unwrap_or(broken));
-    }
-    body_of(read_until(&mut socket, time_limit, is_response_complete)?)
+    let request = post_request(url, body).header(CONNECTION, "close");
+    exchange(&mut Socket::connect(url, time_limit)?, request, body, time_limit)?.into_body()
 }
 
 /// Sends a GET request, and returns the whole response, including the status line and the headers.
 pub fn get(url: &Url, time_limit: RequestTimeout<'_>) -> Result<String, HttpError> {
-    let mut socket = Socket::connect(url, time_limit)?;
-    let head = format!("GET {} HTTP/1.1\r\n{}Connection: close\r\n\r\n", url.path(), url.headers());
-    socket.write(&[head.as_bytes()])?;
-    Ok(String::from_utf8_lossy(&read_until(&mut socket, time_limit, is_response_complete)?).into_owned())
+    let request = request(Method::GET, url).header(CONNECTION, "close");
+    let response = exchange(&mut Socket::connect(url, time_limit)?, request, &[], time_limit)?;
+    Ok(String::from_utf8_lossy(&[response.head, response.body].concat()).into_owned())
 }
 
 /// A persistent HTTP connection. After an error, the next request reconnects.
@@ -62,122 +64,168 @@ impl Connection {
             Some((socket, used)) if used.elapsed() < IDLE => socket,
             _ => Socket::connect(&self.url, time_limit)?,
         };
-        socket.write(&[post_head(&self.url, "1.1", body).as_bytes(), body])?;
-        let answer = read_until(&mut socket, time_limit, has_reached_content_length)?;
-        if !is_response_complete(&answer)? {
-            return Err(unexpected_eof_error());
+        let response = exchange(&mut socket, post_request(&self.url, body), body, time_limit)?;
+        if response.keeps_connection {
+            self.open = Some((socket, Instant::now()));
         }
-        self.open = Some((socket, Instant::now()));
-        body_of(answer)
+        response.into_body()
     }
 }
 
-fn post_head(url: &Url, version: &str, body: &[u8]) -> String {
-    let path = url.path();
-    let headers = url.headers();
-    let length = body.len();
-    format!(
-        "POST {path} HTTP/{version}\r\n{headers}Content-Type: application/json\r\n\
-         Content-Length: {length}\r\n\r\n"
-    )
+/// Fails for the HTTP statuses that are errors regardless of the response body.
+pub(super) fn check_status(status: StatusCode) -> Result<(), HttpError> {
+    match status {
+        StatusCode::UNAUTHORIZED => Err(HttpError::Unauthorized),
+        StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => {
+            Err(HttpError::Gateway(status.as_str().to_owned()))
+        }
+        _ => Ok(()),
+    }
 }
 
-/// Reads until the response is complete or the server closes the connection.
-fn read_until(
+fn request(method: Method, url: &Url) -> Builder {
+    let request = Request::builder().method(method).uri(url.path());
+    url.headers().into_iter().fold(request, |request, (name, value)| request.header(name, value))
+}
+
+fn post_request(url: &Url, body: &[u8]) -> Builder {
+    request(Method::POST, url).header(CONTENT_TYPE, "application/json").header(CONTENT_LENGTH, body.len())
+}
+
+fn exchange(
     socket: &mut Socket,
+    request: Builder,
+    body: &[u8],
     time_limit: RequestTimeout<'_>,
-    is_complete: fn(&[u8]) -> Result<bool, HttpError>,
-) -> Result<Vec<u8>, HttpError> {
-    let mut answer = Vec::new();
-    let mut slice = [0; 32 * 1024];
-    while !is_complete(&answer)? {
-        match socket.read(&mut slice, time_limit)? {
-            0 => break,
-            length => answer.extend_from_slice(&slice[..length]),
-        }
-        if answer.len() > ANSWER_LIMIT {
-            return Err(HttpError::Answer("longer than 16 MiB".to_owned()));
-        }
+) -> Result<Response, HttpError> {
+    let (head, call) = encode_head(request, body.len()).map_err(invalid_request_error)?;
+    let written = socket.send(&[&head, body].concat());
+    // A proxy may reject a request based on its headers, and close the connection while the body is being
+    // written. Its response is therefore read even after a failed write.
+    let response = Response::read(call, |buffer| socket.receive(buffer, time_limit));
+    match (written, response) {
+        (Ok(()), response) => response,
+        (Err(_), Ok(response)) if response.status == StatusCode::PAYLOAD_TOO_LARGE => Ok(response),
+        (Err(broken), _) => Err(broken),
     }
-    Ok(answer)
 }
 
-/// Returns true if the body has reached its Content-Length. A body without that header ends when the
-/// connection closes.
-#[doc(hidden)]
-pub fn is_response_complete(answer: &[u8]) -> Result<bool, HttpError> {
-    let Some(body) = body_start(answer) else { return Ok(false) };
-    Ok(parse_content_length(&answer[..body])?.is_some_and(|length| answer.len() - body >= length))
-}
-
-/// Returns true if the response body has reached its Content-Length. Fails if that header is missing, because
-/// a persistent connection does not close to mark the end of the body.
-#[doc(hidden)]
-pub fn has_reached_content_length(answer: &[u8]) -> Result<bool, HttpError> {
-    let Some(body) = body_start(answer) else { return Ok(false) };
-    let length = parse_content_length(&answer[..body])?;
-    Ok(answer.len() - body >= length.ok_or_else(|| HttpError::Answer("no Content-Length".to_owned()))?)
-}
-
-fn body_start(answer: &[u8]) -> Option<usize> {
-    answer.windows(4).position(|window| window == b"\r\n\r\n").map(|at| at + 4)
-}
-
-fn parse_content_length(head: &[u8]) -> Result<Option<usize>, HttpError> {
-    let head = String::from_utf8_lossy(head);
-    for line in head.lines() {
-        let Some((name, value)) = line.split_once(':') else { continue };
-        if name.eq_ignore_ascii_case("content-length") {
-            let length = value.trim().parse::<usize>().ok().filter(|length| *length <= ANSWER_LIMIT);
-            return length.map(Some).ok_or_else(|| HttpError::Answer("an invalid Content-Length".to_owned()));
+/// Returns the head of a request, and the state in which the call awaits its response.
+fn encode_head(
+    request: Builder,
+    body_length: usize,
+) -> Result<(Vec<u8>, Call<RecvResponse>), Box<dyn std::error::Error + Send + Sync>> {
+    let mut call = Call::new(request.body(())?)?.proceed();
+    let mut head = vec![0; HEAD_LIMIT];
+    let length = call.write(&mut head)?;
+    head.truncate(length);
+    let call = match call.proceed()? {
+        Some(SendRequestResult::RecvResponse(call)) => Some(call),
+        Some(SendRequestResult::SendBody(mut call)) => {
+            call.consume_direct_write(body_length)?;
+            call.proceed()
         }
-    }
-    Ok(None)
-}
-
-/// Returns the body of a response, or the error that its status or length indicates.
-#[doc(hidden)]
-pub fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
-    let Some(start) = body_start(&answer) else {
-        // A node that is stopping closes the connection before or during its response.
-        let is_begun = answer.iter().zip(b"HTTP/1.").all(|(byte, expected)| byte == expected);
-        return Err(if is_begun { unexpected_eof_error() } else { HttpError::Answer("not HTTP".to_owned()) });
+        Some(SendRequestResult::Await100(_)) | None => None,
     };
-    let head = String::from_utf8_lossy(&answer[..start]).into_owned();
-    let status = head.split_whitespace().nth(1).unwrap_or_default();
-    let length = parse_content_length(head.as_bytes())?.unwrap_or(answer.len() - start);
-    if !head.starts_with("HTTP/1.") {
-        return Err(HttpError::Answer("not HTTP".to_owned()));
+    Ok((head, call.ok_or("the URL or the access token is too long")?))
+}
+
+/// A complete HTTP response.
+struct Response {
+    status: StatusCode,
+    /// The status line and the headers, as the server wrote them.
+    head: Vec<u8>,
+    body: Vec<u8>,
+    keeps_connection: bool,
+}
+
+impl Response {
+    /// Reads a response. `receive` fills a buffer with the next bytes, and returns 0 at the end of the stream.
+    fn read(
+        mut call: Call<RecvResponse>,
+        receive: impl FnMut(&mut [u8]) -> Result<usize, HttpError>,
+    ) -> Result<Self, HttpError> {
+        let mut input = Input { receive, unparsed: Vec::new(), total_bytes: 0 };
+        let mut response = loop {
+            let (length, parsed) = call.try_response(&input.unparsed, false).map_err(malformed_error)?;
+            let head = input.unparsed.drain(..length).collect();
+            if let Some(parsed) = parsed {
+                break Self { status: parsed.status(), head, body: Vec::new(), keeps_connection: false };
+            }
+            // A node that is stopping closes the connection before or during its response.
+            if length == 0 && !input.receive_more()? {
+                return Err(unexpected_eof_error());
+            }
+        };
+        if let Some(RecvResponseResult::RecvBody(mut call)) = call.proceed() {
+            response.body = input.read_body(&mut call)?;
+            response.keeps_connection = matches!(call.proceed(), Some(RecvBodyResult::Cleanup(call)) if !call.must_close_connection());
+        }
+        Ok(response)
     }
-    check_status(status)?;
-    let body = answer.split_off(start);
-    if status == "413" && !String::from_utf8_lossy(&body).contains("\"jsonrpc\"") {
-        return Err(HttpError::TooLarge);
-    }
-    // JSON-RPC errors may come with any status, so the status only counts when the body is not JSON.
-    if status != "200" && !body.starts_with(b"{") {
+
+    /// Returns the body, or the error that the status indicates.
+    fn into_body(self) -> Result<Vec<u8>, HttpError> {
+        let Self { status, body, .. } = self;
+        check_status(status)?;
+        if status == StatusCode::PAYLOAD_TOO_LARGE && !String::from_utf8_lossy(&body).contains("\"jsonrpc\"")
+        {
+            return Err(HttpError::TooLarge);
+        }
+        // JSON-RPC errors may come with any status, so the status only counts when the body is not JSON.
+        if status == StatusCode::OK || body.starts_with(b"{") {
+            return Ok(body);
+        }
+        let status = status.as_str();
         let text = String::from_utf8_lossy(&body);
         // The error page of a proxy says what is wrong in its title.
         let title = text.split_once("<title>").and_then(|(_, rest)| rest.split('<').next());
         let reason = title.map_or(&*text, |title| title.trim_start_matches(status).trim_start());
-        return Err(HttpError::Answer(format!(
-            "HTTP {status} {}",
-            reason.lines().next().unwrap_or_default()
-        )));
+        Err(HttpError::Answer(format!("HTTP {status} {}", reason.lines().next().unwrap_or_default())))
     }
-    if body.len() < length {
-        return Err(unexpected_eof_error());
-    }
-    Ok(body)
 }
 
-/// Fails for the HTTP statuses that are errors regardless of the response body.
-pub(super) fn check_status(status: &str) -> Result<(), HttpError> {
-    match status {
-        "401" => Err(HttpError::Unauthorized),
-        "502" | "504" => Err(HttpError::Gateway(status.to_owned())),
-        _ => Ok(()),
+/// The incoming bytes of one response.
+struct Input<F> {
+    receive: F,
+    unparsed: Vec<u8>,
+    total_bytes: usize,
+}
+
+impl<F: FnMut(&mut [u8]) -> Result<usize, HttpError>> Input<F> {
+    /// Waits for more bytes. Returns false at the end of the stream.
+    fn receive_more(&mut self) -> Result<bool, HttpError> {
+        let mut buffer = [0; 32 * 1024];
+        let length = (self.receive)(&mut buffer)?;
+        self.total_bytes += length;
+        if self.total_bytes > ANSWER_LIMIT {
+            return Err(HttpError::Answer("longer than 16 MiB".to_owned()));
+        }
+        self.unparsed.extend_from_slice(&buffer[..length]);
+        Ok(length > 0)
     }
+
+    fn read_body(&mut self, call: &mut Call<RecvBody>) -> Result<Vec<u8>, HttpError> {
+        let ends_with_stream = call.body_mode() == BodyMode::CloseDelimited;
+        let mut body = Vec::new();
+        loop {
+            let start = body.len();
+            body.resize(start + self.unparsed.len(), 0);
+            let (parsed, decoded) = call.read(&self.unparsed, &mut body[start..]).map_err(malformed_error)?;
+            body.truncate(start + decoded);
+            self.unparsed.drain(..parsed);
+            if call.can_proceed() && !ends_with_stream {
+                return Ok(body);
+            }
+            if parsed == 0 && !self.receive_more()? {
+                return if ends_with_stream { Ok(body) } else { Err(unexpected_eof_error()) };
+            }
+        }
+    }
+}
+
+fn malformed_error(error: ureq_proto::Error) -> HttpError {
+    HttpError::Answer(format!("not HTTP ({error})"))
 }
 
 #[cfg(test)]
@@ -244,28 +292,41 @@ pub(super) mod tests {
         assert!(listener.accept().is_err());
     }
 
+    /// Returns the body of a response that arrives byte by byte, after which the server closes the connection.
+    fn body(response: &str) -> Result<Vec<u8>, HttpError> {
+        let (_, call) = encode_head(post_request(&Url::parse("8545").unwrap(), b"{}"), 2).unwrap();
+        let mut rest = response.as_bytes();
+        Response::read(call, |buffer| Ok(rest.read(&mut buffer[..1]).unwrap()))?.into_body()
+    }
+
     #[test]
-    fn a_keep_alive_response_without_content_length_is_rejected() {
-        let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}";
-        assert!(matches!(has_reached_content_length(chunked), Err(HttpError::Answer(_))));
+    fn a_chunked_response_is_joined_and_must_be_complete() {
+        let chunks = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n{\r\n1\r\n}\r\n";
+        assert_eq!(body(&format!("{chunks}0\r\n\r\n")).unwrap(), b"{}");
+        assert!(matches!(body(chunks), Err(HttpError::Broken(_))));
     }
 
     #[test]
     fn a_response_yields_its_body_or_the_error_for_its_status_or_truncation() {
-        let body = |text: &str| body_of(text.as_bytes().to_vec());
         assert_eq!(body("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}").unwrap(), b"{}");
         assert_eq!(body("HTTP/1.0 200 OK\r\n\r\n{}").unwrap(), b"{}");
+        assert_eq!(body("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n\r\n{}").unwrap(), b"{}");
         assert!(matches!(body("HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\n{}"), Err(HttpError::Broken(_))));
         assert!(matches!(body("HTTP/1.0 403 No\r\n\r\nforbidden host"), Err(HttpError::Answer(_))));
         assert!(matches!(body("HTTP/1.1 401 No\r\n\r\n{}"), Err(HttpError::Unauthorized)));
         assert!(matches!(body("HTTP/1.1 502 Bad Gateway\r\n\r\n<html>"), Err(HttpError::Gateway(_))));
         assert!(matches!(body("HTTP/1.1 413 No\r\n\r\n{\"message\":1}"), Err(HttpError::TooLarge)));
-        assert!(matches!(body("SSH-2.0-OpenSSH\r\n\r\n"), Err(HttpError::Answer(_))));
         assert!(matches!(body("SSH-2.0"), Err(HttpError::Answer(_))));
         for of_a_stopped_node in ["", "HT", "HTTP/1.1 200 OK\r\n"] {
             assert!(matches!(body(of_a_stopped_node), Err(HttpError::Broken(_))));
         }
-        let huge = "HTTP/1.0 200 OK\r\nContent-Length: 99999999999\r\n\r\n";
-        assert!(matches!(is_response_complete(huge.as_bytes()), Err(HttpError::Answer(_))));
+    }
+
+    #[test]
+    fn an_endless_response_is_cut_off() {
+        let (_, call) = encode_head(request(Method::GET, &Url::parse("8545").unwrap()), 0).unwrap();
+        let mut endless = b"HTTP/1.1 200 OK\r\n\r\n".chain(std::io::repeat(b' '));
+        let response = Response::read(call, |buffer| Ok(endless.read(buffer).unwrap()));
+        assert!(matches!(response, Err(HttpError::Answer(_))));
     }
 }

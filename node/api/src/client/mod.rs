@@ -28,5 +28,3 @@ pub use self::socket::{HttpError, RequestTimeout};
 pub use self::tls::{Roots, TlsError};
 pub use self::url::Url;
 pub use self::websocket::WebSocket;
-#[doc(hidden)]
-pub use self::websocket::read_frame;

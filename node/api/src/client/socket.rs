@@ -83,7 +83,10 @@ impl<'a> RequestTimeout<'a> {
     ///
     /// The time for which this process is suspended, for example by Ctrl-Z, does not count. Otherwise the request
     /// would time out as soon as the process continues, even if the response has arrived.
-    fn retry_until_deadline<T>(self, mut step: impl FnMut() -> io::Result<T>) -> Result<T, HttpError> {
+    pub(super) fn retry_until_deadline<T>(
+        self,
+        mut step: impl FnMut() -> io::Result<T>,
+    ) -> Result<T, HttpError> {
         loop {
             if self.interrupted.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
                 return Err(HttpError::Interrupted);
@@ -134,44 +137,55 @@ impl Socket {
         Ok(Self::Secure(Box::new(StreamOwned::new(session, stream))))
     }
 
-    pub(super) fn write(&mut self, parts: &[&[u8]]) -> Result<(), HttpError> {
-        let written = match self {
-            Self::Plain(stream) => stream.write_all(&parts.concat()),
-            Self::Secure(stream) => stream.write_all(&parts.concat()).and_then(|()| stream.flush()),
-        };
-        written.map_err(HttpError::Broken)
+    pub(super) fn send(&mut self, bytes: &[u8]) -> Result<(), HttpError> {
+        self.write_all(bytes).and_then(|()| self.flush()).map_err(HttpError::Broken)
     }
 
-    /// Reads at least one byte into `bytes`. Returns 0 at the end of the stream.
-    pub(super) fn read(
+    /// Reads at least one byte into `buffer`. Returns 0 at the end of the stream.
+    pub(super) fn receive(
         &mut self,
-        bytes: &mut [u8],
+        buffer: &mut [u8],
         time_limit: RequestTimeout<'_>,
     ) -> Result<usize, HttpError> {
-        time_limit.retry_until_deadline(|| match self {
-            Self::Plain(stream) => stream.read(bytes),
-            Self::Secure(stream) => stream.read(bytes),
-        })
+        time_limit.retry_until_deadline(|| self.read(buffer))
+    }
+}
+
+/// A read blocks for at most [`SLICE`]. It then fails with `WouldBlock`, as it does after a signal.
+impl Read for Socket {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = match self {
+            Self::Plain(stream) => stream.read(buffer),
+            Self::Secure(stream) => stream.read(buffer),
+        };
+        read.map_err(|error| if is_retryable(&error) { ErrorKind::WouldBlock.into() } else { error })
+    }
+}
+
+impl Write for Socket {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match self {
+            Self::Plain(stream) => stream.write(bytes),
+            Self::Secure(stream) => stream.write(bytes),
+        }
     }
 
-    pub(super) fn read_exact(
-        &mut self,
-        mut bytes: &mut [u8],
-        time_limit: RequestTimeout<'_>,
-    ) -> Result<(), HttpError> {
-        while !bytes.is_empty() {
-            match self.read(bytes, time_limit)? {
-                0 => return Err(unexpected_eof_error()),
-                length => bytes = &mut bytes[length..],
-            }
+    fn flush(&mut self) -> io::Result<()> {
+        match self {
+            Self::Plain(stream) => stream.flush(),
+            Self::Secure(stream) => stream.flush(),
         }
-        Ok(())
     }
 }
 
 fn classify_handshake_error(error: HttpError) -> HttpError {
     let HttpError::Broken(error) = error else { return error };
     error.downcast::<rustls::Error>().map_or_else(HttpError::Connect, |error| HttpError::Tls(error.into()))
+}
+
+/// Returns the error for a URL or a token that no request can carry. Nothing was sent.
+pub(super) fn invalid_request_error(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> HttpError {
+    HttpError::Connect(io::Error::new(ErrorKind::InvalidInput, error))
 }
 
 pub(super) fn unexpected_eof_error() -> HttpError {

@@ -156,11 +156,13 @@ impl Url {
         self.authority.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
     }
 
-    /// Returns the header lines that every request carries: `Host`, and `Authorization` if there are
-    /// credentials.
-    pub(super) fn headers(&self) -> String {
-        let credentials = self.credentials.as_ref().map(Credentials::header).unwrap_or_default();
-        format!("Host: {}\r\n{credentials}", self.authority)
+    /// Returns the headers that every request carries: `Host`, and `Authorization` if there are credentials.
+    pub(super) fn headers(&self) -> Vec<(&str, &str)> {
+        let mut headers = vec![("Host", self.authority.as_str())];
+        if let Some(credentials) = &self.credentials {
+            headers.push(("Authorization", credentials.header()));
+        }
+        headers
     }
 
     /// Returns the trusted root certificates, or `None` if the URL does not use TLS.
@@ -287,9 +289,9 @@ mod tests {
     #[test]
     fn credentials_are_sent_but_never_shown() {
         let url = Url::parse("https://al:s3%2Fcret@node").unwrap();
-        assert_eq!(url.headers(), "Host: node:443\r\nAuthorization: Basic YWw6czMvY3JldA==\r\n");
+        assert_eq!(url.headers(), [("Host", "node:443"), ("Authorization", "Basic YWw6czMvY3JldA==")]);
         let alone = Url::parse("s3cret@8545").unwrap();
-        assert!(alone.headers().ends_with("Authorization: Bearer s3cret\r\n"));
+        assert_eq!(alone.headers()[1], ("Authorization", "Bearer s3cret"));
         let shown = format!("{url} {url:?} {alone} {alone:?}");
         assert!(shown.starts_with("https://node:443 ") && !shown.contains("cret") && !shown.contains("YWw"));
     }

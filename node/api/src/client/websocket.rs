@@ -1,22 +1,24 @@
-//! A minimal WebSocket client, which implements only the parts of RFC 6455 that RPC subscriptions need.
+//! A blocking WebSocket client for RPC subscriptions: tungstenite, on a [`Socket`] that the caller can cancel.
+
+use std::io::{self, ErrorKind};
+
+use http::HeaderName;
+use tungstenite::client::IntoClientRequest;
+use tungstenite::protocol::WebSocketConfig;
+use tungstenite::{ClientHandshake, Error, HandshakeError, Message};
 
 use super::Url;
 use super::http::check_status;
-use super::socket::{HttpError, RequestTimeout, Socket};
+use super::socket::{HttpError, RequestTimeout, Socket, invalid_request_error, unexpected_eof_error};
 
 /// The maximum size of a WebSocket message. Nodes send at most 4 MiB (rule RPC-1).
 const MESSAGE_LIMIT: usize = 4 << 20;
-/// The maximum size of the handshake response.
-const HEAD_LIMIT: usize = 16 * 1024;
-
-/// The opcode of a WebSocket text frame.
-const TEXT: u8 = 1;
-const PING: u8 = 9;
-const PONG: u8 = 10;
+/// The initial size of a connection's read buffer.
+const BUFFER_BYTES: usize = 16 * 1024;
 
 /// A WebSocket to a node.
 #[derive(Debug)]
-pub struct WebSocket(Socket);
+pub struct WebSocket(tungstenite::WebSocket<Socket>);
 
 impl WebSocket {
     /// Opens a WebSocket connection to `url`.
@@ -25,34 +27,43 @@ impl WebSocket {
     /// Fails with an [`HttpError`]. If the server rejects the upgrade for a reason other than the token, the
     /// error is an [`HttpError::Answer`] with the status line.
     pub fn open(url: &Url, time_limit: RequestTimeout<'_>) -> Result<Self, HttpError> {
-        Self::open_with(url, &url.headers(), time_limit)
+        Self::open_with(url, &[], time_limit)
     }
 
-    /// Opens a WebSocket connection with custom headers. The headers must include `Host`, and each must end
-    /// with a line break.
+    /// Opens a WebSocket connection with further headers, which replace the usual headers of the same name.
     ///
     /// # Errors
     /// Fails in the same cases as [`WebSocket::open`].
-    pub fn open_with(url: &Url, headers: &str, time_limit: RequestTimeout<'_>) -> Result<Self, HttpError> {
-        let mut socket = Socket::connect(url, time_limit)?;
-        let head = format!(
-            "GET {} HTTP/1.1\r\n{headers}Connection: Upgrade\r\nUpgrade: websocket\r\n\
-             Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n",
-            url.path()
-        );
-        socket.write(&[head.as_bytes()])?;
-        let mut answer = Vec::new();
-        while !answer.ends_with(b"\r\n\r\n") && answer.len() < HEAD_LIMIT {
-            let mut byte = [0];
-            socket.read_exact(&mut byte, time_limit)?;
-            answer.push(byte[0]);
+    pub fn open_with(
+        url: &Url,
+        headers: &[(&str, &str)],
+        time_limit: RequestTimeout<'_>,
+    ) -> Result<Self, HttpError> {
+        // The socket is connected separately, so only the path of this URL matters.
+        let mut request =
+            format!("ws://localhost{}", url.path()).into_client_request().map_err(invalid_request_error)?;
+        for (name, value) in url.headers().iter().chain(headers) {
+            let name = HeaderName::try_from(*name).map_err(invalid_request_error)?;
+            request.headers_mut().insert(name, value.parse().map_err(invalid_request_error)?);
         }
-        if answer.starts_with(b"HTTP/1.1 101") {
-            return Ok(Self(socket));
-        }
-        let line = String::from_utf8_lossy(&answer).lines().next().unwrap_or_default().to_owned();
-        check_status(line.split(' ').nth(1).unwrap_or_default())?;
-        Err(HttpError::Answer(line))
+        let config = WebSocketConfig::default()
+            .read_buffer_size(BUFFER_BYTES)
+            .max_message_size(Some(MESSAGE_LIMIT))
+            .max_frame_size(Some(MESSAGE_LIMIT));
+        let socket = Socket::connect(url, time_limit)?;
+        let mut handshake =
+            Some(ClientHandshake::start(socket, request, Some(config)).map_err(convert_error)?);
+        let opened = time_limit.retry_until_deadline(|| {
+            match handshake.take().expect("only an unfinished handshake is retried").handshake() {
+                Ok((socket, _)) => Ok(Ok(Self(socket))),
+                Err(HandshakeError::Failure(error)) => Ok(Err(error)),
+                Err(HandshakeError::Interrupted(unfinished)) => {
+                    handshake = Some(unfinished);
+                    Err(ErrorKind::WouldBlock.into())
+                }
+            }
+        })?;
+        opened.map_err(convert_error)
     }
 
     /// Sends a text message.
@@ -60,7 +71,7 @@ impl WebSocket {
     /// # Errors
     /// Fails with [`HttpError::Broken`] if the write fails.
     pub fn send(&mut self, text: &[u8]) -> Result<(), HttpError> {
-        self.send_frame(TEXT, text)
+        self.0.send(Message::text(String::from_utf8_lossy(text).into_owned())).map_err(convert_error)
     }
 
     /// Waits for the next text message, and replies to pings in the meantime.
@@ -69,49 +80,54 @@ impl WebSocket {
     /// Fails with an [`HttpError`], after which the socket is unusable.
     pub fn receive(&mut self, time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
         loop {
-            let (opcode, payload) = read_frame(&mut |bytes| self.0.read_exact(bytes, time_limit))?;
-            match opcode {
-                TEXT => return Ok(payload),
-                PING => self.send_frame(PONG, &payload)?,
-                _ => return Err(HttpError::Broken(std::io::ErrorKind::ConnectionAborted.into())),
+            let message = time_limit.retry_until_deadline(|| match self.0.read() {
+                Err(Error::Io(error)) => Err(error),
+                message => Ok(message),
+            })?;
+            match message.map_err(convert_error)? {
+                Message::Text(text) => return Ok(text.as_bytes().to_vec()),
+                Message::Ping(_) | Message::Pong(_) => {}
+                _ => return Err(unexpected_eof_error()),
             }
         }
     }
+}
 
-    fn send_frame(&mut self, kind: u8, payload: &[u8]) -> Result<(), HttpError> {
-        let long = (payload.len() as u64).to_be_bytes();
-        let (short, length) = match payload.len() {
-            0..126 => (long[7], &long[8..]),
-            126..65_536 => (126, &long[6..]),
-            _ => (127, &long[..]),
-        };
-        // The high bits mean "last frame" and "masked". A mask of zeros leaves the bytes as they are.
-        self.0.write(&[&[0x80 | kind, 0x80 | short], length, &[0; 4], payload])
+fn convert_error(error: Error) -> HttpError {
+    match error {
+        Error::Io(error) => HttpError::Broken(error),
+        Error::Http(response) => check_status(response.status())
+            .err()
+            .unwrap_or_else(|| HttpError::Answer(format!("{:?} {}", response.version(), response.status()))),
+        Error::Capacity(error) => HttpError::Answer(error.to_string()),
+        error => HttpError::Broken(io::Error::other(error)),
     }
 }
 
-/// A function that fills a buffer with the next bytes from the server.
-type Fill<'a> = dyn FnMut(&mut [u8]) -> Result<(), HttpError> + 'a;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::net::TcpListener;
+    use std::time::Duration;
 
-/// Reads one WebSocket frame from a server, and returns its opcode and its payload.
-#[doc(hidden)]
-pub fn read_frame(fill: &mut Fill<'_>) -> Result<(u8, Vec<u8>), HttpError> {
-    let [kind, length] = read_array(fill)?;
-    let length = match length {
-        126 => usize::from(u16::from_be_bytes(read_array(fill)?)),
-        127 => usize::try_from(u64::from_be_bytes(read_array(fill)?)).unwrap_or(usize::MAX),
-        short => usize::from(short),
-    };
-    if length > MESSAGE_LIMIT {
-        return Err(HttpError::Answer("a message is longer than 4 MiB".to_owned()));
+    use tungstenite::protocol::frame::Frame;
+    use tungstenite::protocol::frame::coding::{Data, OpCode};
+
+    use super::*;
+
+    #[test]
+    fn a_fragmented_message_is_joined() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = Url::at(listener.local_addr().unwrap(), "/");
+        let node = std::thread::spawn(move || {
+            let mut socket = tungstenite::accept(listener.accept().unwrap().0).unwrap();
+            socket.send(Message::Frame(Frame::message("[1,", OpCode::Data(Data::Text), false))).unwrap();
+            socket.send(Message::Frame(Frame::message("2]", OpCode::Data(Data::Continue), true))).unwrap();
+        });
+        let time_limit = RequestTimeout::of(Duration::from_secs(60));
+        let mut socket = WebSocket::open(&url, time_limit).unwrap();
+        assert_eq!(socket.receive(time_limit).unwrap(), b"[1,2]");
+        node.join().unwrap();
+        assert!(matches!(socket.receive(time_limit), Err(HttpError::Broken(_))));
     }
-    let mut payload = vec![0; length];
-    fill(&mut payload)?;
-    Ok((kind & 0x0f, payload))
-}
-
-fn read_array<const N: usize>(fill: &mut Fill<'_>) -> Result<[u8; N], HttpError> {
-    let mut bytes = [0; N];
-    fill(&mut bytes)?;
-    Ok(bytes)
 }

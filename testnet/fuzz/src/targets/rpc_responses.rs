@@ -1,11 +1,9 @@
-//! Fuzzes what clients parse: HTTP responses, WebSocket frames, JSON-RPC responses and their results, and node
-//! URLs. No connection is opened.
+//! Fuzzes what clients parse: JSON-RPC responses and their results, and node URLs. No connection is opened.
 
 use std::hint::black_box;
-use std::io::Read;
 
 use serde_json::{Value, json};
-use synod_api::client::{HttpError, Url, decode_batch_response, decode_response, http, read_frame};
+use synod_api::client::{Url, decode_batch_response, decode_response};
 use synod_api::types::{BlockView, ErrorCode, Event, Refusal, TransactionView, revert_reason};
 use synod_hostile::Decoder;
 use synod_ledger::testing;
@@ -16,53 +14,9 @@ use crate::oracles::{json_round_trip, parser};
 
 /// Builds the target.
 pub fn decoders() -> Vec<Decoder> {
-    let mut decoders =
-        vec![http_response(), websocket_frames(), response(), batch_response(), revert_data(), url()];
+    let mut decoders = vec![response(), batch_response(), revert_data(), url()];
     decoders.extend(results());
     decoders
-}
-
-fn http_response() -> Decoder {
-    let body = error_response().to_string();
-    let samples = [
-        format!(
-            "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-            body.len()
-        ),
-        format!("HTTP/1.0 413 Payload Too Large\r\n\r\n{body}"),
-    ];
-    parser("HTTP response", samples.map(String::into_bytes).into(), |bytes| {
-        if matches!(http::has_reached_content_length(bytes), Ok(true)) {
-            assert!(
-                matches!(http::is_response_complete(bytes), Ok(true)),
-                "the two kinds of connection disagree"
-            );
-        }
-        let Ok(body) = http::body_of(bytes.to_vec()) else { return false };
-        assert!(bytes.ends_with(&body));
-        true
-    })
-}
-
-/// The input is a stream of frames. The seeds use each of the three encodings of a length.
-fn websocket_frames() -> Decoder {
-    const TEXT: u8 = 0x81;
-    const PING: u8 = 0x89;
-    let text = event().to_string().into_bytes();
-    let medium = [&[PING, 0, TEXT, 126][..], &(text.len() as u16).to_be_bytes(), &text].concat();
-    let long = [&[TEXT, 127][..], &2_u64.to_be_bytes(), b"{}"].concat();
-    parser("WebSocket frames", vec![medium, long], |bytes| {
-        let mut rest = bytes;
-        while !rest.is_empty() {
-            let Ok((_, payload)) =
-                read_frame(&mut |buffer| rest.read_exact(buffer).map_err(HttpError::Broken))
-            else {
-                return false;
-            };
-            assert!(bytes[..bytes.len() - rest.len()].ends_with(&payload));
-        }
-        true
-    })
 }
 
 fn response() -> Decoder {
