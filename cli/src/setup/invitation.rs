@@ -35,7 +35,9 @@ pub(crate) fn read_or_download_genesis(
     }
     let _progress = context.output.progress("requesting the genesis from the invitation's peers");
     let check = |bytes: &[u8]| {
-        let genesis = Genesis::from_json(&files::json(&files::decode(bytes).ok()?)).ok()?;
+        let genesis =
+            Genesis::from_json(&files::json(&files::decode(bytes, files::OtherEncoding::Reject).ok()?))
+                .ok()?;
         (genesis.hash() == invitation.genesis).then_some(genesis)
     };
     let key = NetworkKey::from_bytes(*random_secret()?);

@@ -13,7 +13,7 @@ use std::fmt;
 use unicode_normalization::UnicodeNormalization;
 use zeroize::Zeroizing;
 
-use crate::read::{self, EncodingError};
+use crate::read::{self, EncodingError, OtherEncoding};
 
 const BYTE_ORDER_MARK: char = '\u{FEFF}';
 
@@ -39,17 +39,16 @@ impl Password {
     /// # Errors
     /// Fails if the file is not text.
     pub fn from_file(bytes: &[u8]) -> Result<Self, EncodingError> {
-        let exact = std::str::from_utf8(bytes).ok().map(first_line);
-        match (read::decode(bytes).map(Zeroizing::new), exact) {
-            (Ok(text), exact) => {
-                let text = Self::new(first_line(&text)).text;
-                let exact = exact.map_or_else(|| text.clone(), |exact| Zeroizing::new(exact.to_owned()));
-                Ok(Self { text, exact })
-            }
-            // The line holds a zero byte. Earlier versions accepted such passwords unchanged.
-            (Err(_), Some(exact)) => Ok(Self::new(exact)),
-            (Err(error), None) => Err(error),
-        }
+        let utf8 = std::str::from_utf8(bytes).ok();
+        let decoded = match read::decode(bytes, OtherEncoding::Reject) {
+            Ok(text) => text,
+            // Stored keys may be encrypted with a password from a file with NUL bytes, either with those bytes or, if
+            // the file is UTF-16 without a byte order mark, without them. Rejecting the file would lock those keys.
+            Err(error) => utf8.ok_or(error)?.replace('\0', ""),
+        };
+        let text = Self::new(first_line(&Zeroizing::new(decoded))).text;
+        let exact = utf8.map_or_else(|| text.clone(), |whole| Zeroizing::new(first_line(whole).to_owned()));
+        Ok(Self { text, exact })
     }
 
     /// Returns the normalised password bytes, which are used to encrypt new keys.
@@ -162,6 +161,7 @@ mod tests {
             assert!(tried(&Password::new(ONE), sealed), "typed for {sealed:?}");
         }
         assert!(tried(&file(b"a\0b\n"), "a\0b") && tried(&file(b"ab\r"), "ab\r"));
+        assert!(tried(&file(b"a\0b\0\r\0\n\0"), "ab"), "UTF-16 without a byte order mark");
         assert_eq!(Password::new("correct horse").forms().len(), 2);
     }
 }

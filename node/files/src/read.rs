@@ -18,6 +18,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 use serde::de::DeserializeOwned;
 
 /// An error from reading a user-supplied file. Every message includes the file's path.
@@ -60,9 +61,6 @@ pub enum FileError {
 /// An error from decoding bytes as text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
-    /// The text is encoded as UTF-32, which is rarely intended and is not supported.
-    #[error("the file is saved as UTF-32; save it as UTF-8")]
-    Utf32,
     /// The text is truncated or invalid UTF-16.
     #[error("the file looks like UTF-16, but is damaged; save it as UTF-8")]
     Utf16,
@@ -72,9 +70,21 @@ pub enum EncodingError {
         /// The 1-based number of the first line that is not valid UTF-8.
         line: usize,
     },
-    /// The file holds binary data, such as an archive, a program or an image.
-    #[error("the file is not text: it contains NUL bytes")]
+    /// The file holds binary data, or text in an encoding that is not supported.
+    #[error(
+        "the file contains NUL bytes, so it is not text, or it is UTF-32, or UTF-16 without a byte order mark; \
+         save it as UTF-8"
+    )]
     Binary,
+}
+
+/// What to do with text that has no byte order mark and is not UTF-8.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OtherEncoding {
+    /// Reject the text. A wrong guess would silently change a password.
+    Reject,
+    /// Decode the text as Windows-1252, in which Excel saves CSV files.
+    Windows1252,
 }
 
 /// Reads a file of at most `limit` bytes.
@@ -128,52 +138,32 @@ fn text_of(bytes: Vec<u8>, path: &Path) -> Result<String, FileError> {
     // Most files are plain UTF-8, and can be converted without a copy.
     let is_plain = !bytes.starts_with("\u{FEFF}".as_bytes()) && memchr::memchr2(0, b'\r', &bytes).is_none();
     let text = if is_plain {
-        String::from_utf8(bytes).or_else(|error| decode(error.as_bytes()))
+        String::from_utf8(bytes).or_else(|error| decode(error.as_bytes(), OtherEncoding::Reject))
     } else {
-        decode(&bytes)
+        decode(&bytes, OtherEncoding::Reject)
     };
     text.map_err(|problem| FileError::Encoding { path: path.to_owned(), problem })
 }
 
-/// Decodes UTF-8 or UTF-16 text. Strips any byte order mark and converts line endings to `\n`.
-pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
-    let text = match bytes {
-        [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => return Err(EncodingError::Utf32),
-        [0xFF, 0xFE, rest @ ..] => decode_utf16_bytes(rest, u16::from_le_bytes)?,
-        [0xFE, 0xFF, rest @ ..] => decode_utf16_bytes(rest, u16::from_be_bytes)?,
-        // Detect UTF-16 without a byte order mark: the files we read begin with an ASCII character, which
-        // UTF-16 pads with a zero byte.
-        [first, 0, ..] if *first != 0 => decode_utf16_bytes(bytes, u16::from_le_bytes)?,
-        [0, second, ..] if *second != 0 => decode_utf16_bytes(bytes, u16::from_be_bytes)?,
-        _ => decode_utf8(bytes)?,
-    };
+/// Decodes UTF-8, or UTF-16 with a byte order mark. Strips the mark and converts line endings to `\n`.
+pub fn decode(bytes: &[u8], other: OtherEncoding) -> Result<String, EncodingError> {
+    let marked = Encoding::for_bom(bytes).map(|(encoding, _)| encoding);
+    let utf8_length = Encoding::utf8_valid_up_to(bytes);
+    let is_windows_1252 = other == OtherEncoding::Windows1252 && utf8_length < bytes.len();
+    let encoding = marked.unwrap_or(if is_windows_1252 { WINDOWS_1252 } else { UTF_8 });
+    let (text, is_malformed) = encoding.decode_with_bom_removal(bytes);
     if text.contains('\0') {
         return Err(EncodingError::Binary);
     }
-    let text = text.trim_start_matches('\u{FEFF}');
-    Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.to_owned() })
-}
-
-fn decode_utf8(bytes: &[u8]) -> Result<String, EncodingError> {
-    let text = std::str::from_utf8(bytes).map_err(|error| {
-        let before = &bytes[..error.valid_up_to()];
-        if bytes.contains(&0) {
-            EncodingError::Binary
-        } else {
-            EncodingError::NotUtf8 { line: before.iter().filter(|byte| **byte == b'\n').count() + 1 }
-        }
-    })?;
-    Ok(text.to_owned())
-}
-
-fn decode_utf16_bytes(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    if !rest.is_empty() {
+    if is_malformed && encoding == UTF_8 {
+        let line = memchr::memchr_iter(b'\n', &bytes[..utf8_length]).count() + 1;
+        return Err(EncodingError::NotUtf8 { line });
+    }
+    if is_malformed {
         return Err(EncodingError::Utf16);
     }
-    char::decode_utf16(pairs.iter().copied().map(unit))
-        .collect::<Result<_, _>>()
-        .map_err(|_| EncodingError::Utf16)
+    let text = text.trim_start_matches('\u{FEFF}');
+    Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.to_owned() })
 }
 
 /// Returns true for invisible zero-width characters: zero-width spaces and joiners, direction marks, soft
@@ -357,18 +347,18 @@ mod tests {
             TEXT.replace('\n', "\r").into_bytes(),
             utf16_bytes(&["\u{FEFF}", &windows].concat(), u16::to_le_bytes),
             utf16_bytes(&["\u{FEFF}", TEXT].concat(), u16::to_be_bytes),
-            utf16_bytes(TEXT, u16::to_le_bytes),
-            utf16_bytes(TEXT, u16::to_be_bytes),
         ];
         for bytes in saved {
-            assert_eq!(decode(&bytes).as_deref(), Ok(TEXT), "{bytes:?}");
+            assert_eq!(decode(&bytes, OtherEncoding::Reject).as_deref(), Ok(TEXT), "{bytes:?}");
         }
     }
 
     #[test]
     fn binary_data_and_invalid_encodings_are_rejected_with_specific_errors() {
+        let decode = |bytes: &[u8]| decode(bytes, OtherEncoding::Reject);
+        assert_eq!(decode(&utf16_bytes(TEXT, u16::to_le_bytes)), Err(EncodingError::Binary));
         assert_eq!(decode(b"one\ntwo\nZ\xFCrich"), Err(EncodingError::NotUtf8 { line: 3 }));
-        assert_eq!(decode(&[0xFF, 0xFE, 0, 0, b'a', 0, 0, 0]), Err(EncodingError::Utf32));
+        assert_eq!(decode(&[0xFF, 0xFE, 0, 0, b'a', 0, 0, 0]), Err(EncodingError::Binary));
         assert_eq!(decode(&[0xFF, 0xFE, b'a', 0, b'b']), Err(EncodingError::Utf16));
         assert_eq!(decode(b"PK\x03\x04\0\0\xFF"), Err(EncodingError::Binary));
         assert_eq!(decode(b"ab\0cd"), Err(EncodingError::Binary));

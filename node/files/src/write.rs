@@ -6,7 +6,10 @@
 
 use std::fs::File;
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
+
+use tempfile::{Builder, NamedTempFile, TempPath};
 
 /// Whether a write may replace an existing file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,16 +59,16 @@ pub fn replace_with(
     fill: impl FnOnce(&File) -> io::Result<()>,
 ) -> io::Result<File> {
     let beside = path.with_added_extension("new");
-    fill_and_move_into_place(File::create(&beside)?, &beside, path, Existing::Replace, durability, fill)
+    let draft = NamedTempFile::from_parts(File::create(&beside)?, TempPath::try_from_path(beside)?);
+    fill_and_move_into_place(draft, path, Existing::Replace, durability, fill)
 }
 
 /// Atomically creates or replaces a file in a directory that others use too, with the contents that `fill`
 /// writes. The temporary file has a random name, and the default mode.
 #[doc(hidden)]
 pub fn replace_shared_with(path: &Path, fill: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-    let beside = folder_of(path).join(format!(".{}.new", random_name()?));
-    let file = File::create_new(&beside)?;
-    fill_and_move_into_place(file, &beside, path, Existing::Replace, Durability::Synced, fill).map(drop)
+    fill_and_move_into_place(create_draft(path, 0o666)?, path, Existing::Replace, Durability::Synced, fill)
+        .map(drop)
 }
 
 /// Syncs a directory, making its entries durable.
@@ -82,61 +85,61 @@ pub fn sync_folder(folder: &Path) -> io::Result<()> {
 /// Atomically writes a file that several processes may write concurrently. Each call uses a randomly named
 /// temporary file.
 fn write_shared(path: &Path, contents: &[u8], existing: Existing, mode: u32) -> io::Result<()> {
-    let beside = folder_of(path).join(format!(".{}.new", random_name()?));
-    let mut options = File::options();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, mode);
     let fill = |mut file: &File| file.write_all(contents);
-    fill_and_move_into_place(options.open(&beside)?, &beside, path, existing, Durability::Synced, fill)
-        .map(drop)
+    fill_and_move_into_place(create_draft(path, mode)?, path, existing, Durability::Synced, fill).map(drop)
+}
+
+/// Creates a temporary file with a random name beside `path`.
+fn create_draft(path: &Path, mode: u32) -> io::Result<NamedTempFile> {
+    // With `tempfile_in`, an error would name the temporary file, which the user does not know.
+    let create = |draft: &Path| File::options().write(true).create_new(true).mode(mode).open(draft);
+    Builder::new().prefix(".").suffix(".new").make_in(folder_of(path), create)
 }
 
 fn fill_and_move_into_place(
-    file: File,
-    beside: &Path,
+    draft: NamedTempFile,
     path: &Path,
     existing: Existing,
     durability: Durability,
     fill: impl FnOnce(&File) -> io::Result<()>,
 ) -> io::Result<File> {
     let is_synced = durability == Durability::Synced;
-    let written = fill(&file).and_then(|()| if is_synced { file.sync_all() } else { Ok(()) });
-    let moved = written.and_then(|()| match existing {
-        Existing::Replace => std::fs::rename(beside, path),
-        Existing::Keep => match std::fs::hard_link(beside, path) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-                rename_without_overwriting(beside, path)
-            }
-            linked => linked,
-        },
-    });
-    let _ = std::fs::remove_file(beside);
-    moved?;
+    fill(draft.as_file())?;
+    if is_synced {
+        draft.as_file().sync_all()?;
+    }
+    let file = match existing {
+        Existing::Replace => draft.persist(path)?,
+        Existing::Keep => persist_without_overwriting(draft, path)?,
+    };
     if is_synced {
         sync_folder(folder_of(path))?;
     }
     Ok(file)
 }
 
+fn persist_without_overwriting(draft: NamedTempFile, path: &Path) -> io::Result<File> {
+    match draft.persist_noclobber(path) {
+        Err(failed) if failed.error.kind() != io::ErrorKind::AlreadyExists => {
+            reserve_and_persist(failed.file, path)
+        }
+        persisted => Ok(persisted?),
+    }
+}
+
 fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Moves a file without overwriting the destination, on file systems that lack hard links. A plain rename
-/// would silently replace an existing file, so the destination is first reserved by creating an empty file,
-/// which fails if the path exists.
-fn rename_without_overwriting(from: &Path, to: &Path) -> io::Result<()> {
-    std::fs::OpenOptions::new().write(true).create_new(true).open(to)?;
-    std::fs::rename(from, to).inspect_err(|_| {
-        let _ = std::fs::remove_file(to);
+/// Moves a file without overwriting the destination, on file systems that have neither hard links nor an exclusive
+/// rename, such as VirtualBox shares. The destination is first reserved by creating an empty file, which fails if
+/// the path exists.
+fn reserve_and_persist(draft: NamedTempFile, path: &Path) -> io::Result<File> {
+    File::create_new(path)?;
+    draft.persist(path).map_err(|failed| {
+        let _ = std::fs::remove_file(path);
+        failed.error
     })
-}
-
-fn random_name() -> io::Result<String> {
-    let mut bytes = [0; 8];
-    getrandom::fill(&mut bytes).map_err(io::Error::other)?;
-    Ok(alloy_primitives::hex::encode(bytes))
 }
 
 #[cfg(test)]
@@ -184,14 +187,15 @@ mod tests {
     #[test]
     fn without_hard_links_a_file_is_not_overwritten_either() {
         let folder = tempfile::tempdir().unwrap();
-        let from = folder.path().join("new");
-        let to = folder.path().join("alice.json");
-        std::fs::write(&from, "one").unwrap();
-        rename_without_overwriting(&from, &to).unwrap();
-        assert_eq!((std::fs::read(&to).unwrap(), from.exists()), (b"one".to_vec(), false));
-        std::fs::write(&from, "two").unwrap();
-        let refused = rename_without_overwriting(&from, &to).unwrap_err();
-        assert_eq!(refused.kind(), io::ErrorKind::AlreadyExists);
-        assert_eq!(std::fs::read(&to).unwrap(), b"one");
+        let path = folder.path().join("alice.json");
+        let write = |text: &str| {
+            let mut draft = create_draft(&path, 0o600).unwrap();
+            draft.write_all(text.as_bytes()).unwrap();
+            reserve_and_persist(draft, &path)
+        };
+        write("one").unwrap();
+        assert_eq!(write("two").unwrap_err().kind(), io::ErrorKind::AlreadyExists);
+        assert_eq!(std::fs::read(&path).unwrap(), b"one");
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use csv::{ReaderBuilder, StringRecord};
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
-use synod_files::read::{EncodingError, FileError, decode, read_bytes};
+use synod_files::read::{FileError, OtherEncoding, decode, read_bytes};
 
 /// The separator value that selects the list format of Disperse, a batch payment app. Each line is `ADDRESS
 /// 12.5` or `ADDRESS=12.5`.
@@ -42,11 +42,7 @@ pub fn decode_text(bytes: &[u8]) -> Outcome<String> {
             Failure::failed(codes::FILE, "this is a spreadsheet's own format").hint("save the sheet as CSV")
         );
     }
-    let text = match decode(bytes) {
-        Err(EncodingError::NotUtf8 { .. }) => decode(encoding_rs::WINDOWS_1252.decode(bytes).0.as_bytes()),
-        text => text,
-    };
-    text.map_err(|error| Failure::failed(codes::FILE, error.to_string()))
+    decode(bytes, OtherEncoding::Windows1252).map_err(|error| Failure::failed(codes::FILE, error.to_string()))
 }
 
 /// Returns the non-empty rows of `text`, whose lines must end with `\n`.
