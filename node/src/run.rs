@@ -24,7 +24,7 @@ use crate::home;
 use crate::identity::Password;
 use crate::logging::{self, LoggingError};
 use crate::serving::descriptors;
-use crate::signals::StopSignals;
+use crate::signals::{self, StopRequest};
 
 /// How long the tasks of a stopped node may take to end before the node restarts.
 const LINGERING: Duration = Duration::from_secs(10);
@@ -230,41 +230,40 @@ impl Starter {
 /// Installs the signal handlers, and returns a channel that becomes true on the first signal. A second
 /// SIGTERM or SIGINT exits the process, and so does the shutdown deadline while the channel has a receiver.
 fn install_shutdown_handlers() -> Result<watch::Receiver<bool>, RunError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let mut signals = runtime.block_on(async { StopSignals::listen() })?;
     let (asked, receiver) = watch::channel(false);
-    std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
-        runtime.block_on(signals.receive());
-        asked.send_replace(true);
-        let code = runtime.block_on(wait_for_forced_exit(
-            signals.wait_for_immediate_exit(),
-            SHUTDOWN_DEADLINE,
-            &asked,
-        ));
-        logging::flush(LAST_LINES_AT_ONCE);
-        std::process::exit(code);
+    let (start_deadline, first_signal) = crossbeam_channel::bounded(1);
+    let node = asked.clone();
+    // The thread starts now, because the system may have none left when a signal arrives.
+    std::thread::Builder::new().name("deadline".to_owned()).spawn(move || {
+        if first_signal.recv().is_ok() && outlasts_deadline(&node, SHUTDOWN_DEADLINE) {
+            tracing::warn!("the shutdown takes too long: the process ends, and no acknowledged data is lost");
+            exit_at_once(0);
+        }
+    })?;
+    signals::listen(move |request| match request {
+        StopRequest::Clean => {
+            asked.send_replace(true);
+            // A full or closed channel means that an earlier signal has started the deadline.
+            let _ = start_deadline.try_send(());
+        }
+        StopRequest::Immediate { exit_code } => {
+            tracing::warn!("received a second signal: the process ends at once");
+            exit_at_once(exit_code);
+        }
     })?;
     Ok(receiver)
 }
 
-/// Waits until a shutdown in progress must be cut short, and returns the exit code.
-async fn wait_for_forced_exit(
-    second_signal: impl Future<Output = i32>,
-    deadline: Duration,
-    asked: &watch::Sender<bool>,
-) -> i32 {
-    tokio::pin!(second_signal);
-    let code = match tokio::time::timeout(deadline, &mut second_signal).await {
-        Ok(code) => code,
-        // The node has stopped, and the program that ran it continues.
-        Err(_) if asked.is_closed() => second_signal.await,
-        Err(_) => {
-            tracing::warn!("the shutdown takes too long: the process ends, and no acknowledged data is lost");
-            return 0;
-        }
-    };
-    tracing::warn!("received a second signal: the process ends at once");
-    code
+/// Waits for `deadline`, and returns true if the node still runs. Otherwise the node has stopped, and the program
+/// that ran it may continue.
+fn outlasts_deadline(node: &watch::Sender<bool>, deadline: Duration) -> bool {
+    std::thread::sleep(deadline);
+    !node.is_closed()
+}
+
+fn exit_at_once(code: i32) -> ! {
+    logging::flush(LAST_LINES_AT_ONCE);
+    std::process::exit(code)
 }
 
 /// Runs a committee member for a consensus benchmark, in which the members agree on opaque bytes instead of
@@ -274,11 +273,12 @@ pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
     logging::start(&config.log, Some(log_file))?;
     let runtime = config.runtime()?;
     let reason = runtime.block_on(async {
-        let mut signals = StopSignals::listen()?;
+        let (asked, mut was_asked) = watch::channel(());
+        signals::listen(move |_| asked.send_replace(()))?;
         let member = Box::pin(BenchMember::start(config)).await?;
         let stop = member.stopper();
         let waiting = tokio::spawn(async move {
-            signals.receive().await;
+            let _ = was_asked.changed().await;
             stop();
         });
         let stop = member.stopper();
@@ -304,15 +304,11 @@ pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn the_shutdown_deadline_ends_the_process_only_while_the_node_runs() {
+    #[test]
+    fn the_shutdown_deadline_ends_the_process_only_while_the_node_runs() {
         let (asked, node) = watch::channel(true);
-        assert_eq!(wait_for_forced_exit(std::future::pending(), Duration::ZERO, &asked).await, 0);
+        assert!(outlasts_deadline(&asked, Duration::ZERO));
         drop(node);
-        let later_signal = async {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-            143
-        };
-        assert_eq!(wait_for_forced_exit(later_signal, Duration::ZERO, &asked).await, 143);
+        assert!(!outlasts_deadline(&asked, Duration::ZERO));
     }
 }

@@ -4,7 +4,8 @@
 //! exit. SIGHUP never counts towards that: a closing terminal sends it twice, through the shell and the kernel, and
 //! systemd sends it together with SIGTERM. Under `nohup`, SIGHUP stays ignored.
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
 
 /// What a signal asks of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,55 +19,26 @@ pub enum StopRequest {
     },
 }
 
-/// The listeners for SIGTERM, SIGINT and SIGHUP.
-#[derive(Debug)]
-pub struct StopSignals {
-    terminate: Signal,
-    interrupt: Signal,
-    /// `None` if the process may be running under `nohup`.
-    hangup: Option<Signal>,
-    /// True once SIGTERM or SIGINT has arrived.
-    was_asked_before: bool,
-}
-
-impl StopSignals {
-    /// Installs the signal handlers in the current tokio runtime.
-    ///
-    /// # Errors
-    /// Fails if the system rejects a handler.
-    pub fn listen() -> std::io::Result<Self> {
-        let hangup =
-            if is_hangup_ignored() == Some(false) { Some(signal(SignalKind::hangup())?) } else { None };
-        Ok(Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-            hangup,
-            was_asked_before: false,
-        })
+/// Installs the signal handlers, and starts a thread that calls `on_request` for each signal.
+///
+/// # Errors
+/// Fails if the system rejects a handler or the thread.
+pub fn listen(mut on_request: impl FnMut(StopRequest) + Send + 'static) -> std::io::Result<()> {
+    let mut signals = Signals::new([SIGTERM, SIGINT])?;
+    if is_hangup_ignored() == Some(false) {
+        signals.add_signal(SIGHUP)?;
     }
-
-    /// Waits for the next signal.
-    pub async fn receive(&mut self) -> StopRequest {
-        let kind = tokio::select! {
-            _ = self.terminate.recv() => SignalKind::terminate(),
-            _ = self.interrupt.recv() => SignalKind::interrupt(),
-            Some(()) = async { self.hangup.as_mut()?.recv().await } => return StopRequest::Clean,
-        };
-        if std::mem::replace(&mut self.was_asked_before, true) {
-            StopRequest::Immediate { exit_code: 128 + kind.as_raw_value() }
-        } else {
-            StopRequest::Clean
-        }
-    }
-
-    /// Waits for a signal that demands an immediate exit, and returns its exit code.
-    pub(crate) async fn wait_for_immediate_exit(&mut self) -> i32 {
-        loop {
-            if let StopRequest::Immediate { exit_code } = self.receive().await {
-                return exit_code;
+    std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
+        let mut was_asked_before = false;
+        for signal in &mut signals {
+            if signal != SIGHUP && std::mem::replace(&mut was_asked_before, true) {
+                on_request(StopRequest::Immediate { exit_code: 128 + signal });
+            } else {
+                on_request(StopRequest::Clean);
             }
         }
-    }
+    })?;
+    Ok(())
 }
 
 /// Returns whether this process ignores SIGHUP, as it does under `nohup`, or `None` if the system does not say.

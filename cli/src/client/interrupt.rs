@@ -4,11 +4,11 @@
 //! can print the id of a transaction that it signed, or stop the processes that it started. [`synod_node::signals`] decides
 //! which signal ends the process at once.
 
+use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Once, mpsc};
 
 use synod_client::node::INTERRUPTED;
-use synod_node::signals::{StopRequest, StopSignals};
+use synod_node::signals::{self, StopRequest};
 
 use crate::failure::Exit;
 
@@ -22,28 +22,13 @@ pub(crate) fn flag() -> &'static AtomicBool {
 /// Starts catching SIGINT, SIGTERM and SIGHUP, and returns once the handlers are installed. Later calls have no effect.
 pub(crate) fn start_catching_signals() {
     ARMED.call_once(|| {
-        let (installing, installed) = mpsc::sync_channel(0);
-        let thread = std::thread::Builder::new().name("interrupt".to_owned());
-        // Without the listener, Ctrl-C ends the process as usual.
-        if thread.spawn(move || listen_for_signals(installing)).is_ok() {
-            let _ = installed.recv();
-        }
-    });
-}
-
-/// Drops `installing` once the handlers are installed, or once that has failed.
-fn listen_for_signals(installing: mpsc::SyncSender<()>) {
-    let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
-    runtime.block_on(async {
-        let Ok(mut signals) = StopSignals::listen() else { return };
-        drop(installing);
-        loop {
-            let request = signals.receive().await;
+        // Without the handlers, Ctrl-C ends the process as usual.
+        let _ = signals::listen(|request| {
             // `synod mine` clears the flag before its last request, which another Ctrl-C then only cancels.
             let was_interrupted = INTERRUPTED.swap(true, Ordering::Relaxed);
             if was_interrupted && matches!(request, StopRequest::Immediate { .. }) {
                 std::process::exit(Exit::Interrupted as i32);
             }
-        }
+        });
     });
 }
