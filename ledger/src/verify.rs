@@ -8,8 +8,7 @@
 //! Verification ignores which transaction types the current rules allow. The type is checked separately, so
 //! cached results stay valid when the rules change.
 
-use std::collections::{HashMap, VecDeque};
-
+use hashlink::LinkedHashMap;
 use rand_core::CryptoRng;
 use synod_types::hash::sha256;
 use synod_types::signature::KnownKeys;
@@ -39,26 +38,20 @@ impl AlreadyVerified for () {
 #[derive(Debug, Clone)]
 pub struct VerifiedCache {
     capacity: usize,
-    known: HashMap<B256, VerifiedTransaction>,
-    order: VecDeque<B256>,
+    known: LinkedHashMap<B256, VerifiedTransaction>,
 }
 
 impl VerifiedCache {
     /// Creates a cache for at most `capacity` transactions.
     pub fn new(capacity: usize) -> Self {
-        Self { capacity, known: HashMap::new(), order: VecDeque::new() }
+        Self { capacity, known: LinkedHashMap::new() }
     }
 
     /// Adds a verified transaction, evicting the oldest entry if the cache is full.
     pub fn insert(&mut self, transaction: VerifiedTransaction) {
-        let digest = digest(transaction.transaction());
-        if self.capacity == 0 || self.known.insert(digest, transaction).is_some() {
-            return;
-        }
-        self.order.push_back(digest);
-        if self.order.len() > self.capacity {
-            let oldest = self.order.pop_front().expect("it is over its capacity");
-            self.known.remove(&oldest);
+        self.known.replace(digest(transaction.transaction()), transaction);
+        if self.known.len() > self.capacity {
+            self.known.pop_front();
         }
     }
 

@@ -14,6 +14,7 @@
 //! Untrusted peers also share a fixed number of inbound slots, and are rejected while memory is low (P2P-7).
 //! Reserved peers (committee members and configured peers) are exempt from both limits and use no slot.
 
+use ipnet::IpNet;
 use libp2p::PeerId;
 use libp2p::core::transport::PortUse;
 use libp2p::core::{Endpoint, Multiaddr};
@@ -70,8 +71,7 @@ pub(super) enum Refusal {
 /// A subnet: the first 24 bits of an IPv4 address, or 48 of an IPv6 one.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Subnet {
-    V4([u8; 3]),
-    V6([u8; 6]),
+    Public(IpNet),
     /// A private address, which is treated as a subnet of its own.
     Private(IpAddr),
 }
@@ -293,8 +293,7 @@ fn subnet(address: &Multiaddr) -> Option<Subnet> {
     match name::socket(address)?.ip().to_canonical() {
         ip if ip.is_loopback() => None,
         ip if Scope::of(ip) == Some(Scope::Private) => Some(Subnet::Private(ip)),
-        IpAddr::V4(ip) => ip.octets().first_chunk().copied().map(Subnet::V4),
-        IpAddr::V6(ip) => ip.octets().first_chunk().copied().map(Subnet::V6),
+        ip => Some(Subnet::Public(IpNet::new_assert(ip, if ip.is_ipv4() { 24 } else { 48 }).trunc())),
     }
 }
 
@@ -343,18 +342,18 @@ mod tests {
     fn p2p_6_dials_are_rate_limited_per_subnet_and_the_limiter_table_is_bounded() {
         let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
         let now = Instant::now();
-        let here = Subnet::V4([8, 8, 8]);
+        let public = |text: &str| Subnet::Public(text.parse().unwrap());
+        let here = public("8.8.8.0/24");
         let taken = (0..1000).filter(|_| gate.take_subnet_token(here, now)).count();
         assert_eq!(taken, PACE.0 as usize);
-        assert!(gate.take_subnet_token(Subnet::V4([8, 8, 9]), now), "another subnet has a rate of its own");
+        assert!(gate.take_subnet_token(public("8.8.9.0/24"), now), "another subnet has a rate of its own");
         assert!(gate.take_subnet_token(here, now + Duration::from_secs(1)));
         for number in 0..2 * PACED as u16 {
-            let [high, low] = number.to_be_bytes();
-            gate.take_subnet_token(Subnet::V6([1, 2, 3, 4, high, low]), now);
+            gate.take_subnet_token(public(&format!("2001:db8:{number:x}::/48")), now);
         }
         assert!(gate.paces.len() <= PACED + 1);
         assert!(
-            !gate.take_subnet_token(Subnet::V4([9, 9, 9]), now),
+            !gate.take_subnet_token(public("9.9.9.0/24"), now),
             "subnets beyond the limit share one rate"
         );
     }

@@ -23,8 +23,7 @@
 //!   funded account can cause that once, and once more for each transaction that it pays for. Otherwise, each
 //!   such event wastes one transaction per account.
 
-use std::collections::{BTreeMap, VecDeque};
-
+use hashlink::LinkedHashMap;
 use synod_types::{Address, B256, VerifiedTransaction};
 use synod_vm::inclusion::LeftOut;
 
@@ -46,19 +45,14 @@ const NEAR_DEADLINE_BLOCKS: u64 = 64;
 pub(super) struct Throttled {
     /// For each throttled sender, the nonce of the transaction that was skipped at execution. The throttling
     /// ends once the account has used that nonce.
-    nonces: BTreeMap<Address, u64>,
-    oldest_first: VecDeque<Address>,
+    nonces: LinkedHashMap<Address, u64>,
 }
 
 impl Throttled {
     fn insert(&mut self, sender: Address, nonce: u64) {
-        if self.nonces.insert(sender, nonce).is_none() {
-            self.oldest_first.push_back(sender);
-        }
-        if self.oldest_first.len() > MAX_THROTTLED
-            && let Some(oldest) = self.oldest_first.pop_front()
-        {
-            self.nonces.remove(&oldest);
+        self.nonces.replace(sender, nonce);
+        if self.nonces.len() > MAX_THROTTLED {
+            self.nonces.pop_front();
         }
     }
 

@@ -4,8 +4,9 @@
 //! Only the latest replacements are kept, and only in memory. A record is meaningful only for a transaction
 //! that is neither in the mempool nor in a block.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
+use hashlink::LinkedHashMap;
 use synod_types::{TransactionId, VerifiedTransaction};
 
 use super::Pool;
@@ -18,21 +19,14 @@ const STEPS: usize = 64;
 /// A bounded map from each replaced transaction to its replacement, which has the same sender and nonce.
 #[derive(Debug, Default)]
 pub(super) struct Replaced {
-    by: BTreeMap<TransactionId, TransactionId>,
-    /// The keys of `by`, oldest first and without duplicates.
-    order: VecDeque<TransactionId>,
+    by: LinkedHashMap<TransactionId, TransactionId>,
 }
 
 impl Replaced {
     pub(super) fn note(&mut self, old: TransactionId, new: TransactionId) {
-        if self.by.insert(old, new).is_some() {
-            return;
-        }
-        self.order.push_back(old);
-        if self.order.len() > REMEMBERED
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.by.remove(&oldest);
+        self.by.replace(old, new);
+        if self.by.len() > REMEMBERED {
+            self.by.pop_front();
         }
     }
 
@@ -80,12 +74,12 @@ mod tests {
             (None, Some(id(3))),
             "the oldest is forgotten"
         );
-        assert_eq!((replaced.by.len(), replaced.order.len()), (REMEMBERED, REMEMBERED));
+        assert_eq!(replaced.by.len(), REMEMBERED);
         let mut replaced = Replaced::default();
         for (old, new) in [(2, 3), (3, 5), (3, 7)] {
             replaced.note(id(old), id(new));
         }
-        assert_eq!((replaced.latest_replacement(id(2)), replaced.order.len()), (Some(id(7)), 2));
+        assert_eq!((replaced.latest_replacement(id(2)), replaced.by.len()), (Some(id(7)), 2));
         // A reorganisation may undo a replacement. The search must not run in a circle then.
         replaced.note(id(7), id(3));
         assert!(replaced.latest_replacement(id(2)).is_some());

@@ -5,9 +5,9 @@
 //! are remembered for longer than their template is valid, so that a late solution is reported as stale. The
 //! oldest units are evicted first.
 
-use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
+use hashlink::LinkedHashMap;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::hash::sha256;
 use synod_types::{B256, BlockHash, U256};
@@ -73,8 +73,7 @@ pub(super) enum SolutionError {
 /// A bounded table of recently issued work units.
 #[derive(Debug)]
 pub(super) struct Units {
-    issued: HashMap<B256, Issued>,
-    order: VecDeque<B256>,
+    issued: LinkedHashMap<B256, Issued>,
     next_extra_nonce: u64,
 }
 
@@ -111,7 +110,7 @@ impl WorkTemplate {
 impl Units {
     /// Creates an empty table of mining jobs. Each job gets its own extra nonce, counting up from `first`.
     pub(super) fn new(first: u64) -> Self {
-        Self { issued: HashMap::new(), order: VecDeque::new(), next_extra_nonce: first }
+        Self { issued: LinkedHashMap::new(), next_extra_nonce: first }
     }
 
     /// Issues a new work unit from a template, using the next extra nonce.
@@ -120,17 +119,13 @@ impl Units {
         // The counter may wrap: it begins at a random number, and no server hands out 2^64 units.
         self.next_extra_nonce = extra_nonce.wrapping_add(1);
         let header = work_template.header(extra_nonce);
-        if self.order.len() == REMEMBERED
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.issued.remove(&oldest);
+        if self.issued.len() == REMEMBERED {
+            self.issued.pop_front();
         }
-        let commitment = commitment(&header);
         self.issued.insert(
-            commitment,
+            commitment(&header),
             Issued { work_template: Arc::clone(work_template), extra_nonce, solved: Vec::new() },
         );
-        self.order.push_back(commitment);
         Unit { header, target: work_template.target }
     }
 
@@ -246,7 +241,7 @@ mod tests {
         }
         assert_eq!(units.find(&first), Err(SolutionError::Unknown));
         assert!(units.find(&second).is_ok());
-        assert_eq!((units.issued.len(), units.order.len()), (REMEMBERED, REMEMBERED));
+        assert_eq!(units.issued.len(), REMEMBERED);
         for nonce in 0..100u32 {
             let mut solved = second;
             solved[76..].copy_from_slice(&nonce.to_le_bytes());

@@ -1,8 +1,9 @@
 //! Remembers the blocks that the ledger has rejected as invalid (POW-7). The newest entries survive a
 //! restart.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::hash::{BuildHasherDefault, DefaultHasher};
 
+use hashlink::LinkedHashSet;
 use synod_types::BlockHash;
 
 use super::config::Limits;
@@ -21,31 +22,26 @@ pub fn live_records(records: Vec<Record>, limits: &Limits) -> Vec<Record> {
 /// A bounded set of invalid block hashes, which evicts the oldest entry first.
 #[derive(Debug)]
 pub(super) struct InvalidBlocks {
-    members: BTreeSet<BlockHash>,
-    order: VecDeque<BlockHash>,
+    /// The hasher is fixed, because this crate uses no entropy.
+    members: LinkedHashSet<BlockHash, BuildHasherDefault<DefaultHasher>>,
     bound: usize,
 }
 
 impl InvalidBlocks {
     pub(super) fn new(bound: usize) -> Self {
-        Self { members: BTreeSet::new(), order: VecDeque::new(), bound }
+        Self { members: LinkedHashSet::default(), bound }
     }
 
     pub(super) fn insert(&mut self, hash: BlockHash) {
-        if !self.members.insert(hash) {
-            return;
-        }
-        self.order.push_back(hash);
-        if self.order.len() > self.bound
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.members.remove(&oldest);
+        self.members.replace(hash);
+        if self.members.len() > self.bound {
+            self.members.pop_front();
         }
     }
 
     /// Returns the invalid block hashes, oldest first.
     fn into_hashes(self) -> impl Iterator<Item = BlockHash> {
-        self.order.into_iter()
+        self.members.into_iter()
     }
 
     pub(super) fn contains(&self, hash: BlockHash) -> bool {
