@@ -26,7 +26,7 @@ use clap::builder::StyledStr;
 use clap::{Arg, Command};
 
 use crate::output::allows_color;
-use crate::wrap;
+use crate::wrap::{self, NO_BREAK};
 
 /// The width of help texts that are written to a pipe or a file, unless `COLUMNS` is set.
 const DEFAULT_WIDTH: usize = 100;
@@ -34,9 +34,6 @@ const DEFAULT_WIDTH: usize = 100;
 const MAX_WIDTH: usize = 120;
 /// The beginning of the clap template for every help text.
 const INTRODUCTION: &str = "{about-with-newline}\n{usage-heading} {usage}\n\n";
-/// The no-break space, which stands for each space of a quoted command until clap has wrapped the text. It is
-/// never printed, because a shell would not split a pasted command at it.
-const NO_BREAK: &str = "\u{a0}";
 
 /// Returns the width to which help texts are wrapped.
 pub(crate) fn width() -> usize {
