@@ -1,4 +1,10 @@
-//! Reads and writes the payment journal's file. Each line holds one record, as a checksum followed by JSON.
+//! Reads and writes the payment journal's file. Each line holds one record, as a CRC-32 in eight hex digits, a
+//! space and JSON.
+//!
+//! - A `slot` record holds all payments and transactions of one nonce.
+//! - An `unsigned` record holds an owed payment without a nonce or, under the highest serial number, a row that was
+//!   cancelled without one.
+//! - A `group` record makes the following records count only together.
 //!
 //! Lines are only appended, and the newest line for a nonce supersedes the earlier ones. A crash can only
 //! truncate the last write, which is then dropped whole. Any other damage stops the wallet, because it could

@@ -9,7 +9,7 @@ use synod_types::UnixMillis;
 use super::Store;
 use super::index::Key;
 use crate::payments::engine::WINDOW;
-use crate::payments::record::{Call, Payment, Slot};
+use crate::payments::record::{Call, Payment, PaymentKey, Slot};
 
 /// The number of nonces, beyond the open ones, among which a payment is searched by its id.
 const RECENT_SLOTS: usize = 2_000;
@@ -140,7 +140,7 @@ impl Store {
     }
 
     /// Loads the payments that carry the tag of the reference of `payment`. If the journal lacks the key to derive that
-    /// tag, one payment with an unknown tag is enough to show that the key is needed.
+    /// tag, one successful payment with an unknown tag is enough to show that the key is needed.
     pub(super) fn load_tagged(&mut self, payment: &Payment) -> Outcome<()> {
         if payment.reference().is_none() {
             return Ok(());
@@ -148,8 +148,11 @@ impl Store {
         match self.journal.tag_of_reference(payment) {
             Some(tag) => self.load_matching(Key::tag(tag), |_| false),
             None => self.load_matching(Key::unknown_tag(), |slot| {
-                slot.keys()
-                    .any(|key| slot.payments[key.index].origin.is_none() && slot.tag_of(key.index).is_some())
+                slot.keys().any(|PaymentKey { index, .. }| {
+                    let has_unknown_tag =
+                        slot.payments[index].origin.is_none() && slot.tag_of(index).is_some();
+                    has_unknown_tag && slot.status(index).has_succeeded()
+                })
             }),
         }
     }

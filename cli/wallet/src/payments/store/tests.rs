@@ -19,6 +19,7 @@ use crate::payments::record::{
     Attempt, EarlyRetry, Inclusion, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status,
 };
 use crate::payments::signing;
+use crate::payments::tag::TagKey;
 
 const NETWORK: Network = Network { chain_id: 7, genesis_hash: B256::ZERO, testnet: true };
 const SENDER: Address = Address::repeat_byte(9);
@@ -97,6 +98,41 @@ fn add_rows(store: &mut Store, nonces: std::ops::Range<u64>, run: &str, is_paid:
 
 fn nonces(store: &Store) -> Vec<u64> {
     store.journal().slots().map(|slot| slot.nonce).collect()
+}
+
+/// A journal of 0.8.0 has no tag key, and `wallet submit` has no private key to derive it from.
+#[test]
+fn without_the_tag_key_a_failed_payment_does_not_hide_one_that_may_have_paid_the_reference() {
+    let tag_key = TagKey(B256::repeat_byte(1));
+    let mut journal = Journal::default();
+    for (nonce, reference, succeeded) in [(0, "rent", true), (1, "other", false)] {
+        journal.edit(nonce, |slot| {
+            let fees = Fees { valid_until: Some(tag_key.tag(reference).to_height()), ..Fees::default() };
+            slot.add_payment(Payment { call: transfer(nonce).into(), ..Payment::default() });
+            slot.add_attempt(Attempt { payment: 0, id: id(nonce), fees, raw: None, is_rejected: false });
+            slot.inclusion =
+                Some(Inclusion { id: id(nonce), succeeded, settled: true, ..Inclusion::default() });
+        });
+    }
+    journal.edit(2, |slot| {
+        let origin = Some(Origin { run: "rent".to_owned(), row: Some(1), ..Origin::default() });
+        slot.add_payment(Payment { call: transfer(2).into(), origin, ..Payment::default() });
+        slot.add_attempt(Attempt {
+            payment: 0,
+            id: id(2),
+            fees: Fees::default(),
+            raw: None,
+            is_rejected: false,
+        });
+    });
+    let home = Home::new();
+    let mut store = Store::create_indexed(&home.0.path().join("journal"), journal).unwrap();
+    assert_eq!(nonces(&store), [2]);
+
+    let pending = PaymentKey { nonce: 2, index: 0 };
+    store.load_twins_of(&[pending]).unwrap();
+    assert_eq!(nonces(&store), [0, 1, 2]);
+    assert!(store.journal().carries_reference_of(PaymentKey { nonce: 0, index: 0 }, pending));
 }
 
 #[test]
