@@ -19,6 +19,7 @@ use crate::copying::{LEFT_OUT, Zeros, copy};
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, GATEWAY, file_error, read_endpoints, remove};
 use crate::plan::Options;
+use crate::ports::socket_address_of;
 use crate::{node_pid, process};
 
 /// The name of the file that names the image (a copy of all nodes) during a revert.
@@ -32,7 +33,11 @@ const SETTINGS_FILE: &str = "node.toml";
 /// # Errors
 /// Fails with [`TestnetError::GatewayPort`].
 pub fn require_port(root: &Path, options: &Options) -> Result<(), TestnetError> {
-    if options.test_controls && running_pid(root).is_none() {
+    let own_port = || {
+        running_pid(root)?;
+        Some(socket_address_of(&read_endpoints(root).ok()?.gateway?)?.port())
+    };
+    if options.test_controls && own_port() != Some(options.rpc_port) {
         bind(options)?;
     }
     Ok(())

@@ -5,7 +5,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 
-use alloy_primitives::{Address, B256, Bytes, U256};
+use alloy_primitives::{Address, Bytes, U256};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use synod_api::types::ErrorCode;
@@ -135,7 +135,7 @@ impl Gateway {
         let result = match request.method.as_str() {
             "web3_clientVersion" => CLIENT_VERSION.into(),
             "eth_sendTransaction" => self.send_unsigned(request)?,
-            "eth_sendRawTransaction" => json!(self.send_signed(request)?),
+            "eth_sendRawTransaction" => self.send_signed(request, |sent| self.hash_or_failure(sent))?,
             "eth_sendRawTransactionSync" => self.send_for_receipt(request)?,
             "eth_call" | "eth_estimateGas" => self.simulate(request)?,
             "eth_getTransactionByHash" => return Ok(self.held_transaction(request.param(0))),
@@ -176,7 +176,7 @@ impl Gateway {
             }
             "revert" => return self.revert(request.number(0)?, state).map(Value::from),
             "reset" if request.param(0)["forking"].is_null() => {
-                state.snapshots.reset(&self.testnet, self.members.head()?.hash)?;
+                state.snapshots.reset(&self.testnet, &self.members)?;
                 state.pending = Pending::default();
                 self.filters().note_revert(0);
             }
@@ -223,8 +223,9 @@ impl Gateway {
     }
 
     fn revert(&self, id: u64, state: &mut State) -> Outcome<bool> {
-        let head = self.members.head()?.hash;
-        let Some(pending) = state.snapshots.revert(&self.testnet, head, id)? else { return Ok(false) };
+        let Some(pending) = state.snapshots.revert(&self.testnet, &self.members, id)? else {
+            return Ok(false);
+        };
         state.pending = pending;
         self.filters().note_revert(self.members.head()?.height);
         Ok(true)
@@ -254,33 +255,31 @@ impl Gateway {
         self.miner(state).raise_balance(address, wanted)
     }
 
-    /// Handles `eth_sendTransaction`. A transaction that fails is included, and the call then returns its error.
     fn send_unsigned(&self, request: &Request) -> Outcome {
         let call = request.param(0);
         if decode::<Address>(&call["from"]).is_err() {
             return Err(request.malformed(0, "a transaction with the address `from`"));
         }
-        self.send(
-            |miner| miner.sign(call.clone()),
-            |Sent { hash, failure }| {
-                // A held transaction has no receipt yet.
-                if self.members.call("eth_getTransactionReceipt", json!([hash]))?["status"] != "0x0" {
-                    return Ok(json!(hash));
-                }
-                let failure =
-                    failure.unwrap_or_else(|| RpcError::new(ErrorCode::Failed, "execution reverted"));
-                Err(failure.with_halt_as_revert())
-            },
-        )
+        self.send(|miner| miner.sign(call.clone()), |sent| self.hash_or_failure(sent))
     }
 
-    fn send_signed(&self, request: &Request) -> Outcome<B256> {
+    fn send_signed<T>(&self, request: &Request, finish: impl Fn(Sent) -> Outcome<T>) -> Outcome<T> {
         let raw: Bytes = request.parse(0, "a signed transaction's bytes: 0x and hex digits")?;
-        self.send(|_| Ok(raw.clone()), |sent| Ok(sent.hash))
+        self.send(|_| Ok(raw.clone()), finish)
+    }
+
+    /// Returns the hash of a transaction. If the transaction was included and has failed, returns its error instead.
+    fn hash_or_failure(&self, Sent { hash, failure }: Sent) -> Outcome {
+        // A held transaction has no receipt yet.
+        if self.members.call("eth_getTransactionReceipt", json!([hash]))?["status"] != "0x0" {
+            return Ok(json!(hash));
+        }
+        let failure = failure.unwrap_or_else(|| RpcError::new(ErrorCode::Failed, "execution reverted"));
+        Err(failure.with_halt_as_revert())
     }
 
     fn send_for_receipt(&self, request: &Request) -> Outcome {
-        let hash = self.send_signed(request)?;
+        let hash = self.send_signed(request, |sent| Ok(sent.hash))?;
         let _state = self.read();
         let receipt = self.members.call("eth_getTransactionReceipt", json!([hash]))?;
         if receipt.is_null() {

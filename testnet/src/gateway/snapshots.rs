@@ -16,6 +16,7 @@ use alloy_primitives::B256;
 use synod_api::types::ErrorCode;
 use synod_node::test_time;
 
+use super::members::Members;
 use super::mining::{Pending, node_seconds};
 use super::request::{Outcome, RpcError};
 use crate::copying::{Zeros, copy, sizes};
@@ -98,7 +99,12 @@ impl Snapshots {
 
     /// Reverts to a snapshot, which uses up that snapshot and all later ones. Returns `None` if there is no such
     /// snapshot.
-    pub(super) fn revert(&mut self, testnet: &Testnet, head: B256, id: u64) -> Outcome<Option<Pending>> {
+    pub(super) fn revert(
+        &mut self,
+        testnet: &Testnet,
+        members: &Members,
+        id: u64,
+    ) -> Outcome<Option<Pending>> {
         let Some(index) = self.list.iter().position(|snapshot| snapshot.id == id) else {
             if (1..=self.dropped_id).contains(&id) {
                 let gib = MAX_BYTES >> 30;
@@ -109,7 +115,7 @@ impl Snapshots {
             }
             return Ok(None);
         };
-        self.restore_image(testnet, head, Arc::clone(&self.list[index].image))?;
+        self.restore_image(testnet, members, Arc::clone(&self.list[index].image))?;
         let mut pending = self.list[index].pending.clone();
         pending.clock.set(self.list[index].time, node_seconds(testnet.root()))?;
         self.list.truncate(index);
@@ -117,13 +123,13 @@ impl Snapshots {
     }
 
     /// Reverts to the chain without blocks, and drops all snapshots.
-    pub(super) fn reset(&mut self, testnet: &Testnet, head: B256) -> Outcome<()> {
+    pub(super) fn reset(&mut self, testnet: &Testnet, members: &Members) -> Outcome<()> {
         let Some(image) = self.genesis.clone() else {
             let message =
                 "the chain had blocks when the gateway started; start a new one with `synod testnet reset`";
             return Err(RpcError::new(ErrorCode::Unavailable, message));
         };
-        self.restore_image(testnet, head, image)?;
+        self.restore_image(testnet, members, image)?;
         self.list.clear();
         Ok(())
     }
@@ -152,8 +158,9 @@ impl Snapshots {
         Ok(Arc::clone(self.recent.insert(Arc::new(image))))
     }
 
-    fn restore_image(&mut self, testnet: &Testnet, head: B256, image: Arc<Image>) -> Outcome<()> {
-        if image.head != head {
+    fn restore_image(&mut self, testnet: &Testnet, members: &Members, image: Arc<Image>) -> Outcome<()> {
+        // The members would decide a block that they still hold after the revert.
+        if members.may_hold_undecided_blocks() || image.head != members.head()?.hash {
             let _folder = testnet.lock()?;
             let endpoints = testnet.endpoints()?;
             // A node that is missing from the image would keep the later blocks.
@@ -166,6 +173,7 @@ impl Snapshots {
             let name = image.folder.file_name().unwrap_or_default();
             std::fs::write(&marker, name.as_encoded_bytes()).map_err(|source| file_error(&marker, source))?;
             finish_revert(testnet.root())?;
+            members.note_restored();
             testnet.start_stopped(&endpoints, &stopped, &mut Vec::new())?;
         }
         self.recent = Some(image);

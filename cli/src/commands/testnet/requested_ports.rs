@@ -10,7 +10,7 @@ use synod_node::network::listen;
 use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::network::Testnet;
 use synod_testnet::plan::Options;
-use synod_testnet::{ports, process};
+use synod_testnet::{gateway_process, ports, process};
 
 use super::flags::Flags;
 use super::to_failure;
@@ -29,8 +29,10 @@ pub(super) fn require_free(flags: &Flags, testnet: &Testnet, options: &Options) 
     // Wait for a concurrent `up` of this network, whose starting nodes would look like another program.
     let _lock = Folder::lock(testnet.root()).map_err(to_failure)?;
     let own_ports = ports_in_use(testnet);
+    if !own_ports.contains(&options.rpc_port) {
+        gateway_process::require_port(testnet.root(), options).map_err(to_failure)?;
+    }
     for (flag, port) in flags.ports().into_iter().flatten() {
-        // The gateway checks its own port.
         let is_for_gateway = flag == "--rpc-port" && options.test_controls;
         if is_for_gateway || port == 0 || own_ports.contains(&port) {
             continue;

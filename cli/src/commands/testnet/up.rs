@@ -8,7 +8,6 @@ use synod_api::codes;
 use synod_node::miner::{Kernel, measure};
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoints, Folder};
-use synod_testnet::gateway_process;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::{Started, Testnet};
 use synod_testnet::plan::{Options, Plan};
@@ -264,9 +263,6 @@ impl Reset {
         let options = self.flags.override_options(&old);
         self.flags.check_applicable_to_ordering(options.ordering, TO_MINE)?;
         super::gateway::check_options(testnet, &options)?;
-        if !testnet.is_running() {
-            gateway_process::require_port(testnet.root(), &options).map_err(to_failure)?;
-        }
         requested_ports::require_free(&self.flags, testnet, &options)?;
         Plan::new(&options).map_err(to_failure)?;
         let before = testnet.endpoints().ok();

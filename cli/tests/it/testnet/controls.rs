@@ -113,6 +113,52 @@ fn another_member_proposes_the_given_blocks_when_the_leader_is_stopped() {
 }
 
 #[test]
+fn a_paused_node_does_not_stop_the_gateway() {
+    let chain = Controlled::up(&["--faults"]);
+    chain.log_event();
+    chain.net.until_same_tip(&[0, 1, 2, 3]);
+    chain.net.json(&["testnet", "fault", "pause", "0"]);
+    assert_eq!(chain.call("eth_blockNumber", json!([])), "0x1");
+    let hash = chain.log_event();
+    assert_eq!(chain.latest()["transactions"], json!([hash]));
+}
+
+#[test]
+fn a_signed_transaction_that_reverts_is_included_and_returns_its_error() {
+    let chain = Controlled::up(&ONE_NODE);
+    let call = json!([{ "from": WELL_KNOWN[0], "data": REVERTER, "gas": "0x186a0" }]);
+    let raw = chain.call("eth_signTransaction", call);
+    let error = &chain.response("eth_sendRawTransaction", json!([raw]))["error"];
+    assert_eq!((&error["code"], &error["data"]), (&json!(3), &json!("0x2a")));
+    assert_eq!(number(&chain.latest()["number"]), 1);
+}
+
+#[test]
+fn a_held_call_has_gas_for_a_contract_that_is_still_held() {
+    // This init code deploys a contract that writes two storage slots.
+    const WRITER: &str = "0x6860015f5560016001555f5260096017f3";
+    let chain = Controlled::up(&ONE_NODE);
+    let from = WELL_KNOWN[0];
+    chain.call("evm_setAutomine", json!([false]));
+    chain.call("eth_sendTransaction", json!([{ "from": from, "data": WRITER }]));
+    let hash =
+        chain.call("eth_sendTransaction", json!([{ "from": from, "to": from.create(0), "data": "0x01" }]));
+    chain.call("evm_mine", json!([]));
+    assert_eq!(chain.call("eth_getTransactionReceipt", json!([hash]))["status"], "0x1");
+    assert_eq!(number(&chain.call("eth_getStorageAt", json!([from.create(0), "0x1", "latest"]))), 1);
+}
+
+#[test]
+fn a_reset_keeps_the_running_network_if_the_gateways_new_port_is_taken() {
+    let chain = Controlled::up(&ONE_NODE);
+    chain.log_event();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port().to_string();
+    chain.net.assert_fails_with(&["testnet", "reset", "--rpc-port", &port], "cannot listen on port");
+    assert_eq!(chain.call("eth_blockNumber", json!([])), "0x1");
+}
+
+#[test]
 fn a_failing_transaction_is_included_and_an_invalid_one_makes_no_block() {
     let chain = Controlled::up(&ONE_NODE);
     let from = WELL_KNOWN[0];
@@ -187,6 +233,11 @@ fn a_balance_can_rise_but_whatever_would_bypass_consensus_is_refused() {
             chain.assert_fails(method, params.clone(), words);
         }
     }
+    chain.assert_fails(
+        "hardhat_setBalance",
+        json!([address, format!("0x{}", "f".repeat(32))]),
+        "at most 2^127",
+    );
     chain.assert_fails("hardhat_mine", json!(["0xffffffffffffffff"]), "at most");
     chain.assert_fails("evm_increaseTime", json!([u64::MAX]), "too late");
 }
