@@ -26,7 +26,8 @@ const ATTEMPTS: usize = 5;
 ///
 /// Two certified blocks for the same slot mean that more members (validators) are Byzantine than the
 /// committee tolerates. The audit lists the members that signed both blocks, and --json includes the proof.
-/// If there is no fork, the audit reports the highest block on which all nodes agree.
+/// If there is no fork, the audit reports the highest block on which all nodes agree. Given a single node, the
+/// audit shows that node's newest block and its highest certified block.
 ///
 /// Data directories are only read, so you can audit a node that is running or too damaged to start.
 ///
@@ -38,7 +39,7 @@ const ATTEMPTS: usize = 5;
 )]
 pub(crate) struct Audit {
     /// Nodes to compare: local node names (node0, or just 0), http://HOST:PORT, or data directories
-    #[arg(required = true, num_args = 2..=64, value_name = "NODE")]
+    #[arg(required = true, num_args = 1..=64, value_name = "NODE")]
     nodes: Vec<String>,
 }
 
@@ -220,10 +221,13 @@ impl Audited {
             (None, None) => Ok(()),
         }
     }
-}
 
-impl fmt::Display for Audited {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Writes the first line of the output, which says how far the nodes agree.
+    fn write_agreement(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A tick would suggest that the audit has ruled out a fork.
+        if self.nodes.len() == 1 {
+            return write!(formatter, "only one node was given, so no chains were compared");
+        }
         let AgreedBlock { height, hash } = &self.agreed;
         let agree = match (self.parted, self.nodes.len()) {
             (Some(parted), _) if self.may_have_parted_earlier => {
@@ -234,7 +238,13 @@ impl fmt::Display for Audited {
             (None, 2) => "✓ both nodes agree".to_owned(),
             (None, nodes) => format!("✓ all {nodes} nodes agree"),
         };
-        write!(formatter, "{agree} up to block {height} {}", hash.as_deref().unwrap_or_default())?;
+        write!(formatter, "{agree} up to block {height} {}", hash.as_deref().unwrap_or_default())
+    }
+}
+
+impl fmt::Display for Audited {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write_agreement(formatter)?;
         let width = self.nodes.iter().map(|checked| checked.node.chars().count()).max().unwrap_or(0);
         for AuditedNode { node, height, certified, damaged } in &self.nodes {
             write!(formatter, "\n  {node:<width$}  block {height}, certified up to {certified}")?;

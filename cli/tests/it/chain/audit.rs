@@ -286,7 +286,23 @@ fn a_tip_that_the_longer_chain_has_lost_does_not_pass_the_audit() {
 }
 
 #[test]
-fn the_audit_rejects_a_single_source_another_network_and_unreadable_directories() {
+fn the_audit_of_a_single_directory_shows_its_highest_certified_block_and_claims_no_agreement() {
+    let home = Home::new();
+    let network = Network::new();
+    let certificates: Vec<_> =
+        (1..=6).map(|height| network.certificate(height, 0, [0, 1, 2], |member| member)).collect();
+    let _paris = network.write_data_directory(&home.folder().join("paris"), &certificates);
+
+    let (ran, found) = run_audit(&home, &["paris"]);
+    assert_eq!((ran.code, &found["nodes"][0]["certified"]), (0, &json!(6)), "{ran:?}");
+    let output = home.run(&["chain", "audit", "paris"]);
+    assert!(output.stdout.contains("no chains were compared"), "{output:?}");
+    assert!(output.stdout.contains("certified up to 6"), "{output:?}");
+    assert!(!output.stdout.contains("agree"), "{output:?}");
+}
+
+#[test]
+fn the_audit_rejects_no_source_another_network_and_unreadable_directories() {
     let home = Home::new();
     let network = Network::new();
     let certificate = network.certificate(1, 0, [0, 1, 2], |member| member);
@@ -296,7 +312,7 @@ fn the_audit_rejects_a_single_source_another_network_and_unreadable_directories(
     let _other = other.write_data_directory(&home.folder().join("other"), &[certificate]);
     let refused =
         |line: &[&str], exit| home.run(&[&["chain", "audit", "--json"], line].concat()).error_code(exit);
-    assert_eq!(refused(&["paris"], 2), "usage");
+    assert_eq!(refused(&[], 2), "usage");
     assert_eq!(refused(&["paris", "other"], 6), "wrong_network");
     assert_eq!(refused(&["paris", "nowhere"], 2), "no_such_node");
     std::fs::remove_dir_all(home.folder().join("paris/certificates")).unwrap();

@@ -106,7 +106,7 @@ fn run_recovery_procedure(net: &Net, height: u64) {
     net.json(&["testnet", "down"]);
     for node in MEMBERS {
         let folder = net.folder(node).display().to_string();
-        let audit = net.json(&["chain", "audit", &folder, &folder]);
+        let audit = net.json(&["chain", "audit", &folder]);
         assert!(audit["nodes"][0]["certified"].as_u64().unwrap() < height, "{audit}");
     }
     for node in DIFFERING {
