@@ -38,6 +38,14 @@ mkdir -p "$tree"/{bin,lib/systemd/system} "$tree"/share/{doc/synod,bash-completi
 install -m 755 "$synod" "$tree/bin/synod"
 install -m 644 "$root/cli/release/synod.service" "$tree/lib/systemd/system"
 install -m 644 "$root"/{LICENSE-APACHE,LICENSE-MIT,CHANGELOG.md} "$tree/share/doc/synod"
+# The notices describe this clone's Cargo.lock and compiler, so a binary from --binary must have been built with both.
+"$root/cli/release/notices.sh" > "$tree/share/doc/synod/THIRD-PARTY-NOTICES"
+rust_notices=$(cd "$root" && rustc --print sysroot)/share/doc/rust/COPYRIGHT-library.html
+if [ -f "$rust_notices" ]; then
+  install -m 644 "$rust_notices" "$tree/share/doc/synod/RUST-NOTICES.html"
+else
+  echo "warning: this Rust installation lacks the notices of its standard library; use rustup's to publish an archive" >&2
+fi
 "$synod" completions bash > "$tree/share/bash-completion/completions/synod"
 "$synod" completions zsh > "$tree/share/zsh/site-functions/_synod"
 "$synod" completions fish > "$tree/share/fish/vendor_completions.d/synod.fish"

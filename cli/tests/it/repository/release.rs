@@ -44,6 +44,10 @@ fn the_release_archive_is_complete_and_makes_a_first_payment_within_ten_seconds(
         ("lib/systemd/system/synod.service", "ExecStart=/usr/local/bin/synod node"),
         ("share/doc/synod/LICENSE-APACHE", "Apache License"),
         ("share/doc/synod/LICENSE-MIT", "Permission is hereby granted"),
+        ("share/doc/synod/THIRD-PARTY-NOTICES", "Henry de Valence"),
+        // libp2p has its notices only in its source files, and secp256k1-sys bundles a C library.
+        ("share/doc/synod/THIRD-PARTY-NOTICES", "Copyright 2018 Parity Technologies"),
+        ("share/doc/synod/THIRD-PARTY-NOTICES", "Pieter Wuille"),
     ] {
         assert!(std::fs::read_to_string(folder.path().join(file)).unwrap().contains(content), "{file}");
     }
