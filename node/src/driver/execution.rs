@@ -6,7 +6,10 @@
 //! [`LedgerWorker`]: `pow::execution` under proof of work, and `committee::execution` under a committee.
 //!
 //! Under a committee, a clean stop ends with a checkpoint of the head, so that the next start replays nothing. No
-//! acknowledged data depends on that checkpoint, so the shutdown deadline or a kill may interrupt it.
+//! acknowledged data depends on that checkpoint, so the shutdown deadline or a kill may interrupt it. The node skips
+//! the checkpoint after a failure or a fork, on a nearly full disk, and while the head is a committee change that is
+//! not final. Under proof of work, a start always replays the recent blocks, so that a reorganisation can undo them in
+//! memory.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
