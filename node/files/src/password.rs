@@ -39,16 +39,24 @@ impl Password {
     /// # Errors
     /// Fails if the file is not text.
     pub fn from_file(bytes: &[u8]) -> Result<Self, EncodingError> {
-        let utf8 = std::str::from_utf8(bytes).ok();
-        let decoded = match read::decode(bytes, OtherEncoding::Reject) {
-            Ok(text) => text,
-            // Stored keys may be encrypted with a password from a file with NUL bytes, either with those bytes or, if
-            // the file is UTF-16 without a byte order mark, without them. Rejecting the file would lock those keys.
-            Err(error) => utf8.ok_or(error)?.replace('\0', ""),
+        let exact = std::str::from_utf8(bytes).ok().map(first_line);
+        // Stored keys may be encrypted with a password from a UTF-16 file without a byte order mark.
+        let missing_mark: &[u8] = match bytes {
+            [1..=0xFF, 0, ..] => &[0xFF, 0xFE],
+            [0, 1..=0xFF, ..] => &[0xFE, 0xFF],
+            _ => &[],
         };
-        let text = Self::new(first_line(&Zeroizing::new(decoded))).text;
-        let exact = utf8.map_or_else(|| text.clone(), |whole| Zeroizing::new(first_line(whole).to_owned()));
-        Ok(Self { text, exact })
+        let marked = Zeroizing::new([missing_mark, bytes].concat());
+        match (read::decode(&marked, OtherEncoding::Reject).map(Zeroizing::new), exact) {
+            (Ok(text), exact) => {
+                let text = Self::new(first_line(&text)).text;
+                let exact = exact.map_or_else(|| text.clone(), |exact| Zeroizing::new(exact.to_owned()));
+                Ok(Self { text, exact })
+            }
+            // The line holds a zero byte. Earlier versions accepted such passwords unchanged.
+            (Err(_), Some(exact)) => Ok(Self::new(exact)),
+            (Err(error), None) => Err(error),
+        }
     }
 
     /// Returns the normalised password bytes, which are used to encrypt new keys.
@@ -161,7 +169,10 @@ mod tests {
             assert!(tried(&Password::new(ONE), sealed), "typed for {sealed:?}");
         }
         assert!(tried(&file(b"a\0b\n"), "a\0b") && tried(&file(b"ab\r"), "ab\r"));
-        assert!(tried(&file(b"a\0b\0\r\0\n\0"), "ab"), "UTF-16 without a byte order mark");
+        for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+            let unmarked: Vec<u8> = "my пароль\r\n".encode_utf16().flat_map(unit).collect();
+            assert_eq!(file(&unmarked).as_bytes(), "my пароль".as_bytes());
+        }
         assert_eq!(Password::new("correct horse").forms().len(), 2);
     }
 }
