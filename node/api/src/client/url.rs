@@ -8,10 +8,15 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
 use super::{Credentials, Roots};
 
 /// The maximum time to wait for a TCP connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The visible characters that a request's path cannot contain.
+const ESCAPED_IN_PATH: &AsciiSet = &CONTROLS.add(b'"').add(b'<').add(b'>').add(b'`');
 
 const BAD_PORT: &str = "the port is not a number from 1 to 65535";
 
@@ -82,6 +87,7 @@ impl Url {
     }
 
     fn new(is_secure: bool, authority: String, path: String) -> Self {
+        let path = utf8_percent_encode(&path, ESCAPED_IN_PATH).to_string();
         Self { is_secure, authority, path, credentials: None, roots: None }
     }
 
@@ -238,6 +244,7 @@ mod tests {
         assert_eq!(written("HTTP://Node1.example:8545").unwrap(), "http://Node1.example:8545");
         assert_eq!(written("HTTPS://node/rpc").unwrap(), "https://node:443/rpc");
         assert_eq!(written("https://node/paris/").unwrap(), "https://node:443/paris/");
+        assert_eq!(written("https://node/x?k=\"1\"&l").unwrap(), "https://node:443/x?k=%221%22&l");
         assert_eq!(written("10.0.0.1").unwrap(), "http://10.0.0.1:80");
         for text in [
             "8545",
