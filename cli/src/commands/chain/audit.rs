@@ -4,6 +4,7 @@
 mod compare;
 mod source;
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use clap::Args;
@@ -105,8 +106,11 @@ struct AccusedMember {
 impl Audit {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("reading certificates");
+        // A node always agrees with itself, which would look like a comparison.
+        let mut named = BTreeSet::new();
+        let nodes = self.nodes.iter().filter(|node| named.insert(*node));
         let mut sources: Vec<Source> =
-            self.nodes.iter().map(|node| Source::open(node, context)).collect::<Outcome<_>>()?;
+            nodes.map(|node| Source::open(node, context)).collect::<Outcome<_>>()?;
         if let Some(other) = sources.iter().find(|source| source.genesis_hash() != sources[0].genesis_hash())
         {
             let names = format!("{} and {} belong to different networks", sources[0].name, other.name);

@@ -295,7 +295,7 @@ fn the_audit_of_a_single_directory_shows_its_highest_certified_block_and_claims_
 
     let (ran, found) = run_audit(&home, &["paris"]);
     assert_eq!((ran.code, &found["nodes"][0]["certified"]), (0, &json!(6)), "{ran:?}");
-    let output = home.run(&["chain", "audit", "paris"]);
+    let output = home.run(&["chain", "audit", "paris", "paris"]);
     assert!(output.stdout.contains("no chains were compared"), "{output:?}");
     assert!(output.stdout.contains("certified up to 6"), "{output:?}");
     assert!(!output.stdout.contains("agree"), "{output:?}");
