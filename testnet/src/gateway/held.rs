@@ -9,12 +9,14 @@ use serde_json::{Value, json};
 use synod_api::types::ErrorCode;
 use synod_types::ethereum::EthereumTransaction;
 
-use super::request::{Outcome, RpcError};
+use super::request::{Outcome, RpcError, decode};
 
 /// The maximum number of held transactions.
 const MAX_COUNT: usize = 1_000;
 /// The maximum total size of the held transactions, in bytes. They all fit into one block and one request.
 const MAX_BYTES: usize = 2 << 20;
+/// The gas estimate for a call to a contract whose creation is still held.
+const GAS_FOR_HELD_CONTRACT: u64 = 1_000_000;
 
 /// The transactions that are in no block yet, in the order of their arrival.
 #[derive(Debug, Clone, Default)]
@@ -69,6 +71,17 @@ impl Held {
             nonce += 1;
         }
         nonce
+    }
+
+    /// Raises a node's gas estimate if a held transaction creates the contract that `call` calls. The node has not
+    /// seen that transaction, and so has estimated a plain transfer.
+    pub(super) fn correct_estimate(&self, call: &Value, gas: u64) -> u64 {
+        let creations = self.0.iter().filter(|held| held.request().to.is_none());
+        let mut created = creations.map(|held| held.sender().create(held.request().nonce));
+        match decode::<Address>(&call["to"]) {
+            Ok(to) if created.any(|address| address == to) => gas.max(GAS_FOR_HELD_CONTRACT),
+            _ => gas,
+        }
     }
 
     /// Returns the transactions in Hardhat's order: by tip, then by arrival, and each sender's by nonce.

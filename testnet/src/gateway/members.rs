@@ -109,13 +109,19 @@ impl Members {
         let argument = |standby| json!(GivenBlocks { standby, ..blocks.clone() });
         let Err(mut error) = self.operate("synod_test_propose", argument) else { return Ok(()) };
         if error.is(ErrorCode::NotReady) {
-            // The other members may have decided the blocks without the reader.
-            if self.choose_reader(&self.current()?).is_ok_and(|(_, height)| height >= blocks.last_height().0)
+            // The other members may have decided the blocks without the reader. Otherwise the next node takes its
+            // turn, because under EPaxos only the reader proposes.
+            let next = self.reader.load(Ordering::Relaxed) + 1;
+            if self
+                .choose_reader(&self.current()?, next)
+                .is_ok_and(|(_, height)| height >= blocks.last_height().0)
             {
                 return Ok(());
             }
             self.has_failed_proposal.store(true, Ordering::Relaxed);
-            error.message.push_str("; the block may still be decided, unless you revert to a snapshot");
+            error.message.push_str(
+                "; the block may still be decided, unless you revert to a snapshot from before this call",
+            );
         }
         Err(error)
     }
@@ -125,9 +131,10 @@ impl Members {
         self.has_failed_proposal.load(Ordering::Relaxed)
     }
 
-    /// Records that the files of all nodes were replaced.
-    pub(super) fn note_restored(&self) {
+    /// Records that the nodes have restarted from a snapshot, in which the reader may lag.
+    pub(super) fn note_restored(&self) -> Outcome<()> {
         self.has_failed_proposal.store(false, Ordering::Relaxed);
+        self.choose_reader(&self.current()?, 0).map(drop)
     }
 
     /// Sends an operation of the test controls to every node, and to the reader last. `argument` is told whether the
@@ -155,22 +162,23 @@ impl Members {
         let mut reader = &all[self.reader.load(Ordering::Relaxed) % all.len()];
         let mut response = exchange(reader, &all);
         if matches!(response, Err(HttpError::Connect(_))) {
-            (reader, _) = self.choose_reader(&all)?;
+            (reader, _) = self.choose_reader(&all, 0)?;
             response = exchange(reader, &all);
         }
         response.map_err(|error| reader.unreachable_error(&error))
     }
 
-    /// Makes the first node with the longest chain the reader, so that reads do not go back in time. Returns that
-    /// node and its height.
-    fn choose_reader<'a>(&self, all: &'a [Member]) -> Outcome<(&'a Member, u64)> {
+    /// Makes a node with the longest chain the reader, so that reads do not go back in time. The search begins at the
+    /// index `first`. Returns that node and its height.
+    fn choose_reader<'a>(&self, all: &'a [Member], first: usize) -> Outcome<(&'a Member, u64)> {
         let height_of = |member: &Member| {
             let request = encode_request(1, "eth_blockNumber", json!([]));
             let response =
                 member.check_not_paused().and_then(|()| self.post(member, &request, READER_TIMEOUT));
             decode_number(&result_of(&response.map_err(|error| member.unreachable_error(&error))?)?)
         };
-        let heights = all.iter().map(height_of).enumerate();
+        let indexes = (first..first + all.len()).map(|index| index % all.len());
+        let heights = indexes.map(|index| (index, height_of(&all[index])));
         let best = heights.min_by_key(|(_, height)| Reverse(height.as_ref().ok().copied()));
         let (index, height) = best.expect("a network has a node");
         let height = height?;

@@ -328,7 +328,14 @@ impl Gateway {
                 params[3]["time"] = self.next_block_time(&state)?;
             }
         }
-        self.members.call(&request.method, params.into()).map_err(RpcError::with_halt_as_revert)
+        let result =
+            self.members.call(&request.method, params.into()).map_err(RpcError::with_halt_as_revert)?;
+        if request.method == "eth_estimateGas" {
+            return Ok(quantity(
+                state.pending.held.correct_estimate(request.param(0), decode_number(&result)?),
+            ));
+        }
+        Ok(result)
     }
 
     fn next_block_time(&self, state: &State) -> Outcome {

@@ -173,8 +173,8 @@ impl Snapshots {
             let name = image.folder.file_name().unwrap_or_default();
             std::fs::write(&marker, name.as_encoded_bytes()).map_err(|source| file_error(&marker, source))?;
             finish_revert(testnet.root())?;
-            members.note_restored();
             testnet.start_stopped(&endpoints, &stopped, &mut Vec::new())?;
+            members.note_restored()?;
         }
         self.recent = Some(image);
         Ok(())

@@ -141,8 +141,9 @@ fn a_held_call_has_gas_for_a_contract_that_is_still_held() {
     let from = WELL_KNOWN[0];
     chain.call("evm_setAutomine", json!([false]));
     chain.call("eth_sendTransaction", json!([{ "from": from, "data": WRITER }]));
-    let hash =
-        chain.call("eth_sendTransaction", json!([{ "from": from, "to": from.create(0), "data": "0x01" }]));
+    let call = json!([{ "from": from, "to": from.create(0) }]);
+    assert_eq!(number(&chain.call("eth_estimateGas", call.clone())), 1_000_000);
+    let hash = chain.call("eth_sendTransaction", call);
     chain.call("evm_mine", json!([]));
     assert_eq!(chain.call("eth_getTransactionReceipt", json!([hash]))["status"], "0x1");
     assert_eq!(number(&chain.call("eth_getStorageAt", json!([from.create(0), "0x1", "latest"]))), 1);
