@@ -84,7 +84,8 @@ pub fn genesis_block(genesis: &Genesis) -> Block {
         height: Height(0),
         millis: (genesis.time.0 % 1000) as u16,
         transactions_root: transactions_root(&[]),
-        state_root: Trie::from_leaves(leaves::all(&genesis_entries(genesis))).root(),
+        state_root: genesis
+            .initial_state_root(|| Trie::from_leaves(leaves::all(&genesis_entries(genesis))).root()),
         receipts_root: list_root::<[u8; 0]>([]),
         logs_bloom: Bloom::ZERO,
         gas_used: Gas(0),
@@ -104,4 +105,29 @@ pub fn genesis_block(genesis: &Genesis) -> Block {
         nonce: 0,
     };
     Block { header, commitment, transactions: Vec::new() }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::*;
+
+    #[test]
+    fn the_initial_state_of_a_large_genesis_is_hashed_once_for_all_its_clones() {
+        let whole = Arc::new(crate::testing::genesis());
+        let loads = Arc::new(AtomicUsize::new(0));
+        let lean = whole.without_initial_state(Arc::new({
+            let whole = Arc::clone(&whole);
+            let loads = Arc::clone(&loads);
+            move || {
+                loads.fetch_add(1, Ordering::Relaxed);
+                Arc::clone(&whole)
+            }
+        }));
+        for clone in [lean.clone(), lean] {
+            assert_eq!(genesis_block(&clone), genesis_block(&whole));
+        }
+        assert_eq!(loads.load(Ordering::Relaxed), 1);
+    }
 }

@@ -3,7 +3,7 @@
 
 use std::fmt;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use alloy_primitives::{B256, U256};
 
@@ -19,6 +19,8 @@ pub struct LeftOut {
     pub(super) hash: B256,
     pub(super) supply: U256,
     reload: Reload,
+    /// The root of the initial state, once any clone of the genesis has computed it.
+    state_root: Arc<OnceLock<B256>>,
 }
 
 impl fmt::Debug for LeftOut {
@@ -41,7 +43,8 @@ impl Genesis {
     #[doc(hidden)]
     #[must_use]
     pub fn without_initial_state(&self, reload: Reload) -> Self {
-        let left_out = Some(LeftOut { hash: self.hash(), supply: self.supply(), reload });
+        let left_out =
+            Some(LeftOut { hash: self.hash(), supply: self.supply(), reload, state_root: Arc::default() });
         let (alloc, contracts) = Default::default();
         let members = self.members.clone();
         let fees = self.fees.clone();
@@ -57,6 +60,16 @@ impl Genesis {
             pow,
             consortium: self.consortium.clone(),
             ..*self
+        }
+    }
+
+    /// Returns the root of the initial state, as `compute` calculates it. A genesis without its initial state is large,
+    /// so it calculates the root only once for all its clones.
+    #[doc(hidden)]
+    pub fn initial_state_root(&self, compute: impl FnOnce() -> B256) -> B256 {
+        match &self.left_out {
+            Some(left_out) => *left_out.state_root.get_or_init(compute),
+            None => compute(),
         }
     }
 
