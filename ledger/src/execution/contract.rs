@@ -176,8 +176,8 @@ pub(super) fn apply_execution<S: StateRead + ?Sized>(
     }
     for (address, change) in &execution.diff.accounts {
         *changes.account(address) = change.after.map_or_else(Account::default, account);
-        for (slot, (_, after)) in &change.storage {
-            changes.set_slot(address, B256::from(*slot), *after);
+        for (slot, (before, after)) in &change.storage {
+            changes.replace_slot(address, B256::from(*slot), *before, *after);
         }
     }
     changes.moved.clone_from(&execution.transfers);

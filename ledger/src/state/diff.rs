@@ -1,5 +1,6 @@
 //! Records the state changes of one block, with the old and new value of each changed entry.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use foldhash::HashMap;
@@ -98,7 +99,8 @@ pub struct DiffBuilder<'a, S: ?Sized> {
     accounts: Vec<AccountChange>,
     /// The index of each address in `accounts`.
     account_indexes: HashMap<Address, u32>,
-    records: BTreeMap<RecordKey, (Option<Record>, Option<Record>)>,
+    /// The value of each written record before the block, and now.
+    records: HashMap<RecordKey, (Option<Record>, Option<Record>)>,
     system: (System, System),
     code: BTreeMap<B256, Bytes>,
     /// The value transfers made by the most recent transaction that ran in the VM.
@@ -113,7 +115,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
             parent,
             accounts: Vec::new(),
             account_indexes: HashMap::default(),
-            records: BTreeMap::new(),
+            records: HashMap::default(),
             system: (system, system),
             code: BTreeMap::new(),
             moved: Vec::new(),
@@ -168,12 +170,13 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
 
     /// Sets a storage slot. A value of zero removes the slot.
     pub fn set_slot(&mut self, address: &Address, slot: B256, value: U256) {
-        let parent = self.parent;
+        self.replace_slot(address, slot, self.slot(address, &slot), value);
+    }
+
+    /// Like [`Self::set_slot`], for a caller that has already read the slot's `current` value.
+    pub(crate) fn replace_slot(&mut self, address: &Address, slot: B256, current: U256, value: U256) {
         let filled = |value: U256| (!value.is_zero()).then_some(Record::Slot(value));
-        let entry = self.records.entry(RecordKey::Slot(*address, slot)).or_insert_with(|| {
-            let before = filled(parent.slot(address, &slot));
-            (before, before)
-        });
+        let entry = self.records.entry(RecordKey::Slot(*address, slot)).or_insert((filled(current), None));
         entry.1 = filled(value);
     }
 
@@ -222,13 +225,28 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         accounts.retain(|change| change.before != change.after);
         accounts.sort_unstable_by_key(|change| address_sort_key(&change.address));
         accounts.shrink_to_fit();
-        let records = self.records.into_iter().filter(|(_, (before, after))| before != after);
+        let mut changed: Vec<_> =
+            self.records.iter().filter(|(_, (before, after))| before != after).collect();
+        changed.sort_unstable_by(|(left, _), (right, _)| compare_record_keys(left, right));
+        let records = changed.into_iter().map(|(&key, &(before, after))| RecordChange { key, before, after });
         Diff {
             accounts,
-            records: records.map(|(key, (before, after))| RecordChange { key, before, after }).collect(),
+            records: records.collect(),
             system: self.system,
             code: self.code.into_iter().collect(),
         }
+    }
+}
+
+/// Compares like [`Ord`], but without calls to `memcmp`.
+fn compare_record_keys(left: &RecordKey, right: &RecordKey) -> Ordering {
+    match (left, right) {
+        (RecordKey::Slot(left_address, left_slot), RecordKey::Slot(right_address, right_slot)) => {
+            address_sort_key(left_address)
+                .cmp(&address_sort_key(right_address))
+                .then_with(|| U256::from_be_bytes(left_slot.0).cmp(&U256::from_be_bytes(right_slot.0)))
+        }
+        _ => left.cmp(right),
     }
 }
 

@@ -47,11 +47,45 @@ pub struct Receipt {
 /// Returns the bloom filter of the addresses and topics in the receipts' logs.
 pub fn logs_bloom(receipts: &[Receipt]) -> Bloom {
     let mut bloom = Bloom::ZERO;
+    // Most events repeat a contract, a signature or a sender. Remembering the newest value for each last byte spares
+    // their hashes.
+    let mut newest: [&[u8]; 256] = [&[]; 256];
     for log in receipts.iter().flat_map(|receipt| &receipt.logs) {
-        bloom.accrue(BloomInput::Raw(log.address.as_slice()));
-        for topic in &log.topics {
-            bloom.accrue(BloomInput::Raw(topic.as_slice()));
+        for value in log.topics.iter().map(B256::as_slice).chain([log.address.as_slice()]) {
+            let remembered = &mut newest[usize::from(value[value.len() - 1])];
+            if *remembered != value {
+                *remembered = value;
+                bloom.accrue(BloomInput::Raw(value));
+            }
         }
     }
     bloom
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_bloom_has_every_value_even_if_values_repeat_or_end_alike() {
+        let log = |number: u8| Log {
+            address: Address::left_padding_from(&[number % 3, 7]),
+            topics: vec![B256::with_last_byte(7), B256::left_padding_from(&[number, number % 2])],
+            data: Bytes::new(),
+        };
+        let receipt = Receipt {
+            transaction: TransactionId::default(),
+            succeeded: true,
+            gas_used: Gas(0),
+            effective_fee: 0,
+            created: None,
+            output: Bytes::new(),
+            logs: (0..20).map(log).collect(),
+        };
+        let mut expected = Bloom::ZERO;
+        for log in &receipt.logs {
+            expected.accrue_raw_log(log.address, &log.topics);
+        }
+        assert_eq!(logs_bloom(&[receipt]), expected);
+    }
 }
