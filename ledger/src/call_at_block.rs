@@ -10,7 +10,7 @@ use synod_vm::{Estimate, Execution, Host, Refusal};
 
 use crate::block_log::BlockHistory;
 use crate::execution::contract::{BlockHost, environment};
-use crate::execution::{self, Ancestors, BLOCK_HASHES, LeftOut, Parent, Traced};
+use crate::execution::{self, Ancestors, BLOCK_HASHES, LeftOut, Parent, TraceProgress, Traced};
 use crate::overrides::CallQuery;
 use crate::reader::{NoState, Reader};
 use crate::recent::{Executed, Recent};
@@ -190,7 +190,7 @@ impl<H: BlockHistory> Reader<H> {
         let Some(located) = self.transaction(id)? else { return Ok(None) };
         let height = located.height;
         let index = located.index;
-        let body = self.block_at(height).map_err(|error| CallError::History(error.to_string()))?;
+        let body = self.cached_block_at(height).map_err(|error| CallError::History(error.to_string()))?;
         let body = body.ok_or(CallError::Moved)?;
         let below_height = Height(height.0.checked_sub(1).ok_or(CallError::Moved)?);
         let (parent, below) = self.block_with_ancestor_hashes(below_height)?;
@@ -201,12 +201,17 @@ impl<H: BlockHistory> Reader<H> {
         let time = body.time();
         let genesis = self.rules().genesis;
         // The earlier transactions of the block are needed to recreate the state that the traced transaction
-        // saw.
-        let first = body.transactions.into_iter().take(index as usize + 1);
+        // saw. A previous trace may have executed some of them.
+        let progress = self.block_cache.take_trace_progress(block_hash, index);
+        let first = progress.as_ref().map_or(0, TraceProgress::next_index);
+        let remaining = body.transactions.get(first as usize..=index as usize).ok_or(CallError::Moved)?;
         let block = Traced {
             time,
             fee_recipient: body.commitment.fee_recipient,
-            transactions: first.map(|transaction| transaction.accepted_before(genesis)).collect(),
+            transactions: remaining
+                .iter()
+                .map(|transaction| transaction.clone().accepted_before(genesis))
+                .collect(),
         };
         let ancestors = OnParent { parent: &parent, below: &below };
         let on = Parent { hash: parent.hash, height: parent.height(), ancestors: &ancestors };
@@ -214,11 +219,12 @@ impl<H: BlockHistory> Reader<H> {
         let go_on = || !(bounds.is_time_up)();
         let rules = self.rules();
         let mut vm = self.vms.take();
-        let ran = execution::trace(&mut vm, rules, &parent.view, &on, &block, &mut tracer, &go_on);
+        let ran = execution::trace(&mut vm, rules, &parent.view, &on, &block, progress, &mut tracer, &go_on);
         if vm.was_stopped() || tracer.was_stopped() {
             return Err(CallError::Stopped);
         }
-        let execution = ran.map_err(|_: LeftOut| CallError::Moved)?.ok_or(CallError::Stopped)?;
+        let (execution, progress) = ran.map_err(|_: LeftOut| CallError::Moved)?.ok_or(CallError::Stopped)?;
+        self.block_cache.insert_trace_progress(block_hash, progress);
         Ok(Some(Watched { height, block_hash, index, execution, tracer: tracer.tracer }))
     }
 

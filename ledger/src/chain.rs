@@ -24,6 +24,7 @@ use synod_types::{
 };
 use synod_vm::Vm;
 
+use crate::block_cache::BlockCache;
 use crate::block_log::BlockHistory;
 use crate::execution::{
     Beginning, Difference, LeftOut, Outcome, Parent, Proposal, Roots, Rules, compare, execute, fees,
@@ -60,6 +61,7 @@ pub struct Ledger<H> {
     pub(crate) vm: Vm,
     /// The VMs for read-only requests, which never execute a real block.
     pub(crate) reader_vms: VmPool,
+    pub(crate) block_cache: BlockCache,
     pub(crate) recent: Arc<RwLock<Recent>>,
     pub(crate) index: Option<Arc<Index>>,
     pub(crate) writer: Option<Writer>,
@@ -209,6 +211,7 @@ impl<H: BlockHistory> Ledger<H> {
             options: self.options.clone(),
             prefetcher: self.workers.prefetcher(),
             vms: self.reader_vms.clone(),
+            block_cache: self.block_cache.clone(),
         }
     }
 

@@ -5,7 +5,8 @@
 //!
 //! - [`chain`] defines [`Ledger`], which appends, rewinds, builds and commits blocks. [`open`] starts it.
 //! - [`reader`] defines [`Reader`], through which other threads read blocks, receipts and the state at any
-//!   retained height. [`account_history`] provides account histories.
+//!   retained height. [`account_history`] provides account histories, and `block_cache` keeps the blocks that
+//!   requests have decoded.
 //! - [`verify`] ensures that each signature is verified only once.
 //! - [`execution`] executes a block as a pure function of its parent and payload.
 //! - `epochs` looks up the chain's committees.
@@ -28,6 +29,7 @@
 
 pub mod account_history;
 pub mod bench;
+mod block_cache;
 pub mod block_log;
 pub mod call_at_block;
 pub mod call_in_next_block;
@@ -63,6 +65,7 @@ pub mod verify;
 mod vm_pool;
 mod window;
 
+pub use block_cache::SharedReceipts;
 pub use block_log::{BlockHistory, HistoryError, LoggedHistory, MemoryHistory};
 pub use call_at_block::{At, Bounds, CallError, Watched};
 pub use chain::{AppendError, Built, Extended, Ledger, Refused, RewindError, Rewound};

@@ -6,11 +6,12 @@
 //! (RPC-3). The index also lists the blocks in which each contract emitted events, so a page for a few
 //! contracts may span the whole chain.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use alloy_primitives::{Bloom, keccak256};
 use synod_types::{Address, B256, Block, BlockHash, Height, Log, Receipt, TransactionId, UnixMillis};
 
+use crate::block_cache::SharedReceipts;
 use crate::block_log::BlockHistory;
 use crate::reader::Reader;
 use crate::store::StoreError;
@@ -24,6 +25,9 @@ pub const PAGE_READS: usize = 100;
 /// The maximum number of contracts in a filter for which the per-contract index is used. With more contracts,
 /// scanning the bloom filters is faster.
 const FEW_CONTRACTS: usize = 32;
+/// The bloom filters of two blocks are read in one scan if their heights differ by at most this much. Skipping so
+/// few filters is cheaper than another search of the table.
+const SCANNED_GAP: u64 = 16;
 /// The maximum number of events in one page of results.
 pub const PAGE_LOGS: usize = 10_000;
 /// The maximum size of the event data in one page of results, in bytes. The page's last event may exceed the
@@ -244,35 +248,38 @@ impl<H: BlockHistory> Reader<H> {
             return Ok((Vec::new(), last));
         };
         let index = self.index().filter(|index| index.height() >= top).ok_or(LogsError::NotIndexed(top))?;
+        let may_match = |bloom: &Bloom| query.may_match(bloom);
         if !by_contract {
-            let blooms = index.blooms(from, top)?.into_iter().filter(|(_, bloom)| query.may_match(bloom));
-            return Ok((blooms.map(|(height, _)| height).collect(), last));
+            return Ok((index.blocks_with_bloom(from, top, may_match)?, last));
         }
-        let mut heights = BTreeSet::new();
+        let mut heights = Vec::new();
         for contract in &filter.addresses {
             heights.extend(index.blocks_with_events(contract, from, top, PAGE_BLOCKS as usize)?);
         }
-        let last = heights.iter().nth(PAGE_BLOCKS as usize - 1).copied().unwrap_or(last);
+        heights.sort_unstable();
+        heights.dedup();
+        let last = heights.get(PAGE_BLOCKS as usize - 1).copied().unwrap_or(last);
+        heights.truncate(PAGE_BLOCKS as usize);
+        // Each of these blocks has an event of a wanted contract, so only a topic can rule it out.
+        if filter.topics.iter().all(Vec::is_empty) {
+            return Ok((heights, last));
+        }
         let mut found = Vec::new();
-        for height in heights.into_iter().take_while(|height| *height <= last) {
+        for nearby in heights.chunk_by(|lower, higher| higher.0 - lower.0 <= SCANNED_GAP) {
             if found.len() > PAGE_READS {
                 break;
             }
-            found.extend(
-                index
-                    .blooms(height, height)?
-                    .iter()
-                    .filter(|(_, bloom)| query.may_match(bloom))
-                    .map(|_| height),
-            );
+            let matching = index.blocks_with_bloom(nearby[0], nearby[nearby.len() - 1], may_match)?;
+            found.extend(matching.into_iter().filter(|height| nearby.binary_search(height).is_ok()));
         }
         Ok((found, last))
     }
 
-    fn indexed_receipts(&self, height: Height) -> Result<(Block, Vec<Receipt>), LogsError> {
-        let block = self.block_at(height).map_err(|error| LogsError::History(error.to_string()))?;
-        let receipts = self.receipts(height)?;
-        block.zip(receipts).ok_or(LogsError::NotIndexed(height))
+    fn indexed_receipts(&self, height: Height) -> Result<(Arc<Block>, SharedReceipts), LogsError> {
+        let block = self.cached_block_at(height).map_err(|error| LogsError::History(error.to_string()))?;
+        let block = block.ok_or(LogsError::NotIndexed(height))?;
+        let receipts = self.cached_receipts(&block)?.ok_or(LogsError::NotIndexed(height))?;
+        Ok((block, receipts))
     }
 }
 

@@ -9,6 +9,7 @@ use rand_core::SeedableRng;
 use synod_types::Genesis;
 use synod_vm::Vm;
 
+use crate::block_cache::{self, BlockCache};
 use crate::block_log::BlockHistory;
 use crate::chain::Ledger;
 use crate::execution::{Beginning, Rules};
@@ -54,6 +55,7 @@ impl<H: BlockHistory> Ledger<H> {
             beginning: Arc::new(beginning),
             rules: Arc::new(rules),
             randomness: ChaCha20Rng::from_seed(options.seed),
+            block_cache: BlockCache::new(block_cache::share_of(options.cache_bytes)),
             options: Arc::new(options),
             history: Arc::new(Mutex::new(history)),
             state,
@@ -108,13 +110,14 @@ impl<H: BlockHistory> Source<'_, H> {
     }
 
     fn try_index(&self, home: &dyn Home) -> Result<(Arc<Index>, Replayed), FailedIndex<H::Error>> {
+        let state_cache_bytes = self.options.cache_bytes - block_cache::share_of(self.options.cache_bytes);
         let index =
-            Arc::new(Index::open(home, self.rules.genesis, self.options.cache_bytes).map_err(|broken| {
-                match broken {
+            Arc::new(Index::open(home, self.rules.genesis, state_cache_bytes).map_err(
+                |broken| match broken {
                     Broken::Accounts(error) => (OpenError::Index(error), false),
                     Broken::Tables(error) => (OpenError::Index(error), true),
-                }
-            })?);
+                },
+            )?);
         // A failed account read unwinds. Catch it, so that the index can be rebuilt.
         let replayed = catch_unwind(AssertUnwindSafe(|| {
             let replayed = self.replay(Some(&index))?;

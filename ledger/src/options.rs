@@ -39,8 +39,8 @@ pub struct Options {
     /// A simulated disk that stores the index instead of the `index` directory.
     #[doc(hidden)]
     pub simulated: Option<SimulatedIndex>,
-    /// The cache size for accounts, storage slots, code and the state tree, in bytes. Without an index, the
-    /// whole state stays in memory.
+    /// The cache size for accounts, storage slots, code, the state tree and decoded blocks, in bytes. Without an
+    /// index, the whole state stays in memory.
     pub cache_bytes: usize,
     /// The number of threads that prefetch a large state, and the most threads that hash one block's changes.
     /// The default is the number of available cores.

@@ -6,8 +6,9 @@ use std::sync::{Arc, Mutex, RwLock};
 use synod_types::{Address, Block, BlockHash, Genesis, Header, Height, Receipt, TransactionId};
 
 use crate::account_history::{Movement, MovementPlace, Movements};
+use crate::block_cache::{self, BlockCache, SharedReceipts};
 use crate::block_log::BlockHistory;
-use crate::execution::{Beginning, Rules};
+use crate::execution::{Beginning, Rules, receipts_root};
 use crate::index::Index;
 use crate::options::Options;
 use crate::prefetch::Prefetcher;
@@ -18,6 +19,8 @@ use crate::store::StoreError;
 use crate::vm_pool::VmPool;
 
 pub(crate) const UNPOISONED: &str = "a panic under the ledger's lock stops the process";
+/// Receipts are looked up one by one if fewer than one in this many of a block's receipts are needed.
+const SPARSE_RECEIPTS: usize = 16;
 
 /// A handle for reading the ledger from any thread. The handle is cheap to clone, and always sees the current
 /// chain.
@@ -30,6 +33,7 @@ pub struct Reader<H> {
     pub(crate) options: Arc<Options>,
     pub(crate) prefetcher: Prefetcher,
     pub(crate) vms: VmPool,
+    pub(crate) block_cache: BlockCache,
 }
 
 impl<H> Clone for Reader<H> {
@@ -43,6 +47,7 @@ impl<H> Clone for Reader<H> {
             options: self.options.clone(),
             prefetcher: self.prefetcher.clone(),
             vms: self.vms.clone(),
+            block_cache: self.block_cache.clone(),
         }
     }
 }
@@ -188,13 +193,12 @@ impl<H: BlockHistory> Reader<H> {
                 .all_snapshots()
                 .map(|snapshot| snapshot.block())
                 .find(|block| block.height() == height)
+                .map(Arc::new)
         } else {
-            self.block_at(height).map_err(|error| unreadable(error.to_string()))?
+            self.cached_block_at(height).map_err(|error| unreadable(error.to_string()))?
         };
-        Ok(Arc::new(Executed::from_stored_state(
-            block.ok_or_else(|| unreadable("its block is gone".to_owned()))?,
-            view,
-        )))
+        let block = block.ok_or_else(|| unreadable("its block is gone".to_owned()))?;
+        Ok(Arc::new(Executed::from_stored_state(&block, view)))
     }
 
     /// Returns the lowest height whose state is available.
@@ -260,7 +264,7 @@ impl<H: BlockHistory> Reader<H> {
         let counters = stored.counters();
         CacheStatus {
             bytes: self.options.cache_bytes as u64,
-            needed_bytes: stored.shares().needed,
+            needed_bytes: block_cache::cache_bytes_for_state(stored.shares().needed),
             is_preloading: self.prefetcher.is_preloading(),
             checkpoints: counters.checkpoints.load(Ordering::Relaxed),
             buckets_written: counters.buckets_written.load(Ordering::Relaxed),
@@ -325,18 +329,37 @@ impl<H: BlockHistory> Reader<H> {
             return Ok(Some(block).filter(|block| !self.is_pruned(block.height())));
         }
         // The log may index only its newest blocks by hash, so look up the height elsewhere.
-        let recent = self.recent_block(hash).map(|block| block.height());
-        let index_to_search = if recent.is_none() { self.index.as_ref() } else { None };
-        let indexed = index_to_search.into_iter().flat_map(|index| index.candidate_heights_of(hash));
         // A missing or pruned index has no entry for the genesis block, so try height 0 as well.
         let is_unlisted = self.index.as_ref().is_none_or(|index| index.receipts_base() > Height(0));
-        let kept = recent.into_iter().chain(indexed).filter(|height| !self.is_pruned(*height));
-        for height in kept.chain(is_unlisted.then_some(Height(0))) {
+        for height in self.candidate_heights_of(hash).into_iter().chain(is_unlisted.then_some(Height(0))) {
             if let Some(block) = self.block_at(height)?.filter(|block| block.hash() == *hash) {
                 return Ok(Some(block));
             }
         }
         Ok(None)
+    }
+
+    /// Like [`Self::block`], but keeps the decoded block for later requests.
+    ///
+    /// # Errors
+    /// Fails if the block log cannot be read.
+    pub fn cached_block(&self, hash: &BlockHash) -> Result<Option<Arc<Block>>, H::Error> {
+        for height in self.candidate_heights_of(hash) {
+            if let Some(block) = self.cached_block_at(height)?.filter(|block| block.hash() == *hash) {
+                return Ok(Some(block));
+            }
+        }
+        Ok(self.block(hash)?.map(Arc::new))
+    }
+
+    /// Returns the unpruned heights at which the recent blocks or the index may have the block with this hash.
+    fn candidate_heights_of(&self, hash: &BlockHash) -> Vec<Height> {
+        let mut heights = match self.recent_block(hash) {
+            Some(block) => vec![block.height()],
+            None => self.index().map(|index| index.candidate_heights_of(hash)).unwrap_or_default(),
+        };
+        heights.retain(|height| !self.is_pruned(*height));
+        heights
     }
 
     /// Returns the current chain's header at `height`. The 256 headers below the oldest retained block are
@@ -349,7 +372,10 @@ impl<H: BlockHistory> Reader<H> {
             Some(block) => Ok(Some(block.header)),
             None if height == Height(0) => Ok(Some(self.beginning.block().header)),
             None if height <= self.log_base() => Ok(self.options.header_in_snapshots(height)),
-            None => self.history.lock().expect(UNPOISONED).header_at(height),
+            None => match self.block_in_cache(height) {
+                Some(block) => Ok(Some(block.header)),
+                None => self.history.lock().expect(UNPOISONED).header_at(height),
+            },
         }
     }
 
@@ -363,6 +389,27 @@ impl<H: BlockHistory> Reader<H> {
         }
         let read = self.history.lock().expect(UNPOISONED).read_at(height)?;
         read.map(|decode| decode()).transpose()
+    }
+
+    /// Like [`Self::block_at`], but keeps the decoded block for later requests.
+    ///
+    /// # Errors
+    /// Fails if the block log cannot be read.
+    pub fn cached_block_at(&self, height: Height) -> Result<Option<Arc<Block>>, H::Error> {
+        if let Some(block) = self.block_in_cache(height) {
+            return Ok(Some(block));
+        }
+        let block = self.block_at(height)?.map(Arc::new);
+        Ok(block.inspect(|block| self.block_cache.insert_block(block)))
+    }
+
+    /// Returns the cached block at `height`, unless it has since been reverted or removed from the log.
+    fn block_in_cache(&self, height: Height) -> Option<Arc<Block>> {
+        let (hash, block) = self.block_cache.block(height)?;
+        let history = self.history.lock().expect(UNPOISONED);
+        // Under proof of work, the log still knows the hashes of the blocks that it has pruned.
+        let is_stored = height > history.base().map_or(Height(0), |base| base.height);
+        (is_stored && history.is_on_chain(height, &hash)).then_some(block)
     }
 
     /// Returns the position and receipt of a transaction on the current chain, or `None` if the transaction
@@ -392,19 +439,44 @@ impl<H: BlockHistory> Reader<H> {
         self.index_at(height).map(|index| index.receipts(height)).transpose()
     }
 
+    /// Like [`Self::receipts`] at the height of `block`, but keeps the receipts for later requests. Only the block's
+    /// commitment is used. The result may belong to another block if `block` is not on the current chain.
+    ///
+    /// # Errors
+    /// Fails if the index cannot be read.
+    pub fn cached_receipts(&self, block: &Block) -> Result<Option<SharedReceipts>, StoreError> {
+        if let Some(recent) = self.recent_block_with_receipts(block.height()) {
+            return Ok(Some(SharedReceipts::of_recent_block(recent)));
+        }
+        let Some(index) = self.index_at(block.height()) else { return Ok(None) };
+        let root = block.commitment.receipts_root;
+        if let Some(receipts) = self.block_cache.receipts(root) {
+            return Ok(Some(receipts));
+        }
+        let receipts = SharedReceipts::from(index.receipts(block.height())?);
+        // The index is read by height. Without this check, the receipts of another branch would stay in the cache,
+        // and would be served if the chain returns to `block`.
+        if receipts_root(&receipts) == root {
+            self.block_cache.insert_receipts(root, &receipts);
+        }
+        Ok(Some(receipts))
+    }
+
     /// Returns the receipts at the given transaction `indexes` of a block, with `None` for each unavailable
     /// receipt.
     ///
     /// # Errors
     /// Fails if the index cannot be read.
-    pub fn receipts_of(&self, height: Height, indexes: &[u32]) -> Result<Vec<Option<Receipt>>, StoreError> {
-        if let Some(block) = self.recent_block_with_receipts(height) {
-            return Ok(indexes.iter().map(|index| block.receipts.get(*index as usize).cloned()).collect());
+    pub fn receipts_of(&self, block: &Block, indexes: &[u32]) -> Result<Vec<Option<Receipt>>, StoreError> {
+        let height = block.height();
+        if indexes.len() * SPARSE_RECEIPTS < block.transactions.len()
+            && self.recent_block_with_receipts(height).is_none()
+            && let Some(index) = self.index_at(height)
+        {
+            return indexes.iter().map(|at| index.receipt(height, *at)).collect();
         }
-        match self.index_at(height) {
-            Some(index) => indexes.iter().map(|at| index.receipt(height, *at)).collect(),
-            None => Ok(vec![None; indexes.len()]),
-        }
+        let receipts = self.cached_receipts(block)?;
+        Ok(indexes.iter().map(|at| receipts.as_ref()?.get(*at as usize).cloned()).collect())
     }
 
     /// Returns the height of the last unpruned block at or below `to` that has a transaction. The cost grows
@@ -413,17 +485,18 @@ impl<H: BlockHistory> Reader<H> {
     /// # Errors
     /// Fails if the index cannot be read.
     pub fn last_active_block(&self, mut to: Height) -> Result<Option<Height>, StoreError> {
-        for block in self.recent_blocks() {
-            if block.height() > to {
-                continue;
+        let in_memory = self.with_recent(|recent| {
+            to = to.min(recent.head().height());
+            while let Some(block) = recent.at(to).filter(|block| block.has_receipts()) {
+                if !block.receipts.is_empty() {
+                    return Some(to);
+                }
+                to = Height(to.0.checked_sub(1)?);
             }
-            if !block.has_receipts() {
-                break;
-            }
-            if !block.receipts.is_empty() {
-                return Ok(Some(block.height()).filter(|height| !self.is_pruned(*height)));
-            }
-            to = Height(block.height().0.saturating_sub(1));
+            None
+        });
+        if let Some(height) = in_memory {
+            return Ok(Some(height).filter(|height| !self.is_pruned(*height)));
         }
         let indexed = self.index.as_ref().map_or(Ok(None), |index| index.last_block_with_transactions(to))?;
         Ok(indexed.filter(|height| !self.is_pruned(*height)))

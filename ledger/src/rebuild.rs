@@ -166,7 +166,7 @@ impl<H: BlockHistory> Reader<H> {
         let mut state = State::from_checkpoint(scratch.checkpoint_state())?;
         let no_window = Extent { blocks: 0, weight: 0 };
         let mut recent =
-            Recent::new(no_window, Arc::new(Executed::from_stored_state(start, state.view())), older);
+            Recent::new(no_window, Arc::new(Executed::from_stored_state(&start, state.view())), older);
         let mut writer = Writer::start(scratch, CHECKPOINT, false);
         let mut vm = Vm::new();
         for height in (from + 1..=last.0).take_while(|_| keep_running() && scratch.failure().is_none()) {

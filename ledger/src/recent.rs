@@ -65,15 +65,14 @@ pub(crate) struct Extent {
 impl Executed {
     /// Describes a block that was not executed, because the state after it (`view`) was loaded from storage.
     /// The transactions, receipts and state changes are left empty.
-    pub(crate) fn from_stored_state(block: Block, view: View) -> Self {
+    pub(crate) fn from_stored_state(block: &Block, view: View) -> Self {
         let hash = block.hash();
         let transaction_count = block.transactions.len();
-        let Block { header, commitment, .. } = block;
         let (transactions, receipts, payments) = Default::default();
         Self {
             hash,
-            header,
-            commitment,
+            header: block.header,
+            commitment: block.commitment.clone(),
             transactions,
             receipts,
             payments,
@@ -112,6 +111,11 @@ impl Executed {
     #[doc(hidden)]
     pub fn transaction_count(&self) -> usize {
         self.transaction_count
+    }
+
+    /// Returns the block without its transactions.
+    pub fn without_transactions(&self) -> Block {
+        Block { header: self.header, commitment: self.commitment.clone(), transactions: Vec::new() }
     }
 
     /// Returns the block's height.

@@ -72,7 +72,7 @@ impl<H: BlockHistory> Source<'_, H> {
         let older = self.ancestor_hashes(&block.header, from)?;
         let mut recent = Recent::new(
             self.options.recent_block_limits(),
-            Arc::new(Executed::from_stored_state(block, state.view())),
+            Arc::new(Executed::from_stored_state(&block, state.view())),
             older,
         );
         let mut writer = index.map(|index| self.options.start_index_writer(index));

@@ -184,8 +184,11 @@ impl<H: BlockHistory> Search<'_, H> {
     /// Records the wanted nonces that a block has used, and gives up those that no lower block can have used.
     /// `first_nonce` is the account's nonce before the block, if it is known.
     fn read_block(&mut self, height: Height, first_nonce: Option<u64>) -> Result<(), SearchError<H::Error>> {
-        let block =
-            self.reader.block_at(height).map_err(SearchError::Log)?.ok_or(SearchError::ChainChanged)?;
+        let block = self
+            .reader
+            .cached_block_at(height)
+            .map_err(SearchError::Log)?
+            .ok_or(SearchError::ChainChanged)?;
         let uses = self.uses_in(&block, first_nonce);
         let genesis = self.reader.rules().genesis;
         for &(nonce, index, is_authorization) in &uses {

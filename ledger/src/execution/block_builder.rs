@@ -68,17 +68,22 @@ pub(super) struct BlockBuilder<'a> {
     height: Height,
     /// The committee and consensus protocol of the current epoch, or `None` under proof of work.
     record: Option<EpochRecord>,
-    /// The valid committee change in this block, if any.
-    committee_change: Option<ValidatedChange>,
     /// The coins minted by the most recently executed transaction.
     pub(super) minted: Vec<Payment>,
     base_fee: u128,
     fee_recipient: Address,
     environment: synod_vm::Block,
+    pub(super) progress: BlockProgress,
+}
+
+/// What a block's transactions so far have used up or decided, apart from their changes to the state.
+pub(super) struct BlockProgress {
+    /// The valid committee change in this block, if any.
+    committee_change: Option<ValidatedChange>,
     gas_used: u64,
     gas_left: u64,
     bytes_left: usize,
-    transaction_count: u32,
+    pub(super) transaction_count: u32,
 }
 
 impl<'a> BlockBuilder<'a> {
@@ -98,15 +103,17 @@ impl<'a> BlockBuilder<'a> {
             parent: *parent,
             height,
             record,
-            committee_change: None,
             minted: Vec::new(),
             base_fee,
             fee_recipient,
             environment: contract::environment(rules, height, &parent.hash, time, base_fee, fee_recipient),
-            gas_used: 0,
-            gas_left: rules.limits.block_gas.0,
-            bytes_left: rules.limits.block_bytes as usize,
-            transaction_count: 0,
+            progress: BlockProgress {
+                committee_change: None,
+                gas_used: 0,
+                gas_left: rules.limits.block_gas.0,
+                bytes_left: rules.limits.block_bytes as usize,
+                transaction_count: 0,
+            },
         }
     }
 
@@ -122,13 +129,13 @@ impl<'a> BlockBuilder<'a> {
 
     /// Returns the gas used by the block's transactions so far.
     pub(super) fn gas_used(&self) -> Gas {
-        Gas(self.gas_used)
+        Gas(self.progress.gas_used)
     }
 
     /// Finishes the block. Returns its position (its epoch and its sequence number in that epoch), and the
     /// committee change that it contains, if any.
     pub(super) fn finish(self) -> (Position, Option<ValidatedChange>) {
-        (committee::position_in(self.record.as_ref(), self.height), self.committee_change)
+        (committee::position_in(self.record.as_ref(), self.height), self.progress.committee_change)
     }
 
     /// Executes one transaction and returns its receipt. If the transaction cannot be included, returns the
@@ -156,12 +163,12 @@ impl<'a> BlockBuilder<'a> {
             self.charge_and_transfer(body, &transaction.sender(), gas, tip, body.value, changes);
             self.receipt_of_transfer(transaction.id(), gas, tip)
         };
-        self.transaction_count += 1;
-        self.gas_used += receipt.gas_used.0;
+        self.progress.transaction_count += 1;
+        self.progress.gas_used += receipt.gas_used.0;
         // Capacity is counted by gas limit instead of gas used, so a payload can be filled without executing
         // it.
-        self.gas_left -= body.gas_limit.0;
-        self.bytes_left -= bytes;
+        self.progress.gas_left -= body.gas_limit.0;
+        self.progress.bytes_left -= bytes;
         Ok(receipt)
     }
 
@@ -172,8 +179,8 @@ impl<'a> BlockBuilder<'a> {
         transaction: &VerifiedTransaction,
         changes: &mut DiffBuilder<'_, S>,
     ) -> Result<(usize, u64), LeftOut> {
-        if self.transaction_count >= self.rules.limits.block_transactions {
-            return Err(LeftOut::BlockCount(self.transaction_count));
+        if self.progress.transaction_count >= self.rules.limits.block_transactions {
+            return Err(LeftOut::BlockCount(self.progress.transaction_count));
         }
         self.check_permission(transaction, changes.parent())?;
         let account = changes.account(&transaction.sender()).clone();
@@ -197,8 +204,8 @@ impl<'a> BlockBuilder<'a> {
             takes_ethereum: self.rules.ethereum_transactions,
             transaction_gas: self.rules.limits.transaction_gas,
             code_bytes: self.rules.limits.code_bytes,
-            gas_left: Gas(self.gas_left),
-            bytes_left: self.bytes_left,
+            gas_left: Gas(self.progress.gas_left),
+            bytes_left: self.progress.bytes_left,
             intrinsic_gas,
         }
     }
@@ -210,7 +217,8 @@ impl<'a> BlockBuilder<'a> {
     ) -> Result<(), LeftOut> {
         // A valid committee change is exempt from the sender allowlist. A block can have only one, so the
         // exemption ends after the first.
-        if self.committee_change.is_some() && !self.rules.permissions.may_send(parent, &transaction.sender())
+        if self.progress.committee_change.is_some()
+            && !self.rules.permissions.may_send(parent, &transaction.sender())
         {
             return Err(LeftOut::MayNotSend);
         }
@@ -239,17 +247,18 @@ impl<'a> BlockBuilder<'a> {
         body: &Body<'_>,
         changes: &mut DiffBuilder<'_, S>,
     ) -> Result<(), ChangeFailure> {
-        let current = self.committee_change.as_ref().map(|next| &next.record).or(self.record.as_ref());
+        let current =
+            self.progress.committee_change.as_ref().map(|next| &next.record).or(self.record.as_ref());
         let current = current.expect("a change needs a committee");
         let next =
             committee::validate_committee_change(self.rules, changes.parent(), current, body, self.height)?;
         // A second change would skip an epoch. The block would then name a committee that does not follow the
         // one that certifies it, and nobody could verify the handover.
-        if self.committee_change.is_some() {
+        if self.progress.committee_change.is_some() {
             return Err(ChangeFailure::EpochEnded);
         }
-        self.minted = committee::apply_committee_change(&next, self.transaction_count, changes);
-        self.committee_change = Some(next);
+        self.minted = committee::apply_committee_change(&next, self.progress.transaction_count, changes);
+        self.progress.committee_change = Some(next);
         Ok(())
     }
 

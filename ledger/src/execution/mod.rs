@@ -56,7 +56,7 @@ use synod_types::{
 use synod_vm::Vm;
 pub use synod_vm::inclusion::LeftOut;
 pub(crate) use trace::trace_each;
-pub use trace::{Traced, trace};
+pub use trace::{TraceProgress, Traced, trace};
 
 use crate::state::{Diff, DiffBuilder, StateRead};
 

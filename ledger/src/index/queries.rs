@@ -155,19 +155,28 @@ impl Index {
         })
     }
 
-    /// Returns the bloom filters of the blocks in `from..=to` that have events. The range should be short.
-    pub(crate) fn blooms(&self, from: Height, to: Height) -> Result<Vec<(Height, Bloom)>, StoreError> {
+    /// Returns the heights of the blocks in `from..=to` that have events, and whose bloom filters pass `may_match`.
+    pub(crate) fn blocks_with_bloom(
+        &self,
+        from: Height,
+        to: Height,
+        may_match: impl Fn(&Bloom) -> bool,
+    ) -> Result<Vec<Height>, StoreError> {
         let parts = self.receipts.parts();
-        let limit = (to.0 - from.0 + 1) as usize;
-        let read = |key: &[u8], value: &[u8]| Some((Height(height_of(key)?), Bloom::try_from(value).ok()?));
-        let mut found = read_with_prefix(
-            tables_overlapping(&parts, from, to),
-            &[BLOOM],
-            &height_bytes(from.0),
-            limit,
-            read,
-        )?;
-        found.retain(|(height, _)| *height <= to);
+        let mut found = Vec::new();
+        for part in tables_overlapping(&parts, from, to) {
+            let mut entries = part.seek_within(&key(BLOOM, &[&height_bytes(from.0)]), &[BLOOM])?;
+            while let Some((key, value)) = entries.entry() {
+                let height = Height(height_of(key).ok_or(UNREADABLE)?);
+                if height <= to && may_match(value.try_into().map_err(|_| UNREADABLE)?) {
+                    found.push(height);
+                }
+                if height >= to {
+                    break;
+                }
+                entries.advance()?;
+            }
+        }
         Ok(found)
     }
 

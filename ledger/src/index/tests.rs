@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod cached_reads;
 mod closing;
 mod faults;
 mod hostile;

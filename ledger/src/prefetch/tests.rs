@@ -273,7 +273,10 @@ fn a_start_after_many_changes_builds_the_whole_tree_and_after_few_only_their_pat
 
 #[test]
 fn a_preload_fills_the_pages_then_the_tree_and_then_the_maps() {
-    let open = |cache_bytes| Pair::open(simulated(Options { cache_bytes, ..tight_options() }), 0);
+    let open = |state_bytes| {
+        let cache_bytes = crate::block_cache::cache_bytes_for_state(state_bytes) as usize;
+        Pair::open(simulated(Options { cache_bytes, ..tight_options() }), 0)
+    };
     let pair = open(280_000);
     assert_eq!(pair.missing_after_preload(), (0, 0));
     assert!(!pair.ledger.tree.lock().trie.is_partial() && !pair.ledger.state.cache().is_complete());

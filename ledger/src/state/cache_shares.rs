@@ -1,4 +1,4 @@
-//! Divides the configured cache among its three users, by what the state needs.
+//! Divides the state's part of the configured cache among its three users, by what the state needs.
 //!
 //! The verified pages of the stored state come first, because a missing page costs a disk read and the hashing
 //! of all its entries. The in-memory state tree comes next, because a missing path is rebuilt from a page. The

@@ -107,6 +107,38 @@ pub struct DiffBuilder<'a, S: ?Sized> {
     pub(crate) moved: Vec<synod_vm::Transfer>,
 }
 
+/// The changes of a [`DiffBuilder`], without the borrowed parent state.
+pub(crate) struct DetachedChanges(DiffBuilder<'static, ()>);
+
+impl DetachedChanges {
+    /// Continues to collect changes on `parent`, which must equal the state on which they were begun.
+    pub(crate) fn attach<S: ?Sized>(self, parent: &S) -> DiffBuilder<'_, S> {
+        self.0.with_parent(parent)
+    }
+
+    /// Returns the approximate size of the changes on the heap, in bytes.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let DiffBuilder { accounts, account_indexes, records, code, moved, .. } = &self.0;
+        accounts.capacity() * size_of::<AccountChange>()
+            + account_indexes.capacity() * size_of::<(Address, u32)>()
+            + records.capacity() * size_of::<RecordChange>()
+            + code.values().map(|code| size_of::<(B256, Bytes)>() + code.len()).sum::<usize>()
+            + moved.capacity() * size_of::<synod_vm::Transfer>()
+    }
+}
+
+impl<S: ?Sized> DiffBuilder<'_, S> {
+    /// Releases the parent state, so that the changes can outlive it.
+    pub(crate) fn detach(self) -> DetachedChanges {
+        DetachedChanges(self.with_parent(&()))
+    }
+
+    fn with_parent<P: ?Sized>(self, parent: &P) -> DiffBuilder<'_, P> {
+        let Self { accounts, account_indexes, records, system, code, moved, .. } = self;
+        DiffBuilder { parent, accounts, account_indexes, records, system, code, moved }
+    }
+}
+
 impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
     /// Creates an empty set of changes on top of the `parent` state.
     pub fn new(parent: &'a S) -> Self {

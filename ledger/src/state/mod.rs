@@ -30,6 +30,7 @@ mod tests;
 mod view;
 
 pub use account::{Account, Reward, System};
+pub(crate) use diff::DetachedChanges;
 pub use diff::{AccountChange, Diff, DiffBuilder, Record, RecordChange, RecordKey};
 pub use frozen::Frozen;
 pub(crate) use maps::StateCache;

@@ -51,7 +51,10 @@ fn check(chain: &Chain, blocks: &[Block]) {
         let receipts = reader.receipts(block.height()).unwrap().unwrap();
         assert_eq!(receipts.len(), block.transactions.len());
         let backwards: Vec<u32> = (0..=receipts.len() as u32).rev().collect();
-        let mut some = reader.receipts_of(block.height(), &backwards).unwrap().into_iter();
+        let mut some = reader
+            .receipts_of(&reader.block_at(block.height()).unwrap().unwrap(), &backwards)
+            .unwrap()
+            .into_iter();
         assert_eq!(some.next(), Some(None), "there is no receipt behind the last");
         assert!(some.eq(receipts.into_iter().rev().map(Some)));
         assert_eq!(reader.block(&block.hash()).unwrap().as_ref(), Some(block));

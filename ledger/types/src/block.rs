@@ -265,6 +265,20 @@ impl Block {
         bytes
     }
 
+    /// Returns the length of [`Self::to_bytes`], without encoding the transactions.
+    #[doc(hidden)]
+    pub fn encoded_length(&self) -> usize {
+        let transaction_bytes: usize = self.transactions.iter().map(Transaction::encoded_length).sum();
+        self.without_transactions().to_bytes().len() + transaction_bytes
+    }
+
+    /// Returns a copy of the header and the commitment, without the transactions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_transactions(&self) -> Self {
+        Self { header: self.header, commitment: self.commitment.clone(), transactions: Vec::new() }
+    }
+
     /// Decodes a block from its canonical encoding, which is limited to [`BLOCK_LIMIT`] bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode::<Self, BLOCK_LIMIT>(bytes)

@@ -122,7 +122,7 @@ keys! {
     sync.snapshot_beyond: "the chain length, in blocks, from which a new node that prunes starts from a peer's snapshot", "", "";
     sync.full_history: "never start from a snapshot, even if no peer has the missing blocks", "", "";
     storage.sync: "sync each write to disk before relying on it; `false` is allowed only on test networks", "", "";
-    storage.cache: "the size of the in-memory cache for accounts, storage slots, code and the state tree", "", "";
+    storage.cache: "the size of the in-memory cache for accounts, storage slots, code, the state tree and decoded blocks", "", "";
     storage.keep:
         "how much chain history to keep: `\"everything\"`, a duration such as `\"30 days\"`, or a \
          number of blocks", "", "";

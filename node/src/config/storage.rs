@@ -20,7 +20,7 @@ const SURELY_BLOCKS: u64 = 1_000;
 pub struct StorageConfig {
     /// Whether writes are synced before anything depends on them. Only test networks may set `false`.
     pub sync: bool,
-    /// The size of the in-memory cache for accounts, storage slots, code and the state tree.
+    /// The size of the in-memory cache for accounts, storage slots, code, the state tree and decoded blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cache: Option<Size>,
     /// How much history (blocks, receipts and old state) to keep.

@@ -19,6 +19,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
+use synod_ledger::SharedReceipts;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::overrides::Overrides;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
@@ -325,13 +326,19 @@ pub trait Backend: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails with `not_found` or `pruned` if the node does not have the block.
-    fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal>;
+    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, Refusal>;
 
-    /// Returns the receipts of a block's transactions, in order.
+    /// Returns a block without its transactions, which spares reading a recent block.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Self::whole_block`].
+    fn block_head(&self, reference: BlockReference) -> Result<Block, Refusal>;
+
+    /// Returns the receipts of a block's transactions, in order. `block` may come from [`Self::block_head`].
     ///
     /// # Errors
     /// Fails with `not_found` if the block is not on the best chain.
-    fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal>;
+    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, Refusal>;
 
     /// Returns up to `count` consecutive headers of the best chain, starting at `from`.
     ///
@@ -440,7 +447,7 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// Fails only if the node cannot read its data.
     fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
-        let head = self.whole_block(BlockReference::Latest)?;
+        let head = self.block_head(BlockReference::Latest)?;
         let parent = head.hash();
         let time = self.status().clock.max(head.time());
         let commitment = Commitment {

@@ -111,6 +111,14 @@ impl Machine {
 
     /// With a folder, the index is in it, and has its own thread.
     pub(super) fn start_with(disk: &SimDisk, index: Option<std::path::PathBuf>) -> Result<Self, Failed> {
+        Self::start_with_cache(disk, index, 8_000)
+    }
+
+    pub(super) fn start_with_cache(
+        disk: &SimDisk,
+        index: Option<std::path::PathBuf>,
+        cache_bytes: usize,
+    ) -> Result<Self, Failed> {
         let sealed = open_sealed(disk.folder("blocks"), log_options(), true)?;
         while sealed.seal_next()? {}
         let OpenedBlocks::Whole(log, found) =
@@ -122,7 +130,7 @@ impl Machine {
         let options = Options {
             layers: 3,
             checkpoint_every: 2,
-            cache_bytes: 8_000,
+            cache_bytes,
             simulated: index.is_none().then(|| SimulatedIndex(disk.folder("index"))),
             index,
             snapshots: Bases::of(&snapshots),
@@ -212,6 +220,7 @@ impl Machine {
                 oracle.transaction(&receipts[2].transaction)
             );
             assert_eq!(reader.block(&block.hash()).unwrap().as_ref(), Some(block));
+            assert_eq!(block.encoded_length(), block.to_bytes().len());
         }
         for who in people() {
             assert_eq!(self.ledger.proof(&who).verify(), Ok(reader.head().hash));

@@ -30,8 +30,10 @@ impl NodeBackend {
             && blocks.len() < count as usize
             && transactions < PAGE_TRANSACTIONS
         {
-            let block =
-                reader.block_at(height).map_err(refusals::internal)?.ok_or_else(chain_changed_error)?;
+            let block = reader
+                .cached_block_at(height)
+                .map_err(refusals::internal)?
+                .ok_or_else(chain_changed_error)?;
             transactions += block.transactions.len();
             blocks.push(views::summary(&block));
             next = last_below(height)?;

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
+use synod_ledger::SharedReceipts;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_types::block::HEADER_LENGTH;
@@ -90,8 +91,9 @@ impl Backend for AnyBackend {
         fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal>;
         fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal>;
         fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal>;
-        fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal>;
-        fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal>;
+        fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, Refusal>;
+        fn block_head(&self, reference: BlockReference) -> Result<Block, Refusal>;
+        fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, Refusal>;
         fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal>;
         fn history(&self, address: Address, cursor: Option<&str>, limit: u32) -> Result<HistoryPage, Refusal>;
         fn history_of(

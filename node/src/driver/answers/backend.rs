@@ -8,9 +8,9 @@ use crossbeam_channel::Sender;
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
 use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
-use synod_ledger::AccountProof;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
+use synod_ledger::{AccountProof, SharedReceipts};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
     Address, B256, Block, BlockHash, Bytes, Epoch, Height, Receipt, Transaction, TransactionId, UnixMillis,
@@ -247,12 +247,16 @@ impl Backend for NodeBackend {
         self.block_view(reference, full)
     }
 
-    fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal> {
+    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, Refusal> {
         let (height, hash) = self.resolve_block(reference)?;
         self.block_of(height, hash)
     }
 
-    fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
+    fn block_head(&self, reference: BlockReference) -> Result<Block, Refusal> {
+        self.read_block_head(reference)
+    }
+
+    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
         self.receipts_on_best_chain(block)
     }
 

@@ -1,8 +1,11 @@
 //! Resolves block references, and reads blocks, headers and receipts.
 
+use std::sync::Arc;
+
 use alloy_primitives::U256;
+use synod_ledger::SharedReceipts;
 use synod_types::block::HEADER_LENGTH;
-use synod_types::{Block, BlockHash, Height, Receipt};
+use synod_types::{Block, BlockHash, Height};
 
 use super::backend::NodeBackend;
 use super::refusals;
@@ -25,13 +28,13 @@ impl NodeBackend {
     }
 
     /// Returns the receipts of a block. Fails if the block is not on the best chain.
-    pub(super) fn receipts_on_best_chain(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
+    pub(super) fn receipts_on_best_chain(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
         let height = block.height();
         let hash = block.hash();
-        let receipts = self.receipts(height)?.unwrap_or_default();
+        let receipts = self.chain.reader().cached_receipts(block).map_err(refusals::internal)?;
         // Checked after the read: the receipts belong to this block only if it is still on the best chain.
         if self.chain.is_on_best_chain(height, hash) {
-            Ok(receipts)
+            Ok(receipts.unwrap_or_else(|| Vec::new().into()))
         } else {
             Err(refusals::not_on_best_chain(hash))
         }
@@ -67,7 +70,7 @@ impl NodeBackend {
             BlockReference::Hash(hash) => {
                 // Ethereum tools show block hashes in reverse byte order, so accept both orders.
                 for hash in [hash, hash.reversed()] {
-                    if let Some(block) = self.chain.block(hash).map_err(refusals::internal)? {
+                    if let Some(block) = self.chain.cached_block(hash).map_err(refusals::internal)? {
                         return Ok((block.height(), hash));
                     }
                 }
@@ -101,25 +104,30 @@ impl NodeBackend {
         }
     }
 
-    pub(super) fn receipts(&self, height: Height) -> Result<Option<Vec<Receipt>>, Refusal> {
-        self.chain.reader().receipts(height).map_err(refusals::internal)
+    /// Returns a block without its transactions.
+    pub(super) fn read_block_head(&self, reference: BlockReference) -> Result<Block, Refusal> {
+        let (height, hash) = self.resolve_block(reference)?;
+        match self.chain.reader().recent_block(&hash) {
+            Some(block) if height > self.chain.history_base() => Ok(block.without_transactions()),
+            _ => Ok(self.block_of(height, hash)?.without_transactions()),
+        }
     }
 
     /// Reads the block with this height and hash. Tries the faster lookup by height first, since most
     /// requested blocks are on the best chain.
-    pub(super) fn block_of(&self, height: Height, hash: BlockHash) -> Result<Block, Refusal> {
+    pub(super) fn block_of(&self, height: Height, hash: BlockHash) -> Result<Arc<Block>, Refusal> {
         let reader = self.chain.reader();
         if (Height(1)..=reader.base()).contains(&height) {
             return Err(self.missing_block_error(&BlockReference::Height(height)));
         }
-        match reader.block_at(height).map_err(refusals::internal)? {
+        match reader.cached_block_at(height).map_err(refusals::internal)? {
             Some(block) if block.hash() == hash => Ok(block),
             _ => self.read_block(hash),
         }
     }
 
-    pub(super) fn read_block(&self, hash: BlockHash) -> Result<Block, Refusal> {
-        let block = self.chain.block(hash).map_err(refusals::internal)?;
+    pub(super) fn read_block(&self, hash: BlockHash) -> Result<Arc<Block>, Refusal> {
+        let block = self.chain.cached_block(hash).map_err(refusals::internal)?;
         block.ok_or_else(|| {
             // For the block of the snapshot that the node started from, only the header is stored.
             let height = self.chain.reader().recent_block(&hash).map(|block| block.height());

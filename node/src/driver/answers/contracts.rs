@@ -1,6 +1,5 @@
 //! Handles RPC requests about contracts: calls, gas estimates, simulations, logs, code and storage.
 
-use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use synod_ledger::call_at_block::{At, Bounds, CODE_RELOADS, CallError};
@@ -251,11 +250,7 @@ impl NodeBackend {
         }
         let hash = block.hash();
         let height = block.height();
-        let kept = self.chain.reader().recent_block(&hash).filter(|kept| kept.has_receipts());
-        let receipts = match &kept {
-            Some(kept) => Cow::Borrowed(&kept.receipts[..]),
-            None => Cow::Owned(self.receipts_of_new_block(block)?),
-        };
+        let receipts = self.receipts_of_new_block(block)?;
         let mut items = Vec::new();
         let mut bytes = 0;
         for found in each_matching(&asked, height, hash, block.time(), &receipts) {

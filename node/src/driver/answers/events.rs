@@ -1,6 +1,7 @@
 //! Builds the events that take a subscriber from its cursor to the head or to the last settled block.
 
-use synod_types::{Block, Receipt};
+use synod_ledger::SharedReceipts;
+use synod_types::Block;
 
 use super::backend::NodeBackend;
 use crate::driver::views;
@@ -88,7 +89,7 @@ impl NodeBackend {
 
     /// Returns the receipts of a block that a subscriber is about to see. Fails with `busy` if the block has just
     /// left the chain, so that the subscription computes its path again.
-    pub(super) fn receipts_of_new_block(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
+    pub(super) fn receipts_of_new_block(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
         self.receipts_on_best_chain(block).map_err(|refusal| match refusal.code {
             ErrorCode::NotFound => changes::chain_changed_error(),
             _ => refusal,

@@ -96,10 +96,12 @@ impl NodeBackend {
     ) -> Result<Vec<HistoryItem>, Refusal> {
         let reader = self.chain.reader();
         let height = movements[0].place.height;
-        let Some(block) = reader.block_at(height).map_err(refusals::internal)? else { return Ok(Vec::new()) };
+        let Some(block) = reader.cached_block_at(height).map_err(refusals::internal)? else {
+            return Ok(Vec::new());
+        };
         let by_transaction = || movements.chunk_by(|left, right| left.place.index == right.place.index);
         let indexes: Vec<u32> = by_transaction().map(|some| some[0].place.index).collect();
-        let receipts = reader.receipts_of(height, &indexes).map_err(refusals::internal)?;
+        let receipts = reader.receipts_of(&block, &indexes).map_err(refusals::internal)?;
         let hash = block.hash();
         let time = block.time();
         *reads += block.transactions.len()

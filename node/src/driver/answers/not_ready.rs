@@ -3,12 +3,11 @@
 
 use std::sync::Arc;
 
+use synod_ledger::SharedReceipts;
 use synod_ledger::execution::genesis_block;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::transaction::Chain;
-use synod_types::{
-    Address, B256, Block, Genesis, Height, Receipt, Transaction, TransactionId, U256, UnixMillis,
-};
+use synod_types::{Address, B256, Block, Genesis, Height, Transaction, TransactionId, U256, UnixMillis};
 use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
@@ -217,11 +216,15 @@ impl Backend for RepairBackend {
         self.not_ready()
     }
 
-    fn whole_block(&self, _: BlockReference) -> Result<Block, Refusal> {
+    fn whole_block(&self, _: BlockReference) -> Result<Arc<Block>, Refusal> {
         self.not_ready()
     }
 
-    fn block_receipts(&self, _: &Block) -> Result<Vec<Receipt>, Refusal> {
+    fn block_head(&self, _: BlockReference) -> Result<Block, Refusal> {
+        self.not_ready()
+    }
+
+    fn block_receipts(&self, _: &Block) -> Result<SharedReceipts, Refusal> {
         self.not_ready()
     }
 

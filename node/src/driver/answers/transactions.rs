@@ -69,7 +69,7 @@ impl NodeBackend {
             }
         };
         if let Some(located) = located {
-            let block = self.chain.reader().block_at(located.height).map_err(refusals::internal)?;
+            let block = self.chain.reader().cached_block_at(located.height).map_err(refusals::internal)?;
             // A reorganisation between the two reads may have put another block at this height.
             let included = |block: &Block| Some(block.transactions.get(located.index as usize)?.id(genesis));
             let block = block.filter(|block| included(block) == Some(id));

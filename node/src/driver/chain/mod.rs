@@ -150,8 +150,23 @@ impl SharedChain {
     pub(super) fn block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
         match self.reader.block(&hash)? {
             Some(block) => Ok(Some(block)),
-            None => Ok(self.blocks.any_block(hash)?.filter(|block| block.height() > self.reader.base())),
+            None => self.reverted_block(hash),
         }
+    }
+
+    /// Like [`Self::block`], but keeps a block of the best chain decoded for later requests.
+    ///
+    /// # Errors
+    /// Fails if the block log cannot be read.
+    pub(super) fn cached_block(&self, hash: BlockHash) -> Result<Option<Arc<Block>>, HistoryError> {
+        match self.reader.cached_block(&hash)? {
+            Some(block) => Ok(Some(block)),
+            None => Ok(self.reverted_block(hash)?.map(Arc::new)),
+        }
+    }
+
+    fn reverted_block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
+        Ok(self.blocks.any_block(hash)?.filter(|block| block.height() > self.reader.base()))
     }
 
     /// Returns true if the block is on the best chain.
@@ -165,7 +180,7 @@ impl BlockTree for SharedChain {
         if let Some(block) = self.reader.recent_block(&hash) {
             return Some((block.height(), block.header.parent));
         }
-        let block = self.block(hash).ok().flatten()?;
+        let block = self.cached_block(hash).ok().flatten()?;
         Some((block.height(), block.header.parent))
     }
 

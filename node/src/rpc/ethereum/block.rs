@@ -128,7 +128,7 @@ impl BlockAnswer {
             mix_hash: prev_randao(&block.header.parent),
             nonce: Some(B64::from(u64::from(block.header.nonce).to_be_bytes())),
             base_fee_per_gas: U128::from(bound.base_fee),
-            size: U64::from(block.to_bytes().len()),
+            size: U64::from(block.encoded_length()),
             transactions: None,
             uncles: Vec::new(),
         }

@@ -5,10 +5,12 @@
 //! is executable.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::time::Duration;
 
 use alloy_primitives::{B256, U64};
 use serde::Serialize;
+use synod_ledger::SharedReceipts;
 use synod_types::{Block, BlockHash, Receipt, Transaction, TransactionId};
 
 use super::block::BlockAnswer;
@@ -61,7 +63,7 @@ pub(super) async fn transaction_count_by_hash<B: Backend>(mut call: Call<'_, B>)
 pub(super) async fn uncle_count<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
     call.read(move |backend| {
-        Ok(none_if_not_found(backend.whole_block(at.resolve_pending_as_latest(backend)))?.map(|_| U64::ZERO))
+        Ok(none_if_not_found(backend.block_head(at.resolve_pending_as_latest(backend)))?.map(|_| U64::ZERO))
     })
     .await
 }
@@ -183,7 +185,7 @@ pub(super) fn receipt_of<B: Backend>(
     };
     // After a reorganisation, another transaction may be there.
     let is_there = receipts.get(index as usize).is_some_and(|receipt| receipt.transaction == id);
-    Ok(is_there.then(|| receipt::of_transaction(&block, receipts, index, Style::of(backend))).flatten())
+    Ok(is_there.then(|| receipt::of_transaction(&block, &receipts, index, Style::of(backend))).flatten())
 }
 
 pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -191,12 +193,12 @@ pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let style = Style::of(call.backend());
     let Some(at) = at.resolve_unless_pending(call.backend()) else {
         let of_next =
-            move |(block, receipts): (Block, Vec<Receipt>)| receipt::of_block(&block, None, receipts, style);
+            move |(block, receipts): (Block, Vec<Receipt>)| receipt::of_block(&block, None, &receipts, style);
         return call.execute(move |backend| backend.pending_block().map(of_next)).await;
     };
     call.read(move |backend| {
         let executed = block_with_receipts(backend, at)?;
-        Ok(executed.map(|(block, receipts)| receipt::of_block(&block, Some(block.hash()), receipts, style)))
+        Ok(executed.map(|(block, receipts)| receipt::of_block(&block, Some(block.hash()), &receipts, style)))
     })
     .await
 }
@@ -205,7 +207,7 @@ pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) fn block_with_receipts<B: Backend>(
     backend: &B,
     at: BlockReference,
-) -> Result<Option<(Block, Vec<Receipt>)>, Refusal> {
+) -> Result<Option<(Arc<Block>, SharedReceipts)>, Refusal> {
     let Some(block) = none_if_not_found(backend.whole_block(at))? else { return Ok(None) };
     let receipts = none_if_not_found(backend.block_receipts(&block))?;
     Ok(receipts.map(|receipts| (block, receipts)))

@@ -52,7 +52,7 @@ fn find_creation<B: Backend>(backend: &B, contract: Address) -> Result<Option<Cr
     backend.code(contract, Some(at(without)))?;
     let tracer = || Creator { contract, found: None, before_calls: Vec::new() };
     let mut found = None;
-    backend.watch_block(&backend.whole_block(at(with))?, tracer, |hash, _, tracer| {
+    backend.watch_block(&*backend.whole_block(at(with))?, tracer, |hash, _, tracer| {
         found = tracer.found.map(|creator| Creation { hash, creator }).or(found.take());
         true
     })?;

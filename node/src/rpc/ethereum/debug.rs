@@ -162,10 +162,11 @@ impl Subject {
     fn logs_before<B: Backend>(&self, backend: &B) -> Result<usize, Refusal> {
         let Self::One(Traced::Transaction(id)) = self else { return Ok(0) };
         let Some(height) = backend.transaction(*id)?.height else { return Ok(0) };
-        let receipts = block_with_receipts(backend, BlockReference::Height(height))?
-            .into_iter()
-            .flat_map(|(_, receipts)| receipts);
-        Ok(receipts.take_while(|receipt| receipt.transaction != *id).map(|receipt| receipt.logs.len()).sum())
+        let Some((_, receipts)) = block_with_receipts(backend, BlockReference::Height(height))? else {
+            return Ok(0);
+        };
+        let earlier = receipts.iter().take_while(|receipt| receipt.transaction != *id);
+        Ok(earlier.map(|receipt| receipt.logs.len()).sum())
     }
 
     /// Executes the transactions, and serialises the trace of each with `write`.
@@ -183,7 +184,7 @@ impl Subject {
             }
             Self::Block(at) => match at.resolve_unless_pending(backend) {
                 Some(at) => backend.whole_block(at).map_err(with_geth_state_wording)?,
-                None => backend.pending_block()?.0,
+                None => backend.pending_block()?.0.into(),
             },
         };
         let mut items = Vec::new();

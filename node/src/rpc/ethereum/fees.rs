@@ -2,16 +2,17 @@
 
 use alloy_primitives::{U64, U128};
 use serde::Serialize;
+use synod_ledger::SharedReceipts;
 use synod_types::{Block, Height, Receipt};
 
-use super::blocks::block_with_receipts;
 use super::logs::beyond_head_error;
+use super::none_if_not_found;
 use super::reference::Reference;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
-/// The maximum number of blocks in an `eth_feeHistory` response. The limit is low because each block is read
+/// The maximum number of blocks in an `eth_feeHistory` response. The limit is low because an old block is read
 /// in full.
 pub(super) const MOST_BLOCKS: u64 = 128;
 /// The maximum number of reward percentiles in an `eth_feeHistory` request.
@@ -71,7 +72,7 @@ fn read_fee_history<B: Backend>(
         return Ok(History::default());
     }
     let (newest, mut next) = match newest {
-        Some(newest) => (backend.whole_block(newest)?.height(), None),
+        Some(newest) => (backend.block_head(newest)?.height(), None),
         None => backend.pending_block().map(|next| (next.0.height(), Some(next)))?,
     };
     let oldest = newest.0.saturating_add(1).saturating_sub(count.min(MOST_BLOCKS)).max(lowest.0);
@@ -83,9 +84,9 @@ fn read_fee_history<B: Backend>(
     for height in oldest..=newest.0 {
         let at = BlockReference::Height(Height(height));
         let found = match next.take_if(|_| height == newest.0) {
-            None if percentiles.is_some() => block_with_receipts(backend, at)?,
-            None => Some((backend.whole_block(at)?, Vec::new())),
-            next => next,
+            None if percentiles.is_some() => head_with_receipts(backend, at)?,
+            None => Some((backend.block_head(at)?, Vec::new().into())),
+            Some((block, receipts)) => Some((block, receipts.into())),
         };
         let Some((block, receipts)) = found else { break };
         if let (Some(reward), Some(percentiles)) = (&mut history.reward, percentiles) {
@@ -96,16 +97,30 @@ fn read_fee_history<B: Backend>(
         history.gas_used_ratio.push(bound.gas_used.0 as f64 / bound.gas_limit.0.max(1) as f64);
     }
     let above = BlockReference::Height(Height(newest.0.saturating_add(1)));
-    let next = backend.whole_block(above).map(|block| block.commitment.base_fee);
+    let next = backend.block_head(above).map(|block| block.commitment.base_fee);
     history.base_fee_per_gas.push(U128::from(next.unwrap_or_else(|_| backend.fees().next_base_fee)));
     Ok(history)
+}
+
+fn head_with_receipts<B: Backend>(
+    backend: &B,
+    at: BlockReference,
+) -> Result<Option<(Block, SharedReceipts)>, Refusal> {
+    let Some(block) = none_if_not_found(backend.block_head(at))? else { return Ok(None) };
+    let receipts = none_if_not_found(backend.block_receipts(&block))?;
+    Ok(receipts.map(|receipts| (block, receipts)))
 }
 
 /// Returns the tip paid at each percentile of a block's transactions, weighted by gas used.
 fn tips_at_percentiles(block: &Block, receipts: &[Receipt], percentiles: &[f64]) -> Vec<U128> {
     let base_fee = block.commitment.base_fee;
-    let tip = |receipt: &Receipt| (receipt.effective_fee.saturating_sub(base_fee), receipt.gas_used.0);
-    let mut paid: Vec<(u128, u64)> = receipts.iter().map(tip).collect();
+    // Most transactions pay the same price as their neighbours, so merging those leaves little to sort.
+    let tip_and_gas = |equal: &[Receipt]| {
+        let gas = equal.iter().map(|receipt| receipt.gas_used.0).sum();
+        (equal[0].effective_fee.saturating_sub(base_fee), gas)
+    };
+    let mut paid: Vec<(u128, u64)> =
+        receipts.chunk_by(|left, right| left.effective_fee == right.effective_fee).map(tip_and_gas).collect();
     paid.sort_unstable();
     let all = block.commitment.gas_used.0 as f64;
     let highest = paid.last().map_or(0, |(tip, _)| *tip);

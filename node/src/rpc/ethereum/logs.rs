@@ -225,7 +225,7 @@ fn height_of<B: Backend>(backend: &B, reference: BlockReference) -> Result<Heigh
         BlockReference::Latest => Ok(backend.heights().1),
         BlockReference::Settled => Ok(backend.tips().borrow().settled.height),
         BlockReference::Safe | BlockReference::Hash(_) => {
-            let block = backend.whole_block(reference)?;
+            let block = backend.block_head(reference)?;
             // A block that left the chain has no events.
             backend.block_receipts(&block).map(|_| block.height())
         }

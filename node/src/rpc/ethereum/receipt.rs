@@ -134,7 +134,7 @@ impl ReceiptAnswer {
 pub(super) fn of_block(
     block: &Block,
     hash: Option<BlockHash>,
-    receipts: Vec<Receipt>,
+    receipts: &[Receipt],
     style: Style,
 ) -> Vec<ReceiptAnswer> {
     index_receipts(receipts)
@@ -145,7 +145,7 @@ pub(super) fn of_block(
 /// Returns the receipt of a block's transaction at `index`, in the Ethereum RPC format.
 pub(super) fn of_transaction(
     block: &Block,
-    receipts: Vec<Receipt>,
+    receipts: &[Receipt],
     index: u32,
     style: Style,
 ) -> Option<ReceiptAnswer> {
@@ -153,14 +153,14 @@ pub(super) fn of_transaction(
 }
 
 /// A receipt with its index, and the gas used and logs emitted before it in its block.
-struct IndexedReceipt {
-    receipt: Receipt,
+struct IndexedReceipt<'a> {
+    receipt: &'a Receipt,
     index: u32,
     gas_before: u64,
     logs_before: u32,
 }
 
-fn index_receipts(receipts: Vec<Receipt>) -> impl Iterator<Item = IndexedReceipt> {
+fn index_receipts(receipts: &[Receipt]) -> impl Iterator<Item = IndexedReceipt<'_>> {
     let mut gas_before = 0;
     let mut logs_before = 0;
     (0..).zip(receipts).map(move |(index, receipt)| {
@@ -174,7 +174,7 @@ fn index_receipts(receipts: Vec<Receipt>) -> impl Iterator<Item = IndexedReceipt
 fn receipt_object(
     block: &Block,
     block_hash: BlockHash,
-    indexed: IndexedReceipt,
+    indexed: IndexedReceipt<'_>,
     style: Style,
 ) -> Option<ReceiptAnswer> {
     let IndexedReceipt { receipt, index, gas_before, logs_before } = indexed;
@@ -203,8 +203,8 @@ fn receipt_object(
         gas_used: U64::from(receipt.gas_used.0),
         effective_gas_price: U128::from(receipt.effective_fee),
         contract_address: receipt.created,
-        logs_bloom: logs_bloom(std::slice::from_ref(&receipt)),
-        logs: Logs { first, logs: receipt.logs },
+        logs_bloom: logs_bloom(std::slice::from_ref(receipt)),
+        logs: Logs { first, logs: receipt.logs.clone() },
         status: U64::from(u8::from(receipt.succeeded)),
         revert_reason: (!receipt.succeeded && !receipt.output.is_empty()).then(|| receipt.output.clone()),
     })
@@ -249,7 +249,7 @@ mod tests {
     #[test]
     fn cumulative_gas_and_log_indexes_count_from_the_start_of_the_block() {
         let (block, receipts) = block();
-        let all = of_block(&block, Some(block.hash()), receipts.clone(), STYLE);
+        let all = of_block(&block, Some(block.hash()), &receipts, STYLE);
         let gas: Vec<u64> = all.iter().map(|receipt| receipt.cumulative_gas_used.to()).collect();
         assert_eq!(gas, [21_000, 42_001, 63_003]);
         let logs = all.iter().flat_map(|receipt| receipt.logs.iter());
@@ -257,8 +257,8 @@ mod tests {
             logs.map(|log| (log.transaction_index.to(), log.log_index.to())).collect();
         assert_eq!(numbers, [(1, 0), (2, 1), (2, 2)]);
         for (index, receipt) in (0..).zip(&all) {
-            assert_eq!(of_transaction(&block, receipts.clone(), index, STYLE).as_ref(), Some(receipt));
+            assert_eq!(of_transaction(&block, &receipts, index, STYLE).as_ref(), Some(receipt));
         }
-        assert_eq!(of_transaction(&block, receipts, 3, STYLE), None);
+        assert_eq!(of_transaction(&block, &receipts, 3, STYLE), None);
     }
 }

@@ -180,7 +180,7 @@ fn estimate_gas_with_margin<B: Backend>(backend: &B, trial: &Trial) -> Result<Ga
     if needed == synod_vm::gas::TRANSACTION {
         return Ok(Gas(needed));
     }
-    let block_gas = backend.whole_block(BlockReference::Latest)?.commitment.gas_limit;
+    let block_gas = backend.block_head(BlockReference::Latest)?.commitment.gas_limit;
     Ok(Gas(needed.saturating_add(needed / 5)).min(backend.fees().transaction_gas.unwrap_or(block_gas)))
 }
 

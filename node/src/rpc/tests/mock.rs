@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
 
 use serde_json::json;
+use synod_ledger::SharedReceipts;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
     Address, B256, Block, BlockHash, Bloom, Bytes, Commitment, Gas, Header, Height, Log, Position, Receipt,
@@ -334,8 +335,12 @@ impl Backend for Mock {
         Ok(view(block, transactions, self.padding))
     }
 
+    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, Refusal> {
+        self.block_head(reference).map(Arc::new)
+    }
+
     /// A block without transactions, whose transactions' root is the hash that the mock has for it.
-    fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal> {
+    fn block_head(&self, reference: BlockReference) -> Result<Block, Refusal> {
         let block = self.block(reference, false)?;
         let commitment = Commitment {
             format: 1,
@@ -352,7 +357,7 @@ impl Backend for Mock {
     }
 
     /// Each transaction emits one event without topics. Its data is the block's height.
-    fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
+    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
         let chain = self.chain();
         let hash = BlockHash(block.commitment.transactions_root);
         if chain.best_at(block.height()) != Some(hash) {
@@ -368,7 +373,7 @@ impl Backend for Mock {
             output: Bytes::new(),
             logs: vec![Log { address: outcome.sender, topics: Vec::new(), data: data.clone() }],
         };
-        Ok(chain.blocks[&hash].1.iter().map(receipt).collect())
+        Ok(chain.blocks[&hash].1.iter().map(receipt).collect::<Vec<_>>().into())
     }
 
     fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal> {

@@ -25,6 +25,7 @@ mod json_list;
 mod state_diff;
 
 use std::cell::Cell;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::{Address, B256, Bytes};
@@ -162,7 +163,7 @@ fn trace_transaction<B: Backend>(
 fn trace_block<B: Backend>(backend: &B, at: Reference, max_bytes: usize) -> Result<JsonList, Refusal> {
     let mut traces = JsonList::new(max_bytes);
     let selection = TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: None, max_bytes };
-    for_each_transaction(backend, &load_block(backend, at)?, selection, 0, |mut location, _, tracer| {
+    for_each_transaction(backend, &*load_block(backend, at)?, selection, 0, |mut location, _, tracer| {
         if at == Reference::Pending {
             location.block_hash = B256::ZERO;
         }
@@ -244,10 +245,10 @@ fn replay_block<B: Backend>(
     Ok(replays)
 }
 
-fn load_block<B: Backend>(backend: &B, at: Reference) -> Result<Block, Refusal> {
+fn load_block<B: Backend>(backend: &B, at: Reference) -> Result<Arc<Block>, Refusal> {
     match at.resolve_unless_pending(backend) {
         Some(at) => backend.whole_block(at),
-        None => Ok(backend.pending_block()?.0),
+        None => Ok(backend.pending_block()?.0.into()),
     }
 }
 
