@@ -39,7 +39,7 @@ pub(super) struct Caller {
 }
 
 /// The kinds of RPC work. Each kind is queued separately, so that slow calls do not delay fast calls.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
     LookUps,
     Reads,

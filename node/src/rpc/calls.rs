@@ -3,7 +3,7 @@
 //! Each call is checked in this order: the caller's rate limit, the method name, the size and nesting of the
 //! parameters, and the memory for the response.
 //!
-//! A batch runs its calls sequentially, so it delays other clients no more than a single call does. Once a
+//! A batch runs its calls sequentially, and gives up its thread at short intervals ([`batch_turns`]). Once a
 //! batch exceeds its time or size limit, each remaining call gets an error under its own id.
 
 use std::future::poll_fn;
@@ -17,6 +17,7 @@ use jsonrpsee::server::{ConnectionId, IdProvider, MethodCallback, Methods, Subsc
 use jsonrpsee::types::{Extensions, Id, Params, SubscriptionId};
 use tokio::sync::SemaphorePermit;
 
+use super::batch_turns;
 use super::caller::Caller;
 use super::ethereum::no_method;
 use super::json_shape::Shape;
@@ -72,10 +73,21 @@ impl Calls {
         paced: Admission,
         ticket: Ticket,
     ) -> Option<String> {
-        let answered = large_messages::offload_if_large(message.len(), async move {
-            ticket.run_in_order(Box::pin(self.answer_on_this_thread(&message, &caller, paced))).await
-        });
-        answered.await.unwrap_or_else(|| Some(message::serialize_error(Id::Null, Refusal::internal())))
+        let internal_error = || Some(message::serialize_error(Id::Null, Refusal::internal()));
+        let bytes = message.len();
+        let is_batch = message.trim_ascii_start().starts_with(b"[");
+        let answering = Box::pin(async move { self.answer_on_this_thread(&message, &caller, paced).await });
+        let answered = large_messages::offload_if_large(
+            bytes,
+            ticket.run_in_order(async move {
+                if is_batch {
+                    batch_turns::run(answering).await.unwrap_or_else(|_| internal_error())
+                } else {
+                    answering.await
+                }
+            }),
+        );
+        answered.await.unwrap_or_else(internal_error)
     }
 
     async fn answer_on_this_thread(
@@ -152,7 +164,9 @@ impl Calls {
                 batch.admission = Err(batch_limit_error("the batch took too long"));
             }
             // Calls that are served from memory never yield on their own.
-            tokio::task::yield_now().await;
+            if batch_turns::is_turn_over() {
+                tokio::task::yield_now().await;
+            }
         }
         (!batch.text.is_empty()).then(|| batch.text + "]")
     }

@@ -12,6 +12,7 @@ use synod_types::Transaction;
 
 use super::arguments::Arguments;
 use super::backend::Backend;
+use super::batch_turns;
 use super::caller::{Caller, Lane};
 use super::ethereum::{Followers, TestAccounts};
 use super::failed_calls::FailedCalls;
@@ -283,8 +284,13 @@ impl<B: Backend> Steps<'_, B> {
         let turn = caller.acquire_call_permit(lane).await;
         loop {
             caller.ensure_response_capacity().await?;
+            if batch_turns::may_read_here(lane) {
+                return batch_turns::read_here(|| read(&context.backend));
+            }
             let seat = context.thread_pool(lane).acquire_thread(&caller.pass.client, turn.is_some()).await?;
-            if caller.has_response_capacity() {
+            if batch_turns::can_move() {
+                batch_turns::move_to(lane, seat.into_owned()).await;
+            } else if caller.has_response_capacity() {
                 let backend = Arc::clone(&context.backend);
                 return seat.run(move || read(&backend)).await;
             }

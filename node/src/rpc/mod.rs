@@ -11,6 +11,7 @@
 
 mod arguments;
 pub mod backend;
+mod batch_turns;
 mod caller;
 mod calls;
 pub(crate) mod catalogue;

@@ -21,9 +21,14 @@ pub(super) struct Readers {
 
 /// A permit to run one read on the thread pool.
 pub(super) struct Seat<'a> {
-    runtime: &'a Handle,
-    seat: Permit,
+    seat: OwnedSeat,
     _place: Option<SemaphorePermit<'a>>,
+}
+
+/// A [`Seat`] that has left the queue of waiting calls, and so borrows nothing.
+pub(super) struct OwnedSeat {
+    runtime: Handle,
+    permit: Permit,
 }
 
 impl Readers {
@@ -40,7 +45,8 @@ impl Readers {
     /// from the limit on waiting calls.
     pub(super) async fn acquire_thread(&self, client: &Client, has_turn: bool) -> Result<Seat<'_>, Refusal> {
         let place = (!has_turn).then(|| self.queue.try_acquire()).transpose().map_err(|_| busy())?;
-        Ok(Seat { runtime: &self.runtime, seat: self.seats.acquire(client).await?, _place: place })
+        let permit = self.seats.acquire(client).await?;
+        Ok(Seat { seat: OwnedSeat { runtime: self.runtime.clone(), permit }, _place: place })
     }
 }
 
@@ -49,6 +55,22 @@ type BoxedRead = Box<dyn FnOnce() -> Result<BoxedValue, Refusal> + Send>;
 type BoxedValue = Box<dyn Any + Send>;
 
 impl Seat<'_> {
+    /// Runs `read` like [`OwnedSeat::run`].
+    pub(super) async fn run<T, F>(self, read: F) -> Result<T, Refusal>
+    where
+        T: Send + 'static,
+        F: FnOnce() -> Result<T, Refusal> + Send + 'static,
+    {
+        let Self { seat, _place } = self;
+        seat.run(read).await
+    }
+
+    pub(super) fn into_owned(self) -> OwnedSeat {
+        self.seat
+    }
+}
+
+impl OwnedSeat {
     /// Runs `read` on a blocking thread. A panic fails only this call, with an internal error.
     pub(super) async fn run<T, F>(self, read: F) -> Result<T, Refusal>
     where
@@ -61,10 +83,10 @@ impl Seat<'_> {
     }
 
     async fn run_boxed(self, read: BoxedRead) -> Result<BoxedValue, Refusal> {
-        let Self { runtime, seat, _place } = self;
+        let Self { runtime, permit } = self;
         let reading = runtime.spawn_blocking(move || {
             let answer = read();
-            drop(seat);
+            drop(permit);
             answer
         });
         match reading.await {
