@@ -214,7 +214,7 @@ const GIVEN_BLOCKS: Parameter =
 const ID: Parameter = Parameter::new("id", "a transaction's id: 0x and 64 hex digits");
 const IMPLEMENTATIONS: Parameter = Parameter::new("implementations", "the implementations of a traced call");
 const INDEXES: Parameter = Parameter::new("indexes", "a list of zero-based transaction indexes in the block");
-const KINDS: Parameter = Parameter::new("kinds", "transactions, balance, tokens or all");
+const KINDS: Parameter = Parameter::new("kinds", "transactions, balance, tokens, distinct_tokens or all");
 const LIMIT: Parameter = Parameter::count("limit", HISTORY_LIMIT, Some(50));
 const LOGS: Parameter = Parameter::new(
     "logs",

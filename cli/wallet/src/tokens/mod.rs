@@ -13,9 +13,9 @@ use std::path::{Path, PathBuf};
 use alloy_dyn_abi::{DynSolType, DynSolValue};
 use serde::Serialize;
 use synod_api::codes;
-use synod_api::types::{BlockReference, CallRequest, HistoryKind, HistoryKinds};
+use synod_api::types::{BlockReference, CallRequest, ErrorCode, HistoryKind, HistoryKinds};
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_client::node::Node;
+use synod_client::node::{CallError, Node};
 use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, U256};
@@ -408,6 +408,26 @@ impl Holdings {
 /// Returns the token contracts in an account's recent transfers, or `None` if the node does not list token
 /// transfers.
 fn recently_transferred_tokens(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
+    let mut tokens = BTreeSet::new();
+    let mut cursor = None;
+    for _ in 0..SEARCHED_PAGES {
+        let page = match session.node.history(holder, cursor.as_deref(), PAGE, HistoryKinds::DistinctTokens) {
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Malformed => {
+                return tokens_in_listed_transfers(session, holder);
+            }
+            page => page?,
+        };
+        tokens.extend(page.items.iter().filter_map(|item| item.token));
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    Ok(Some(tokens.into_iter().collect()))
+}
+
+/// Finds the tokens by reading every recent transfer, because a node of release 0.8.0 cannot list distinct tokens.
+fn tokens_in_listed_transfers(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
     let mut pages = Pages::new(&session.node, holder, HistoryKinds::Tokens, None);
     let mut tokens = BTreeSet::new();
     for _ in 0..SEARCHED_PAGES {

@@ -54,6 +54,9 @@ pub enum HistoryKinds {
     Tokens,
     /// All balance changes and all token transfers.
     All,
+    /// Only the newest transfer of each ERC-20 token, among the account's next 20,000 token transfers. A token may
+    /// appear again on a later page.
+    DistinctTokens,
 }
 
 /// The kind of an item in an account's history.

@@ -1,5 +1,7 @@
 //! Implements `synod_history`, which returns an account's transactions and transfers in pages.
 
+use std::collections::BTreeSet;
+
 use synod_ledger::account_history::{Movement, MovementKind, MovementPlace, Movements};
 use synod_ledger::state::{StateRead, View};
 use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
@@ -9,6 +11,9 @@ use super::refusals;
 use crate::driver::views;
 use crate::rpc::query_limits::PAGE_READS;
 use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
+
+/// The number of token transfers that one page of [`HistoryKinds::DistinctTokens`] examines.
+const SEARCHED_TRANSFERS: usize = 20_000;
 
 /// A pagination cursor for an account's history, which is listed newest first. It holds the position of the
 /// last item returned, and the account's balance before that item. A pruned node needs the balance to report
@@ -39,8 +44,17 @@ impl NodeBackend {
                 (Some(MovementPlace::end_of(height)), money)
             }
         };
-        let movements = last.map_or(Ok(Vec::new()), |last| reader.movements(&account, wanted, last, limit));
-        let movements = movements.map_err(refusals::internal)?;
+        let is_distinct = kinds == HistoryKinds::DistinctTokens;
+        let searched = if is_distinct { SEARCHED_TRANSFERS } else { limit };
+        let movements =
+            last.map_or(Ok(Vec::new()), |last| reader.movements(&account, wanted, last, searched));
+        let mut movements = movements.map_err(refusals::internal)?;
+        if is_distinct {
+            let mut tokens = BTreeSet::new();
+            movements
+                .retain(|movement| movement.kind == MovementKind::Token && tokens.insert(movement.token));
+            movements.truncate(limit);
+        }
         let mut items = Vec::new();
         let mut taken = 0;
         let mut reads = 0;
@@ -150,9 +164,9 @@ impl NodeBackend {
 
 fn movement_filter(kinds: HistoryKinds) -> Movements {
     Movements {
-        transactions: kinds != HistoryKinds::Tokens,
+        transactions: !matches!(kinds, HistoryKinds::Tokens | HistoryKinds::DistinctTokens),
         money: matches!(kinds, HistoryKinds::Balance | HistoryKinds::All),
-        tokens: matches!(kinds, HistoryKinds::Tokens | HistoryKinds::All),
+        tokens: matches!(kinds, HistoryKinds::Tokens | HistoryKinds::DistinctTokens | HistoryKinds::All),
     }
 }
 
