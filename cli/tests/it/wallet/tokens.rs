@@ -1,10 +1,15 @@
 //! Tests that the wallet reports accurately on non-standard tokens, dangerous recipients and contracts that
 //! make payments, on a real network.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use serde_json::{Value, json};
+use synod_api::types::{ErrorCode, Refusal};
 use synod_types::Address;
 use synod_vm::bench::assembler::assemble;
 
+use crate::support::falsifying_proxy::FalsifyingProxy;
 use crate::support::net::Net;
 use crate::support::token::{IGNORES, KEEPS_A_FEE, RETURNS_FALSE, SILENT, SILENT_WITH_FEE, balance, deploy};
 use crate::support::{Ran, ran};
@@ -42,6 +47,53 @@ fn a_list_stops_after_an_unclear_outcome() {
     assert!(ended.code == 5 && ended.stderr.contains("1100 stayed unsent"), "{ended:?}");
     // At most a thousand rows are on their way at once.
     assert!(balance(&net, Some(token), ANN, None) <= 9_000);
+}
+
+#[test]
+fn a_balance_and_a_history_page_do_not_read_all_earlier_payments() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
+    let token = deploy(&net, "taxed", KEEPS_A_FEE);
+    let rows: String = (0..200).map(|row| format!("{ANN},{},invoice {row}.\n", 10 + row)).collect();
+    let list = write(&net, "list.csv", &format!("to,amount,note\n{rows}"));
+    net.json(&["wallet", "pay", &list, "--from", "dev5", "--token", "taxed"]);
+    assert_history_reads_only_the_notes_that_it_shows(&net);
+    net.json(&["contract", "remove", "taxed"]);
+    assert_balance_finds_a_token_from_one_transfer(&net, token);
+}
+
+fn assert_history_reads_only_the_notes_that_it_shows(net: &Net) {
+    let entries = |folder| std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let mut files = entries(net.0.path().join("wallet/payments")).flat_map(entries);
+    let journal =
+        files.find(|path| path.extension().is_some_and(|extension| extension == "journal")).unwrap();
+    let intact = std::fs::read_to_string(&journal).unwrap();
+    // A command fails on the first payment's records if it reads them.
+    std::fs::write(&journal, intact.replace("invoice 0.", "invoice 0!")).unwrap();
+    let page = successful_output(net, &["wallet", "history", "dev5"]);
+    assert!(page.contains("invoice 199.") && !page.contains("the notes are missing"), "{page}");
+    assert!(
+        successful_output(net, &["wallet", "history", "dev5", "--csv"]).contains("the notes are missing")
+    );
+    std::fs::write(&journal, intact).unwrap();
+}
+
+fn assert_balance_finds_a_token_from_one_transfer(net: &Net, token: Address) {
+    let proxy = FalsifyingProxy::in_front_of(net.rpc(0));
+    for (is_of_release_0_8, expected_items) in [(false, 1), (true, 200)] {
+        let items = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&items);
+        proxy.respond_with(move |call| {
+            if is_of_release_0_8 && call.params[3] == "distinct_tokens" {
+                return Err(Refusal::new(ErrorCode::Malformed, "unknown kinds"));
+            }
+            let response = call.forward()?;
+            counted.fetch_add(response["items"].as_array().map_or(0, Vec::len), Ordering::Relaxed);
+            Ok(response)
+        });
+        let balances = net.json(&["wallet", "balance", "dev5", "--rpc", &proxy.url]);
+        assert_eq!(balances["accounts"][0]["other_tokens"], json!([token.to_string()]));
+        assert_eq!(items.load(Ordering::Relaxed), expected_items);
+    }
 }
 
 fn pay(net: &Net, asset: &str, more: &[&str]) -> Ran {

@@ -1,6 +1,7 @@
 //! Provides the names, labels, notes and token metadata used to display an account's history.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::path::{Path, PathBuf};
 
 use synod_api::types::{ErrorCode, HistoryItem, HistoryKind, TransactionStatusView};
 use synod_client::failure::Outcome;
@@ -10,6 +11,7 @@ use synod_types::{Address, TransactionId};
 
 use crate::names::Account;
 use crate::names::labels::Labels;
+use crate::payments::record::Slot;
 use crate::payments::store::Store;
 use crate::session::Session;
 use crate::tokens::Token;
@@ -18,6 +20,7 @@ use crate::tokens::Token;
 pub struct Book<'a> {
     pub session: &'a Session,
     pub of: Account,
+    wallet: PathBuf,
     labels: Labels,
     annotations: HashMap<TransactionId, Annotation>,
     tokens: BTreeMap<Address, Token>,
@@ -33,26 +36,60 @@ struct Annotation {
 }
 
 impl<'a> Book<'a> {
-    pub fn open(
-        wallet: &std::path::Path,
-        output: &dyn Observer,
-        session: &'a Session,
-        of: Account,
-    ) -> Outcome<Self> {
-        let annotations = Store::read(wallet, &session.network, of.address)
-            .and_then(load_annotations)
-            .unwrap_or_else(|failure| {
-                output.warning(&format_args!("the notes are missing: {failure}"));
-                HashMap::new()
-            });
+    pub fn open(wallet: &Path, session: &'a Session, of: Account) -> Outcome<Self> {
         Ok(Self {
             session,
             of,
+            wallet: wallet.to_owned(),
             labels: Labels::read(wallet)?,
-            annotations,
+            annotations: HashMap::new(),
             tokens: BTreeMap::new(),
             unasked: BTreeSet::new(),
         })
+    }
+
+    /// Loads the notes of all the account's payments from its journal. A failure is only a warning.
+    pub(super) fn load_all_notes(&mut self, output: &dyn Observer) {
+        self.load_notes_of_nonces(output, |_| None);
+    }
+
+    /// Loads the notes of `items`, without reading the rest of a long journal. A failure is only a warning.
+    pub fn load_notes(&mut self, output: &dyn Observer, items: &[HistoryItem]) {
+        self.load_notes_of_nonces(output, |book| book.own_nonces(items));
+    }
+
+    /// Loads the notes of the payments with the given nonces, or of all payments if `nonces` returns `None`.
+    fn load_notes_of_nonces(
+        &mut self,
+        output: &dyn Observer,
+        nonces: impl FnOnce(&Self) -> Option<Vec<u64>>,
+    ) {
+        let loaded =
+            Store::read(&self.wallet, &self.session.network, self.of.address).and_then(|mut store| {
+                let nonces = if store.is_whole() { None } else { nonces(self) };
+                load_annotations(&mut store, nonces)
+            });
+        match loaded {
+            Ok(annotations) => self.annotations = annotations,
+            Err(failure) => output.warning(&format_args!("the notes are missing: {failure}")),
+        }
+    }
+
+    /// Returns the nonces of the account's own transactions behind `items`, or `None` if the node does not report them
+    /// all. The journal is indexed by nonce, which a history entry lacks.
+    fn own_nonces(&self, items: &[HistoryItem]) -> Option<Vec<u64>> {
+        let may_be_own =
+            |item: &&HistoryItem| item.kind != HistoryKind::Transaction || self.is_outgoing(item);
+        let mut ids = Vec::from_iter(items.iter().filter(may_be_own).filter_map(|item| item.id));
+        ids.dedup();
+        let mut nonces = Vec::new();
+        for found in self.session.node.transactions(&ids).ok()? {
+            let transaction = found.transaction?;
+            if transaction.sender == self.of.address {
+                nonces.push(transaction.nonce);
+            }
+        }
+        Some(nonces)
     }
 
     /// Queries the symbols and decimals of the tokens in a history page, and records the page's unsolicited
@@ -147,20 +184,32 @@ fn is_zero_token_transfer(item: &HistoryItem) -> bool {
 }
 
 /// Loads the notes and the recipients' names of an account's payments from its journal, keyed by transaction id.
-fn load_annotations(mut store: Store) -> Outcome<HashMap<TransactionId, Annotation>> {
+/// With `nonces`, loads only the payments that use them.
+fn load_annotations(
+    store: &mut Store,
+    nonces: Option<Vec<u64>>,
+) -> Outcome<HashMap<TransactionId, Annotation>> {
+    let Some(nonces) = nonces else {
+        return Ok(store.whole_journal()?.slots().flat_map(annotations_of).collect());
+    };
     let mut annotations = HashMap::new();
-    for slot in store.whole_journal()?.slots() {
-        for attempt in &slot.attempts {
-            let payment = &slot.payments[attempt.payment];
-            if !payment.note.is_empty() || !payment.recipient_name.is_empty() {
-                let annotation = Annotation {
-                    note: payment.note.clone(),
-                    recipient: payment.call.amount_sent().to,
-                    recipient_name: payment.recipient_name.clone(),
-                };
-                annotations.insert(attempt.id, annotation);
-            }
-        }
+    for nonce in nonces {
+        annotations.extend(store.slot(nonce)?.into_iter().flat_map(annotations_of));
     }
     Ok(annotations)
+}
+
+fn annotations_of(slot: &Slot) -> impl Iterator<Item = (TransactionId, Annotation)> {
+    slot.attempts.iter().filter_map(|attempt| {
+        let payment = &slot.payments[attempt.payment];
+        if payment.note.is_empty() && payment.recipient_name.is_empty() {
+            return None;
+        }
+        let annotation = Annotation {
+            note: payment.note.clone(),
+            recipient: payment.call.amount_sent().to,
+            recipient_name: payment.recipient_name.clone(),
+        };
+        Some((attempt.id, annotation))
+    })
 }

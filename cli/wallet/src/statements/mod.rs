@@ -73,6 +73,7 @@ pub fn make(
     only: Option<&Asset>,
     mark: Mark,
 ) -> Outcome<Statement> {
+    book.load_all_notes(output);
     let mut counted = read_history(output, book, period)?;
     for _ in 1..ATTEMPTS {
         if counted.is_whole && !counted.matches_balance() {

@@ -99,12 +99,8 @@ impl History {
             ));
         }
         let session = context.session()?;
-        let mut book = Book::open(
-            &context.wallet_directory()?,
-            &context.output,
-            &session,
-            session.names.account(&self.account)?,
-        )?;
+        let mut book =
+            Book::open(&context.wallet_directory()?, &session, session.names.account(&self.account)?)?;
         let mut warnings = Vec::from_iter(session.lag_warning());
         warnings.iter().for_each(|warning| context.output.warning(warning));
         if self.csv {
@@ -120,6 +116,7 @@ impl History {
         let mut page = self.collect_page(&mut pages, &period)?;
         let shows_pending = self.cursor.is_none() && self.until.is_none();
         let pending = if shows_pending { pending_transactions(&session.node, address)? } else { Vec::new() };
+        book.load_notes(&context.output, &page.items);
         book.load_token_metadata(&page.items)?;
         warnings.extend(session.questions.warning().inspect(|warning| context.output.warning(warning)));
         let lines = lines::format_history(&book, &pending, &page.items)?;

@@ -23,6 +23,11 @@ impl Store {
         Ok(&self.journal)
     }
 
+    /// Returns true if all slots are in memory, as they are in a journal that is too short to have an index.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.index.is_none()
+    }
+
     /// Returns the payments that need attention, in nonce order.
     pub fn unresolved_payments(&mut self) -> Outcome<Vec<UnresolvedPayment>> {
         self.load_equal_to_ambiguous()?;
