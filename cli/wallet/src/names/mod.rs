@@ -111,6 +111,8 @@ pub struct Names {
     book: OnceLock<Book>,
     /// The wallet's contacts, loaded on first use.
     contacts: OnceLock<Outcome<Contacts>>,
+    /// The name of each key's address, built on first use.
+    key_names: OnceLock<Outcome<BTreeMap<Address, Name>>>,
     /// The display name of each known address, built on first use.
     titles: OnceLock<Outcome<BTreeMap<Address, Name>>>,
     /// The number of failed name lookups so far, which limits the work spent on spelling suggestions.
@@ -131,6 +133,7 @@ impl Names {
             network: None,
             book,
             contacts,
+            key_names: OnceLock::new(),
             titles,
             unknown: Arc::default(),
         }
@@ -187,7 +190,8 @@ impl Names {
     pub fn signer(&self, text: &str) -> Outcome<Signer> {
         let text = &trim_pasted(text);
         if let Some(address) = address_in(text)? {
-            return match self.key_name_of(address)? {
+            // A long-lived resolver must also sign with a key that was added after its first lookup.
+            return match self.read_key_names()?.get(&address) {
                 Some(name) => self.signer(name.as_ref()),
                 None => Err(no_key_error(text)),
             };
@@ -251,23 +255,20 @@ impl Names {
         ))
     }
 
-    /// Returns the name of the wallet's key for `address`, if there is one.
+    /// Returns the name of the wallet's key for `address`, if there is one. The keystore is read only once.
     ///
     /// # Errors
     /// Fails if the keystore cannot be read.
     pub fn key_name_of(&self, address: Address) -> Outcome<Option<Name>> {
-        let stored = self.keystore.all()?.into_iter().find(|key| key.address() == address);
-        if let Some(stored) = stored {
-            return Ok(Some(stored.name));
-        }
-        if !self.testnet {
-            return Ok(None);
-        }
-        let dev = synod_types::test_accounts::dev_accounts().into_iter().find(|(_, dev)| *dev == address);
-        Ok(dev.and_then(|(name, _)| name.parse().ok()))
+        Ok(self.key_names()?.get(&address).cloned())
     }
 
-    fn all_titles(&self) -> Outcome<BTreeMap<Address, Name>> {
+    fn key_names(&self) -> Outcome<&BTreeMap<Address, Name>> {
+        self.key_names.get_or_init(|| self.read_key_names()).as_ref().map_err(Clone::clone)
+    }
+
+    /// Reads the names of the stored keys, and adds those of a test network's accounts.
+    fn read_key_names(&self) -> Outcome<BTreeMap<Address, Name>> {
         let keys = self.keystore.all()?.into_iter().map(|key| (key.address(), key.name));
         let funded = if self.testnet {
             Vec::from_iter(synod_types::test_accounts::dev_accounts())
@@ -275,10 +276,18 @@ impl Names {
             Vec::new()
         };
         let funded = funded.into_iter().filter_map(|(name, address)| Some((address, name.parse().ok()?)));
+        let mut names = BTreeMap::new();
+        for (address, name) in keys.chain(funded) {
+            names.entry(address).or_insert(name);
+        }
+        Ok(names)
+    }
+
+    fn all_titles(&self) -> Outcome<BTreeMap<Address, Name>> {
         let contracts = self.book().entries().iter().map(|entry| (entry.address, entry.name.clone()));
         let contacts = self.contacts().into_iter().flatten().map(|(name, address)| (*address, name.clone()));
-        let mut titles = BTreeMap::new();
-        for (address, name) in keys.chain(funded).chain(contracts).chain(contacts) {
+        let mut titles = self.key_names()?.clone();
+        for (address, name) in contracts.chain(contacts) {
             titles.entry(address).or_insert(name);
         }
         for index in 0..WELL_KNOWN.len() {
@@ -425,6 +434,19 @@ mod tests {
         assert_eq!(names(true).account(&format_address(&dev0.address)).unwrap().name_or_address(), "dev0");
         assert_eq!(names(false).account("dev0").unwrap_err().code(), "dev_account");
         assert_eq!(names(true).account("dev10").unwrap_err().code(), "unknown_name");
+    }
+
+    #[test]
+    fn the_keystore_is_read_once_for_all_addresses() {
+        let folder = tempfile::tempdir().unwrap();
+        let home = Home::at(folder.path());
+        let names = Names::new(home.clone(), true);
+        assert_eq!(names.key_name_of(Address::ZERO), Ok(None));
+        // Every further attempt to list the keys fails.
+        std::fs::create_dir_all(home.wallet()).unwrap();
+        std::fs::write(home.wallet().join("keys"), "").unwrap();
+        assert!(Names::new(home, true).key_name_of(Address::ZERO).is_err());
+        assert_eq!(names.key_name_of(Address::repeat_byte(1)), Ok(None));
     }
 
     #[test]
