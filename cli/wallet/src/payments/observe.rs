@@ -296,7 +296,7 @@ impl AccountReader<'_> {
         }
         let nonces = Vec::from_iter(self.missing.iter().copied());
         let Some(uses) = self.node.nonce_uses(self.sender, &nonces)? else { return self.search_history() };
-        // A proof covers many transactions of a block at once, but a lookup by id reads the block for each.
+        // A proof covers many transactions of a block at once, which is cheaper than a lookup for each id.
         if self.node.verifies_responses() && uses.len() > SMALL_LOOKUP_LIMIT {
             let settled_height = self.status()?.settled_height;
             let settled = uses.iter().filter(|used| used.height <= settled_height && !used.is_authorization);
@@ -307,9 +307,10 @@ impl AccountReader<'_> {
                 self.record(self.node.verify_transactions_at(group)?)?;
             }
         }
+        // In the order of the chain, the node decodes each block only once, however few blocks its cache holds.
         let remaining = uses.iter().filter(|used| self.missing.contains(&used.nonce));
-        let ids = BTreeSet::from_iter(remaining.map(|used| used.id));
-        Vec::from_iter(ids)
+        let places = BTreeSet::from_iter(remaining.map(|used| (used.height, used.index, used.id)));
+        Vec::from_iter(places.into_iter().map(|(.., id)| id))
             .chunks(LOOKUP_BATCH_SIZE)
             .try_for_each(|group| self.record(self.node.checked_transactions(group)?))
     }
