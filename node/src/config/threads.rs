@@ -16,6 +16,7 @@
 //! `SYNOD_THREADS`, or `threads` in a node's file, overrides that share.
 
 use std::num::NonZero;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::runtime::{Builder, Runtime};
 
@@ -40,7 +41,14 @@ impl Config {
     /// # Errors
     /// Fails if the operating system cannot provide the runtime's resources.
     pub fn runtime(&self) -> std::io::Result<Runtime> {
-        Builder::new_multi_thread().worker_threads(self.threads()).enable_all().build()
+        let workers = self.threads();
+        let started = AtomicUsize::new(0);
+        // Tokio names all its threads through one function, and starts the workers first.
+        let name = move || {
+            let is_worker = started.fetch_add(1, Ordering::Relaxed) < workers;
+            if is_worker { "tokio-worker" } else { "tokio-blocking" }.to_owned()
+        };
+        Builder::new_multi_thread().worker_threads(workers).thread_name_fn(name).enable_all().build()
     }
 
     pub(super) fn check_threads(&self) -> Result<(), ConfigError> {
