@@ -6,13 +6,16 @@
 //!
 //! A blocked call cannot be cancelled, so the number of threads needs a bound:
 //!
-//! - A background task awaits one [`run`] at a time.
+//! - A background task awaits one [`run`] or [`repeat`] at a time.
 //! - Requests share a [`ThreadLimit`], because a client can give up and send another.
 //! - Code that must not wait at all reads a [`Polled`] value.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
+use std::time::{Duration, Instant};
 
+use synod_network::ticks;
 use tokio::sync::{Semaphore, watch};
 
 /// The pause between two measurements of a [`Polled`] value.
@@ -26,6 +29,22 @@ pub(crate) async fn run<T: Send + 'static>(job: impl FnOnce() -> T + Send + 'sta
         // The runtime is shutting down, and is about to drop the calling task.
         Err(_) => std::future::pending().await,
     }
+}
+
+/// Runs `job` now and at each tick of `period`, until it breaks or the future is dropped. The job keeps its blocking
+/// thread, because waking a worker before and after each run would cost an idle node more than the job itself.
+pub(crate) async fn repeat(period: Duration, mut job: impl FnMut() -> ControlFlow<()> + Send + 'static) {
+    // A crossbeam channel would spin before each wait.
+    let (_is_wanted, dropped) = sync_channel::<()>(1);
+    run(move || {
+        while job().is_continue() {
+            let pause = ticks::next(period).saturating_duration_since(Instant::now());
+            if dropped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+                return;
+            }
+        }
+    })
+    .await;
 }
 
 /// Limits how many blocking threads one kind of request can occupy. Clones share the limit.
@@ -56,14 +75,15 @@ pub(crate) struct Polled<T>(watch::Receiver<T>);
 impl<T: Copy + Send + Sync + 'static> Polled<T> {
     /// Takes the first measurement on the calling thread, so only startup may call this. The task ends when the value
     /// is dropped.
-    pub(crate) fn start(measure: impl Fn() -> T + Clone + Send + 'static) -> Self {
+    pub(crate) fn start(measure: impl Fn() -> T + Send + 'static) -> Self {
         let (sender, receiver) = watch::channel(measure());
         crate::tasks::spawn(async move {
-            while !sender.is_closed() {
-                tokio::time::sleep(POLL_INTERVAL).await;
-                let measuring = run(measure.clone());
-                sender.send_replace(measuring.await);
-            }
+            ticks::sleep(POLL_INTERVAL).await;
+            let publish = move || match sender.send(measure()) {
+                Ok(()) => ControlFlow::Continue(()),
+                Err(_) => ControlFlow::Break(()),
+            };
+            repeat(POLL_INTERVAL, publish).await;
         });
         Self(receiver)
     }
@@ -91,6 +111,18 @@ mod tests {
         assert_eq!(limit.0.available_permits(), 0);
         drop(release);
         assert_eq!(limit.run(|| 7).await, 7);
+    }
+
+    #[tokio::test]
+    async fn a_repeated_job_ends_when_its_future_is_dropped() {
+        let (runs, ran) = bounded(1);
+        let repeating = tokio::spawn(repeat(Duration::from_secs(3_600), move || {
+            runs.send(()).unwrap();
+            ControlFlow::Continue(())
+        }));
+        until("the first run", async || ran.try_recv().is_ok()).await;
+        repeating.abort();
+        until("the job's end", async || ran.try_recv().is_err_and(|error| error.is_disconnected())).await;
     }
 
     #[tokio::test]

@@ -7,6 +7,7 @@
 //!
 //! A process runs a single node, so the switches are global to the process.
 
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -74,11 +75,12 @@ fn read(folder: &Path) -> Option<Switches> {
 
 /// Polls the fault injection file until the future is dropped.
 pub(crate) async fn poll_fault_file(folder: &Path) {
-    loop {
-        let folder = folder.to_owned();
-        blocking::run(move || refresh(&folder)).await;
-        tokio::time::sleep(PAUSE).await;
-    }
+    let folder = folder.to_owned();
+    let poll = move || {
+        refresh(&folder);
+        ControlFlow::Continue(())
+    };
+    blocking::repeat(PAUSE, poll).await;
 }
 
 /// Returns the injected clock offset, in milliseconds.

@@ -4,6 +4,7 @@
 //! The file specifies when the change takes effect, so that all clocks jump together. Otherwise a node would
 //! reject the next block of a node that jumped earlier.
 
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
@@ -66,9 +67,10 @@ pub(crate) fn reload_offset(folder: &Path) {
 
 /// Polls the clock offset file until the future is dropped.
 pub(crate) async fn poll_offset_file(folder: &Path) {
-    loop {
-        let folder = folder.to_owned();
-        blocking::run(move || reload_offset(&folder)).await;
-        tokio::time::sleep(PAUSE).await;
-    }
+    let folder = folder.to_owned();
+    let poll = move || {
+        reload_offset(&folder);
+        ControlFlow::Continue(())
+    };
+    blocking::repeat(PAUSE, poll).await;
 }

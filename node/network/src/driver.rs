@@ -378,7 +378,7 @@ impl Driver {
             self.begin_dial(due);
         }
         if self.next_round <= now {
-            self.next_round = now + ROUND;
+            self.next_round = super::ticks::next(ROUND);
             self.run_maintenance(now);
         }
     }

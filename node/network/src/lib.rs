@@ -107,6 +107,8 @@ mod swarm;
 #[cfg(test)]
 mod tests;
 mod throttle;
+#[doc(hidden)]
+pub mod ticks;
 mod transfer;
 mod unsent_queries;
 

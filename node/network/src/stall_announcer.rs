@@ -10,7 +10,6 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
 use super::error::RequestError;
 use super::handle::Network;
@@ -18,6 +17,7 @@ use super::kind::Subject;
 use super::link::PeerInfo;
 use super::name::PeerName;
 use super::stall_notice::StallNotice;
+use super::ticks;
 
 /// The interval between two checks for a change of this node's state, and for new connections.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -31,7 +31,7 @@ impl Network {
     pub async fn announce_stalls(self, is_stalled: impl Fn() -> bool) {
         let mut announcer = StallAnnouncer::default();
         loop {
-            sleep(CHECK_INTERVAL).await;
+            ticks::sleep(CHECK_INTERVAL).await;
             let is_stalled = is_stalled();
             if self.0.services.is_stalled.swap(is_stalled, Ordering::Relaxed) != is_stalled {
                 announcer.notice = StallNotice { sequence: announcer.notice.sequence + 1, is_stalled };

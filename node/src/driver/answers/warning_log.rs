@@ -12,7 +12,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub(in crate::driver) async fn log_warnings(backend: Weak<NodeBackend>) {
     let mut tracker = WarningTracker::default();
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        synod_network::ticks::sleep(POLL_INTERVAL).await;
         let Some(backend) = backend.upgrade() else { return };
         for change in tracker.update(&backend.status_view(), Instant::now()) {
             match change {

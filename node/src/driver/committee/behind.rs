@@ -57,7 +57,7 @@ impl OwnProgress {
         ordering: watch::Receiver<Status>,
     ) {
         loop {
-            tokio::time::sleep(SAMPLE_INTERVAL).await;
+            synod_network::ticks::sleep(SAMPLE_INTERVAL).await;
             let certified = ordering.borrow().best_height;
             self.sample(chain.reader().head().height(), certified, intake.execution.is_running());
         }

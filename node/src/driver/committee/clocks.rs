@@ -125,7 +125,7 @@ impl MemberClocks {
                     }
                 }
                 () = epoch.members.next_introduction() => {}
-                () = tokio::time::sleep(CHECK_INTERVAL) => {}
+                () = synod_network::ticks::sleep(CHECK_INTERVAL) => {}
             }
         }
     }

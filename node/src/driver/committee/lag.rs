@@ -49,7 +49,7 @@ impl LagTracker {
         peers: PeerTable,
     ) {
         loop {
-            tokio::time::sleep(SAMPLE_INTERVAL).await;
+            synod_network::ticks::sleep(SAMPLE_INTERVAL).await;
             let current = shared_epoch.current();
             let committee = current.committee();
             let heights = committee.indexes().zip(&committee.record().members).map(|(index, member)| {

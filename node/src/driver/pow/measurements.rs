@@ -36,7 +36,7 @@ impl PeerMeasurer {
     pub(in crate::driver) async fn run(self) {
         let mut clock_requests: BTreeMap<Peer, Instant> = BTreeMap::new();
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            synod_network::ticks::sleep(CHECK_INTERVAL).await;
             clock_requests.retain(|_, sent| sent.elapsed() < CLOCK_INTERVAL);
             self.peer_clocks.retain(|name| self.peers.connection_number(name).is_some());
             for info in self.network.peers() {

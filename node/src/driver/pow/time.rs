@@ -55,7 +55,7 @@ pub(super) fn mining_resumes_at(chain: &SharedChain, now: UnixMillis) -> Option<
 pub(in crate::driver) async fn watch_clock_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
     let mut jumps = JumpDetector::new(clock);
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        synod_network::ticks::sleep(CHECK_INTERVAL).await;
         let demand = Input::Demand { oldest_since: None, turn_since: None, bytes: 0 };
         if jumps.has_jumped() && ordering.try_send(demand).is_ok() {
             jumps.reset();

@@ -3,6 +3,7 @@
 //! Once the file has appeared, the process requires tokens until it exits. A deleted file, or a volume that is briefly
 //! unmounted, therefore never reopens the node.
 
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Weak;
 use std::time::Duration;
@@ -60,14 +61,17 @@ impl DefaultTokensFile {
 
     /// Looks for the file until it appears, or until the servers have dropped their `tokens`.
     pub(super) async fn poll(self, tokens: Weak<Tokens>) {
-        while tokens.strong_count() > 0 {
-            let file = self.clone();
-            if blocking::run(move || file.find().is_some()).await {
-                tracing::info!("{} has appeared, so every caller now needs a token", Self::NAME);
-                return;
+        let look = move || {
+            if tokens.strong_count() == 0 {
+                return ControlFlow::Break(());
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+            if self.find().is_none() {
+                return ControlFlow::Continue(());
+            }
+            tracing::info!("{} has appeared, so every caller now needs a token", Self::NAME);
+            ControlFlow::Break(())
+        };
+        blocking::repeat(POLL_INTERVAL, look).await;
     }
 }
 

@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
 use tokio::task::JoinSet;
-use tokio::time::MissedTickBehavior;
 
 use super::{Contacts, connected_members};
 use crate::driver::clock::Clock;
@@ -45,8 +44,7 @@ pub(in crate::driver) struct ContactExchange {
 impl ContactExchange {
     /// Runs until the node stops.
     pub(in crate::driver) async fn run(self) {
-        let mut ticks = tokio::time::interval(PAUSE);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut ticks = synod_network::ticks::interval(PAUSE);
         let mut asked = BTreeMap::new();
         let mut answers = JoinSet::new();
         let mut dialled = Vec::new();

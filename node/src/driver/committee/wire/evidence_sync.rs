@@ -12,7 +12,6 @@ use std::time::Duration;
 use synod_consensus_core::agreement::proves;
 use synod_types::B256;
 use tokio::task::JoinSet;
-use tokio::time::MissedTickBehavior;
 
 use crate::driver::committee::changes::readiness;
 use crate::driver::committee::epoch::{EpochHistory as _, SharedEpoch, StoredEpochs};
@@ -38,8 +37,7 @@ pub(in crate::driver) struct EvidenceSync {
 impl EvidenceSync {
     /// Runs until the node stops.
     pub(in crate::driver) async fn run(self) {
-        let mut ticks = tokio::time::interval(PAUSE);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut ticks = synod_network::ticks::interval(PAUSE);
         let this = Arc::new(self);
         let mut checked_ids = BTreeSet::new();
         loop {

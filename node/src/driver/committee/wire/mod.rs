@@ -506,7 +506,7 @@ impl CommitteeWriter {
     /// lost or arrives during an epoch change could leave a node behind. Also delivers the connection events
     /// that a hung consensus thread has missed, in case no further message arrives.
     pub(in crate::driver) async fn announce_periodically(self, chain: Arc<SharedChain>, stop: StopHandle) {
-        let mut ticks = tokio::time::interval(ANNOUNCE_INTERVAL);
+        let mut ticks = synod_network::ticks::interval(ANNOUNCE_INTERVAL);
         while !stop.is_stopping() {
             tokio::select! {
                 _ = ticks.tick() => {

@@ -39,8 +39,7 @@ pub(in crate::driver) struct RoundTripProbe {
 
 impl RoundTripProbe {
     pub(in crate::driver) async fn run(self) {
-        let mut ticks = tokio::time::interval(TICK);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut ticks = synod_network::ticks::interval(TICK);
         for tick in 0_u64.. {
             tokio::select! {
                 _ = ticks.tick() => self.measure(tick.is_multiple_of(TICKS_BETWEEN_CLAIMS)),

@@ -81,8 +81,7 @@ impl PoolSync {
         let mut syncs = BTreeMap::<PeerName, PeerSync>::new();
         let mut turns = JoinSet::<(PeerName, Result<(SyncStepResult, IdPage), RequestError>)>::new();
         let under_way = RequestedIds::default();
-        let mut ticks = tokio::time::interval(TICK);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut ticks = synod_network::ticks::interval(TICK);
         loop {
             tokio::select! {
                 _ = ticks.tick() => {}

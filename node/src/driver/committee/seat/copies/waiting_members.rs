@@ -11,7 +11,7 @@ use std::time::Duration;
 use alloy_primitives::Bytes;
 use synod_types::PublicKey;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::driver::committee::epoch::{EpochState, SharedEpoch};
 use crate::driver::committee::queries::TIMEOUT;
@@ -33,7 +33,7 @@ impl WaitingMembers {
     /// Queries the connected members that have not introduced themselves as voters, until the future is dropped.
     pub(in crate::driver) async fn run(self, shared_epoch: SharedEpoch, network: Network) {
         loop {
-            sleep(PAUSE).await;
+            synod_network::ticks::sleep(PAUSE).await;
             let current = shared_epoch.current();
             let mut requests = JoinSet::new();
             for (peer, _) in connected_member_keys(&network, &current) {
