@@ -84,34 +84,4 @@ pub use store::{Alarm, StoreError};
 pub use synod_hostile as hostile;
 pub use synod_log as log;
 pub use synod_log::disk;
-pub use verify::{AlreadyVerified, Door, VerifiedCache};
-
-/// The former name of [`block_log`].
-#[deprecated(note = "use `block_log`")]
-pub mod history {
-    pub use crate::block_log::*;
-}
-
-/// The former name of [`account_history`].
-#[deprecated(note = "use `account_history`")]
-pub mod movements {
-    pub use crate::account_history::*;
-}
-
-/// The former name of [`call_at_block`].
-#[deprecated(note = "use `call_at_block`")]
-pub mod call {
-    pub use crate::call_at_block::*;
-}
-
-/// The former name of [`call_in_next_block`].
-#[deprecated(note = "use `call_in_next_block`")]
-pub mod trial {
-    pub use crate::call_in_next_block::*;
-}
-
-/// The former name of [`simulated_blocks`].
-#[deprecated(note = "use `simulated_blocks`")]
-pub mod simulation {
-    pub use crate::simulated_blocks::*;
-}
+pub use verify::{AlreadyVerified, VerifiedCache};

@@ -187,7 +187,3 @@ impl Host for Overridden<'_> {
         self.host.may_deploy(sender)
     }
 }
-
-/// The former name of [`CallQuery`].
-#[deprecated(note = "use `CallQuery`")]
-pub type Question<'a> = CallQuery<'a>;

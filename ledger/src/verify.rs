@@ -24,9 +24,6 @@ pub trait AlreadyVerified {
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction>;
 }
 
-#[deprecated(since = "0.3.0", note = "use `AlreadyVerified`")]
-pub use self::AlreadyVerified as Door;
-
 /// Treats no transaction as already verified, so that every signature is checked.
 impl AlreadyVerified for () {
     fn verified(&self, _: &Transaction) -> Option<VerifiedTransaction> {

@@ -403,10 +403,6 @@ pub fn last_lines(path: &Path, count: usize) -> String {
     lines[lines.len().saturating_sub(count)..].iter().map(|line| format!("{line}\n")).collect()
 }
 
-/// The former name of [`TIMEOUT`].
-#[deprecated(note = "use `TIMEOUT`")]
-pub const PATIENCE: Duration = TIMEOUT;
-
 #[cfg(test)]
 mod tests {
     use super::*;

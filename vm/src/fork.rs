@@ -46,10 +46,6 @@ pub struct Fork {
     pub other_precompiles: &'static [(Address, Precompile)],
 }
 
-/// The default fork (Cancun), used by a genesis that does not specify a fork.
-#[deprecated(note = "a network names its fork: use `Fork::named`")]
-pub const FORK: Fork = CANCUN;
-
 /// The rules of the Cancun fork (March 2024).
 pub const CANCUN: Fork = Fork {
     name: "Cancun",

@@ -24,7 +24,6 @@ pub mod agreement;
 pub mod ballots;
 pub mod bpcon;
 pub mod committee;
-mod deprecated;
 #[cfg(feature = "mutants")]
 #[doc(hidden)]
 pub mod drills;

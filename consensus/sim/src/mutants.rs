@@ -179,7 +179,3 @@ fn cumulative_work_does_not_wrap() -> bool {
     let much = Work(U256::from(u64::MAX));
     much.plus(Work(U256::from(1))) > much
 }
-
-/// The former name of [`MutantOutcome`].
-#[deprecated(note = "use `MutantOutcome`")]
-pub type Fate = MutantOutcome;

@@ -220,12 +220,6 @@ impl<D: Disk> FrameLog<D> {
         self.stop_on_error(written.and_then(|()| segment.file.sync_data()))
     }
 
-    /// The former name of [`Self::repair`].
-    #[deprecated(note = "use `repair`")]
-    pub fn mend(&mut self, number: FrameNumber, payload: &[u8]) -> Result<(), LogError> {
-        self.repair(number, payload)
-    }
-
     /// Performs one step of preallocating the next segment, and returns true if more steps remain. Call this
     /// method while the node is idle, to take the work off the append path.
     pub fn prepare_ahead(&mut self) -> Result<bool, LogError> {

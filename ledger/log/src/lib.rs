@@ -25,10 +25,8 @@
 
 pub mod bench;
 pub mod blocks;
-mod deprecated;
 pub mod disk;
 mod error;
-mod frame_boundaries;
 mod frame_index;
 mod frames;
 #[cfg(test)]
@@ -44,8 +42,6 @@ mod scan;
 pub mod sealed;
 mod segment;
 
-#[allow(deprecated)]
-pub use deprecated::shelf;
 pub use error::LogError;
 pub use frames::FrameLog;
 pub use open::{Opened, create, open, open_from, open_with, restore_marker};

@@ -113,14 +113,6 @@ impl<D: Disk> DamagedLog<D> {
         self.disk
     }
 
-    pub(super) fn disk(&self) -> &D {
-        &self.disk
-    }
-
-    pub(super) fn options(&self) -> &LogOptions {
-        &self.options
-    }
-
     /// Removes the first damaged frame and everything after it, and reopens the log.
     ///
     /// This is the last resort for a block log, whose blocks can be synced again. A vote journal must never

@@ -107,10 +107,6 @@ impl Backward {
     }
 }
 
-/// The former name of [`Sibling`].
-#[deprecated(note = "use `Sibling`")]
-pub type Side = Sibling;
-
 #[cfg(test)]
 mod tests {
     use super::*;

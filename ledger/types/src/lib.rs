@@ -35,7 +35,6 @@ pub mod block;
 pub mod codec;
 #[doc(hidden)]
 pub mod committee;
-mod deprecated;
 pub mod ethereum;
 pub mod fork;
 pub mod genesis;

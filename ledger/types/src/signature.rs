@@ -15,8 +15,6 @@ use serde::{Deserialize, Serialize};
 pub use self::batch::KnownKeys;
 pub use self::precomputed::TabledKey;
 use crate::codec::fixed;
-#[allow(deprecated)]
-pub use crate::deprecated::verify_batch;
 use crate::keys::PublicKey;
 
 /// An ed25519 signature, 64 bytes.

@@ -18,9 +18,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::address::{address_of, addresses_of};
 use crate::codec::{self, DecodeError, TRANSACTION_LIMIT, fixed};
-#[allow(deprecated)]
-#[doc(hidden)]
-pub use crate::deprecated::UnverifiedTransaction;
 use crate::ethereum::{Authorization, EthereumError, EthereumTransaction};
 use crate::genesis::Genesis;
 use crate::hash::{sha256, sha256_each};

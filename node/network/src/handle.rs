@@ -206,12 +206,6 @@ impl Network {
         self.0.links.find(&peer).is_some_and(|link| link.is_sync_only())
     }
 
-    /// The earlier name of [`Network::is_sync_only`].
-    #[deprecated(note = "use `is_sync_only`")]
-    pub fn is_guide(&self, peer: PeerName) -> bool {
-        self.is_sync_only(peer)
-    }
-
     /// Returns true if the peer is connected.
     pub fn is_connected(&self, peer: PeerName) -> bool {
         self.0.links.find(&peer).is_some_and(|link| link.is_up())

@@ -131,13 +131,3 @@ pub use name::{NetworkKey, PeerAddress, PeerName};
 pub use policy::{AdmissionPolicy, Allowlist};
 pub use scope::{Scope, interface_addresses};
 pub use start::start;
-
-/// The earlier name of [`AdmissionPolicy`].
-#[deprecated(note = "use `AdmissionPolicy`")]
-pub type Door = AdmissionPolicy;
-/// The earlier name of [`Allowlist`].
-#[deprecated(note = "use `Allowlist`")]
-pub type Guests = Allowlist;
-/// The earlier name of [`KeyProof`].
-#[deprecated(note = "use `KeyProof`")]
-pub type Pass = KeyProof;

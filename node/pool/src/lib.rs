@@ -62,8 +62,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::HashMap;
 use synod_types::{Address, Bytes, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
-#[allow(deprecated)]
-pub use limits::BlockRoom;
 pub use limits::{BlockCapacity, ChainRules, PoolLimits};
 pub use listing::Listed;
 pub use nonce_window::COMMON_WINDOW;

@@ -104,7 +104,3 @@ impl BlockCapacity {
         }
     }
 }
-
-/// The former name of [`BlockCapacity`].
-#[deprecated(note = "use `BlockCapacity`")]
-pub type BlockRoom = BlockCapacity;

@@ -58,14 +58,10 @@ pub use self::archive::{
     ArchiveCheck, Exported, Imported, Reached, Selection, archive_network, check_archive, export_chain,
     import_chain,
 };
-#[allow(deprecated)]
-pub use self::bench::OpaqueMember;
 #[doc(hidden)]
 pub use self::bench::growth;
 pub use self::bench::{BenchMember, ordered_log};
 pub use self::committee::proofs::evidence::divergence;
-#[allow(deprecated)]
-pub use self::committee::seat::commands::begin_member;
 pub use self::committee::seat::commands::{MemberMemory, begin_seat, member_memory};
 #[doc(hidden)]
 pub use self::committee::seat::commands::{

@@ -140,28 +140,6 @@ pub fn answers(control: SocketAddr) -> bool {
     command(control, &Order::Ping).is_ok()
 }
 
-/// Returns the commands that end all faults and then apply `rule` to the links between `groups`.
-#[deprecated(since = "0.3.0", note = "send `Order::Begin` with a `Fault`")]
-pub fn partition(groups: &[Vec<usize>], rule: Rule) -> Vec<Order> {
-    let effect = match rule {
-        Rule::Delay(ms) => Effect::Delay(ms),
-        Rule::Hold => Effect::Hold,
-        Rule::Cut => Effect::Cut,
-    };
-    let nodes =
-        || groups.iter().enumerate().flat_map(|(at, group)| group.iter().map(move |node| (at, *node)));
-    let links =
-        nodes().flat_map(|(own, from)| nodes().filter(move |to| to.0 != own).map(move |to| (from, to.1)));
-    let fault = Fault {
-        name: "partition".to_owned(),
-        effect,
-        links: links.collect(),
-        nodes: Vec::new(),
-        ends_in_ms: None,
-    };
-    vec![Order::Heal { names: Vec::new() }, Order::Begin(fault)]
-}
-
 /// Shuts down the fault proxy at `control`, if it is running.
 pub fn stop(control: SocketAddr) {
     // A proxy that does not respond has already exited.

@@ -200,12 +200,3 @@ fn node_faults_combine_and_a_released_fault_is_removed() {
     table.heal(&["clock".to_owned(), "disk".to_owned()]);
     assert!(table.node_states().is_empty() && table.status_response(now, None).faults.is_empty());
 }
-
-#[test]
-#[allow(deprecated)]
-fn the_deprecated_partition_function_cuts_the_links_between_groups() {
-    let [Order::Heal { .. }, Order::Begin(fault)] = &partition(&[vec![0, 1], vec![2]], Rule::Cut)[..] else {
-        panic!("it heals, and then begins one fault");
-    };
-    assert_eq!((fault.effect, &fault.links[..]), (Effect::Cut, &[(0, 2), (1, 2), (2, 0), (2, 1)][..]));
-}

@@ -2,7 +2,7 @@
 //! commands do not import each other at all.
 //!
 //! The check reads the `crate::` and `super::` paths in the source text, and follows re-exports of a parent module. Test code
-//! and the modules named `deprecated` are left out.
+//! is left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,7 +112,7 @@ impl Modules {
         let mut files = Vec::new();
         collect_rust_files(&directory, &mut files);
         let mut paths = BTreeMap::new();
-        let mut left_out = vec!["crate::deprecated::".to_owned()];
+        let mut left_out = Vec::new();
         for file in files {
             let name = file.strip_prefix(&directory).unwrap().with_extension("").display().to_string();
             let module = format!("crate::{}", name.replace('/', "::"));

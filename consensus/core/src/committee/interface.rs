@@ -322,7 +322,3 @@ pub enum Event {
         theirs: BlockHash,
     },
 }
-
-/// The former name of [`SyncStatus`].
-#[deprecated(note = "use `SyncStatus`")]
-pub type Standing = SyncStatus;

@@ -42,15 +42,11 @@ pub mod timeout;
 #[doc(hidden)]
 pub mod timestamps;
 
-#[allow(deprecated)]
-pub use crate::deprecated::committee::{attestation, evidence, pace, pace::Surroundings, signatures};
 pub use certificate::{Attestation, Attested, Certificate, CertificateError, Signatures};
 pub use common::Common;
 pub use config::{Config, Limits};
 pub use fault::{Evidence, Fault, SignedStatement};
 pub use footprint::Footprint;
-#[allow(deprecated)]
-pub use interface::Standing;
 pub(crate) use interface::committee_message;
 pub use interface::{
     CommitteeMessage, CommitteeProtocol, Event, History, Job, Outcome, Pickup, SyncStatus, Validity,

@@ -9,12 +9,8 @@ pub use crate::ballots::Ballot;
 pub use crate::ballots::ROUND_LIMIT;
 use crate::ballots::promises::{self, Accepted};
 pub use crate::ballots::promises::{PART_LIMIT, PARTS_LIMIT, SPAN};
-#[allow(deprecated)]
-pub use crate::committee::Standing;
 pub use crate::committee::SyncStatus;
 use crate::committee::{Attestation, Certificate, Payload, committee_message};
-#[allow(deprecated)]
-pub use crate::deprecated::protocol::Fault;
 
 /// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;

@@ -57,8 +57,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_types::Slot;
 
 pub use crate::committee::{Config, Limits};
-#[allow(deprecated)]
-pub use crate::deprecated::protocol::{Fault, config};
 pub use messages::{Ballot, MESSAGE_LIMIT, Message, Record};
 pub use status::Promises;
 

@@ -6,6 +6,7 @@ use synod_types::{Slot, codec, mutant};
 use super::messages::{Choice, Decision, Message, NEW_VIEW_TAG, NewView, Phase, Prepared, ViewChange, Vote};
 use crate::committee::fault::{check_digest, check_sender_is_author};
 use crate::committee::{Committee, Config, Fault, MemberIndex, Payload};
+use crate::views::messages::{Carried as _, Phase as _};
 use crate::views::plan::plan;
 
 /// True if the message may be useful to this member and is worth verifying. Votes and decisions are skipped

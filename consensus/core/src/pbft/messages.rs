@@ -8,10 +8,6 @@ use synod_types::Slot;
 use synod_types::codec::{BLOCK_LIMIT, fixed};
 
 use crate::committee::{Attestation, Certificate, Payload, Signatures, committee_message};
-#[allow(deprecated)]
-pub use crate::deprecated::protocol::Fault;
-#[allow(deprecated)]
-pub use crate::views::messages::Standing;
 use crate::views::messages::{self, Carried};
 pub use crate::views::messages::{Choice, Decision, View, ViewStatus};
 

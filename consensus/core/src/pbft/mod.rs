@@ -60,8 +60,6 @@ use std::collections::BTreeMap;
 use synod_types::Slot;
 
 pub use crate::committee::{Config, Limits};
-#[allow(deprecated)]
-pub use crate::deprecated::protocol::{Fault, config};
 pub use crate::views::horizon::Horizon;
 pub use messages::{MESSAGE_LIMIT, Message, Record, View};
 pub use status::Promises;

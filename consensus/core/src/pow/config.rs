@@ -118,18 +118,6 @@ impl Rules {
         self.asert.next_target(parent.height, parent.time.saturating_sub(parent.forgiven_seconds))
     }
 
-    /// Checks a header like [`Rules::check_header`], on a branch without forgiven pauses.
-    #[deprecated(note = "use `check_header`, which is also correct after a forgiven pause")]
-    pub fn check_child(
-        &self,
-        header: &Header,
-        height: u64,
-        time: u32,
-        median: u32,
-    ) -> Result<(), HeaderError> {
-        self.check_header(header, &Parent { height, time, median_time: median, forgiven_seconds: 0 })
-    }
-
     /// Checks that a header has the required difficulty and a valid timestamp.
     ///
     /// # Errors

@@ -195,7 +195,3 @@ pub struct ViewStatus {
     /// The slot of the highest block certificate that the sender knows.
     pub certified: Slot,
 }
-
-/// The former name of [`ViewStatus`].
-#[deprecated(note = "use `ViewStatus`")]
-pub type Standing = ViewStatus;

@@ -6,12 +6,8 @@ use synod_types::Slot;
 use synod_types::codec::{BLOCK_LIMIT, fixed};
 
 use super::zxid::{Point, ZabEpoch, Zxid};
-#[allow(deprecated)]
-pub use crate::committee::Standing;
 pub use crate::committee::SyncStatus;
 use crate::committee::{Attestation, Certificate, MemberIndex, Payload, committee_message};
-#[allow(deprecated)]
-pub use crate::deprecated::protocol::Fault;
 
 /// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;

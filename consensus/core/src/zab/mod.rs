@@ -69,8 +69,6 @@ use std::collections::BTreeMap;
 use synod_types::Slot;
 
 pub use crate::committee::{Config, Limits};
-#[allow(deprecated)]
-pub use crate::deprecated::protocol::{Fault, config};
 pub use messages::{MESSAGE_LIMIT, Message, Record, State};
 pub use status::Promises;
 pub use zxid::{Point, ZabEpoch, Zxid};

@@ -263,10 +263,6 @@ pub fn known_keys(members: usize) -> Vec<SecretKey> {
     (0..members).map(|index| SecretKey::from_seed(&[index as u8 + 1; 32])).collect()
 }
 
-/// A deprecated alias for the size limits and timeouts of simulated members.
-#[deprecated(since = "0.3.0", note = "use `committee::Limits`")]
-pub type Bounds = synod_consensus_core::committee::Limits;
-
 /// Creates a committee of size `members` from the simulator's fixed keys, and returns it with its signers.
 pub(super) fn known_committee<P: Simulated>(
     genesis: B256,

@@ -19,9 +19,6 @@ use synod_consensus_core::random::Random;
 /// A list of violated invariants, each with its rule ID and a description.
 pub type Broken = Vec<(&'static str, String)>;
 
-#[deprecated(since = "0.3.0", note = "use `Simulated`")]
-pub use self::Simulated as Ordering;
-
 /// A committee protocol that can run in the simulator.
 pub trait Simulated: CommitteeProtocol<Message: Spoken> + 'static {
     /// The value that selects this protocol on the simulator's command line.

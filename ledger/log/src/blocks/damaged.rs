@@ -1,17 +1,15 @@
 //! Identifies and restores the blocks that are lost when frames in the middle of a block log are damaged.
 //!
 //! The frame before a damaged range gives the chain's tip at that point, and the frame after the range names
-//! the parent of its first block. The blocks in all intact frames are indexed by hash, so the chain can be
-//! followed from the last intact tip down to the first lost block ([`super::lost`]). Repairs are verified by
-//! hashes alone, so the peer that supplies a block need not be trusted.
+//! the parent of its first block. Repairs are verified by hashes alone, so the peer that supplies a block need
+//! not be trusted.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use synod_types::{BlockHash, Height};
 
 use super::record::{Record, Tip, encode_all};
-use super::{BlockLog, BlockLogError, OpenedBlocks, StoredBlock};
+use super::{BlockLog, BlockLogError, OpenedBlocks};
 use crate::disk::Disk;
 use crate::{DamagedLog, FrameNumber, LogOptions, Opened, Report};
 
@@ -46,20 +44,7 @@ impl LostBlocks {
 pub struct DamagedBlockLog<D: Disk> {
     log: DamagedLog<D>,
     lost: Vec<LostBlocks>,
-    held: BTreeMap<BlockHash, Held>,
-    /// The hashes of the blocks that the stored chain builds on, but that the log does not contain. Such a
-    /// block exists where the log was pruned, or where it restarts from a snapshot.
-    bases: BTreeSet<BlockHash>,
     tip: Option<Tip>,
-}
-
-/// The parent hash and location of a block that is stored in an intact frame.
-#[derive(Debug, Clone, Copy)]
-struct Held {
-    parent: BlockHash,
-    frame: FrameNumber,
-    /// The byte offset of the block's record in the frame's payload.
-    at: usize,
 }
 
 impl<D: Disk> DamagedBlockLog<D> {
@@ -80,10 +65,8 @@ impl<D: Disk> DamagedBlockLog<D> {
                 }),
             });
         }
-        let mut damaged =
-            DamagedBlockLog { log, lost, held: BTreeMap::new(), bases: BTreeSet::new(), tip: None };
-        damaged.index_intact_blocks()?;
-        Ok(damaged)
+        let tip = last_intact_tip(&log)?;
+        Ok(DamagedBlockLog { log, lost, tip })
     }
 
     /// Returns the damaged ranges that have not been repaired yet, in log order.
@@ -109,7 +92,10 @@ impl<D: Disk> DamagedBlockLog<D> {
     /// chain.
     pub fn repair(&mut self, first: FrameNumber, frames: &[&[Record<'_>]]) -> Result<(), BlockLogError> {
         let payloads: Vec<Vec<u8>> = frames.iter().map(|records| encode_all(records)).collect();
-        self.write_back(first, &payloads)
+        let slices: Vec<&[u8]> = payloads.iter().map(Vec::as_slice).collect();
+        self.log.repair(first, &slices)?;
+        self.lost.retain(|lost| lost.first != first);
+        Ok(())
     }
 
     /// Reopens the log, which is intact if all damage has been repaired.
@@ -134,75 +120,24 @@ impl<D: Disk> DamagedBlockLog<D> {
     pub fn cut_at_damage(self) -> Result<(), BlockLogError> {
         Ok(self.log.truncate_at_damage()?)
     }
+}
 
-    pub(super) fn frames(&self) -> &DamagedLog<D> {
-        &self.log
-    }
-
-    pub(super) fn write_back(
-        &mut self,
-        first: FrameNumber,
-        payloads: &[Vec<u8>],
-    ) -> Result<(), BlockLogError> {
-        let slices: Vec<&[u8]> = payloads.iter().map(Vec::as_slice).collect();
-        self.log.repair(first, &slices)?;
-        self.lost.retain(|lost| lost.first != first);
-        Ok(())
-    }
-
-    /// Returns the parent of block `tip`, or `None` if `tip` is not stored in an intact frame.
-    pub(super) fn intact_parent(&self, tip: Tip) -> Option<Tip> {
-        let height = Height(tip.height.0.checked_sub(1)?);
-        self.held.get(&tip.hash).map(|held| Tip { height, hash: held.parent })
-    }
-
-    /// Returns true if `tip` is the block that the stored chain builds on: the genesis or a snapshot's block.
-    pub(super) fn is_base(&self, tip: Tip) -> bool {
-        tip.height == Height(0) || self.is_snapshot(tip)
-    }
-
-    pub(super) fn is_snapshot(&self, tip: Tip) -> bool {
-        self.bases.contains(&tip.hash)
-    }
-
-    /// Reads the block with this hash, or returns `None` if no intact frame contains it.
-    pub(super) fn intact_block(&self, hash: BlockHash) -> Result<Option<StoredBlock>, BlockLogError> {
-        let Some(held) = self.held.get(&hash) else { return Ok(None) };
-        let payload = self.log.read(held.frame)?;
-        match payload.get(held.at..).and_then(Record::decode) {
-            Some((Record::Appended { block, parent, bytes }, _)) if block.hash == hash => {
-                Ok(Some(StoredBlock { block, parent, bytes: bytes.to_vec() }))
-            }
-            _ => Err(BlockLogError::Undecodable { frame: held.frame }),
+/// Returns the chain's tip after the last intact frame. Every intact frame is decoded, so that a log in an unknown
+/// format is rejected before anyone truncates it.
+fn last_intact_tip<D: Disk>(log: &DamagedLog<D>) -> Result<Option<Tip>, BlockLogError> {
+    let span = log.span();
+    let mut tip = None;
+    for frame in (span.start.0..span.end.0).map(FrameNumber) {
+        if log.damage().iter().any(|damage| damage.holds(frame)) {
+            continue;
+        }
+        let payload = log.read(frame)?;
+        let records = Record::decode_all(&payload).ok_or(BlockLogError::Undecodable { frame })?;
+        if let Some((_, last)) = records.last() {
+            tip = Some(last.tip());
         }
     }
-
-    /// Indexes the blocks in all intact frames by hash.
-    fn index_intact_blocks(&mut self) -> Result<(), BlockLogError> {
-        let span = self.log.span();
-        for number in span.start.0..span.end.0 {
-            let frame = FrameNumber(number);
-            if self.log.damage().iter().any(|damage| damage.holds(frame)) {
-                continue;
-            }
-            let payload = self.log.read(frame)?;
-            let records = Record::decode_all(&payload).ok_or(BlockLogError::Undecodable { frame })?;
-            for (at, record) in records {
-                match record {
-                    Record::Appended { block, parent, .. } => {
-                        self.held.insert(block.hash, Held { parent, frame, at });
-                        if frame == span.start && at == 0 && frame > FrameNumber(1) {
-                            self.bases.insert(parent);
-                        }
-                    }
-                    Record::Restarted(base) => drop(self.bases.insert(base.hash)),
-                    Record::Rewound(_) => {}
-                }
-                self.tip = Some(record.tip());
-            }
-        }
-        Ok(())
-    }
+    Ok(tip)
 }
 
 /// For each record of a frame: the parent hash if the record appends a block, and the chain's tip after the

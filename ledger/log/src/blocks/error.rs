@@ -39,12 +39,6 @@ pub enum BlockLogError {
         /// The number of the frame that cannot be decoded.
         frame: FrameNumber,
     },
-    /// A block was in a damaged frame, and no peer has sent it yet.
-    #[error("the block at height {height} is lost, and no peer has sent it yet")]
-    StillLost {
-        /// The height of the lost block.
-        height: Height,
-    },
     /// The log and its index disagree, which is a bug.
     #[error(
         "the block at height {height} is not where the index says: this is a bug, so restart the node and \

@@ -13,21 +13,15 @@
 mod damaged;
 mod error;
 mod index;
-mod lost;
 mod older;
 mod record;
 mod replace;
 mod sealed;
 mod view;
 
-#[allow(deprecated)]
-pub use crate::deprecated::open_shelf;
 pub use damaged::{DamagedBlockLog, LostBlocks};
 pub use error::BlockLogError;
-pub use lost::{Fetched, FetchedBlocks};
-#[allow(deprecated)]
-pub use older::mend_segment;
-pub use older::{Head, open_sealed, repair_segment};
+pub use older::{Fetched, Head, open_sealed, repair_segment};
 pub use record::{Record, Tip};
 pub use replace::{begin_copy, finish_replacement, forget_replaced, replace_by_copy, replaced_log};
 pub use sealed::ReadOnlyBlocks;
@@ -276,12 +270,6 @@ impl<D: Disk> BlockLog<D> {
     /// chain.
     pub fn repair(&mut self, frame: FrameNumber, records: &[Record<'_>]) -> Result<(), BlockLogError> {
         Ok(self.frames.repair(frame, &record::encode_all(records))?)
-    }
-
-    /// The former name of [`Self::repair`].
-    #[deprecated(note = "use `repair`")]
-    pub fn mend(&mut self, frame: FrameNumber, records: &[Record<'_>]) -> Result<(), BlockLogError> {
-        self.repair(frame, records)
     }
 
     /// Returns up to `limit` of the newest stored blocks that are no longer on the chain, in order of

@@ -8,11 +8,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use synod_types::block::HEADER_LENGTH;
-use synod_types::{BlockHash, Height};
+use synod_types::{BlockHash, Bytes, Height};
 
 use super::index::fingerprint;
 use super::record::{Record, Tip};
-use super::{BlockLogError, Fetched, StoredBlock};
+use super::{BlockLogError, StoredBlock};
 use crate::disk::Disk;
 use crate::sealed::{Boundary, Contents, Frame, Row, SealedSegments, Summary, Tables};
 use crate::{LogError, LogOptions};
@@ -82,6 +82,18 @@ fn summarise_frames(frames: &[Frame<'_>]) -> Option<Contents> {
     (contents.next.checked_sub(contents.low)? == contents.rows.len() as u64).then_some(contents)
 }
 
+/// A peer's copy of a block that was lost to corruption of the log. The caller has checked that its bytes
+/// match its hash.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Fetched {
+    /// The block's height and hash.
+    pub block: Tip,
+    /// The hash of the parent block.
+    pub parent: BlockHash,
+    /// The encoded block.
+    pub bytes: Bytes,
+}
+
 /// Repairs a damaged segment, calling `fetch` with the height and header of each lost block. Returns false if
 /// `fetch` cannot supply a block.
 ///
@@ -105,16 +117,6 @@ pub fn repair_segment<D: Disk>(
         }
         Some(payload)
     })
-}
-
-/// The former name of [`repair_segment`].
-#[deprecated(note = "use `repair_segment`")]
-pub fn mend_segment<D: Disk>(
-    sealed: &SealedSegments<D>,
-    summary: &Summary,
-    fetch: &mut dyn FnMut(Height, &Head) -> Option<Fetched>,
-) -> Result<bool, LogError> {
-    repair_segment(sealed, summary, fetch)
 }
 
 /// The older part of the chain, which is stored in sealed segments and is not indexed in memory.

@@ -59,14 +59,4 @@ impl<D: Disk> SealedSegments<D> {
         new.resize(summary.bytes as usize, 0);
         self.write_file(&temporary_segment_name(segment), &segment_name(segment), &new).map(|()| true)
     }
-
-    /// The former name of [`Self::repair`].
-    #[deprecated(note = "use `repair`")]
-    pub fn mend(
-        &self,
-        summary: &Summary,
-        rebuild: impl FnMut(FrameNumber, &[Row]) -> Option<Vec<u8>>,
-    ) -> Result<bool, LogError> {
-        self.repair(summary, rebuild)
-    }
 }

@@ -12,8 +12,6 @@ use self::lanes::LANES;
 pub use self::lanes::compress_each;
 use self::words::INITIAL_STATE;
 use crate::codec;
-#[allow(deprecated)]
-pub use crate::deprecated::{list_leaf, root_of_leaves};
 
 /// Returns the SHA-256 hash of the concatenated `parts`.
 pub fn sha256(parts: &[&[u8]]) -> B256 {

@@ -241,13 +241,6 @@ impl Settings {
         }
     }
 
-    /// Returns the thirteen rules of release 0.4.0 with their values.
-    #[deprecated(note = "this list lacks newer rules: use `Settings::all`")]
-    pub fn each(&self) -> [Setting; 13] {
-        let all = self.all();
-        std::array::from_fn(|index| all[index])
-    }
-
     /// Returns every amendable chain rule with its value.
     ///
     /// Add new rules at the end of this list. Amended rules are written to the chain's state in this order,

@@ -22,8 +22,6 @@ pub use self::call::{Answers, decode_batch_response, decode_response, encode_bat
 pub use self::credentials::Credentials;
 pub use self::http::Connection;
 pub use self::pool::Pool;
-#[allow(deprecated)]
-pub use self::socket::Patience;
 pub use self::socket::{HttpError, RequestTimeout};
 pub use self::tls::{Roots, TlsError};
 pub use self::url::Url;

@@ -196,10 +196,6 @@ fn is_retryable(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted)
 }
 
-/// The former name of [`RequestTimeout`].
-#[deprecated(note = "use `RequestTimeout`")]
-pub type Patience<'a> = RequestTimeout<'a>;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -80,12 +80,6 @@ pub fn of_branch(facts: &BTreeMap<String, String>) -> Option<Concern> {
     Some(Concern::new(PRIVATE_BRANCH, false, sentence.to_owned(), hint))
 }
 
-/// Returns a warning if any `blocks` have the settled depth, but too little work on top.
-#[deprecated(note = "use `of_lasting_low_work`, which also says how long the warning will last")]
-pub fn of_low_work(blocks: u64) -> Option<Concern> {
-    (blocks > 0).then(|| Concern::new(LOW_WORK, false, LOW_WORK_SENTENCE.to_owned(), LOW_WORK_HINT))
-}
-
 /// Returns the warning that deep blocks have too little work on top, which will last for `seconds` of mining.
 pub fn of_lasting_low_work(seconds: u64) -> Concern {
     let lasts = duration(seconds);

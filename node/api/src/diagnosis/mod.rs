@@ -28,8 +28,6 @@ pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
 pub use self::isolation::may_be_on_own_branch;
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
 use self::member_clocks::diagnose_member_clocks;
-#[allow(deprecated)]
-pub use self::mining::of_low_work;
 #[doc(hidden)]
 pub use self::mining::of_starved_miner;
 pub use self::mining::{
@@ -45,12 +43,6 @@ use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 
 /// How long an executable transaction may stay pending before the delay is reported.
 const STALL_SECONDS: u64 = 10;
-/// How far the local clock may lag behind the timestamps of peers' blocks before it is reported.
-const CLOCK_BEHIND_SECONDS: i64 = 30;
-/// How many seconds the local clock may run ahead of the timestamps of peers' blocks before the node warns
-/// about its clock. The limit is high because a block that arrives late also makes the clock appear to be
-/// ahead.
-const CLOCK_AHEAD_SECONDS: i64 = 600;
 
 /// The inputs for diagnosing a committee, as observed by one node.
 #[derive(Debug, Clone, Copy)]
@@ -125,31 +117,6 @@ pub fn of_view(name: &str, facts: &BTreeMap<String, String>) -> Option<Concern> 
     let hint = "restart the primary, which `synod chain status` names; until then, one more failure causes a \
          short pause";
     Some(Concern::new(codes::ALONE_IN_VIEW, false, sentence, hint))
-}
-
-/// Returns a health warning if the clock of a proof-of-work node is wrong.
-///
-/// `ahead_seconds` is how far the clock is ahead of the timestamps of peers' blocks, and is negative if the
-/// clock is behind. The node accepts blocks whose timestamps are up to `future_limit_seconds` ahead of its
-/// clock.
-#[deprecated(note = "use `of_peer_clocks`, because the age of a block says little about clocks")]
-pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern> {
-    if ahead_seconds < -CLOCK_BEHIND_SECONDS.max(i64::from(future_limit_seconds)) {
-        let off = duration(ahead_seconds.unsigned_abs());
-        let sentence = format!(
-            "this node's clock is {off} behind those of other nodes, so it cannot take their blocks until \
-             its clock reaches their time"
-        );
-        return Some(Concern::new(codes::CLOCK, true, sentence, SET_CLOCK));
-    }
-    (ahead_seconds >= CLOCK_AHEAD_SECONDS).then(|| {
-        let off = duration(ahead_seconds.unsigned_abs());
-        let sentence = format!(
-            "this node's clock is {off} ahead of those of other nodes, so they refuse the blocks that it \
-             finds"
-        );
-        Concern::new(codes::CLOCK, true, sentence, SET_CLOCK)
-    })
 }
 
 /// Returns a health warning if a proof-of-work node cannot mine yet because its clock is behind the chain's

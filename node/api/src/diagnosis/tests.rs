@@ -263,17 +263,6 @@ fn the_warning_states_how_many_more_member_failures_the_committee_tolerates() {
     assert!(sentence("mvvvvvvvvs", 7).contains("can lose 2 more"));
 }
 
-#[allow(deprecated)]
-#[test]
-fn a_clock_that_is_ahead_or_behind_is_reported_with_its_offset() {
-    assert!([0, -30, 599].into_iter().all(|ahead| of_clock(ahead, 5).is_none()));
-    assert!(of_clock(-100, 120).is_none(), "their blocks are accepted all the same");
-    let warning_at = |ahead| of_clock(ahead, 5).expect("it is off");
-    assert!(warning_at(-3_600).sentence.contains("clock is 60 minutes behind"));
-    assert!(warning_at(7_200).sentence.contains("clock is 2 hours ahead"));
-    assert!(warning_at(-31).stops && warning_at(-31).hint.contains("set-ntp"));
-}
-
 #[test]
 fn a_lagging_member_is_no_voter() {
     assert_eq!(voters(&view(3, "mbvs")), Some(vec![0, 2]));

@@ -53,10 +53,6 @@ fn rpc_limits() -> RpcLimits {
     RpcLimits { bodies_bytes: BODIES, loopback_rate: RATE, ..RpcLimits::default() }
 }
 
-/// The former name of [`BenchMember`].
-#[deprecated(since = "0.3.0", note = "use `BenchMember`")]
-pub type OpaqueMember = BenchMember;
-
 /// A running committee member for benchmarks, which orders opaque bytes without executing them.
 pub struct BenchMember {
     stop: StopHandle,

@@ -96,18 +96,6 @@ impl<D: Disk> SharedBlocks<D> {
         self.shrink(Height(0))
     }
 
-    /// A deprecated alias of [`Self::sealed`].
-    #[deprecated(since = "0.4.0", note = "use `sealed`")]
-    pub fn shelf(&self) -> Option<Arc<SealedSegments<D>>> {
-        self.sealed()
-    }
-
-    /// A deprecated alias of [`Self::seal`].
-    #[deprecated(since = "0.4.0", note = "use `seal`")]
-    pub fn shelve(&self) -> Result<(), HistoryError> {
-        self.seal()
-    }
-
     /// Removes the sealed segments below `height` from the log. See [`LoggedHistory::shrink`].
     pub fn shrink(&self, height: Height) -> Result<(), HistoryError> {
         let mut log = self.lock();

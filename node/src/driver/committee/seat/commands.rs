@@ -12,7 +12,7 @@ use synod_types::{Address, B256, Epoch, PublicKey};
 use super::files::{self, OUTDATED};
 use super::is_mutant;
 use super::rule::{JournalBinding, JournalMetadata, StartupBaseline, VotingFacts, VotingIdentity};
-use super::vote_journal::{JournalHeader, StoredJournal, VOTES};
+use super::vote_journal::{StoredJournal, VOTES};
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
 use crate::identity::{self, KeyPaths, NEXT_VALIDATOR_KEY_FILE};
@@ -64,15 +64,6 @@ pub fn create_journal_for_new_key(
 ) -> Result<(), NodeError> {
     let seat = VotingIdentity { key: address_of(key), incarnation: 0 };
     files::create_journal(folder, JournalBinding { seat, first_epoch }, Some(genesis))
-}
-
-/// Creates an empty vote journal for the given incarnation (rejoin count). The journal does not name a
-/// validator key, so the node uses it with whichever key is in the data directory.
-#[deprecated(since = "0.4.0", note = "`begin_seat` and `synod validator rejoin` bind the journal to its key")]
-pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
-    StoredJournal::open(&folder.join(VOTES), true)?
-        .reset(JournalHeader { incarnation, epoch: None })
-        .map(drop)
 }
 
 /// Prepares a key rotation by recording that the newly generated `key` may take over the existing vote

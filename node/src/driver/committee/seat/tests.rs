@@ -1,6 +1,6 @@
 //! Tests the cases that the model omits: data directories from 0.3.0, forged signatures, lost blocks, late
 //! responses and damaged files.
-#![allow(clippy::unwrap_used, deprecated)]
+#![allow(clippy::unwrap_used)]
 
 use std::fs;
 
@@ -8,16 +8,23 @@ use synod_consensus_core::committee::{Committee, Signer};
 use synod_types::{B256, Epoch, Height, PublicKey};
 
 use super::commands::{
-    MemberMemory, RejoinError, begin_member, create_journal_for_new_key, journal_fits_genesis, member_memory,
+    MemberMemory, RejoinError, create_journal_for_new_key, journal_fits_genesis, member_memory,
     prepare_rejoin,
 };
 use super::files::{NETWORK_NOTE, NEXT_NOTE, OUTDATED, SEAT_NOTE};
 use super::model::{GENESIS, Machine, attestation, committee, members, other_member_keys};
+use super::vote_journal::{JournalHeader, StoredJournal};
 use super::{NoVote, VOTES};
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE};
 
 fn committee_with(key: PublicKey, incarnation: u32, epoch: u64) -> Committee {
     committee(epoch, members(Some((key, incarnation))))
+}
+
+/// Creates the empty journal of incarnation 1 that release 0.3.0 wrote for a rejoin. It names no validator key.
+fn rejoin_as_release_3(machine: &Machine) {
+    let stored = StoredJournal::open(&machine.folder().join(VOTES), true).unwrap();
+    stored.reset(JournalHeader { incarnation: 1, epoch: None }).unwrap();
 }
 
 /// A member that has voted for block 10 in epoch 2.
@@ -96,7 +103,7 @@ fn gen_3_a_rejoin_journal_of_release_3_is_not_used_for_an_earlier_key_or_incarna
     let (mut machine, key) = member();
     let next = machine.next_key().unwrap();
     machine.lose_votes();
-    begin_member(machine.folder(), 1).unwrap();
+    rejoin_as_release_3(&machine);
     machine.start(&committee_with(key, 1, 3), &[]).unwrap();
     assert_eq!(machine.reason_not_voting(), Some(NoVote::OtherKey));
     machine.enter_epoch(&committee_with(next, 0, 4)).unwrap();
@@ -110,7 +117,7 @@ fn gen_3_peer_responses_are_checked_again_when_the_epoch_of_a_rejoin_begins() {
     for (signed_in, no_vote) in [(2, None), (3, Some(NoVote::Outdated))] {
         let (mut machine, key) = member();
         machine.stop();
-        begin_member(machine.folder(), 1).unwrap();
+        rejoin_as_release_3(&machine);
         machine.start(&committee_with(key, 0, 2), &[signed(&machine, signed_in, 12)]).unwrap();
         machine.enter_epoch(&committee_with(key, 1, 3)).unwrap();
         assert_eq!(machine.reason_not_voting(), no_vote);
