@@ -229,7 +229,7 @@ fn run_catching_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
 
 fn version() -> &'static str {
     static VERSION: LazyLock<String> = LazyLock::new(|| {
-        let mutants = if synod_consensus::sim::HAS_MUTANTS { ", with mutants (for tests only)" } else { "" };
+        let mutants = if synod_sim::HAS_MUTANTS { ", with mutants (for tests only)" } else { "" };
         format!(
             "{} built with {}{mutants}",
             synod_types::version::release_with_commit(),

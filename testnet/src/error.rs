@@ -15,7 +15,7 @@ pub enum TestnetError {
     },
     /// There are too few nodes for a committee.
     #[error(transparent)]
-    Committee(#[from] synod_consensus::committee::QuorumError),
+    Committee(#[from] synod_consensus_core::committee::QuorumError),
     /// The imported accounts make the genesis invalid.
     #[error("the imported accounts do not fit into the genesis: {0}")]
     ImportedAccounts(String),

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use alloy_primitives::{Address, B256, U256};
-use synod_consensus::pow::Target;
+use synod_consensus_core::pow::Target;
 use synod_node::config::{
     CommitteeConfig, Config, LogConfig, MiningConfig, P2pConfig, PoolConfig, RpcConfig, Span, StorageConfig,
     SyncConfig, WebConfig,

@@ -18,9 +18,9 @@ use std::time::{Duration, Instant};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use synod_api::codes;
-use synod_consensus::sim::committee::{figures, twins};
-use synod_consensus::sim::{self, Fault, Options, RangeReport, Report, Subject, Timing};
 use synod_node::files;
+use synod_sim::committee::{figures, twins};
+use synod_sim::{Fault, Options, RangeReport, Report, Subject, Timing};
 
 use self::cpu_clock::Clock;
 use crate::choice::{Choice, one_of, word_of};
@@ -273,7 +273,7 @@ impl Sim {
         let (options, mut warnings) = self.options(seed);
         let mut report = with_mutant(self.mutant.as_deref(), || simulate(&options));
         if self.shrink && report.violation.is_some() {
-            report = with_mutant(self.mutant.as_deref(), || sim::shrink(&report, &simulate, 200));
+            report = with_mutant(self.mutant.as_deref(), || synod_sim::shrink(&report, &simulate, 200));
         }
         if self.pictures.are_wanted() {
             let traced = Options { trace: true, ..report.options.clone() };
@@ -369,7 +369,7 @@ impl Sim {
         let work = |report: &mut RangeReport| {
             let clock = Clock::start();
             with_mutant(template.mutant.as_deref(), || {
-                sim::run_range(report, &template, &simulate, to, stride, |_| Instant::now() < end);
+                synod_sim::run_range(report, &template, &simulate, to, stride, |_| Instant::now() < end);
             });
             clock.elapsed_cpu_time().as_millis() as u64
         };
@@ -498,7 +498,7 @@ fn write_warnings(formatter: &mut fmt::Formatter<'_>, width: usize, warnings: &[
 /// Runs one simulation, with either the simplified model of the ledger or the real ledger, as `options`
 /// selects.
 fn simulate(options: &Options) -> Report {
-    if options.real { synod_testnet::simulation::run(options) } else { sim::run(options) }
+    if options.real { synod_testnet::simulation::run(options) } else { synod_sim::run(options) }
 }
 
 fn with_mutant<R>(id: Option<&str>, body: impl FnOnce() -> R) -> R {

@@ -5,7 +5,7 @@ pub(crate) mod connections;
 #[cfg(test)]
 pub(crate) mod fixture;
 
-use synod_consensus::epaxos;
+use synod_consensus_core::epaxos;
 use synod_types::genesis::Ordering;
 use synod_types::{B256, PublicKey};
 

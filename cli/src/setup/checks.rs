@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use synod_api::codes;
-use synod_consensus::pow::{Rules, Target};
+use synod_consensus_core::pow::{Rules, Target};
 use synod_types::Genesis;
 use synod_types::genesis::Ordering;
 

@@ -83,7 +83,7 @@ pub const MUTANTS: &[Mutant] = &[
         meaning: "work is summed in 64 bits",
         caught: Caught::Drill {
             rule: "POW-2",
-            place: "synod_consensus::sim::mutants::cumulative_work_does_not_wrap",
+            place: "synod_sim::mutants::cumulative_work_does_not_wrap",
             holds: cumulative_work_does_not_wrap,
         },
     },

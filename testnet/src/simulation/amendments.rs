@@ -3,12 +3,12 @@
 //! Each valid change ends an epoch of the real ledger. Some changes lack a quorum of signatures, and some
 //! refer to an epoch that has ended by the time they are ordered.
 
-use synod_consensus::random::Random;
-use synod_consensus::sim::committee::known_keys;
+use synod_consensus_core::random::Random;
 use synod_ledger::execution::Rules;
 use synod_ledger::execution::committee::record_in_force;
 use synod_ledger::state::{StateRead, View};
 use synod_ledger::testing::{account, key, running, signed};
+use synod_sim::committee::known_keys;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange, SignedChange};
 use synod_types::rules::{Amendment, Role, Setting, Terms, Who};

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_consensus::Time;
-use synod_consensus::random::Random;
+use synod_consensus_core::Time;
+use synod_consensus_core::random::Random;
 use synod_ledger::execution::Rules;
 use synod_ledger::testing::{account, key, signed, unsigned};
 use synod_types::{Address, TransactionId, VerifiedTransaction};

@@ -17,16 +17,12 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use synod_consensus::Time;
-use synod_consensus::committee::{
+use synod_consensus_core::Time;
+use synod_consensus_core::committee::{
     Certificate, Committee, Footprint, History, MemberIndex, Payload, Validity,
 };
-use synod_consensus::journal::{Durable, Frame};
-use synod_consensus::random::Random;
-use synod_consensus::sim::Complaint;
-use synod_consensus::sim::committee::application::{Chain, Node, Waiting, Wanted};
-use synod_consensus::sim::committee::ordering::Simulated;
-use synod_consensus::sim::pow::EPOCH_MS;
+use synod_consensus_core::journal::{Durable, Frame};
+use synod_consensus_core::random::Random;
 use synod_ledger::BlockHistory as _;
 use synod_ledger::execution::{LeftOut, Rules};
 use synod_ledger::state::StateRead as _;
@@ -36,6 +32,10 @@ use synod_node::driver::{
     RecordJournal as _, check_payload, footprint_of, payload_of, payload_room, proposal_of,
 };
 use synod_node::mempool::{BlockCapacity, Offers, Origin, Selection};
+use synod_sim::Complaint;
+use synod_sim::committee::application::{Chain, Node, Waiting, Wanted};
+use synod_sim::committee::ordering::Simulated;
+use synod_sim::pow::EPOCH_MS;
 use synod_types::committee::FaultModel;
 use synod_types::genesis::{Limits, Member, Ordering as Ordered};
 use synod_types::{

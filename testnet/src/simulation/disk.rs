@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use synod_consensus::random::Random;
-use synod_consensus::sim::{Complaint, DiskState, SyncError};
+use synod_consensus_core::random::Random;
 use synod_ledger::LoggedHistory;
 use synod_ledger::block_log::HistoryError;
 use synod_ledger::disk::{Choices, Disk, Faults, Image, PowerCut, SimDisk};
 use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks};
 use synod_ledger::log::{LogError, LogOptions, Salt};
 use synod_node::driver::{DiskRecords, SharedBlocks};
+use synod_sim::{Complaint, DiskState, SyncError};
 use synod_types::{Block, BlockHash, Genesis};
 
 use super::reference_ledger::violation;

@@ -4,16 +4,16 @@
 use std::rc::Rc;
 
 use alloy_primitives::Bytes;
-use synod_consensus::Time;
-use synod_consensus::pow::History;
-use synod_consensus::random::Random;
-use synod_consensus::sim::{Complaint, DiskState, SyncError, Template};
+use synod_consensus_core::Time;
+use synod_consensus_core::pow::History;
+use synod_consensus_core::random::Random;
 use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::{StateRead, View};
 use synod_ledger::{AppendError, BlockHistory as _, Executed, Ledger, Options, VerifiedCache};
 use synod_node::mempool::{
     AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Tip,
 };
+use synod_sim::{Complaint, DiskState, SyncError, Template};
 use synod_types::{Address, Block, BlockHash, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::Common;
@@ -297,7 +297,7 @@ impl NodeLedger {
     }
 }
 
-impl synod_consensus::sim::Ledger for NodeLedger {
+impl synod_sim::Ledger for NodeLedger {
     const HAS_CLIENTS: bool = true;
     const ROTS: bool = true;
 

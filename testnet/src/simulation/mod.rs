@@ -1,7 +1,7 @@
 //! Runs whole nodes in the simulator, in virtual time: the real ledger and the real logs on simulated disks,
 //! under each consensus protocol.
 //!
-//! The network, its faults and its observer come from [`synod_consensus::sim`]; only block storage differs.
+//! The network, its faults and its observer come from [`synod_sim`]; only block storage differs.
 //! Clients sign real transfers, the real mempool holds them, the real ledger executes them, and the real
 //! block log writes them to a simulated disk. A power cut can lose, tear or reorder unsynced writes. These
 //! runs therefore check conservation of money (A4), equal states (A12), durability (A5) and recovery (A14) on
@@ -32,17 +32,17 @@ mod tests;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use synod_consensus::bpcon::Bpcon;
-use synod_consensus::epaxos::EPaxos;
-use synod_consensus::fast_paxos::FastPaxos;
-use synod_consensus::paxos::Paxos;
-use synod_consensus::pbft::Pbft;
-use synod_consensus::sim::committee::run_on;
-use synod_consensus::sim::pow::{EPOCH_MS, Setting, parameters};
-use synod_consensus::sim::{Options, Report, Subject, pow};
-use synod_consensus::zab::Zab;
+use synod_consensus_core::bpcon::Bpcon;
+use synod_consensus_core::epaxos::EPaxos;
+use synod_consensus_core::fast_paxos::FastPaxos;
+use synod_consensus_core::paxos::Paxos;
+use synod_consensus_core::pbft::Pbft;
+use synod_consensus_core::zab::Zab;
 use synod_ledger::execution::{Rules, genesis_block};
 use synod_ledger::testing;
+use synod_sim::committee::run_on;
+use synod_sim::pow::{self, EPOCH_MS, Setting, parameters};
+use synod_sim::{Options, Report, Subject};
 use synod_types::{Genesis, UnixMillis};
 
 use self::clients::Clients;
@@ -81,7 +81,7 @@ pub fn run(options: &Options) -> Report {
         Subject::Bpcon => run_on::<RealChain<Bpcon>>(options),
         Subject::EPaxos => run_on::<RealChain<EPaxos>>(options),
         // Changes of members and protocols are simulated only with the model ledger.
-        Subject::Switching => synod_consensus::sim::run(options),
+        Subject::Switching => synod_sim::run(options),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The mutants (deliberate bugs) of the ledger, its log and its index, and how each is caught.
 
-use synod_consensus::sim::mutants::{Caught, Mutant};
 use synod_ledger::drills;
+use synod_sim::mutants::{Caught, Mutant};
 
 const fn caught_by_simulation(id: &'static str, meaning: &'static str) -> Mutant {
     Mutant { id, meaning, caught: Caught::Running }

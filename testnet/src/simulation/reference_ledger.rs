@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use synod_consensus::sim::Complaint;
 use synod_ledger::execution::genesis_block;
 use synod_ledger::state::View;
+use synod_sim::Complaint;
 use synod_types::address::address_of;
 use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::genesis::Ordering;

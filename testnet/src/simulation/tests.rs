@@ -1,7 +1,7 @@
 //! Simulates whole nodes for a few seeds; `SYNOD_SIM_REAL_SEEDS` sets how many.
 #![allow(clippy::unwrap_used)]
 
-use synod_consensus::sim::{Options, RangeReport, Subject, run_range};
+use synod_sim::{Options, RangeReport, Subject, run_range};
 
 use super::run;
 
@@ -130,7 +130,7 @@ fn a11_two_full_node_runs_with_the_same_seed_give_the_same_trace() {
 #[cfg(feature = "mutants")]
 #[test]
 fn every_block_log_mutant_is_detected() {
-    use synod_consensus::sim::mutants::hunt;
+    use synod_sim::mutants::hunt;
 
     let mut survivors = Vec::new();
     for prey in super::mutants::MUTANTS {

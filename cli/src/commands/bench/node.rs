@@ -15,7 +15,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, SolveOutcome, TemplateView};
-use synod_consensus::pow::Target;
+use synod_consensus_core::pow::Target;
 use synod_ledger::log::bench::Percentiles;
 use synod_node::config::{Config, MiningConfig, P2pConfig, RpcConfig, StorageConfig, SyncConfig, WebConfig};
 use synod_node::driver::Node as RunningNode;

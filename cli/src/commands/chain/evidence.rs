@@ -6,9 +6,9 @@ use std::fmt;
 use clap::Args;
 use serde::{Serialize, Serializer};
 use synod_api::types::{ContradictionView, DivergenceView, EvidenceView};
-use synod_consensus::committee::{Evidence as Statements, SignedStatement};
-use synod_consensus::statement::{Described, describe};
-use synod_consensus::views::evidence::STATEMENT_LIMIT;
+use synod_consensus_core::committee::{Evidence as Statements, SignedStatement};
+use synod_consensus_core::statement::{Described, describe};
+use synod_consensus_core::views::evidence::STATEMENT_LIMIT;
 use synod_types::codec;
 
 use crate::context::Context;
@@ -212,10 +212,10 @@ fn write_divergence(view: &DivergenceView, formatter: &mut fmt::Formatter<'_>) -
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use synod_consensus::committee::{Committee, EpochRecord, FaultModel, Member, Signer};
-    use synod_consensus::views::View;
-    use synod_consensus::views::messages::{Choice, Phase, Vote};
-    use synod_consensus::{agreement, bpcon, pbft};
+    use synod_consensus_core::committee::{Committee, EpochRecord, FaultModel, Member, Signer};
+    use synod_consensus_core::views::View;
+    use synod_consensus_core::views::messages::{Choice, Phase, Vote};
+    use synod_consensus_core::{agreement, bpcon, pbft};
     use synod_types::{B256, Epoch, Height, SecretKey, Slot};
 
     use super::*;

@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use clap::Args;
 use synod_api::codes;
-use synod_consensus::fast_paxos;
+use synod_consensus_core::fast_paxos;
 use synod_types::PublicKey;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};

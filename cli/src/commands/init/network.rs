@@ -12,7 +12,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use synod_api::codes;
-use synod_consensus::pow::Target;
+use synod_consensus_core::pow::Target;
 use synod_node::diagnosis::duration;
 use synod_node::miner::{Kernel, measure};
 use synod_types::amount::parse_amount;

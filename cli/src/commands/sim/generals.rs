@@ -6,9 +6,9 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_consensus::Random;
-use synod_consensus::choices::Choices;
-use synod_consensus::generals::{Army, COMMANDER, General, Message, Order, oral, signed};
+use synod_consensus_core::Random;
+use synod_sim::choices::Choices;
+use synod_sim::generals::{Army, COMMANDER, General, Message, Order, oral, signed};
 
 use super::violation_failure;
 use crate::context::Context;

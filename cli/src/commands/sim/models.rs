@@ -6,8 +6,8 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_consensus::sim::Timing;
-use synod_consensus::sim::committee::models::{Cell, ENTRIES, Found, Verdict, cells};
+use synod_sim::Timing;
+use synod_sim::committee::models::{Cell, ENTRIES, Found, Verdict, cells};
 
 use super::{SeedReport, violation_failure};
 use crate::context::Context;

@@ -2,7 +2,7 @@
 //! that the rule is not needed.
 
 use synod_api::codes;
-use synod_consensus::sim::HAS_MUTANTS;
+use synod_sim::HAS_MUTANTS;
 
 use super::no_mutants_failure;
 use crate::failure::{Failure, Outcome};

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_consensus::sim::scene::{PUZZLES, Puzzle, SCENES};
+use synod_sim::scene::{PUZZLES, Puzzle, SCENES};
 
 use self::catalogue::{Catalogue, parse_puzzle};
 use super::show::{Script, read_script_file};

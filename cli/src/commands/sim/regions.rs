@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use synod_consensus::sim::Subject;
-use synod_consensus::sim::committee::regions::{Load, Measured, REGIONS, measure};
+use synod_sim::Subject;
+use synod_sim::committee::regions::{Load, Measured, REGIONS, measure};
 
 use super::violation_failure;
 use crate::chart::{self, ChartLabels};

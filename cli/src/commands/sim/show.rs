@@ -11,8 +11,8 @@ use std::path::Path;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_consensus::sim::scene::{self, PUZZLES, Refusal, SCENES, Story};
 use synod_files::read;
+use synod_sim::scene::{self, PUZZLES, Refusal, SCENES, Story};
 
 pub(super) use self::pictures::Pictures;
 use super::{mutant_names, violation_failure, with_mutant};

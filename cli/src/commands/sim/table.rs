@@ -5,8 +5,8 @@ use std::fmt;
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_consensus::sim::mutants::{MUTANTS, Mutant, MutantOutcome, hunt};
-use synod_consensus::sim::{Options, Subject, committee};
+use synod_sim::mutants::{MUTANTS, Mutant, MutantOutcome, hunt};
+use synod_sim::{Options, Subject, committee};
 use synod_testnet::simulation::mutants as whole_nodes;
 
 use super::cpu_clock::Clock;

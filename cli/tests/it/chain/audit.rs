@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use synod_consensus::agreement::proves;
-use synod_consensus::committee::{
+use synod_consensus_core::agreement::proves;
+use synod_consensus_core::committee::{
     Attestation, Attested, Certificate, Committee, EpochRecord, Evidence, Signatures, Signer,
 };
 use synod_ledger::disk::RealDisk;

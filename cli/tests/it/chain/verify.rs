@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 use synod_api::types::ProofView;
-use synod_consensus::pow::Target;
+use synod_consensus_core::pow::Target;
 use synod_ledger::state::{Account, leaves};
 use synod_ledger::trie::{Leaf, Trie};
 use synod_types::amount::SYN;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use synod_api::types::TemplateView;
-use synod_consensus::pow::Target;
+use synod_consensus_core::pow::Target;
 use synod_types::Header;
 
 use crate::support;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each package's folder and name, with the packages of ours that it may depend on. Names are without `synod-`.
-pub(crate) const PACKAGES: [(&str, &str, &str); 19] = [
+pub(crate) const PACKAGES: [(&str, &str, &str); 18] = [
     ("ledger/types", "types", ""),
     ("ledger/hostile", "hostile", "types"),
     ("ledger/log", "log", "types"),
@@ -14,7 +14,6 @@ pub(crate) const PACKAGES: [(&str, &str, &str); 19] = [
     ("ledger", "ledger", "types hostile log vm"),
     ("consensus/core", "consensus-core", "types"),
     ("consensus/sim", "sim", "types consensus-core"),
-    ("consensus", "consensus", "consensus-core sim"),
     ("node/api", "api", "types"),
     ("node/files", "files", "types"),
     ("node/miner", "miner", "types"),
@@ -23,9 +22,9 @@ pub(crate) const PACKAGES: [(&str, &str, &str); 19] = [
     ("node", "node", "types vm ledger consensus-core api files miner network pool"),
     ("cli/client", "client", "types consensus-core api files"),
     ("cli/wallet", "wallet", "types api files client"),
-    ("testnet", "testnet", "types ledger consensus api files node client"),
+    ("testnet", "testnet", "types ledger consensus-core sim api files node client"),
     ("testnet/fuzz", "fuzz", "types hostile ledger consensus-core api network node client wallet"),
-    ("cli", "cli", "types vm ledger consensus api files node testnet client wallet"),
+    ("cli", "cli", "types vm ledger consensus-core sim api files node testnet client wallet"),
 ];
 
 pub(crate) fn root() -> PathBuf {
@@ -82,7 +81,7 @@ fn crates_depend_only_on_their_allowed_lower_layers() {
 
 #[test]
 fn the_pure_crates_depend_on_no_async_runtime_network_or_storage_library() {
-    for folder in ["ledger/types", "consensus", "consensus/core", "consensus/sim", "vm"] {
+    for folder in ["ledger/types", "consensus/core", "consensus/sim", "vm"] {
         for name in dependencies(folder) {
             let impure = ["tokio", "libp2p", "sled", "rand", "getrandom", "crossbeam-channel", "tracing"];
             assert!(!impure.contains(&name.as_str()), "{folder} must not depend on {name}");

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 
 use serde_json::{Value, json};
-use synod_consensus::sim::scene::PUZZLES;
+use synod_sim::scene::PUZZLES;
 
 use crate::support::Home;
 use crate::support::browser::Browser;

@@ -11,7 +11,7 @@
 #![allow(clippy::print_stderr, reason = "a failure shows its seed and its commands")]
 
 use serde_json::Value;
-use synod_consensus::Random;
+use synod_consensus_core::Random;
 
 use crate::support::Ran;
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, find_quoted_command, person};

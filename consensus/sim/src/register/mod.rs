@@ -23,7 +23,7 @@
 //!   that is used up is an error.
 //!
 //! `tests` tries every interleaving of a few processes on simulated memory (`explore`), and
-//! `consensus/tests/it/threads.rs` on the atomics of a real machine with all that its memory model allows.
+//! `consensus/sim/tests/models/threads.rs` on the atomics of a real machine with all that its memory model allows.
 //! `docs/registers.md` leads from here to Paxos.
 //!
 //! ```

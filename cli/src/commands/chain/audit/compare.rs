@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::codes;
-use synod_consensus::committee::{
+use synod_consensus_core::committee::{
     Attestation, Attested, Committee, EpochRecord, Evidence, Member, MemberIndex, Succession,
 };
 use synod_types::{BlockHash, Epoch, Height, Position};

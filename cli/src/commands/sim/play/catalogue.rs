@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use synod_consensus::sim::scene::{self, PUZZLES, Puzzle, SCENES};
+use synod_sim::scene::{self, PUZZLES, Puzzle, SCENES};
 
 use crate::commands::sim::show::{script_failure, warn_about_expectations};
 use crate::context::Context;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use synod_api::codes;
-use synod_consensus::sim::scene::Puzzle;
+use synod_sim::scene::Puzzle;
 
 use super::marking::Mark;
 use crate::commands::sim::show::read_script_file;

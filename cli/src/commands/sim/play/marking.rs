@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use synod_api::codes;
-use synod_consensus::sim::scene::{GamePosition, Puzzle, Refusal, Verdict};
+use synod_sim::scene::{GamePosition, Puzzle, Refusal, Verdict};
 
 use crate::commands::sim::show::{read_script_file, script_failure, with_possible_moves};
 use crate::context::Context;

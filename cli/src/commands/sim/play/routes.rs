@@ -12,8 +12,8 @@ use http::header::{self, HeaderMap, HeaderValue};
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
-use synod_consensus::sim::scene;
 use synod_node::rpc::hosts;
+use synod_sim::scene;
 use tokio::sync::Semaphore;
 
 use super::catalogue::Catalogue;

@@ -1,7 +1,7 @@
 //! Renders a story (the events of a scene or simulator run) as an SVG sequence diagram. A message is drawn at
 //! the step where it arrives, is lost or is delayed.
 
-use synod_consensus::sim::scene::{Act, Event, Kind, Step, Story};
+use synod_sim::scene::{Act, Event, Kind, Step, Story};
 
 use super::wrap_lines;
 use crate::output::escape_line;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_api::codes;
-use synod_consensus::sim::Report;
-use synod_consensus::sim::scene::Story;
+use synod_sim::Report;
+use synod_sim::scene::Story;
 
 use super::{diagram, player};
 use crate::context::Context;

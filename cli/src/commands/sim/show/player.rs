@@ -1,6 +1,6 @@
 //! Embeds the player's files, which both the standalone page of `--html` and the playground use.
 
-use synod_consensus::sim::scene::Story;
+use synod_sim::scene::Story;
 
 pub(in crate::commands::sim) const STYLE: &str = include_str!("player.css");
 

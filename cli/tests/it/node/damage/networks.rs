@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
-use synod_consensus::pow::Rules;
+use synod_consensus_core::pow::Rules;
 use synod_ledger::disk::RealDisk;
 use synod_ledger::execution::{Proposal, genesis_block};
 use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};

@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 use synod_api::types::{ContradictionView, EvidenceView};
-use synod_consensus::bpcon::evidence::of_votes;
-use synod_consensus::bpcon::messages::{Ballot, Choice, Phase, Vote};
-use synod_consensus::committee::{Committee, EpochRecord, Signer};
+use synod_consensus_core::bpcon::evidence::of_votes;
+use synod_consensus_core::bpcon::messages::{Ballot, Choice, Phase, Vote};
+use synod_consensus_core::committee::{Committee, EpochRecord, Signer};
 use synod_node::home::read_genesis;
 use synod_node::identity::open_validator;
 use synod_types::{B256, Height, Slot, codec};

@@ -9,13 +9,13 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use synod_api::types::ErrorCode;
-use synod_consensus::sim::Timing;
-use synod_consensus::sim::committee::models::cells;
 use synod_node::attack::Attack;
 use synod_node::config::KEYS;
 use synod_node::mempool::PoolLimits;
 use synod_node::rpc::methods::Method;
 use synod_node::rpc::{self, Form, Parameter, RpcLimits};
+use synod_sim::Timing;
+use synod_sim::committee::models::cells;
 
 use crate::support::deadline::RunInTime;
 

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use synod_consensus::Random;
+use synod_consensus_core::Random;
 
 use super::hint_parser::{Offer, Plan, Reader, Step, ids_in};
 use crate::support::Ran;

@@ -10,7 +10,7 @@ use loom::model::Builder;
 use loom::sync::Arc;
 use loom::sync::atomic::AtomicU64;
 use loom::thread;
-use synod_consensus::register::{
+use synod_sim::register::{
     Answer, Atomic, Memory, Operation, Shared, Stopped, compare_and_swap, lock, reused, two, versioned,
 };
 use synod_types::mutant;

@@ -1,8 +1,8 @@
 //! Model-checks the production Multi-Paxos state machine.
 
-use synod_consensus::Protocol;
-use synod_consensus::committee::CommitteeProtocol as _;
-use synod_consensus::paxos::{Ballot, Message, Paxos, Promises, Record};
+use synod_consensus_core::Protocol;
+use synod_consensus_core::committee::CommitteeProtocol as _;
+use synod_consensus_core::paxos::{Ballot, Message, Paxos, Promises, Record};
 
 use super::explored::{Explored, Vote};
 

@@ -3,12 +3,12 @@
 
 use std::rc::Rc;
 
-use synod_consensus::committee::{
+use synod_consensus_core::committee::{
     Attestation, CommitteeMessage, Event, Evidence, History, MemberIndex, Outcome, SignedStatement,
 };
-use synod_consensus::sim::committee::view_based::{Content, ViewBased};
-use synod_consensus::views::messages::{View, Vote};
-use synod_consensus::{Durable, Effect, FrameNumber, Input, Replica, Time};
+use synod_consensus_core::views::messages::{View, Vote};
+use synod_consensus_core::{Durable, Effect, FrameNumber, Input, Replica, Time};
+use synod_sim::committee::view_based::{Content, ViewBased};
 use synod_types::codec;
 
 use super::messages::{Kind, Meaning, MessageId, MessageSet, Messages, Variant, only};

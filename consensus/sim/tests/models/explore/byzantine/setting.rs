@@ -3,9 +3,9 @@
 use std::sync::{Arc, LazyLock};
 
 use alloy_primitives::B256;
-use synod_consensus::committee::{Attested, Committee, Config, Limits, MemberIndex, Payload, Signer};
-use synod_consensus::sim::committee::view_based::ViewBased;
-use synod_consensus::views::messages::{Choice, View};
+use synod_consensus_core::committee::{Attested, Committee, Config, Limits, MemberIndex, Payload, Signer};
+use synod_consensus_core::views::messages::{Choice, View};
+use synod_sim::committee::view_based::ViewBased;
 use synod_types::{BlockHash, Epoch, Height, Position, Slot};
 
 use crate::explore::member::{AnyBytes, WALL};

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use synod_consensus::committee::MemberIndex;
-use synod_consensus::sim::committee::view_based::ViewBased;
+use synod_consensus_core::committee::MemberIndex;
+use synod_sim::committee::view_based::ViewBased;
 
 use super::honest::{Honest, Shared, Step, Summary, Violation};
 use super::messages::{Kind, MessageId, MessageSet, ids, only};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use synod_consensus::committee::CommitteeProtocol as _;
-use synod_consensus::zab::{Message, Record, Zab, ZabEpoch};
+use synod_consensus_core::committee::CommitteeProtocol as _;
+use synod_consensus_core::zab::{Message, Record, Zab, ZabEpoch};
 
 use super::explored::{Explored, Vote};
 

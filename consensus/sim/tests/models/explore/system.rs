@@ -14,10 +14,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use alloy_primitives::{B256, Bytes};
 use stateright::{Model, Property};
-use synod_consensus::committee::{
+use synod_consensus_core::committee::{
     Committee, CommitteeProtocol, EpochRecord, Member as Listed, MemberIndex, Signer,
 };
-use synod_consensus::{Peer, Verified};
+use synod_consensus_core::{Peer, Verified};
 use synod_types::{Epoch, Height, SecretKey, mutant};
 
 use super::explored::Explored;

@@ -10,11 +10,13 @@ use std::sync::Arc;
 
 use alloy_primitives::{B256, Bytes};
 use sha2::{Digest, Sha256};
-use synod_consensus::committee::{
+use synod_consensus_core::committee::{
     Committee, Config, Event, History, Job, Limits, MemberIndex, Outcome, Payload, Signer, Validity,
 };
-use synod_consensus::sim::committee::ordering::Judge;
-use synod_consensus::{Durable, Effect, Frame, FrameNumber, Input, Journal, Peer, Replica, Time, Verified};
+use synod_consensus_core::{
+    Durable, Effect, Frame, FrameNumber, Input, Journal, Peer, Replica, Time, Verified,
+};
+use synod_sim::committee::ordering::Judge;
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Epoch, Position, Slot, UnixMillis};
 

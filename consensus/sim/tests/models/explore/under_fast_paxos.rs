@@ -1,8 +1,8 @@
 //! Model-checks the production Fast Paxos state machine.
 
-use synod_consensus::Protocol;
-use synod_consensus::committee::{Committee, CommitteeProtocol as _};
-use synod_consensus::fast_paxos::{FastPaxos, Message, Promises, Record, Round};
+use synod_consensus_core::Protocol;
+use synod_consensus_core::committee::{Committee, CommitteeProtocol as _};
+use synod_consensus_core::fast_paxos::{FastPaxos, Message, Promises, Record, Round};
 
 use super::explored::{Explored, Vote};
 

@@ -6,10 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use synod_consensus::committee::certificate::ATTESTATION_TAG;
-use synod_consensus::committee::{Attestation, Certificate, MemberIndex, Signatures};
-use synod_consensus::sim::committee::view_based::{Content, Report, ViewBased};
-use synod_consensus::views::messages::{Carried, Choice, Decision, NewView, Phase, View, ViewChange, Vote};
+use synod_consensus_core::committee::certificate::ATTESTATION_TAG;
+use synod_consensus_core::committee::{Attestation, Certificate, MemberIndex, Signatures};
+use synod_consensus_core::views::messages::{
+    Carried, Choice, Decision, NewView, Phase, View, ViewChange, Vote,
+};
+use synod_sim::committee::view_based::{Content, Report, ViewBased};
 use synod_types::{Signature, codec};
 
 use super::messages::{Kind, Meaning, MessageId, MessageSet, Messages, Variant, ids, only};

@@ -58,9 +58,9 @@ mod verdict;
 use std::collections::BTreeSet;
 
 use stateright::{Checker, HasDiscoveries, Model};
-use synod_consensus::fast_paxos::FastPaxos;
-use synod_consensus::paxos::Paxos;
-use synod_consensus::zab::Zab;
+use synod_consensus_core::fast_paxos::FastPaxos;
+use synod_consensus_core::paxos::Paxos;
+use synod_consensus_core::zab::Zab;
 
 use explored::Explored;
 use system::{Bounds, System};

@@ -4,8 +4,8 @@
 use std::fmt;
 
 use alloy_primitives::B256;
-use synod_consensus::committee::Committee;
-use synod_consensus::sim::committee::ordering::Simulated;
+use synod_consensus_core::committee::Committee;
+use synod_sim::committee::ordering::Simulated;
 use synod_types::Slot;
 
 /// An ordering whose machine can be explored.

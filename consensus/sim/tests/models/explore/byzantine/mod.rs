@@ -79,10 +79,10 @@ mod moves;
 mod search;
 mod setting;
 
-use synod_consensus::bpcon::Bpcon;
-use synod_consensus::pbft::Pbft;
-use synod_consensus::sim::committee::view_based::ViewBased;
-use synod_consensus::views::View;
+use synod_consensus_core::bpcon::Bpcon;
+use synod_consensus_core::pbft::Pbft;
+use synod_consensus_core::views::View;
+use synod_sim::committee::view_based::ViewBased;
 use synod_types::mutant;
 
 use honest::Rule::{self, Agreement, Durability, NoFalseAccusation};

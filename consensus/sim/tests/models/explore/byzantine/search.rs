@@ -5,9 +5,9 @@
 
 use std::collections::VecDeque;
 
-use synod_consensus::Random;
-use synod_consensus::sim::committee::view_based::ViewBased;
-use synod_consensus::views::View;
+use synod_consensus_core::Random;
+use synod_consensus_core::views::View;
+use synod_sim::committee::view_based::ViewBased;
 
 use super::adversary::Adversary;
 use super::honest::{Honest, Rule, Shared, Step, Summary, Violation};

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use alloy_primitives::U256;
-use synod_consensus::Verified;
-use synod_consensus::committee::{Attested, MemberIndex};
-use synod_consensus::sim::committee::view_based::{Content, ViewBased};
-use synod_consensus::views::messages::{Carried, Choice, Phase, View};
+use synod_consensus_core::Verified;
+use synod_consensus_core::committee::{Attested, MemberIndex};
+use synod_consensus_core::views::messages::{Carried, Choice, Phase, View};
+use synod_sim::committee::view_based::{Content, ViewBased};
 
 use super::setting::{Map, Setting, Value};
 
