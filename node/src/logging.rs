@@ -2,14 +2,12 @@
 //! five files are kept.
 //!
 //! Logging never blocks the node: [`lines`] queues the lines for a writer thread. [`level`] parses the log
-//! filter, and [`moved`] maps earlier module names to the current names. [`escaped`] prevents untrusted text
-//! from forging log lines.
+//! filter. [`escaped`] prevents untrusted text from forging log lines.
 
 mod escaped;
 mod file;
 mod level;
 mod lines;
-mod moved;
 
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Parses the log filter as users write it, such as `info`, `warning` or `info,synod_node::network=debug`.
+//! Parses the log filter as users write it, such as `info`, `warning` or `info,synod_network=debug`.
 //!
 //! `tracing` treats every unknown word as a module name, so the typo `debgu` would disable all logging, even
 //! of errors. This module rejects such words. A filter that names only modules still logs the warnings of all
@@ -6,7 +6,7 @@
 
 use tracing_subscriber::EnvFilter;
 
-use super::{LoggingError, moved};
+use super::LoggingError;
 
 /// The default level.
 const USUAL: &str = "info";
@@ -25,10 +25,10 @@ pub fn filter(level: &str) -> Result<EnvFilter, LoggingError> {
     let refuse = |problem| LoggingError::Level { level: level.to_owned(), problem };
     let directives = directives(level).map_err(refuse)?;
     // Gossip logs a warning for every message that it has sent before, although this is normal.
-    let mut ours = [vec!["libp2p_gossipsub=error".to_owned()], moved::directives(&directives)].concat();
+    let mut ours = vec!["libp2p_gossipsub=error"];
     if directives == USUAL {
         // The swarm's only line at this level is a bare peer id.
-        ours.push("libp2p_swarm=warn".to_owned());
+        ours.push("libp2p_swarm=warn");
     }
     // Of two directives with one target, the later one holds.
     EnvFilter::try_new(format!("{},{directives}", ours.join(","))).map_err(|error| refuse(error.to_string()))
@@ -102,7 +102,7 @@ mod tests {
             (" , ", "info"),
             ("off", "off"),
             ("3", "3"),
-            ("info, synod_node::network = DEBUG,", "info,synod_node::network=debug"),
+            ("info, synod_network = DEBUG,", "info,synod_network=debug"),
             ("sled=warning,err", "sled=warn,error"),
             ("info,[start{height=3}]=trace", "info,[start{height=3}]=trace"),
         ] {
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn a_filter_for_one_module_does_not_silence_the_others() {
         for (written, read) in [
-            ("synod_node::network=debug", "warn,synod_node::network=debug"),
+            ("synod_network=debug", "warn,synod_network=debug"),
             ("synod", "warn,synod"),
             ("libp2p_swarm", "warn,libp2p_swarm"),
         ] {
