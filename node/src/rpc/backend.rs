@@ -27,8 +27,8 @@ use synod_types::block::HEADER_LENGTH;
 use synod_types::ethereum::Authorization;
 use synod_types::transaction::Chain;
 use synod_types::{
-    Address, B256, Block, BlockHash, Bytes, Commitment, Epoch, Header, Height, Receipt, Transaction,
-    TransactionId, U256, VerifiedTransaction,
+    Address, B256, Block, BlockHash, Bytes, Epoch, Height, Receipt, Transaction, TransactionId, U256,
+    VerifiedTransaction,
 };
 use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
@@ -36,12 +36,12 @@ use tokio::sync::{broadcast, watch};
 
 use super::types::{
     AccessView, AccountView, ActiveBlocks, BlockReference, BlockView, CallRequest, CallView, CertificateView,
-    CodeView, CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryPage,
-    LogsFilter, LogsPage, LogsRequest, NonceUsesPage, PeerView, PoolView, ProofView, ReadIndexView,
-    ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView, StorageView, SubmitView,
-    TemplateView, TraceView, TransactionStatusView,
+    CodeView, CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryKinds,
+    HistoryPage, LogsFilter, LogsPage, LogsRequest, NonceUsesPage, PeerView, PoolView, ProofView,
+    ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView, StorageView,
+    SubmitView, TemplateView, TraceView, TransactionStatusView,
 };
-use crate::test_controls::{self, Operation};
+use crate::test_controls::Operation;
 
 /// The newest block, and the newest settled (final or deeply confirmed) block. Subscriptions watch these two
 /// blocks for changes.
@@ -200,9 +200,7 @@ pub trait Backend: Send + Sync + 'static {
     fn genesis(&self) -> serde_json::Value;
 
     /// Returns the size of the genesis file in bytes, or 0 if there is no file.
-    fn genesis_bytes(&self) -> u64 {
-        0
-    }
+    fn genesis_bytes(&self) -> u64;
 
     /// Returns the current base fee and a suggested tip.
     fn fees(&self) -> FeesView;
@@ -221,25 +219,13 @@ pub trait Backend: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work.
-    fn validators(&self) -> Result<CommitteeView, Refusal> {
-        Err(Refusal::no_committee())
-    }
+    fn validators(&self) -> Result<CommitteeView, Refusal>;
 
     /// Returns the heights of the lowest and the highest block that this node has.
-    fn heights(&self) -> (Height, Height) {
-        let status = self.status();
-        (lowest_stored_height(status.base_height), status.head.height)
-    }
-
-    /// Fails if the node cannot serve `method` at the moment, for example while it waits for disk space.
-    fn check_available(&self, _method: &str) -> Result<(), Refusal> {
-        Ok(())
-    }
+    fn heights(&self) -> (Height, Height);
 
     /// Returns the network's height if this node knows that it is behind, and otherwise `None`.
-    fn lags_behind(&self) -> Option<Height> {
-        self.status().syncing.map(|syncing| syncing.target_height)
-    }
+    fn lags_behind(&self) -> Option<Height>;
 
     /// Returns the chain parameters, such as the chain id, against which transactions are verified.
     fn chain(&self) -> Chain;
@@ -250,35 +236,23 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Returns true if the node signs with the well-known development keys of Ethereum tools. Only test
     /// networks allow this, and by default only if the RPC listens on loopback.
-    fn unlocks_test_accounts(&self) -> bool {
-        false
-    }
+    fn unlocks_test_accounts(&self) -> bool;
 
     /// Returns true if the node accepts the operations of [`crate::test_controls`].
-    fn has_test_controls(&self) -> bool {
-        false
-    }
+    fn has_test_controls(&self) -> bool;
 
     /// Performs an operation of the test controls, if the node has them and `secret` is theirs.
-    fn test_operation(&self, _secret: B256, _operation: Operation) -> Result<(), Refusal> {
-        Err(test_controls::unavailable_error())
-    }
+    fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal>;
 
     /// Returns true if the Ethereum RPC methods present Synod's native (ed25519-signed) transactions as
     /// EIP-1559 transactions (type 2).
-    fn shows_native_as_type_2(&self) -> bool {
-        false
-    }
+    fn shows_native_as_type_2(&self) -> bool;
 
     /// Returns the number of branches that reorganisations have abandoned since the node started.
-    fn abandoned_branches(&self) -> u64 {
-        0
-    }
+    fn abandoned_branches(&self) -> u64;
 
     /// Returns all logs of a block that a reorganisation has reverted, if the node still has them.
-    fn reverted_logs(&self, _block: BlockHash) -> Option<Arc<[FoundLog]>> {
-        None
-    }
+    fn reverted_logs(&self, block: BlockHash) -> Option<Arc<[FoundLog]>>;
 
     // Blocking methods, which run on reader threads and may read the disk.
 
@@ -287,22 +261,16 @@ pub trait Backend: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work, or with `not_found` if the block is not certified yet.
-    fn certificate(&self, _at: Option<BlockReference>) -> Result<CertificateView, Refusal> {
-        Err(Refusal::no_committee())
-    }
+    fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal>;
 
     /// Returns this node's evidence of faults by committee members.
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work, or with `internal` if the disk cannot be read.
-    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
-        Err(Refusal::no_committee())
-    }
+    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal>;
 
     /// Returns the most recent leader changes and reorganisations since the node started.
-    fn recent(&self) -> RecentView {
-        RecentView::default()
-    }
+    fn recent(&self) -> RecentView;
 
     /// Returns an account at the given block, or at the chain tip by default.
     ///
@@ -350,35 +318,21 @@ pub trait Backend: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails with `busy` if the chain is reorganised meanwhile.
-    fn active_blocks(&self, _count: u32, _below: Option<Height>) -> Result<ActiveBlocks, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
-    }
+    fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal>;
 
     /// Returns up to `limit` items of an account's history, newest first. `cursor` is the `next_cursor` of
-    /// the previous page, whose format the backend defines.
+    /// the previous page, whose format the backend defines. `kinds` selects what is listed, such as
+    /// transactions, balance changes or token transfers.
     ///
     /// # Errors
     /// Fails with `malformed` if the cursor is invalid.
-    fn history(&self, address: Address, cursor: Option<&str>, limit: u32) -> Result<HistoryPage, Refusal>;
-
-    /// Returns a page of an account's history like [`Backend::history`]. `kinds` selects what is listed, such
-    /// as transactions, balance changes or token transfers.
-    ///
-    /// # Errors
-    /// Fails with `malformed` if the cursor is invalid, or with `unavailable` if the backend can list only
-    /// transactions.
-    fn history_of(
+    fn history(
         &self,
         address: Address,
         cursor: Option<&str>,
         limit: u32,
-        kinds: super::types::HistoryKinds,
-    ) -> Result<HistoryPage, Refusal> {
-        let page = self.history(address, cursor, limit)?;
-        let unavailable =
-            || Refusal::new(super::types::ErrorCode::Unavailable, "this node lists only transactions");
-        if kinds == super::types::HistoryKinds::Transactions { Ok(page) } else { Err(unavailable()) }
-    }
+        kinds: HistoryKinds,
+    ) -> Result<HistoryPage, Refusal>;
 
     /// Finds the executed transactions that have used `nonces` of `sender`. `cursor` is the `next_cursor` of the
     /// previous page.
@@ -387,12 +341,10 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails with `malformed` if the cursor is invalid, or with `busy` if the chain is reorganised meanwhile.
     fn nonce_uses(
         &self,
-        _sender: Address,
-        _nonces: &[u64],
-        _cursor: Option<&str>,
-    ) -> Result<NonceUsesPage, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
-    }
+        sender: Address,
+        nonces: &[u64],
+        cursor: Option<&str>,
+    ) -> Result<NonceUsesPage, Refusal>;
 
     /// Returns a proof of an account's state, or of its absence, at the chain tip.
     ///
@@ -405,23 +357,17 @@ pub trait Backend: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails in the same cases as [`Backend::proof`].
-    fn proof_without_epochs(&self, address: Address) -> Result<ProofView, Refusal> {
-        Ok(ProofView { epochs: Vec::new(), ..self.proof(address)? })
-    }
+    fn proof_without_epochs(&self, address: Address) -> Result<ProofView, Refusal>;
 
     /// Returns, for each finished epoch in the range, the encoded proof of which committee took over after
     /// it. The result is empty if the node lacks any of those proofs.
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work.
-    fn epoch_ends(&self, _epochs: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
-        Err(Refusal::no_committee())
-    }
+    fn epoch_ends(&self, epochs: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal>;
 
     /// Returns the encoded finality certificate with the lowest height at or above `height`.
-    fn covering_certificate(&self, _height: Height) -> Option<Bytes> {
-        None
-    }
+    fn covering_certificate(&self, height: Height) -> Option<Bytes>;
 
     /// Returns mempool statistics and the pending transactions of `sender`, or of all senders.
     ///
@@ -435,64 +381,34 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails only if the node cannot read its data.
     fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal>;
 
-    /// Returns true if a pending transaction is very likely to be included within moments. The default
-    /// implementation returns false.
-    fn is_imminent(&self, _id: TransactionId) -> bool {
-        false
-    }
+    /// Returns true if a pending transaction is very likely to be included within moments.
+    fn is_imminent(&self, id: TransactionId) -> bool;
 
-    /// Returns the block that this node would build from its mempool now, with its receipts. The default
-    /// implementation returns an empty block.
+    /// Returns the block that this node would build from its mempool now, with its receipts.
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
-        let head = self.block_head(BlockReference::Latest)?;
-        let parent = head.hash();
-        let time = self.status().clock.max(head.time());
-        let commitment = Commitment {
-            height: Height(head.height().0.saturating_add(1)),
-            logs_bloom: Default::default(),
-            gas_used: Default::default(),
-            base_fee: self.fees().next_base_fee,
-            ..head.commitment
-        };
-        let header =
-            Header { parent, time: u32::try_from(time.seconds()).unwrap_or(u32::MAX), ..head.header };
-        Ok((Block { header, commitment, transactions: Vec::new() }, Vec::new()))
-    }
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal>;
 
     /// Returns an account and one of its storage slots in the state after [`Self::pending_block`].
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
-        let account = self.account(address, None)?;
-        Ok(PendingAccount {
-            nonce: account.pending_nonce,
-            balance: account.balance,
-            code: self.code(address, None)?.code,
-            slot: self.storage(address, slot, None)?.value,
-        })
-    }
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal>;
 
     /// Returns the nonce of [`Self::pending_account`] if it is known without executing the pending block.
     /// This is a fast path, because wallets query the nonce before each payment.
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal> {
-        Ok(Some(self.account(address, None)?.pending_nonce))
-    }
+    fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal>;
 
     /// Simulates a sequence of blocks on top of the block `at`, or on top of [`Self::pending_block`] if `at`
     /// is `None`.
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::call`].
-    fn simulate(&self, _plan: &Plan, _at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
-        Err(Refusal::new(ErrorCode::NotReady, "this node cannot run calls now"))
-    }
+    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal>;
 
     /// Re-executes a block's transactions, each with a new tracer from `tracer`, and passes the results to
     /// `each` until it returns false.
@@ -503,16 +419,8 @@ pub trait Backend: Send + Sync + 'static {
         &self,
         block: &Block,
         tracer: impl Fn() -> T,
-        mut each: impl FnMut(TransactionId, Execution, T) -> bool,
-    ) -> Result<(), Refusal> {
-        for id in block.transactions.iter().map(|transaction| transaction.id(self.chain().genesis)) {
-            let (execution, tracer) = self.watch(&Traced::Transaction(id), tracer())?;
-            if !each(id, execution, tracer) {
-                break;
-            }
-        }
-        Ok(())
-    }
+        each: impl FnMut(TransactionId, Execution, T) -> bool,
+    ) -> Result<(), Refusal>;
 
     /// Simulates a call and returns its result.
     ///
@@ -529,10 +437,7 @@ pub trait Backend: Send + Sync + 'static {
     fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal>;
 
     /// Returns the highest gas limit that [`Self::estimate_gas`] tries, if it is known.
-    #[doc(hidden)]
-    fn estimate_ceiling(&self, trial: &Trial) -> Option<u64> {
-        trial.call.gas_limit
-    }
+    fn estimate_ceiling(&self, trial: &Trial) -> Option<u64>;
 
     /// Executes an included transaction or a simulated call with a tracer.
     ///
@@ -559,15 +464,11 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails with `not_found` or `pruned` if the node does not have the block's state.
     fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, Refusal>;
 
-    /// Returns the node's catalogue of ABIs, which is empty by default.
-    fn catalogue(&self) -> Arc<Catalogue> {
-        Arc::default()
-    }
+    /// Returns the node's catalogue of ABIs.
+    fn catalogue(&self) -> Arc<Catalogue>;
 
     /// Returns what the node's catalogue holds, and why its file is not loaded.
-    fn catalogue_status(&self) -> CatalogueStatus {
-        CatalogueStatus::default()
-    }
+    fn catalogue_status(&self) -> CatalogueStatus;
 
     /// Returns a storage slot at the given block, or at the chain tip by default.
     ///
@@ -599,19 +500,15 @@ pub trait Backend: Send + Sync + 'static {
     fn changes_via_abandoned(
         &self,
         query: ChangesQuery,
-        _visited_branches: &mut u64,
-    ) -> Result<Vec<Event>, Refusal> {
-        self.changes(query)
-    }
+        visited_branches: &mut u64,
+    ) -> Result<Vec<Event>, Refusal>;
 
     /// Returns the chain rules in force after a block. If `only` is set, the account allowlist is limited to
     /// that account.
     ///
     /// # Errors
     /// Fails if the node does not have the block or its state.
-    fn rules(&self, _only: Option<Address>, _at: Option<BlockReference>) -> Result<RulesView, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot read the chain rules at the moment"))
-    }
+    fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, Refusal>;
 
     // Async methods, which wait for the thread that owns the data.
 
@@ -627,17 +524,13 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// Fails with `unavailable` under proof of work, with `not_ready` if no quorum of members responds, or
     /// with `busy` under overload.
-    fn read_index(&self) -> impl Future<Output = Result<ReadIndexView, Refusal>> + Send {
-        std::future::ready(Err(Refusal::no_committee()))
-    }
+    fn read_index(&self) -> impl Future<Output = Result<ReadIndexView, Refusal>> + Send;
 
     /// Queries each member for its readiness to change the consensus protocol or the chain rules.
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work, or with `busy` while another such query is running.
-    fn readiness(&self) -> impl Future<Output = Result<ReadinessView, Refusal>> + Send {
-        std::future::ready(Err(Refusal::no_committee()))
-    }
+    fn readiness(&self) -> impl Future<Output = Result<ReadinessView, Refusal>> + Send;
 
     /// Returns a mining template that pays `reward_to`. With `wait_for_change_of`, first waits up to 30
     /// seconds for a template that differs from the named template.

@@ -11,6 +11,9 @@ use super::caller::Lane;
 use super::context::{Answer, Call, json, json_within, response_too_large_error};
 use super::types::{ErrorCode, InclusionView, NonceUsesPage, Refusal};
 
+/// The advice for a genesis that is too large for a response.
+pub(super) const COPY_GENESIS: &str = "copy genesis.json from a node's data directory";
+
 pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&call.into_context()?.backend.status()))
 }
@@ -24,7 +27,7 @@ pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
         let may_fit = backend.genesis_bytes() <= 2 * most as u64;
         let answer =
             if may_fit { json_within(&backend.genesis(), most) } else { Err(response_too_large_error(most)) };
-        answer.map_err(|refusal| refusal.hint("copy genesis.json from a node's data directory"))
+        answer.map_err(|refusal| refusal.hint(COPY_GENESIS))
     };
     steps.run_on(Lane::Reads, move |backend| kept.get_or_init(|| read(backend)).clone()).await
 }
@@ -51,7 +54,7 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
     if cursor.as_ref().is_some_and(|cursor| cursor.len() > 256) {
         return Err(Refusal::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
     }
-    call.read(move |backend| backend.history_of(address, cursor.as_deref(), limit, kinds)).await
+    call.read(move |backend| backend.history(address, cursor.as_deref(), limit, kinds)).await
 }
 
 pub(super) async fn nonce_uses<B: Backend>(mut call: Call<'_, B>) -> Answer {

@@ -147,7 +147,6 @@ impl<'a, B: Backend> Call<'a, B> {
         context: &'a Context<B>,
         extensions: &'a Extensions,
     ) -> Result<Self, Refusal> {
-        context.backend.check_available(method.name)?;
         let arguments = Arguments::parse(params, method.parameters)?;
         Ok(Self { arguments, context, caller: extensions.get().ok_or_else(Refusal::internal)? })
     }

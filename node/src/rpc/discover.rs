@@ -14,7 +14,7 @@ pub(super) async fn document<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(answer(&openrpc()))
 }
 
-fn openrpc() -> Value {
+pub(super) fn openrpc() -> Value {
     let methods: Vec<Value> = methods::all().chain(ethereum::methods()).map(describe_method).collect();
     json!({
         "openrpc": "1.3.2",

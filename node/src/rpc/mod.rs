@@ -4,6 +4,7 @@
 //! - [`methods`] is the table of methods, from which they are registered and `docs/rpc.md` is generated.
 //! - [`ethereum`] implements the methods that Ethereum tools call.
 //! - [`backend`] defines the operations that the server needs from the node.
+//! - `not_ready` serves a node that cannot open its chain yet.
 //! - [`changes`] computes the path from a subscription's cursor to the chain tip.
 //! - [`limits`] collects the resource limits.
 //! - [`server`] handles connections, and describes the order in which a request is checked.
@@ -34,6 +35,7 @@ pub(crate) mod log_cache;
 mod message;
 pub mod methods;
 mod mining;
+pub(crate) mod not_ready;
 pub mod ordered;
 pub(crate) mod query_limits;
 pub(crate) mod rate;

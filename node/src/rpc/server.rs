@@ -33,6 +33,7 @@ use super::backend::Backend;
 use super::caller::Caller;
 use super::calls::Calls;
 use super::limits::{COMPLEX_CALLS, RpcConfig, RpcLimits};
+use super::not_ready::{self, NotReady};
 use super::ordered::Orders;
 use super::requests::{Checked, RequestChecks, error_response};
 use super::shares::Shares;
@@ -80,6 +81,17 @@ impl RpcServer {
     /// Starts the server on the current tokio runtime.
     pub async fn start<B: Backend>(config: RpcConfig, backend: Arc<B>) -> Result<Self, ServerError> {
         Self::serve(config, |limits, stop| methods::register(backend, limits, stop)).await
+    }
+
+    /// Starts the RPC server of a node that cannot open its chain yet.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Self::start`].
+    pub(crate) async fn start_not_ready(
+        config: RpcConfig,
+        node: Box<dyn NotReady>,
+    ) -> Result<Self, ServerError> {
+        Self::serve(config, |limits, _| not_ready::register(node, limits)).await
     }
 
     /// Starts the RPC server for a consensus benchmark, in which the node agrees on opaque bytes instead of

@@ -68,6 +68,11 @@ fn a_node_on_a_full_disk_does_not_claim_to_be_at_block_0() {
             .is_ok_and(|status| status["facts"]["serves_chain"] == "false")
     });
     assert_eq!(call_rpc(&rpc, "eth_blockNumber", json!([])).unwrap_err().code, ErrorCode::NotReady);
+    let ask = |method| call_rpc(&rpc, method, json!([])).unwrap();
+    let chain_id = ask("synod_status")["chain_id"].as_u64().unwrap();
+    assert_eq!(ask("synod_genesis")["chain_id"], chain_id);
+    assert_eq!(ask("eth_chainId"), format!("{chain_id:#x}"));
+    assert!(ask("eth_syncing")["highestBlock"].is_string(), "a waiting node must not look up to date");
     assert!(call_rpc(&rpc, "eth_chainId", json!([])).is_ok());
     assert!(net.json(&["chain", "status"])["head"]["height"].as_u64() >= Some(1));
 }

@@ -264,11 +264,7 @@ impl Backend for NodeBackend {
         self.read_headers(from, count)
     }
 
-    fn history(&self, address: Address, cursor: Option<&str>, limit: u32) -> Result<HistoryPage, Refusal> {
-        self.history_of(address, cursor, limit, HistoryKinds::Transactions)
-    }
-
-    fn history_of(
+    fn history(
         &self,
         address: Address,
         cursor: Option<&str>,

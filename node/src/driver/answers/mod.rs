@@ -12,8 +12,7 @@
 //! - [`nonce_uses`] finds the transactions that have used an account's nonces.
 //! - [`console`] records the `console.log` messages of a simulated call.
 //! - [`code_size`] finds the size of a contract that exceeds the limit.
-//! - [`not_ready`] is the backend of a node that cannot start yet.
-//! - [`any_backend`] combines both backends in one type for the RPC server.
+//! - [`not_ready`] describes a node that cannot start yet.
 //! - [`refusals`] converts errors into RPC errors.
 //! - [`metrics`] and [`health`] collect the values for `/metrics`.
 //! - [`probes`] decides `/ready` and the probes below it.
@@ -23,7 +22,6 @@
 
 mod accounts;
 mod active_blocks;
-mod any_backend;
 mod backend;
 mod blocks;
 mod code_size;
@@ -49,7 +47,6 @@ mod traces;
 mod transactions;
 mod warning_log;
 
-pub(super) use any_backend::AnyBackend;
 pub(super) use backend::{NodeBackend, OrderingBackend, RequestProof};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};

@@ -1,47 +1,20 @@
-//! The RPC backend of a node that is repairing its block log or waiting for free disk space. It reports the
-//! node's identity, and responds to all other requests with a `not_ready` error that gives the reason.
+//! What a node reports about itself while it repairs its block log or waits for free disk space.
 
 use std::sync::Arc;
 
-use synod_ledger::SharedReceipts;
 use synod_ledger::execution::genesis_block;
-use synod_types::block::HEADER_LENGTH;
-use synod_types::transaction::Chain;
-use synod_types::{Address, B256, Block, Genesis, Height, Transaction, TransactionId, U256, UnixMillis};
-use synod_vm::Execution;
-use synod_vm::tracer::Tracer;
-use tokio::sync::{broadcast, watch};
+use synod_types::{Block, Genesis, Height, U256, UnixMillis};
+use tokio::sync::watch;
 
 use crate::config::{Config, RpcConfig};
 use crate::driver::clock::Clock;
 use crate::driver::peers::PeerTable;
 use crate::driver::views;
 use crate::network::{Network, PeerName};
-use crate::rpc::backend::{Backend, ChangesQuery, Pending, TemplateBase, Tips, Traced, Trial};
-use crate::rpc::types::{
-    AccountView, BlockReference, BlockSummary, BlockView, CallView, CodeView, Concern, Cursor, ErrorCode,
-    EstimateView, Event, FeesView, HistoryPage, LogsPage, LogsRequest, MempoolSummary, PeerView, PoolView,
-    ProofView, Refusal, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
-    TransactionStatusView,
-};
+use crate::rpc::not_ready::NotReady;
+use crate::rpc::types::{BlockSummary, Concern, MempoolSummary, PeerView, StatusView};
 
-/// The RPC methods whose responses do not depend on chain data.
-const WITHOUT_CHAIN: [&str; 12] = [
-    "rpc.discover",
-    "synod_status",
-    "synod_genesis",
-    "synod_peers",
-    "eth_accounts",
-    "eth_chainId",
-    "eth_syncing",
-    "net_listening",
-    "net_peerCount",
-    "net_version",
-    "web3_clientVersion",
-    "web3_sha3",
-];
-
-pub(in crate::driver) struct RepairBackend {
+pub(in crate::driver) struct WaitingNode {
     name: String,
     configured_peers: usize,
     rpc_settings: RpcConfig,
@@ -52,13 +25,10 @@ pub(in crate::driver) struct RepairBackend {
     network: Option<Network>,
     concerns: Vec<Concern>,
     reason: watch::Receiver<String>,
-    tips: watch::Sender<Tips>,
-    base: watch::Sender<Option<TemplateBase>>,
-    arrivals: broadcast::Sender<TransactionId>,
     started_at: UnixMillis,
 }
 
-impl RepairBackend {
+impl WaitingNode {
     pub(in crate::driver) fn new(
         config: &Config,
         genesis: &Genesis,
@@ -67,7 +37,6 @@ impl RepairBackend {
         reason: watch::Receiver<String>,
     ) -> Self {
         let head = views::summary(&genesis_block(genesis));
-        let start = Cursor { height: head.height, hash: head.hash };
         Self {
             name: config.name.clone(),
             configured_peers: config.p2p.peers.len(),
@@ -78,9 +47,6 @@ impl RepairBackend {
             network,
             concerns: Vec::new(),
             reason,
-            tips: watch::channel(Tips { head: start, settled: start }).0,
-            base: watch::channel(None).0,
-            arrivals: broadcast::Sender::new(1),
             started_at: Clock::start().wall(),
         }
     }
@@ -98,26 +64,9 @@ impl RepairBackend {
         }
         self
     }
-
-    fn connected_peers(&self) -> Vec<PeerView> {
-        self.network.as_ref().map(|network| PeerTable::default().views(network, |_| None)).unwrap_or_default()
-    }
-
-    fn not_ready_error(&self) -> Refusal {
-        Refusal::new(ErrorCode::NotReady, format!("the node is not ready: {}", *self.reason.borrow()))
-            .hint("use another node, or wait: `synod doctor` shows this node's progress")
-    }
-
-    fn not_ready<T>(&self) -> Result<T, Refusal> {
-        Err(self.not_ready_error())
-    }
 }
 
-impl Backend for RepairBackend {
-    fn check_available(&self, method: &str) -> Result<(), Refusal> {
-        if WITHOUT_CHAIN.contains(&method) { Ok(()) } else { self.not_ready() }
-    }
-
+impl NotReady for WaitingNode {
     /// Returns the node's status. The reported head is the genesis block unless the last stored block is
     /// known.
     fn status(&self) -> StatusView {
@@ -141,7 +90,7 @@ impl Backend for RepairBackend {
             settled_reversals: 0,
             base_fee: u128::from(self.genesis.fees.base_fee_floor),
             work: U256::ZERO,
-            peers: u32::try_from(self.connected_peers().len()).unwrap_or(u32::MAX),
+            peers: u32::try_from(self.peers().len()).unwrap_or(u32::MAX),
             configured_peers: u32::try_from(self.configured_peers).unwrap_or(u32::MAX),
             isolated: false,
             reorganisations: Vec::new(),
@@ -154,141 +103,22 @@ impl Backend for RepairBackend {
             test_time: self.genesis.testnet.then(|| Clock::start().test_time()),
             cache: None,
             ready: false,
-            reason: Some(self.reason.borrow().clone()),
+            reason: Some(self.reason()),
             concerns: self.concerns.clone(),
             links: Vec::new(),
             clock: Clock::start().wall(),
         }
     }
 
-    /// Always reports the node as lagging, because it serves no blocks yet and does not know the network's
-    /// height.
-    fn lags_behind(&self) -> Option<Height> {
-        Some(Height(1))
-    }
-
-    fn genesis(&self) -> serde_json::Value {
-        serde_json::to_value(&**self.genesis.with_initial_state()).expect("a genesis serializes")
-    }
-
-    fn fees(&self) -> FeesView {
-        let floor = u128::from(self.genesis.fees.base_fee_floor);
-        FeesView {
-            base_fee: floor,
-            next_base_fee: floor,
-            suggested_tip: 0,
-            gas_target_per_second: self.genesis.fees.target_gas_per_second,
-            fork: self.genesis.forks().at(Height(1)),
-            transaction_gas: self.genesis.limits.transaction_gas,
-            height: Height(0),
-        }
+    fn genesis(&self) -> &Genesis {
+        &self.genesis
     }
 
     fn peers(&self) -> Vec<PeerView> {
-        self.connected_peers()
+        self.network.as_ref().map(|network| PeerTable::default().views(network, |_| None)).unwrap_or_default()
     }
 
-    fn tips(&self) -> watch::Receiver<Tips> {
-        self.tips.subscribe()
-    }
-
-    fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
-        self.base.subscribe()
-    }
-
-    fn chain(&self) -> Chain {
-        Chain::from(&*self.genesis)
-    }
-
-    fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
-        self.arrivals.subscribe()
-    }
-
-    fn account(&self, _: Address, _: Option<BlockReference>) -> Result<AccountView, Refusal> {
-        self.not_ready()
-    }
-
-    fn transaction(&self, _: TransactionId) -> Result<TransactionStatusView, Refusal> {
-        self.not_ready()
-    }
-
-    fn block(&self, _: BlockReference, _: bool) -> Result<BlockView, Refusal> {
-        self.not_ready()
-    }
-
-    fn whole_block(&self, _: BlockReference) -> Result<Arc<Block>, Refusal> {
-        self.not_ready()
-    }
-
-    fn block_head(&self, _: BlockReference) -> Result<Block, Refusal> {
-        self.not_ready()
-    }
-
-    fn block_receipts(&self, _: &Block) -> Result<SharedReceipts, Refusal> {
-        self.not_ready()
-    }
-
-    fn headers(&self, _: Height, _: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal> {
-        self.not_ready()
-    }
-
-    fn history(&self, _: Address, _: Option<&str>, _: u32) -> Result<HistoryPage, Refusal> {
-        self.not_ready()
-    }
-
-    fn proof(&self, _: Address) -> Result<ProofView, Refusal> {
-        self.not_ready()
-    }
-
-    fn pool(&self, _: Option<Address>) -> Result<PoolView, Refusal> {
-        self.not_ready()
-    }
-
-    fn pending(&self, _: Option<Address>, _: usize) -> Result<Pending, Refusal> {
-        self.not_ready()
-    }
-
-    fn call(&self, _: &Trial) -> Result<CallView, Refusal> {
-        self.not_ready()
-    }
-
-    fn estimate_gas(&self, _: &Trial) -> Result<EstimateView, Refusal> {
-        self.not_ready()
-    }
-
-    fn watch<T: Tracer>(&self, _: &Traced, _: T) -> Result<(Execution, T), Refusal> {
-        self.not_ready()
-    }
-
-    fn trace(&self, _: TransactionId) -> Result<TraceView, Refusal> {
-        self.not_ready()
-    }
-
-    fn logs(&self, _: LogsRequest) -> Result<LogsPage, Refusal> {
-        self.not_ready()
-    }
-
-    fn code(&self, _: Address, _: Option<BlockReference>) -> Result<CodeView, Refusal> {
-        self.not_ready()
-    }
-
-    fn storage(&self, _: Address, _: B256, _: Option<BlockReference>) -> Result<StorageView, Refusal> {
-        self.not_ready()
-    }
-
-    fn changes(&self, _: ChangesQuery) -> Result<Vec<Event>, Refusal> {
-        self.not_ready()
-    }
-
-    async fn submit(&self, _: Transaction) -> Result<SubmitView, Refusal> {
-        self.not_ready()
-    }
-
-    async fn template(&self, _: Address, _: Option<String>) -> Result<TemplateView, Refusal> {
-        self.not_ready()
-    }
-
-    async fn solve(&self, _: String, _: u64, _: u32, _: u32) -> Result<SolveView, Refusal> {
-        self.not_ready()
+    fn reason(&self) -> String {
+        self.reason.borrow().clone()
     }
 }

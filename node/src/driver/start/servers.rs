@@ -6,7 +6,7 @@ use prometheus_client::registry::Registry;
 
 use super::opening::StartupContext;
 use crate::config::Config;
-use crate::driver::answers::{AnyBackend, HealthFigures, MinersFigures, NodeBackend, NodeFigures};
+use crate::driver::answers::{HealthFigures, MinersFigures, NodeBackend, NodeFigures};
 use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::supervisor::Supervisor;
 use crate::getwork::GetworkServer;
@@ -28,8 +28,7 @@ impl NodeServers {
         backend: Arc<NodeBackend>,
         mut registry: Registry,
     ) -> Result<Self, NodeError> {
-        let running = AnyBackend::Running(Arc::clone(&backend));
-        let rpc = RpcServer::start(opening.rpc(), Arc::new(running)).await?;
+        let rpc = RpcServer::start(opening.rpc(), Arc::clone(&backend)).await?;
         let getwork =
             serve_getwork(opening.config, opening.genesis.testnet, opening.shares, &backend).await?;
         registry.register_collector(Box::new(NodeFigures(Arc::clone(&backend))));

@@ -13,8 +13,7 @@ use tokio::sync::watch;
 
 use super::opening::StartupContext;
 use crate::config::Config;
-use crate::driver::answers::AnyBackend;
-use crate::driver::answers::not_ready::RepairBackend;
+use crate::driver::answers::not_ready::WaitingNode;
 use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::maintenance::peers::RepairClient;
 use crate::driver::peers::PeerTable;
@@ -51,9 +50,9 @@ pub(in crate::driver) async fn repair_before_start(
     let table = PeerTable::default();
     let (network, events) = network::start(settings, &mut registry).await?;
     crate::tasks::spawn(route_repair_responses(events, network.clone(), table.clone()));
-    let backend =
-        RepairBackend::new(config, genesis, network.name(), Some(network.clone()), status_text.clone());
-    let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
+    let waiting =
+        WaitingNode::new(config, genesis, network.name(), Some(network.clone()), status_text.clone());
+    let rpc = RpcServer::start_not_ready(opening.rpc(), Box::new(waiting)).await?;
     web.show(Arc::new(registry), Arc::new(move || ReadyView::not_yet(status_text.borrow().clone())));
     loop {
         let attempt = Arc::clone(&attempt);
@@ -147,10 +146,10 @@ async fn serve_while_disk_full(
     let web = WebServer::of_node(config, genesis.testnet, shares, home.create_instance_id(), readiness)?;
     let opening = StartupContext { config, home: &home, genesis, key: &key, web: &web, shares };
     let peer = PeerName::from_bytes(key.public().0);
-    let backend = RepairBackend::new(config, genesis, peer, None, status_text)
+    let waiting = WaitingNode::new(config, genesis, peer, None, status_text)
         .with_concern(concern)
         .with_head(last_stored_block(&config.folder));
-    let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
+    let rpc = RpcServer::start_not_ready(opening.rpc(), Box::new(waiting)).await?;
     wait_for_free_space(config, faults::are_possible(config, genesis)).await;
     rpc.stop().await;
     web.stop().await;

@@ -30,7 +30,7 @@ mod fees;
 mod filters;
 pub(super) mod fuzzing;
 mod logs;
-mod network;
+pub(super) mod network;
 mod overrides;
 mod parity;
 mod pool;

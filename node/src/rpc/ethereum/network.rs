@@ -3,6 +3,7 @@
 
 use alloy_primitives::{U64, hex, keccak256};
 use serde::Serialize;
+use synod_types::Height;
 
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
@@ -18,22 +19,27 @@ pub(super) async fn network_id<B: Backend>(call: Call<'_, B>) -> Answer {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Progress {
+pub(in crate::rpc) struct Progress {
     starting_block: U64,
     current_block: U64,
     highest_block: U64,
+}
+
+impl Progress {
+    pub(in crate::rpc) fn towards(highest: Height, status: &StatusView) -> Self {
+        Self {
+            starting_block: U64::from(status.base_height.0),
+            current_block: U64::from(status.head.height.0),
+            highest_block: U64::from(highest.max(status.head.height).0),
+        }
+    }
 }
 
 /// Handles `eth_syncing`, which returns the sync progress, or `false` if the node is up to date.
 pub(super) async fn syncing<B: Backend>(call: Call<'_, B>) -> Answer {
     let backend = &call.into_context()?.backend;
     let Some(highest) = backend.lags_behind() else { return Ok(json(&false)) };
-    let status = backend.status();
-    Ok(json(&Progress {
-        starting_block: U64::from(status.base_height.0),
-        current_block: U64::from(status.head.height.0),
-        highest_block: U64::from(highest.max(status.head.height).0),
-    }))
+    Ok(json(&Progress::towards(highest, &backend.status())))
 }
 
 pub(super) async fn listening<B: Backend>(call: Call<'_, B>) -> Answer {
@@ -51,7 +57,7 @@ pub(super) async fn client_version<B: Backend>(call: Call<'_, B>) -> Answer {
 
 /// Returns this node's software name and version for `web3_clientVersion`. Tools adapt their behaviour to the
 /// name, so Synod never poses as another Ethereum client.
-pub(super) fn client_name(status: &StatusView) -> String {
+pub(in crate::rpc) fn client_name(status: &StatusView) -> String {
     format!("synod/{}", status.full_version())
 }
 

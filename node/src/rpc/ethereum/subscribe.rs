@@ -121,7 +121,6 @@ fn parse_subscription<B: Backend>(
     let detail: Option<Detail> = arguments.optional()?;
     arguments.ensure_no_more()?;
     let backend = &context.backend;
-    backend.check_available(SUBSCRIBE.name)?;
     let head = backend.tips().borrow().head;
     match (topic, detail) {
         (Topic::NewHeads, None | Some(Detail::Events(_))) => Ok(Subscription::Chain(head, None)),

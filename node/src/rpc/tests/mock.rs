@@ -7,10 +7,13 @@ use std::thread::ThreadId;
 
 use serde_json::json;
 use synod_ledger::SharedReceipts;
+use synod_api::catalogue::{Catalogue, CatalogueStatus};
+use synod_ledger::logs::FoundLog;
+use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
-    Address, B256, Block, BlockHash, Bloom, Bytes, Commitment, Gas, Header, Height, Log, Position, Receipt,
-    Transaction, TransactionId, U256, UnixMillis,
+    Address, B256, Block, BlockHash, Bloom, Bytes, Commitment, Epoch, Gas, Header, Height, Log, Position,
+    Receipt, Transaction, TransactionId, U256, UnixMillis,
 };
 use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
@@ -18,9 +21,13 @@ use tokio::sync::{broadcast, watch};
 
 use crate::mempool::fixture::{Accounts, CHAIN, GENESIS, NOW, pool};
 use crate::mempool::{AccountState, Insertion, Origin, Pool, PoolLimits};
+use crate::rpc::backend::lowest_stored_height;
 use crate::rpc::changes::{BlockTree, steps};
 use crate::rpc::types::*;
-use crate::rpc::{Backend, Boundary, ChangesQuery, Pending, TemplateBase, Tips, Traced, Trial};
+use crate::rpc::{
+    Backend, Boundary, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial,
+};
+use crate::test_controls::{self, Operation};
 
 /// How deep a block of the mock is when it is settled.
 pub(super) const SETTLED_DEPTH: u64 = 3;
@@ -381,7 +388,13 @@ impl Backend for Mock {
         Ok((from.0..length).take(count as usize).map(|height| [height as u8; HEADER_LENGTH]).collect())
     }
 
-    fn history(&self, _: Address, cursor: Option<&str>, _: u32) -> Result<HistoryPage, Refusal> {
+    fn history(
+        &self,
+        _: Address,
+        cursor: Option<&str>,
+        _: u32,
+        _: HistoryKinds,
+    ) -> Result<HistoryPage, Refusal> {
         self.wait();
         let next_cursor = cursor.is_none().then(|| "next".to_owned());
         Ok(HistoryPage { items: Vec::new(), next_cursor, height: Height(0), base_height: Height(0) })
@@ -508,6 +521,154 @@ impl Backend for Mock {
             }
         };
         Ok(steps.into_iter().map(event).collect())
+    }
+
+    fn genesis_bytes(&self) -> u64 {
+        0
+    }
+
+    fn validators(&self) -> Result<CommitteeView, Refusal> {
+        Err(Refusal::no_committee())
+    }
+
+    fn heights(&self) -> (Height, Height) {
+        let status = self.status();
+        (lowest_stored_height(status.base_height), status.head.height)
+    }
+
+    fn lags_behind(&self) -> Option<Height> {
+        self.status().syncing.map(|syncing| syncing.target_height)
+    }
+
+    fn unlocks_test_accounts(&self) -> bool {
+        false
+    }
+
+    fn has_test_controls(&self) -> bool {
+        false
+    }
+
+    fn test_operation(&self, _: B256, _: Operation) -> Result<(), Refusal> {
+        Err(test_controls::unavailable_error())
+    }
+
+    fn shows_native_as_type_2(&self) -> bool {
+        false
+    }
+
+    fn abandoned_branches(&self) -> u64 {
+        0
+    }
+
+    fn reverted_logs(&self, _: BlockHash) -> Option<Arc<[FoundLog]>> {
+        None
+    }
+
+    fn certificate(&self, _: Option<BlockReference>) -> Result<CertificateView, Refusal> {
+        Err(Refusal::no_committee())
+    }
+
+    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
+        Err(Refusal::no_committee())
+    }
+
+    fn recent(&self) -> RecentView {
+        RecentView::default()
+    }
+
+    fn active_blocks(&self, _: u32, _: Option<Height>) -> Result<ActiveBlocks, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
+    }
+
+    fn nonce_uses(&self, _: Address, _: &[u64], _: Option<&str>) -> Result<NonceUsesPage, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
+    }
+
+    fn proof_without_epochs(&self, address: Address) -> Result<ProofView, Refusal> {
+        Ok(ProofView { epochs: Vec::new(), ..self.proof(address)? })
+    }
+
+    fn epoch_ends(&self, _: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
+        Err(Refusal::no_committee())
+    }
+
+    fn covering_certificate(&self, _: Height) -> Option<Bytes> {
+        None
+    }
+
+    fn is_imminent(&self, _: TransactionId) -> bool {
+        false
+    }
+
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
+        let head = self.whole_block(BlockReference::Latest)?;
+        let parent = head.hash();
+        let time = self.status().clock.max(head.time());
+        let commitment = Commitment {
+            height: Height(head.height().0.saturating_add(1)),
+            logs_bloom: Default::default(),
+            gas_used: Default::default(),
+            base_fee: self.fees().next_base_fee,
+            ..head.commitment
+        };
+        let header =
+            Header { parent, time: u32::try_from(time.seconds()).unwrap_or(u32::MAX), ..head.header };
+        Ok((Block { header, commitment, transactions: Vec::new() }, Vec::new()))
+    }
+
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
+        let account = self.account(address, None)?;
+        Ok(PendingAccount {
+            nonce: account.pending_nonce,
+            balance: account.balance,
+            code: self.code(address, None)?.code,
+            slot: self.storage(address, slot, None)?.value,
+        })
+    }
+
+    fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal> {
+        Ok(Some(self.account(address, None)?.pending_nonce))
+    }
+
+    fn simulate(&self, _: &Plan, _: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
+        Err(Refusal::new(ErrorCode::NotReady, "this node cannot run calls now"))
+    }
+
+    fn watch_block<T: Tracer>(
+        &self,
+        _: &Block,
+        _: impl Fn() -> T,
+        _: impl FnMut(TransactionId, Execution, T) -> bool,
+    ) -> Result<(), Refusal> {
+        Ok(())
+    }
+
+    fn estimate_ceiling(&self, trial: &Trial) -> Option<u64> {
+        trial.call.gas_limit
+    }
+
+    fn catalogue(&self) -> Arc<Catalogue> {
+        Arc::default()
+    }
+
+    fn catalogue_status(&self) -> CatalogueStatus {
+        CatalogueStatus::default()
+    }
+
+    fn changes_via_abandoned(&self, query: ChangesQuery, _: &mut u64) -> Result<Vec<Event>, Refusal> {
+        self.changes(query)
+    }
+
+    fn rules(&self, _: Option<Address>, _: Option<BlockReference>) -> Result<RulesView, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot read the chain rules at the moment"))
+    }
+
+    async fn read_index(&self) -> Result<ReadIndexView, Refusal> {
+        Err(Refusal::no_committee())
+    }
+
+    async fn readiness(&self) -> Result<ReadinessView, Refusal> {
+        Err(Refusal::no_committee())
     }
 
     async fn submit(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
