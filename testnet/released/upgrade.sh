@@ -2,8 +2,7 @@
 # Upgrades networks and wallets that a real earlier release has made. --help lists the scenarios, and each one's file in
 # upgrade/ describes it. Needs Python 3.10.
 #
-# SYNOD names the current binary, OLD that of the previous release, and SECOND that of the second release, which only the
-# scenario `rules` runs. The script builds those that it needs and that are not named.
+# SYNOD names the current binary, and OLD that of the previous release. The script builds those that are not named.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 # shellcheck source=testnet/require.sh
@@ -18,20 +17,16 @@ binary() {
   }
 }
 
-# Prints the path of the binary $2, which the variable $1 names. If the variable is empty, builds the release $3.
-released_binary() {
-  if [ -n "$2" ]; then binary "$1" "$2"; else "$root/testnet/released/build.sh" "$3"; fi
-}
-
 main="$root/testnet/released/upgrade/main.py"
 # Check the arguments before the long builds.
 python3 -B "$main" --only-check-arguments "$@"
 case " $* " in *" -h "* | *" --help "*) exit 0 ;; esac
 
-case $1 in
-  rules) old="$(released_binary SECOND "${SECOND:-}" second)" ;;
-  *) old="$(released_binary OLD "${OLD:-}" previous)" ;;
-esac
+if [ -n "${OLD:-}" ]; then
+  old="$(binary OLD "$OLD")"
+else
+  old="$("$root/testnet/released/build.sh" previous)"
+fi
 if [ -n "${SYNOD:-}" ]; then
   synod="$(binary SYNOD "$SYNOD")"
 else

@@ -240,6 +240,13 @@ impl Sim {
             let reason = match (fixed, flag) {
                 (Some(kind), _) => format!("{kind} chooses its own runs"),
                 (None, "--jobs") if self.seed.is_some() => "one seed runs on one thread".to_owned(),
+                (None, "--only")
+                    if self.only.iter().flatten().any(|only| *only == Some(Fault::OldRelease)) =>
+                {
+                    return Some(
+                        "the fault class old-release has no effect: it is no longer simulated".to_owned(),
+                    );
+                }
                 (None, "--trace") if self.seed.is_none() => {
                     "only a single --seed prints its events".to_owned()
                 }

@@ -116,8 +116,7 @@ faults! {
     Impersonation = "impersonation",
     /// S-B15: a primary proposes only blocks that execute no transactions.
     Stuffing = "stuffing",
-    /// S-C7: some members run an old release that does not support complaints (the pre-vote before a view
-    /// change).
+    /// Injects nothing. Scripts may still name it, and its draw keeps the meaning of every seed.
     OldRelease = "old-release",
     /// S-N9: a member's download of certified blocks ends with only some of them, or none.
     FailedFetch = "failed-fetch",
@@ -167,12 +166,12 @@ impl Swarm {
         let classes =
             Fault::ALL.iter().copied().filter(|fault| can_happen(*fault) && *fault != Fault::FailedFetch);
         let drawn: Vec<Fault> = classes.filter(|_| random.chance(FAULT_PPM)).collect();
-        Self(drawn.into_iter().filter(|fault| !without.contains(fault)).collect())
+        Self::only(&drawn).without(without)
     }
 
     /// Creates a set of exactly the given faults.
     pub fn only(faults: &[Fault]) -> Self {
-        Self(faults.to_vec())
+        Self(faults.to_vec()).without(&[Fault::OldRelease])
     }
 
     /// Enables one more kind of fault.

@@ -79,7 +79,11 @@ impl Driver {
         if let Some(known) = self.peers.find(&peer) {
             known.link.health.record_other_genesis();
         }
-        let reason = format!("it does not speak the protocols of genesis {}", self.genesis);
+        let reason = format!(
+            "it does not speak the protocols of genesis {}: it belongs to another network, or runs a release \
+             before 0.8.0 and must be upgraded",
+            self.genesis
+        );
         // A connection that closes during the negotiation looks like a refusal, and a ban would cost a vote.
         if self.peers.is_member(&peer) {
             self.log_disconnection(peer, &format!("it closed the connection, or {reason}"));
@@ -133,7 +137,7 @@ impl Driver {
         self.peers.dial_failed(&peer);
     }
 
-    pub(super) fn start_session(&mut self, name: PeerName, id: ConnectionId, stream: Stream, is_old: bool) {
+    pub(super) fn start_session(&mut self, name: PeerName, id: ConnectionId, stream: Stream) {
         let Some(peer) = self.peers.find(&name) else { return };
         // Ignore a stream whose connection is being replaced or closed.
         let Some(connection) = peer.connection.filter(|connection| connection.id == id) else { return };
@@ -147,7 +151,6 @@ impl Driver {
             link: Arc::clone(&peer.link),
             address: connection.address,
             outbound: connection.outbound,
-            is_old,
             hello: Hello::ours(self.genesis),
             policy: self.policy.clone(),
             admitted: self.admitted.0.clone(),

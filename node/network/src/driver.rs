@@ -321,9 +321,9 @@ impl Driver {
 
     fn on_stream(&mut self, event: StreamEvent) {
         match event {
-            StreamEvent::Direct { peer, connection, stream, is_old } => {
+            StreamEvent::Direct { peer, connection, stream } => {
                 if let Some(peer) = PeerName::of(&peer) {
-                    self.start_session(peer, connection, stream, is_old);
+                    self.start_session(peer, connection, stream);
                 }
             }
             StreamEvent::Foreign { peer, connection, has_refused } => {

@@ -39,7 +39,7 @@ pub async fn open_stream(received: &[u8], genesis: B256, peer: PeerName, policy:
     let mut stream = Recorded { received, sent: Vec::new() };
     let (_sender, policy) = watch::channel(policy);
     let is_kept = Hello::ours(genesis).exchange(&mut stream, TIME_LIMIT).await.is_ok()
-        && handshake::exchange(&mut stream, &policy, genesis, peer, false, TIME_LIMIT).await.is_ok();
+        && handshake::exchange(&mut stream, &policy, genesis, peer, TIME_LIMIT).await.is_ok();
     Opening { sent: stream.sent, is_kept }
 }
 

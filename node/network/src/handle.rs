@@ -129,13 +129,10 @@ impl Network {
         pushed.queued
     }
 
-    /// Like [`Network::send`], for messages that older releases cannot decode. The message is sent only to a
-    /// connected peer with a newer release. It is never kept for the next connection, because the peer may
-    /// then run a different release.
-    pub fn send_new(&self, peer: PeerName, data: Bytes) -> bool {
-        let is_new =
-            self.0.links.find(&peer).is_some_and(|link| link.uses_old_direct_protocol() == Some(false));
-        is_new && self.send(peer, Class::Block, data)
+    /// Like [`Network::send`] with [`Class::Block`], for a message that is useless unless it arrives soon. A peer that
+    /// is not connected is skipped, and the message does not count as dropped.
+    pub fn send_if_connected(&self, peer: PeerName, data: Bytes) -> bool {
+        self.0.links.find(&peer).is_some_and(|link| link.is_up()) && self.send(peer, Class::Block, data)
     }
 
     /// Counts a request that arrived as a direct message against the peer's rate limit. Reading from the peer

@@ -54,20 +54,15 @@ pub(super) enum Verdict {
 }
 
 /// Performs the admission handshake: each side proves which validator keys it holds, and says whether it
-/// admits the other. Older releases lack this handshake, so a permissioned network admits them only if their
-/// peer id is on the allowlist.
+/// admits the other.
 pub(super) async fn exchange(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     policy: &watch::Receiver<AdmissionPolicy>,
     genesis: B256,
     peer: PeerName,
-    is_old: bool,
     time_limit: Duration,
 ) -> Result<Outcome, End> {
     let policy = policy.borrow().clone();
-    if is_old {
-        return if policy.admits(peer, &[]) { Ok(Outcome::default()) } else { Err(End::NotAdmitted) };
-    }
     send(stream, &Credentials { is_closed: policy.guests.is_some(), proof: policy.pass.clone() }, time_limit)
         .await?;
     let theirs: Credentials = receive(stream, time_limit).await?;

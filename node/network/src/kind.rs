@@ -203,7 +203,7 @@ mod tests {
     #[test]
     fn protocol_and_topic_names_are_stable() {
         let genesis = B256::repeat_byte(0xab);
-        assert_eq!(wire_name(&genesis, "vote"), "/synod/abababab/vote/1");
+        assert_eq!(versioned_name(&genesis, "vote", 3), "/synod/abababab/vote/3");
         let subjects = Subject::ALL.map(|subject| subject.name(&genesis));
         let expected = [
             "sync",

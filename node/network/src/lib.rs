@@ -15,7 +15,7 @@
 //!
 //! | name on the wire | content |
 //! |---|---|
-//! | `/synod/<8 hex of genesis>/vote/3`, or `…/vote/1` with an older peer | the direct stream: a hello, a key proof (`handshake`), then frames (`frame`, `session`). Only version 3 carries [`Network::send_new`]. |
+//! | `/synod/<8 hex of genesis>/vote/3` | the direct stream: a hello, a key proof (`handshake`), then frames (`frame`, `session`). |
 //! | `/synod/<8 hex of genesis>/sync/1`, `…/pool/1`, `…/members/1`, `…/readiness/1`, `…/membership/1`, `…/seats/1`, `…/probe/1`, `…/peers/1`, `…/genesis/1`, `…/clock/1`, `…/stall/1`, `…/waiting/1`, `…/base/1` | one request and its response, by [`Subject`] (`request`) |
 //! | `/synod/<8 hex of genesis>/batch/1`, `…/block/1` | gossip topics (`gossip`) |
 //!

@@ -46,7 +46,7 @@ pub struct PeerInfo {
     pub queued: usize,
     /// The number of bytes that have arrived of a long direct message that is still incomplete, or 0.
     pub receiving_bytes: usize,
-    /// The validator keys that the peer has proven to hold. Empty for peers with an older release.
+    /// The validator keys that the peer has proven to hold.
     pub keys: Vec<PublicKey>,
 }
 
@@ -57,9 +57,6 @@ pub struct LinkInfo {
     pub name: PeerName,
     /// True if the peer is connected.
     pub connected: bool,
-    /// True if the peer is connected, and its release is too old for messages sent with
-    /// [`Network::send_new`](super::Network::send_new).
-    pub is_old: bool,
     /// The link's recent round-trip times and failures.
     pub health: LinkHealth,
 }
@@ -98,7 +95,6 @@ struct Live {
     outbound: bool,
     agent: String,
     since: Instant,
-    is_old: bool,
     outcome: Outcome,
     /// The time when the peer last responded to a request.
     answered_at: Instant,
@@ -158,7 +154,6 @@ impl Link {
         address: SocketAddr,
         outbound: bool,
         agent: String,
-        is_old: bool,
         outcome: Outcome,
     ) {
         let is_sync_only = outcome.sync_only_epoch.is_some();
@@ -168,7 +163,6 @@ impl Link {
             outbound,
             agent,
             since,
-            is_old,
             outcome,
             answered_at: since,
             stall: StallNotice::default(),
@@ -239,12 +233,6 @@ impl Link {
 
     pub(super) fn is_up(&self) -> bool {
         lock(&self.live).is_some()
-    }
-
-    /// Returns whether the peer uses the older version of the direct stream protocol, or `None` if it is not
-    /// connected.
-    pub(super) fn uses_old_direct_protocol(&self) -> Option<bool> {
-        lock(&self.live).as_ref().map(|live| live.is_old)
     }
 
     pub(super) fn is_loopback(&self) -> bool {
@@ -368,7 +356,6 @@ impl Links {
         let info = |link: &Arc<Link>| LinkInfo {
             name: link.name,
             connected: link.is_up(),
-            is_old: link.uses_old_direct_protocol() == Some(true),
             health: link.health.summary(now),
         };
         lock(&self.0).values().filter(|link| link.is_trusted() || link.is_up()).map(info).collect()

@@ -49,8 +49,6 @@ pub(super) struct Session {
     pub(super) link: Arc<Link>,
     pub(super) address: SocketAddr,
     pub(super) outbound: bool,
-    /// True if the stream negotiated the protocol version of older releases.
-    pub(super) is_old: bool,
     pub(super) hello: Hello,
     pub(super) policy: watch::Receiver<AdmissionPolicy>,
     /// Notifies the driver when the peer is admitted, so that the driver enables gossip with the peer.
@@ -89,7 +87,7 @@ impl Session {
             // An error also means that the earlier session has ended.
             let _ = earlier.await;
         }
-        self.link.mark_connected(self.address, self.outbound, theirs.agent, self.is_old, outcome);
+        self.link.mark_connected(self.address, self.outbound, theirs.agent, outcome);
         let end = self.run_connected(stream, &mut ending).await;
         self.close_link();
         drop(self.over);
@@ -111,8 +109,7 @@ impl Session {
         let theirs = self.hello.exchange(stream, self.clocks.hello).await?;
         let genesis = self.hello.genesis;
         let peer = self.link.name;
-        let outcome =
-            handshake::exchange(stream, &self.policy, genesis, peer, self.is_old, self.clocks.hello).await?;
+        let outcome = handshake::exchange(stream, &self.policy, genesis, peer, self.clocks.hello).await?;
         if outcome.sync_only_epoch.is_some() {
             return Ok((theirs, outcome));
         }

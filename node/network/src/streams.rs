@@ -13,7 +13,7 @@
 //! reset. Each request opens its own stream, and at most [`OPENING_LIMIT`] streams may be opening on one
 //! connection.
 
-use super::kind::{Subject, versioned_name, wire_name};
+use super::kind::{Subject, versioned_name};
 use super::transfer::stall_limit;
 use alloy_primitives::B256;
 use libp2p::core::transport::PortUse;
@@ -46,9 +46,6 @@ const NEGOTIATION_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Names {
     /// The protocol name of the direct message stream.
     pub(super) direct: StreamProtocol,
-    /// The protocol name of the direct message stream in older releases, which support fewer kinds of
-    /// message.
-    pub(super) old_direct: StreamProtocol,
     /// The protocol name for each kind of request.
     pub(super) requests: Vec<(Subject, StreamProtocol)>,
 }
@@ -58,16 +55,7 @@ impl Names {
     pub(super) fn of(genesis: &B256) -> Self {
         let name = |name| StreamProtocol::try_from_owned(name).expect("a wire name begins with a slash");
         let requests = Subject::ALL.map(|subject| (subject, name(subject.name(genesis)))).to_vec();
-        Self {
-            direct: name(versioned_name(genesis, "vote", 3)),
-            old_direct: name(wire_name(genesis, "vote")),
-            requests,
-        }
-    }
-
-    /// Returns the protocol names of the direct stream, in order of preference.
-    fn direct_protocols(&self) -> [StreamProtocol; 2] {
-        [self.direct.clone(), self.old_direct.clone()]
+        Self { direct: name(versioned_name(genesis, "vote", 3)), requests }
     }
 
     fn request_protocol(&self, subject: Subject) -> StreamProtocol {
@@ -80,9 +68,9 @@ impl Names {
 #[derive(Debug)]
 pub(super) enum StreamEvent {
     /// The connection's long-lived stream for direct (non-gossip) messages is open.
-    Direct { peer: PeerId, connection: ConnectionId, stream: Stream, is_old: bool },
+    Direct { peer: PeerId, connection: ConnectionId, stream: Stream },
     /// The direct stream could not be opened. `has_refused` is true if protocol negotiation failed, which
-    /// means that the peer has another genesis or does not run Synod.
+    /// means that the peer has another genesis, or does not run a supported release of Synod.
     Foreign { peer: PeerId, connection: ConnectionId, has_refused: bool },
     /// The peer has opened a stream for a request.
     Request { peer: PeerId, subject: Subject, stream: Stream },
@@ -151,7 +139,7 @@ impl NetworkBehaviour for Streams {
         event: THandlerOutEvent<Self>,
     ) {
         self.queue.push_back(ToSwarm::GenerateEvent(match event {
-            Opened::Direct { stream, is_old } => StreamEvent::Direct { peer, connection, stream, is_old },
+            Opened::Direct { stream } => StreamEvent::Direct { peer, connection, stream },
             Opened::Foreign { has_refused } => StreamEvent::Foreign { peer, connection, has_refused },
             Opened::Request(subject, stream) => StreamEvent::Request { peer, subject, stream },
         }));
@@ -165,7 +153,7 @@ impl NetworkBehaviour for Streams {
 /// An event that a connection handler reports when a stream was opened or failed to open.
 #[derive(Debug)]
 pub(super) enum Opened {
-    Direct { stream: Stream, is_old: bool },
+    Direct { stream: Stream },
     Foreign { has_refused: bool },
     Request(Subject, Stream),
 }
@@ -197,7 +185,7 @@ impl Handler {
 
     fn request_stream(&mut self, purpose: Purpose) {
         let names = match &purpose {
-            Purpose::Direct => self.names.direct_protocols().to_vec(),
+            Purpose::Direct => vec![self.names.direct.clone()],
             Purpose::Request(opening) => vec![self.names.request_protocol(opening.subject)],
         };
         let time_limit = match &purpose {
@@ -219,17 +207,15 @@ impl Handler {
             self.notify_behaviour(Opened::Request(*subject, stream));
         } else if !self.direct_taken {
             self.direct_taken = true;
-            self.notify_behaviour(Opened::Direct { stream, is_old: *name == self.names.old_direct });
+            self.notify_behaviour(Opened::Direct { stream });
         }
         // A second direct stream would give the peer two sessions. It is dropped here without reading it.
     }
 
-    fn on_outbound_stream(&mut self, stream: Stream, name: &StreamProtocol, purpose: Purpose) {
+    fn on_outbound_stream(&mut self, stream: Stream, purpose: Purpose) {
         self.opening -= 1;
         match purpose {
-            Purpose::Direct => {
-                self.notify_behaviour(Opened::Direct { stream, is_old: *name == self.names.old_direct });
-            }
+            Purpose::Direct => self.notify_behaviour(Opened::Direct { stream }),
             // The request may have been given up. Dropping the stream then resets it.
             Purpose::Request(opening) => drop(opening.waiter.send(Some(stream))),
         }
@@ -262,7 +248,10 @@ impl ConnectionHandler for Handler {
 
     fn listen_protocol(&self) -> SubstreamProtocol<Offer> {
         let requests = self.names.requests.iter().map(|(_, name)| name.clone());
-        SubstreamProtocol::new(Offer(self.names.direct_protocols().into_iter().chain(requests).collect()), ())
+        SubstreamProtocol::new(
+            Offer(std::iter::once(self.names.direct.clone()).chain(requests).collect()),
+            (),
+        )
     }
 
     /// Keeps idle connections open, because only the driver decides when a connection ends.
@@ -286,7 +275,7 @@ impl ConnectionHandler for Handler {
                 self.on_inbound_stream(protocol.0, &protocol.1);
             }
             ConnectionEvent::FullyNegotiatedOutbound(FullyNegotiatedOutbound { protocol, info }) => {
-                self.on_outbound_stream(protocol.0, &protocol.1, info);
+                self.on_outbound_stream(protocol.0, info);
             }
             ConnectionEvent::DialUpgradeError(DialUpgradeError { info, error }) => {
                 self.on_open_error(info, &error);

@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import network_scenario
-import rules_scenario
 import stall_scenario
 import wallet_scenario
 from checks import Failure
@@ -47,12 +46,6 @@ SCENARIOS = {
     "stall": Scenario(
         "hangs the disk of an upgraded member among members of the previous release; needs glibc and cc",
         stall_scenario.run,
-        orderings=COMMITTEE_ORDERINGS,
-        default_orderings=["pbft"],
-    ),
-    "rules": Scenario(
-        "upgrades a network of the second release, and changes rules that this release does not know",
-        rules_scenario.run,
         orderings=COMMITTEE_ORDERINGS,
         default_orderings=["pbft"],
     ),

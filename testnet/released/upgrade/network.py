@@ -21,12 +21,6 @@ class Network:
         self.addresses: dict[str, str] = {account["name"]: account["address"] for account in endpoints["accounts"]}
         self.nodes = [Node(endpoint, old) for endpoint in endpoints["nodes"]]
 
-    def add_old_follower(self) -> Node:
-        self.old.run("testnet", "join")
-        follower = Node(self._endpoints()["nodes"][-1], self.old)
-        self.nodes.append(follower)
-        return follower
-
     def running_nodes(self) -> list[Node]:
         return [node for node in self.nodes if node.is_running]
 

@@ -256,8 +256,7 @@ impl Message {
         each!(Message: self, message => CommitteeMessage::executed(message))
     }
 
-    /// True if the message is a complaint (a request to replace the primary), which older releases cannot
-    /// decode.
+    /// True if the message is a complaint (a request to replace the primary).
     pub fn is_complaint(&self) -> bool {
         matches!(self, Self::Pbft(pbft::Message::Complaint(_)) | Self::Bpcon(bpcon::Message::Complaint(_)))
     }

@@ -36,8 +36,8 @@ pub struct Measurements {
     pub members: Vec<Reach>,
 }
 
-/// The latencies and settings of a connected committee member. The local node determines `round_trip_ms` and
-/// `is_old`, while the member reports the other values about itself.
+/// The latencies and settings of a connected committee member. The local node determines `round_trip_ms`,
+/// while the member reports the other values about itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reach {
     /// The index of the connected member.
@@ -50,16 +50,13 @@ pub struct Reach {
     pub timeout_ms: u64,
     /// True if the member is connected to a quorum.
     pub has_quorum: bool,
-    /// True if the member runs an old release that does not support complaints, the messages that request a
-    /// new primary (PBFT-25).
-    pub is_old: bool,
 }
 
 impl Reach {
     /// Creates an entry with default values, for a member that has not reported anything about itself.
     pub fn new(member: MemberIndex, round_trip_ms: u64) -> Self {
         let timeout_ms = Limits::USUAL_TIMEOUT_MS;
-        Self { member, round_trip_ms, sync_ms: 0, timeout_ms, has_quorum: true, is_old: false }
+        Self { member, round_trip_ms, sync_ms: 0, timeout_ms, has_quorum: true }
     }
 }
 

@@ -27,10 +27,6 @@ fn high_latency(member: MemberIndex) -> Reach {
     Reach::new(member, 300)
 }
 
-fn old_release(member: MemberIndex) -> Reach {
-    Reach { is_old: true, ..low_latency(member) }
-}
-
 fn report_pending_transaction(stage: &mut Stage) {
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
 }
@@ -195,17 +191,6 @@ pub fn f_plus_one_complaints_start_a_view_change() -> bool {
         !stage.has_sent(|message| matches!(message, Message::Complaint(_) | Message::ViewChange(_)));
     stage.receive(3, Message::Complaint(View(0)));
     is_calm && stage.status_fact("view") == "1"
-}
-
-/// Checks the handling of members whose old release cannot send complaints (requests for a new primary). They
-/// count as supporting another member's complaint, but never cause a view change by themselves.
-pub fn members_on_an_old_release_count_as_supporting_a_complaint() -> bool {
-    let mut stage = stage_with_latencies([low_latency, old_release, old_release]);
-    stage.advance_ms(5_000);
-    let idle = stage.status_fact("view");
-    report_pending_transaction(&mut stage);
-    stage.advance_ms(401);
-    idle == "0" && stage.status_fact("view") == "1"
 }
 
 /// Checks that failed block fetches back off, and that a new connection triggers an immediate retry.

@@ -9,8 +9,6 @@
 //! - A member leaves the view once a quorum complains. The quorum includes f + 1 honest members, so all other
 //!   members join them.
 //! - A member that has left the view counts as complaining.
-//! - A member that runs an older release never complains. It always counts towards the quorum, but counts
-//!   towards the f + 1 only once it has left the view.
 
 use std::collections::BTreeMap;
 
@@ -98,11 +96,7 @@ impl ComplaintTracker {
             self.due = if common.is_voter() { deadline } else { None };
             return ComplaintAction::Stay;
         }
-        let is_old = |member: &MemberIndex| {
-            common.timeout.measurements_of(*member).is_some_and(|reach| reach.is_old)
-                && !mutant!("pbft-25-old-are-content")
-        };
-        let agreeing = 1 + others().filter(|member| complains(member) || is_old(member)).count();
+        let agreeing = 1 + others().filter(complains).count();
         if agreeing >= common.quorum() || mutant!("pbft-25-leaves-alone") {
             self.received.retain(|_, (of, _)| *of > view);
             self.last_sent = None;

@@ -370,10 +370,7 @@ impl<C: Chain> World<C> {
 
     fn post_envelope(&mut self, at: usize, to: usize, envelope: &Rc<Envelope<C::Ordering>>) {
         let is_apart = !self.twin_split_allows_link(at, to) || !self.twin_split_allows_link(to, at);
-        if is_apart
-            || self.is_unsupported_complaint(at, to, &envelope.packet)
-            || self.keeps_back(at, to, envelope)
-        {
+        if is_apart || self.keeps_back(at, to, envelope) {
             return;
         }
         if let Some(meter) = &mut self.meter {

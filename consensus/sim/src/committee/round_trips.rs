@@ -2,9 +2,7 @@
 //! overdue transactions to the leader.
 
 use super::application::{Chain, Node};
-use super::ordering::Simulated;
-use super::{Event, MessageOf, Packet, World};
-use crate::swarm::Fault;
+use super::{Event, World};
 use synod_consensus_core::committee::{Measurements, MemberIndex, Outcome, Reach};
 use synod_consensus_core::protocol::Input;
 
@@ -35,30 +33,8 @@ impl<C: Chain> World<C> {
         let there = Some(&self.processes[other]).filter(|there| there.replica.is_some())?;
         Some(Reach {
             sync_ms: there.sync_us / 1_000,
-            // A member of an old release leaves a view without waiting for complaints. A current member does
-            // the same if it sees only old peers.
-            is_old: self.is_old_release(at) || self.is_old_release(other),
             ..Reach::new(member, self.network.round_trip_us(at, other) / 1_000)
         })
-    }
-
-    /// True if the process simulates an old release that does not support complaints, the messages that
-    /// request a new primary (S-C7). The simulation's seed determines which processes do.
-    fn is_old_release(&self, at: usize) -> bool {
-        self.swarm.has(Fault::OldRelease) && self.seed >> (self.processes[at].member.0 % 8) & 1 == 1
-    }
-
-    /// True if the packet must be dropped because it is a complaint (a request for a new primary), and the
-    /// sender or receiver simulates an old release without that message.
-    pub(super) fn is_unsupported_complaint(
-        &self,
-        at: usize,
-        to: usize,
-        packet: &Packet<C::Ordering>,
-    ) -> bool {
-        let is_complaint = |message: &MessageOf<C>| C::Ordering::kind(message) == "complaint";
-        (self.is_old_release(at) || self.is_old_release(to))
-            && matches!(packet, Packet::Protocol(message) if is_complaint(message))
     }
 
     /// Forwards the overdue transaction at the head of a process's mempool queue to the leader.

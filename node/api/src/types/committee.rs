@@ -122,7 +122,8 @@ pub struct FollowerView {
     pub peer_id: NodeId,
     /// The follower's IP address, as seen by the member.
     pub ip: String,
-    /// True if the follower's release is too old to apply a change of the chain rules.
+    /// Always false, because a release without changes of the chain rules cannot connect. The field is part of a
+    /// peer message and of the RPC's response.
     pub is_old: bool,
 }
 

@@ -72,7 +72,7 @@ async fn s_n4_an_oversized_frame_drops_the_peer_and_keeps_it_out_for_a_while() {
 #[tokio::test]
 async fn a_second_direct_stream_is_reset_and_the_first_lives_on() {
     let mut victim = Victim::new().await;
-    let (mut attacker, mut stream) = Attacker::joined(&mut victim, &wire_name(&GENESIS, "vote")).await;
+    let (mut attacker, mut stream) = Attacker::joined(&mut victim, Names::of(&GENESIS).direct.as_ref()).await;
     let mut second = attacker.open().await.unwrap();
     let exchanged = attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut second, DEADLINE)).await;
     assert!(matches!(exchanged, Err(frame::HelloError::Missing(_))), "{exchanged:?}");

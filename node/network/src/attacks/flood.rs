@@ -178,7 +178,7 @@ impl Flooder {
     async fn connect_with_hello(&mut self, second: &str) -> Option<(Attacker, Stream)> {
         let mut attacker = Attacker::try_connect(self.random_victim_address(), second).await?;
         let mut stream = attacker.direct_or_end().await?;
-        attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut stream, STEP)).await.ok()?;
+        attacker.drive_swarm_during(greet(&mut stream, STEP)).await.ok()?;
         Some((attacker, stream))
     }
 
@@ -378,7 +378,7 @@ async fn raw_gossip(to: &PeerAddress) -> (Attacker, Stream, Stream) {
 async fn try_raw_gossip(to: PeerAddress) -> Option<(Attacker, Stream, Stream)> {
     let mut attacker = Attacker::try_connect(to, MESHSUB).await?;
     let mut direct = attacker.direct_or_end().await?;
-    attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut direct, STEP)).await.ok()?;
+    attacker.drive_swarm_during(greet(&mut direct, STEP)).await.ok()?;
     let gossip = attacker.open().await?;
     Some((attacker, direct, gossip))
 }
@@ -428,7 +428,7 @@ async fn stalled_frames(to: PeerAddress) -> Vec<(Attacker, Stream)> {
     for _ in 0..8 {
         let Some(mut attacker) = Attacker::try_connect(to.clone(), "/nothing/1").await else { continue };
         let Some(mut stream) = attacker.direct_or_end().await else { continue };
-        if attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut stream, STEP)).await.is_ok() {
+        if attacker.drive_swarm_during(greet(&mut stream, STEP)).await.is_ok() {
             try_write(&mut attacker, &mut stream, &(MESSAGE_LIMIT as u32).to_be_bytes()).await;
             held.push((attacker, stream));
         }

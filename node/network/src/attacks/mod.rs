@@ -19,7 +19,7 @@ use super::frame::Hello;
 use super::gossip::gossip as honest_gossip;
 use super::kind::{Subject, Topic, wire_name};
 use super::streams::{Names, Opening, StreamEvent, Streams};
-use super::tests::{DEADLINE, GENESIS, configuration, start_for_test, with_short_clocks};
+use super::tests::{DEADLINE, GENESIS, configuration, greet, start_for_test, with_short_clocks};
 use super::throttle::Gossip;
 use super::{Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, PeerAddress, PeerName};
 use alloy_primitives::Bytes;
@@ -154,11 +154,8 @@ impl Attacker {
     /// The same; `None` if the victim refuses the connection.
     async fn try_connect(to: PeerAddress, second: &str) -> Option<Self> {
         let name = |name: &str| StreamProtocol::try_from_owned(name.to_owned()).unwrap();
-        let names = Names {
-            direct: name(&wire_name(&GENESIS, "vote")),
-            old_direct: name(&wire_name(&GENESIS, "vote")),
-            requests: vec![(Subject::Sync, name(second))],
-        };
+        let names =
+            Names { direct: Names::of(&GENESIS).direct, requests: vec![(Subject::Sync, name(second))] };
         let gossip = honest_gossip(&GENESIS, true, &mut Registry::default()).unwrap();
         let mut swarm = SwarmBuilder::with_new_identity()
             .with_tokio()
@@ -261,7 +258,7 @@ impl Attacker {
     async fn joined(victim: &mut Victim, second: &str) -> (Self, Stream) {
         let mut attacker = Self::connect(victim.address(), second).await;
         let mut stream = attacker.direct().await;
-        attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut stream, DEADLINE)).await.unwrap();
+        attacker.drive_swarm_during(greet(&mut stream, DEADLINE)).await.unwrap();
         let name = PeerName::of(attacker.swarm.local_peer_id());
         let let_in = connected(&mut victim.events);
         assert_eq!(Some(attacker.drive_swarm_during(let_in).await), name);

@@ -11,8 +11,10 @@ mod outages;
 mod stalls;
 
 use crate::config::Timeouts;
+use crate::frame::Hello;
 use crate::lookup::Lookup;
 use crate::ports::unused;
+use crate::session_end::End;
 use crate::start::start_with;
 use crate::*;
 use alloy_primitives::{B256, Bytes};
@@ -608,4 +610,13 @@ async fn p2p_3_configured_peers_on_one_address_lose_no_points() {
     until("new scores", || node.network.peers().iter().any(|peer| peer.standing < 0.0)).await;
     let peers = node.network.peers();
     assert!(peers.iter().all(|peer| peer.score >= peer.standing), "{peers:?}");
+}
+
+/// Exchanges the hello and the admission handshake on a direct stream, as a peer without validator keys.
+pub(crate) async fn greet(stream: &mut libp2p::Stream, time_limit: Duration) -> Result<(), End> {
+    Hello::ours(GENESIS).exchange(stream, time_limit).await?;
+    let (_sender, policy) = watch::channel(AdmissionPolicy::default());
+    // The name is only needed to check the other side's keys, which these tests ignore.
+    handshake::exchange(stream, &policy, GENESIS, PeerName::from_bytes([0; 32]), time_limit).await?;
+    Ok(())
 }

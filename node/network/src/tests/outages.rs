@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::config::{KIB, MIB};
-use crate::frame::{self, Hello};
+use crate::frame;
 use crate::multiplexer::Multiplexer;
 use crate::streams::{Names, StreamEvent, Streams};
 use libp2p::futures::StreamExt;
@@ -34,13 +34,11 @@ async fn a_peer_that_restarts_elsewhere_gets_votes_and_gossip_beside_its_dead_co
 
 /// Connects a peer that does not run gossipsub, and that sends one vote.
 fn connect_without_gossip(to: &Network) {
-    let mut names = Names::of(&GENESIS);
-    names.direct = names.old_direct.clone();
     let mut swarm = SwarmBuilder::with_new_identity()
         .with_tokio()
         .with_tcp(tcp::Config::new(), noise::Config::new, Multiplexer::new)
         .unwrap()
-        .with_behaviour(|_| Streams::new(names))
+        .with_behaviour(|_| Streams::new(Names::of(&GENESIS)))
         .unwrap()
         .build();
     swarm.dial(to.addresses()[0].endpoint.multiaddr()).unwrap();
@@ -48,7 +46,7 @@ fn connect_without_gossip(to: &Network) {
         let mut open_streams = Vec::new();
         while let Some(event) = swarm.next().await {
             if let SwarmEvent::Behaviour(StreamEvent::Direct { mut stream, .. }) = event {
-                Hello::ours(GENESIS).exchange(&mut stream, DEADLINE).await.unwrap();
+                greet(&mut stream, DEADLINE).await.unwrap();
                 frame::write(&mut stream, b"\0\0\0\x04vote", DEADLINE).await.unwrap();
                 open_streams.push(stream);
             }

@@ -142,7 +142,6 @@ fn add_membership_messages(samples: &mut Samples) {
     let report = json!({"rules": ["closed"], "followers": [follower], "has_tokens": true});
     samples.add_fields::<CapabilityReport>("membership/outlook", &report);
 
-    // The field `node` is also the whole response to `Keys`.
     let keys = KeyProof::with_tag(b"synod/candidate/v1", GENESIS, PEER, &[testing::key(1)]);
     let offers = [SeatOffer::Incarnation(5), SeatOffer::Unknown, SeatOffer::None];
     let seats = json!({"node": {"keys": keys, "height": Height(3)}, "offers": offers});

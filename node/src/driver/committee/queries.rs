@@ -1,5 +1,4 @@
-//! Defines the peer requests about validator keys and signatures that determine who may vote. They use their
-//! own protocol names, which older releases do not support.
+//! Defines the peer requests about validator keys and signatures that determine who may vote.
 
 use std::time::Duration;
 
@@ -19,7 +18,7 @@ pub(in crate::driver) const TIMEOUT: Duration = Duration::from_secs(4);
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(in crate::driver) enum MembershipRequest {
-    /// Requests the peer's usable validator keys. The response is a `CandidateNode`.
+    /// Is always refused. The variant keeps the positions of the others in the encoding.
     Keys,
     /// Requests the newest certificate that each member has signed. The response is a list of certificates.
     Signed,

@@ -72,12 +72,14 @@ impl BatchForwarder {
         }
         // Members would hold back a batch that is only gossiped, because they expect its origin to propose it.
         if let Some(member) = self.route.delegate() {
-            self.network.send_new(member, (self.encode)(encodings(&batch)));
+            self.network.send_if_connected(member, (self.encode)(encodings(&batch)));
         }
         let is_worthwhile = direct.should_send_directly(batch.len(), now);
         let reaches = |proposer: &CurrentProposer| match proposer {
             CurrentProposer::ThisNode => true,
-            CurrentProposer::Peer(peer) => self.network.send_new(*peer, (self.encode)(encodings(&batch))),
+            CurrentProposer::Peer(peer) => {
+                self.network.send_if_connected(*peer, (self.encode)(encodings(&batch)))
+            }
         };
         match proposer.filter(|proposer| is_worthwhile && reaches(proposer)) {
             Some(proposer) => direct.record_sent(batch, proposer, now),

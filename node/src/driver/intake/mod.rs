@@ -167,15 +167,10 @@ impl Intake {
             stop: stop.clone(),
         };
         let submissions = submissions.spawn(submitted, moves)?;
-        let send = if has_committee {
-            pool_sync::direct_sender(network.clone(), encode)
-        } else {
-            pool_sync::gossip_sender(network.clone())
-        };
         let pool_sync = PoolSync {
             intake: intake.clone(),
             network: network.clone(),
-            send,
+            encode,
             has_committee,
             stop: stop.clone(),
         };

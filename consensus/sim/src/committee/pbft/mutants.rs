@@ -341,12 +341,6 @@ pub const MUTANTS: &[Mutant] = &[
         timing::f_plus_one_complaints_start_a_view_change
     ),
     caught_by!(
-        "pbft-25-old-are-content",
-        "members wait for complaints that an older release never sends",
-        "PBFT-25",
-        timing::members_on_an_old_release_count_as_supporting_a_complaint
-    ),
-    caught_by!(
         "pbft-26-endless-turn",
         "a primary that serves one transaction at a time stays for ever",
         "PBFT-26",

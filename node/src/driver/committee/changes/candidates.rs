@@ -93,16 +93,6 @@ impl SeatResponder {
         self.respond(reply, move |seat| codec::encode(&CandidateSeats::own(seat, genesis, name, tip)).into());
     }
 
-    /// Responds to [`MembershipRequest::Keys`].
-    pub(in crate::driver::committee) fn send_keys(&self, tip: Height, reply: Reply) {
-        let Self { genesis, name, .. } = *self;
-        self.respond(reply, move |seat| {
-            let usable = seat.offers().into_iter().filter(|(_, offer)| *offer != SeatOffer::None);
-            let keys: Vec<SecretKey> = usable.map(|(key, _)| key).collect();
-            codec::encode(&CandidateNode::own(&keys, genesis, name, tip)).into()
-        });
-    }
-
     /// Tells a peer whether this member waits with a copied vote journal.
     pub(in crate::driver::committee) fn send_is_waiting(&self, reply: Reply) {
         reply.send(waiting_members::response(self.seat.is_waiting_member()));
@@ -121,19 +111,10 @@ impl SeatResponder {
     }
 }
 
-/// Requests a peer's validator keys, falling back to the request format of older releases.
+/// Requests a peer's validator keys.
 pub(in crate::driver::committee) async fn ask_seats(
     network: &Network,
     peer: PeerName,
 ) -> Result<CandidateSeats, RequestError> {
-    let asking = async {
-        match ask(network, peer, MembershipRequest::Seats).await {
-            Err(RequestError::Unsupported) => Ok(CandidateSeats {
-                node: ask(network, peer, MembershipRequest::Keys).await?,
-                offers: vec![SeatOffer::Unknown; KeyProof::KEYS],
-            }),
-            answer => answer,
-        }
-    };
-    tokio::time::timeout(TIMEOUT, asking).await.unwrap_or(Err(RequestError::TimedOut))
+    ask(network, peer, MembershipRequest::Seats).await
 }

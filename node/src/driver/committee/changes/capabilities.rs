@@ -56,7 +56,6 @@ impl CapabilityReporter {
 
     pub(in crate::driver::committee) fn report(&self) -> CapabilityReport {
         let current = self.shared_epoch.current();
-        let links = self.network.links();
         let is_member = |peer: &PeerInfo| {
             let record = current.committee().record();
             current.members.member(peer.name).is_some()
@@ -66,7 +65,7 @@ impl CapabilityReporter {
             self.network.peers().into_iter().filter(|peer| !is_member(peer)).map(|peer| FollowerView {
                 peer_id: NodeId(*peer.name.as_bytes()),
                 ip: peer.address.ip().to_string(),
-                is_old: links.iter().any(|link| link.name == peer.name && link.is_old),
+                is_old: false,
             });
         CapabilityReport {
             rules: self.rules.clone(),

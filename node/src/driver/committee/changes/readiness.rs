@@ -2,9 +2,7 @@
 //! that its release supports, whether it votes, its epoch and height, and its evidence against other members.
 //!
 //! A member's claims about itself are not verified, since a false claim costs only its own vote. Accusations
-//! against other members are verified against the committee of their epoch. The request uses its own protocol
-//! name, which the first release does not support, so a member running that release can be told apart from an
-//! offline member.
+//! against other members are verified against the committee of their epoch.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -203,19 +201,13 @@ impl ReadinessSurvey {
     }
 
     /// Asks each validator which chain rules it supports and which non-voting nodes are connected to it.
-    /// Validators that do not respond are omitted. A validator whose release does not support the request
-    /// gets an empty report.
+    /// Validators that do not respond are omitted.
     async fn query_capabilities(&self, current: &EpochState) -> BTreeMap<MemberIndex, CapabilityReport> {
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {
             let network = self.network.clone();
             let peer = current.members.peer(member);
-            answers.spawn(async move {
-                match request_capabilities(&network, peer?).await {
-                    Err(RequestError::Unsupported) => Some((member, CapabilityReport::default())),
-                    seen => Some((member, seen.ok()?)),
-                }
-            });
+            answers.spawn(async move { Some((member, request_capabilities(&network, peer?).await.ok()?)) });
         }
         let own = current.config.me().map(|me| (me, self.capabilities.report()));
         answers.join_all().await.into_iter().flatten().chain(own).collect()

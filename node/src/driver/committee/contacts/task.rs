@@ -23,9 +23,6 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The maximum number of known peers that are asked for new contact records in each polling round. A few are
 /// enough, because peers relay the records that they learn.
 const PEERS: usize = 4;
-/// How long to wait before asking a peer for contact records again if its release does not support the
-/// request. The request is retried because the peer may have been upgraded.
-const OLD_RELEASE: Duration = Duration::from_secs(60);
 
 /// A peer and the result of the contact request sent to it.
 type ContactResponse = (PeerName, Result<Bytes, RequestError>);
@@ -95,8 +92,7 @@ impl ContactExchange {
         (peer, answer): ContactResponse,
         asked: &mut BTreeMap<PeerName, Option<Instant>>,
     ) {
-        let is_old = matches!(answer, Err(RequestError::Unsupported));
-        asked.insert(peer, Some(Instant::now() + if is_old { OLD_RELEASE } else { PAUSE / 2 }));
+        asked.insert(peer, Some(Instant::now() + PAUSE / 2));
         let Ok(answer) = answer else { return };
         let current = self.shared_epoch.current();
         let is_near = self.network.is_near(peer);

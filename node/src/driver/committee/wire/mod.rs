@@ -89,11 +89,9 @@ pub(super) enum DirectMessage {
     },
     /// A batch of pending transactions that clients submitted to the sending node. Under load, a node sends
     /// such batches straight to the proposer (`intake::direct`), and a non-voting node sends them to the member
-    /// that proposes for it. They are also pushed to validators that run Synod's first release, which cannot
-    /// request them through mempool sync (`intake::pool_sync`).
+    /// that proposes for it.
     Waiting(Vec<Bytes>),
-    /// The sender's report of its leader timeout, disk latency and connections. Older releases cannot decode
-    /// this variant or the following ones.
+    /// The sender's report of its leader timeout, disk latency and connections.
     Claims(MemberClaims),
     /// Asks the leader to prioritise this transaction, which is next in line in the sending member's mempool.
     Urge(Bytes),
@@ -224,7 +222,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
 
     fn on_membership_request(&self, from: PeerName, data: &[u8], reply: Reply) {
         match codec::decode::<MembershipRequest, 16>(data) {
-            Ok(MembershipRequest::Keys) => self.seats.send_keys(self.epochs.tip(), reply),
+            Ok(MembershipRequest::Keys) => reply.refuse(),
             Ok(MembershipRequest::Seats) => self.seats.send_seats(self.epochs.tip(), reply),
             Ok(MembershipRequest::Signed) => {
                 reply.send(codec::encode(&self.epochs.newest_of_each_signer()).into());
@@ -437,12 +435,13 @@ impl CommitteeWriter {
     }
 
     fn send_to_peers(&self, peers: &[PeerName], epoch: Epoch, message: Message) {
-        let needs_new_release = message.is_complaint();
+        // A complaint that waited for the next connection would count as fresh on arrival.
+        let is_complaint = message.is_complaint();
         let class = class(&message);
         let bytes = Bytes::from(codec::encode(&DirectMessage::Ordering { epoch, message }));
         for peer in peers {
-            if needs_new_release {
-                self.network.send_new(*peer, bytes.clone());
+            if is_complaint {
+                self.network.send_if_connected(*peer, bytes.clone());
             } else {
                 self.network.send(*peer, class, bytes.clone());
             }
@@ -453,17 +452,14 @@ impl CommitteeWriter {
     pub(super) fn broadcast_claims(&self, claims: MemberClaims) {
         let bytes = Bytes::from(codec::encode(&DirectMessage::Claims(claims)));
         for peer in self.shared_epoch.current().members.peers() {
-            self.network.send_new(peer, bytes.clone());
+            self.network.send_if_connected(peer, bytes.clone());
         }
     }
 
-    /// Asks the leader to prioritise a transaction. A leader with an older release only adds the transaction
-    /// to its mempool.
+    /// Asks the leader to prioritise a transaction.
     pub(super) fn request_priority(&self, leader: MemberIndex, transaction: Bytes) {
         let Some(peer) = self.shared_epoch.current().members.peer(leader) else { return };
-        if !self.network.send_new(peer, codec::encode(&DirectMessage::Urge(transaction.clone())).into()) {
-            self.network.send(peer, Class::Transaction, encode_transaction_batch(vec![transaction]));
-        }
+        self.network.send_if_connected(peer, codec::encode(&DirectMessage::Urge(transaction)).into());
     }
 
     /// Sends a new certificate to the connected followers, so that they fetch the certified blocks.

@@ -89,7 +89,7 @@ fn member_reach(current: &EpochState, link: &LinkInfo) -> Option<Reach> {
     if !link.connected {
         return None;
     }
-    let reach = Reach { is_old: link.is_old, ..Reach::new(member, link.health.recent_ms.into()) };
+    let reach = Reach::new(member, link.health.recent_ms.into());
     Some(current.members.claims(link.name).map_or(reach, |claims| Reach {
         sync_ms: claims.sync_ms,
         timeout_ms: claims.timeout_ms,

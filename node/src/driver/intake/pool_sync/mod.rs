@@ -10,9 +10,6 @@
 //! transactions arrives by gossip within a short time. Nothing else may cross such a link twice either: a page of
 //! IDs is kept until it is used up, and a transaction is requested from a second peer only if the first is slow.
 //!
-//! Peers that run the first release do not support these requests. Locally submitted transactions are pushed
-//! to them instead, in pieces of the same size, and are resent after a while.
-//!
 //! A peer with a lower per-sender limit drops the end of a sender's long queue. The mempool signals when such
 //! a peer can accept more (`node/pool/src/nonce_window.rs`). These transactions are pushed without a request,
 //! because the leader timeout is shorter than the polling interval.
@@ -34,18 +31,16 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
-use synod_types::codec;
 use tokio::task::{AbortHandle, JoinSet};
 
 use self::messages::{IdPage, PIECE_BYTES};
 use self::schedule::{PeerSync, finish_step, track_connected_peers};
 pub(super) use self::serving::answer;
-use self::serving::legacy_push_batches;
 use self::step::{RequestedIds, SyncStep, SyncStepResult};
-use super::Intake;
 use super::batches::BATCH_BYTES;
+use super::{EncodeBatch, Intake};
 use crate::driver::stop::StopHandle;
-use crate::network::{Class, Network, PeerInfo, PeerName, RequestError, Topic};
+use crate::network::{Class, Network, PeerName, RequestError};
 
 /// The number of peers that are queried concurrently, not counting slow steps.
 const TURNS: usize = 3;
@@ -59,14 +54,11 @@ const TICK: Duration = Duration::from_millis(250);
 /// A peer, and the result of one step of mempool sync with that peer.
 type FinishedStep = (PeerName, Result<(SyncStepResult, IdPage), RequestError>);
 
-/// A function that pushes a batch of transactions to a peer, and returns whether the batch was queued.
-pub(super) type SendBatch = Box<dyn Fn(PeerName, Vec<Bytes>) -> bool + Send + Sync>;
-
 /// The task that fetches missing transactions from peers' mempools.
 pub(super) struct PoolSync {
     pub(super) intake: Intake,
     pub(super) network: Network,
-    pub(super) send: SendBatch,
+    pub(super) encode: EncodeBatch,
     pub(super) has_committee: bool,
     pub(super) stop: StopHandle,
 }
@@ -95,7 +87,7 @@ impl PoolSync {
             }
             let peers = self.network.peers();
             track_connected_peers(&mut syncs, &peers);
-            self.start_due_steps(&mut syncs, &peers, &under_way, &mut turns);
+            self.start_due_steps(&mut syncs, &under_way, &mut turns);
         }
     }
 
@@ -103,7 +95,6 @@ impl PoolSync {
     fn start_due_steps(
         &self,
         syncs: &mut BTreeMap<PeerName, PeerSync>,
-        peers: &[PeerInfo],
         under_way: &RequestedIds,
         turns: &mut JoinSet<FinishedStep>,
     ) {
@@ -114,13 +105,7 @@ impl PoolSync {
         due.sort_by_key(|(_, sync)| sync.next);
         let has_room = self.intake.pool.has_capacity_for(PIECE_BYTES);
         for (peer, sync) in due {
-            if sync.is_of_first_release {
-                let is_idle = peers.iter().any(|info| info.name == *peer && info.queued == 0);
-                if is_idle {
-                    sync.advance(&self.push_to_legacy_peer(*peer, sync.cursor), now);
-                    sync.next = sync.next.min(now + TICK);
-                }
-            } else if has_room && quick_turns < TURNS && turns.len() < ALL_TURNS {
+            if has_room && quick_turns < TURNS && turns.len() < ALL_TURNS {
                 quick_turns += 1;
                 sync.asked_at = Some(now);
                 let step = SyncStep {
@@ -153,39 +138,10 @@ impl PoolSync {
                 bytes += next.len();
                 batch.push(next);
             }
+            let message = (self.encode)(batch);
             for peer in self.network.peers() {
-                (self.send)(peer.name, batch.clone());
+                self.network.send(peer.name, Class::Transaction, message.clone());
             }
         }
     }
-
-    /// Pushes the next locally submitted transactions to a peer that runs Synod's first release, which cannot
-    /// request them itself.
-    fn push_to_legacy_peer(&self, peer: PeerName, after: u64) -> SyncStepResult {
-        let pool = &self.intake.pool;
-        let batches = legacy_push_batches(&pool.lock(), after, pool.clock.wall(), BATCH_BYTES);
-        let mut cursor = after;
-        let mut sent = 0;
-        for (last, batch) in &batches {
-            if !(self.send)(peer, batch.clone()) {
-                break;
-            }
-            cursor = *last;
-            sent += batch.len();
-        }
-        // The peer sends no acknowledgement, so transactions that stay pending are resent at growing
-        // intervals.
-        SyncStepResult { cursor, fetched: sent, admitted: 0, reached_end: batches.is_empty() }
-    }
-}
-
-/// Returns a function that pushes transactions by gossip. Proof-of-work networks use it for peers that run
-/// Synod's first release, which cannot request transactions themselves.
-pub(super) fn gossip_sender(network: Network) -> SendBatch {
-    Box::new(move |_, batch| network.gossip(Topic::Transactions, codec::encode(&batch).into()).is_ok())
-}
-
-/// Returns a function that pushes transactions in direct messages, as used on networks with a committee.
-pub(super) fn direct_sender(network: Network, encode: super::EncodeBatch) -> SendBatch {
-    Box::new(move |peer, batch| network.send(peer, Class::Transaction, encode(batch)))
 }

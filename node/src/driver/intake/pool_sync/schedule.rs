@@ -28,15 +28,11 @@ pub(super) struct PeerSync {
     /// The age of the connection when it was last checked. A smaller age later on means that the peer has
     /// reconnected.
     connected_for: Duration,
-    /// True if the peer runs the first release, which does not support mempool requests.
-    pub(super) is_of_first_release: bool,
     /// The start of the step in flight, if there is one.
     pub(super) asked_at: Option<Instant>,
     /// The part of the last page of IDs that has not been dealt with yet.
     pub(super) unread: Option<IdPage>,
-    /// The sync cursor: the arrival sequence number up to which the peer's mempool has been read. A peer that
-    /// runs Synod's first release has transactions pushed to it instead, and the cursor then refers to this
-    /// node's mempool.
+    /// The sync cursor: the arrival sequence number up to which the peer's mempool has been read.
     pub(super) cursor: u64,
     pub(super) next: Instant,
     pub(super) round_ends: Instant,
@@ -52,7 +48,6 @@ impl PeerSync {
     pub(super) fn new(connected_for: Duration, now: Instant) -> Self {
         Self {
             connected_for,
-            is_of_first_release: false,
             asked_at: None,
             unread: None,
             cursor: 0,
@@ -114,9 +109,6 @@ pub(super) fn finish_step(sync: &mut PeerSync, turn: Result<(SyncStepResult, IdP
                 sync.next = sync.next.max(now + (PAUSE_PER_POLL * duration).min(REST));
             }
             sync.unread = listing.remainder(&turn);
-        }
-        Err(RequestError::Unsupported) => {
-            *sync = PeerSync { is_of_first_release: true, ..PeerSync::new(sync.connected_for, now) };
         }
         Err(_) => sync.next = now + REST,
     }

@@ -4,7 +4,7 @@ use alloy_primitives::Bytes;
 use synod_types::{TransactionId, UnixMillis, codec};
 
 use super::messages::{ASKED, IdPage, LISTED, MempoolRequest, PIECE_BYTES, TransactionPiece};
-use crate::mempool::{Listed, Origin, Pool};
+use crate::mempool::{Listed, Pool};
 use crate::network::REQUEST_LIMIT;
 
 /// The size of a page while this node has a long download. On a slow link, full pages for several peers would delay
@@ -52,38 +52,4 @@ fn requested_transactions(pool: &Pool, ids: &[TransactionId]) -> TransactionPiec
         done += 1;
     }
     TransactionPiece { transactions, done }
-}
-
-/// Builds batches of locally submitted transactions for a peer that runs Synod's first release, which cannot
-/// request them itself. Takes up to `PIECE_BYTES` of the transactions whose arrival sequence number is above
-/// `after`. Each batch is paired with its last sequence number.
-pub(super) fn legacy_push_batches(
-    pool: &Pool,
-    after: u64,
-    now: UnixMillis,
-    batch_bytes: usize,
-) -> Vec<(u64, Vec<Bytes>)> {
-    let mut batches = Vec::<(u64, Vec<Bytes>)>::new();
-    let mut total = 0;
-    let mut room = 0;
-    let old = pool.arrivals(after).take_while(|(_, listed)| is_past_grace_period(listed, now));
-    for (place, listed) in old.filter(|(_, listed)| listed.origin == Origin::Local) {
-        total += listed.bytes;
-        if total > PIECE_BYTES {
-            break;
-        }
-        let bytes = Bytes::from(listed.transaction.transaction().to_bytes());
-        match batches.last_mut() {
-            Some((last, batch)) if listed.bytes <= room => {
-                room -= listed.bytes;
-                *last = place;
-                batch.push(bytes);
-            }
-            _ => {
-                room = batch_bytes.saturating_sub(listed.bytes);
-                batches.push((place, vec![bytes]));
-            }
-        }
-    }
-    batches
 }

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use alloy_primitives::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use synod_types::{Gas, Transaction, UnixMillis, codec};
+use synod_types::{Transaction, UnixMillis, codec};
 
 use super::messages::{ANSWER_LIMIT, ASKED, IdPage, LISTED, MempoolRequest, PIECE_BYTES, TransactionPiece};
 use super::schedule::{LONGEST_ROUND, PAUSE, PeerSync, ROUND, finish_step};
-use super::serving::{GRACE_MS, LISTED_WHILE_DOWNLOADING, answer, legacy_push_batches, list};
+use super::serving::{GRACE_MS, LISTED_WHILE_DOWNLOADING, answer, list};
 use super::step::{RequestedIds, SyncStepResult};
 use crate::mempool::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
 use crate::mempool::{Origin, Pool, PoolLimits};
@@ -127,7 +127,6 @@ fn a_new_transaction_is_listed_only_after_the_gossip_delay() {
     let there = pool_with(1, 0);
     assert_eq!(list(&there, 0, NOW, LISTED).entries, []);
     assert_eq!(list(&there, 0, LATER, LISTED).entries.len(), 1);
-    assert!(legacy_push_batches(&there, 0, NOW, 60_000).is_empty());
     assert!(answer(&there, b"no question", LATER, false).is_none());
 }
 
@@ -146,33 +145,6 @@ fn a_response_that_does_not_match_the_request_is_rejected() {
     for (transactions, done) in [(0, 0), (2, 1), (0, 3), (0, u32::MAX)] {
         assert_eq!(of_piece(transactions, done), None);
     }
-}
-
-/// A peer that runs Synod's first release cannot request transactions. Locally submitted ones are
-/// therefore pushed to it in arrival order, at most `PIECE_BYTES` at a time.
-#[test]
-fn local_transactions_are_pushed_in_pieces_to_peers_of_the_first_release() {
-    let here = pool_with(60, 50_000);
-    let mut after = 0;
-    let mut sent = 0;
-    loop {
-        let batches = legacy_push_batches(&here, after, LATER, 120_000);
-        let Some((last, _)) = batches.last() else { break };
-        let bytes: Vec<usize> =
-            batches.iter().map(|(_, batch)| batch.iter().map(|encoded| encoded.len()).sum()).collect();
-        assert!(bytes.iter().sum::<usize>() <= PIECE_BYTES && bytes.iter().all(|bytes| *bytes <= 120_000));
-        sent += batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
-        assert!(*last > after);
-        after = *last;
-    }
-    assert_eq!(sent, 60);
-    let foreign = Terms { gas: Gas(21_000).0, ..Terms::default() };
-    let mut pool = pool(PoolLimits::default());
-    pool.insert(verified(&foreign), Origin::Network, NOW, &Accounts::funded()).unwrap();
-    assert!(
-        super::legacy_push_batches(&pool, 0, LATER, 60_000).is_empty(),
-        "the nodes where they were submitted send them"
-    );
 }
 
 #[test]
