@@ -129,10 +129,7 @@ impl CurrentCommittee {
     pub(crate) fn rules(&self, only: Option<Address>) -> Outcome<RulesView> {
         match self.session.node.rules(only, None) {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
-                let message =
-                    format!("the release of the node at {} cannot change rules", self.session.node.url());
-                Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
-                    .hint("update synod on that machine, restart the node, and try again"))
+                Err(self.session.node.old_release_failure())
             }
             rules => rules.map_err(Failure::from),
         }

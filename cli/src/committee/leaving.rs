@@ -47,11 +47,7 @@ impl LeavingNodes {
         change: &mut CommitteeChange,
         what: &mut String,
     ) -> Outcome<()> {
-        let rules = match current.rules(Some(COMMITTEE_ADDRESS)) {
-            // A release without rules has no closed networks.
-            Err(failure) if failure.code() == codes::OLD_RELEASE => return Ok(()),
-            rules => rules?,
-        };
+        let rules = current.rules(Some(COMMITTEE_ADDRESS))?;
         if !rules.settings.closed {
             return Ok(());
         }

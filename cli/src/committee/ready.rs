@@ -68,9 +68,7 @@ pub(crate) fn check_members_ready(
     let is_switch = change.ordering != present.ordering;
     // Retry briefly, because a node that has just started or received a new key may be ready in a moment.
     let readiness = loop {
-        let Some(readiness) = query_readiness_if_supported(context, current, is_switch)? else {
-            return Ok(());
-        };
+        let readiness = query_readiness(context, current)?;
         let next = NextCommittee { readiness: &readiness, present, change, model };
         let may_improve = next.joining_members().any(|member| next.reason_not_ready(member).is_some())
             || (is_binding && next.quorum_problem()?.is_some());
@@ -151,10 +149,7 @@ pub(crate) fn joining_member_entry(
     name: &str,
     key: PublicKey,
 ) -> Outcome<Member> {
-    let candidates = match query_readiness(context, current) {
-        Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => Vec::new(),
-        response => response?.candidates,
-    };
+    let candidates = query_readiness(context, current)?.candidates;
     let reported = candidates.iter().filter(|node| node.key == key).filter_map(|node| node.incarnation).max();
     let in_local_folder = || {
         let folder = folder_of_node(context, name).ok()?;
@@ -171,7 +166,7 @@ pub(crate) fn joining_member_entry(
     Ok(Member { name: name.to_owned(), key, incarnation: reported.or_else(in_local_folder).unwrap_or(0) })
 }
 
-fn query_readiness(context: &Context, current: &CurrentCommittee) -> Result<ReadinessView, CallError> {
+fn query_readiness(context: &Context, current: &CurrentCommittee) -> Outcome<ReadinessView> {
     let _progress = context.output.progress("querying the members");
     let node = &current.session.node;
     let until = Instant::now() + 3 * TIMEOUT;
@@ -182,28 +177,11 @@ fn query_readiness(context: &Context, current: &CurrentCommittee) -> Result<Read
         std::thread::sleep(PAUSE);
         response = node.readiness();
     }
-    response
-}
-
-/// Asks the node whether each validator is ready for a committee change. If the node's release is too old for
-/// this query, returns `None`, or fails if the change switches the consensus protocol (`is_switch`).
-fn query_readiness_if_supported(
-    context: &Context,
-    current: &CurrentCommittee,
-    is_switch: bool,
-) -> Outcome<Option<ReadinessView>> {
-    let node = &current.session.node;
-    match query_readiness(context, current) {
-        Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound && !is_switch => {
-            context.output.warning("this node's release cannot check whether enough members are online");
-            Ok(None)
-        }
+    match response {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
-            let message = format!("the release of the node at {} cannot change the ordering", node.url());
-            Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
-                .hint("update synod on that machine, restart the node, and try again"))
+            Err(node.old_release_failure())
         }
-        response => Ok(Some(response?)),
+        response => Ok(response?),
     }
 }
 
@@ -296,7 +274,7 @@ impl NextCommittee<'_> {
             }
             None => self.candidate(member).ok()?.incarnation.is_none().then(|| {
                 format!(
-                    "the incarnation of {name} is unknown, because its node or the queried node runs \
+                    "the incarnation of {name} is unknown, because its vote journal was written by \
                      an older release; if it does not vote afterwards, it needs `synod validator \
                      rejoin {name}`",
                     name = shell_quote(&member.name)
@@ -316,8 +294,9 @@ impl NextCommittee<'_> {
                 Ok(candidate) => candidate.height,
                 Err(problem) => return Some(format!("{name} joins with this change, and {problem}")),
             },
-            // An older release cannot report its readiness. It is connected, so assume that it is ready.
-            Some(report) if report.answer == MemberAnswer::OldRelease => return None,
+            Some(report) if report.answer == MemberAnswer::OldRelease => {
+                return Some(format!("{name} runs a release before 0.8.0, and must be upgraded"));
+            }
             Some(report) if report.answer != MemberAnswer::Answered => {
                 return Some(format!("{name} does not respond"));
             }

@@ -9,7 +9,6 @@ use synod_api::codes;
 use synod_api::types::{BlockReference, CallRequest, CallView, HaltKind, TransactionStatus};
 use synod_node::mempool::Rejection;
 use synod_types::{Address, ForkName, Gas, TransactionId, U256};
-use synod_vm::Halt;
 use synod_vm::fork::Fork;
 
 use super::payment::Payment;
@@ -87,7 +86,7 @@ impl DryRun<'_> {
         // The mempool rejects only direct deployments, so a call to a factory can still be forced.
         if let Some(sender) = request.from
             && request.to.is_none()
-            && is_forbidden_deployment(&view)
+            && view.halt == Some(HaltKind::MayNotDeploy)
         {
             return Err(local_refusal_failure(&(&Rejection::MayNotDeploy(sender)).into()));
         }
@@ -148,14 +147,6 @@ impl DryRun<'_> {
         let cap = self.session.node.fees()?.transaction_gas;
         let most = cap.unwrap_or(head.commitment.gas_limit).0.max(gas);
         Ok(gas.saturating_add(gas / 5).min(most).max(TRANSFER_GAS))
-    }
-}
-
-fn is_forbidden_deployment(view: &CallView) -> bool {
-    match view.halt {
-        Some(halt) => halt == HaltKind::MayNotDeploy,
-        // Older nodes send only the reason's text.
-        None => view.reason == Some(Halt::MayNotDeploy.to_string()),
     }
 }
 
@@ -269,7 +260,7 @@ pub(crate) fn require_successful_simulation(
     let trial = DryRun { context, session, book: &book, abi: None, force };
     let request =
         CallRequest { gas_limit: Some(transaction.gas_limit.0), ..call_request_for_transaction(transaction) };
-    query_with_nonce_if_supported(request, |request| trial.simulate(&request)).map(drop)
+    trial.simulate(&request).map(drop)
 }
 
 /// Raises the gas limit of a replacement transaction if it needs more gas on the current state.
@@ -289,9 +280,7 @@ pub(crate) fn raise_gas_limit_if_needed(
     if is_contract_call_or_creation(session, transaction)? {
         let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
         let trial = DryRun { context, session, book: &book, abi: None, force };
-        let needed = query_with_nonce_if_supported(call_request_for_transaction(transaction), |request| {
-            trial.estimate_gas_limit(request, fees)
-        })?;
+        let needed = trial.estimate_gas_limit(call_request_for_transaction(transaction), fees)?;
         transaction.gas_limit = transaction.gas_limit.max(Gas(needed));
     }
     Ok(())
@@ -312,18 +301,6 @@ fn call_request_for_transaction(transaction: &Unsigned) -> CallRequest {
         data: transaction.data.clone(),
         nonce: Some(transaction.nonce),
         ..CallRequest::default()
-    }
-}
-
-/// Sends the simulation request with its nonce, and retries without the nonce if an older node rejects that
-/// field.
-fn query_with_nonce_if_supported<T>(
-    call: CallRequest,
-    ask: impl Fn(CallRequest) -> Outcome<T>,
-) -> Outcome<T> {
-    match ask(call.clone()) {
-        Err(failure) if failure.code() == codes::MALFORMED => ask(CallRequest { nonce: None, ..call }),
-        asked => asked,
     }
 }
 

@@ -339,8 +339,6 @@ fn answer(request: &Value, shared: &Shared) -> Answer {
             transaction_gas: None,
             height: Height(state.height),
         }),
-        // As in the second release, it lists only transactions.
-        "synod_history" if params.get(3).is_some() => return Answer::Error("malformed"),
         "synod_history" => serde_json::to_value(HistoryPage {
             items: state.history(parse_address(&text(0)).unwrap()),
             next_cursor: None,

@@ -1,23 +1,17 @@
 //! Fetches proofs from a node.
-//!
-//! If the node does not support `synod_inclusion` or `synod_epochs`, equivalent proofs are assembled from its
-//! other RPC methods. Assembled proofs are verified in the same way as fetched proofs.
 
 use std::ops::Range;
 
 use serde_json::json;
 use synod_api::types::{
-    BlockReference, BlockTransactions, BlockView, ErrorCode, HeaderView, InclusionView, LogView, ProofView,
-    ReceiptView, TransactionStatusView,
+    BlockReference, BlockTransactions, BlockView, ErrorCode, HeaderView, InclusionView, ProofView,
 };
 use synod_consensus_core::committee::succession::follow_all;
 use synod_consensus_core::committee::{Certificate, Succession};
-use synod_types::{
-    Address, Block, Bytes, Commitment, Epoch, Header, Height, Log, Receipt, Transaction, TransactionId,
-};
+use synod_types::{Address, Block, Bytes, Commitment, Epoch, Header, Height, Transaction, TransactionId};
 
 use super::proofs::{self, Excerpt, PaymentProof};
-use super::{Check, Checked, Fault, epoch_record, missing_proof_failure, refuted, unproven};
+use super::{Check, Checked, Fault, missing_proof_failure, refuted, unproven};
 use crate::failure::Outcome;
 use crate::node::{CallError, Node};
 
@@ -133,16 +127,7 @@ impl Node {
     /// The result may cover only the start of the range, but is never empty.
     pub(super) fn fetch_epoch_end_proofs(&self, epochs: Range<Epoch>) -> Result<Vec<Succession>, Fault> {
         let count = EPOCHS.min(epochs.end.0 - epochs.start.0);
-        let all: Vec<Bytes> = match self.call("synod_epochs", json!([epochs.start.0, count])) {
-            Err(error) if is_unsupported_request(&error) => {
-                let proof = self.proof(Address::ZERO)?;
-                if let Some(end) = self.epoch_end_proof_at_tip(&proof, epochs.start)? {
-                    return Ok(vec![end]);
-                }
-                proof.epochs
-            }
-            all => all?,
-        };
+        let all: Vec<Bytes> = self.call("synod_epochs", json!([epochs.start.0, count]))?;
         let mut ends: Vec<_> = all
             .iter()
             .map(|bytes| Succession::from_bytes(bytes).map_err(refuted))
@@ -154,49 +139,15 @@ impl Node {
         Ok(ends)
     }
 
-    /// Builds the proof of the committee change at the end of `epoch`, if the account proof `proof` is for
-    /// that epoch's last block. The client must build it here because a node includes a committee change in
-    /// account proofs only after the next epoch has a block.
-    fn epoch_end_proof_at_tip(&self, proof: &ProofView, epoch: Epoch) -> Result<Option<Succession>, Fault> {
-        let certificate = decode_certificate(proof.certificate.as_ref())?;
-        if certificate.statement.position.epoch != epoch {
-            return Ok(None);
-        }
-        let block = proofs::account(proof).map_err(refuted)?;
-        let next = epoch_record(&self.validators()?).filter(|next| next.base == proof.height);
-        Ok(next.map(|next| Succession {
-            header: block.header,
-            commitment: block.commitment,
-            certificate,
-            next,
-        }))
-    }
-
     pub(super) fn account_proof(&self, address: Address) -> Result<ProofView, CallError> {
-        match self.call("synod_proof", json!([address, false])) {
-            Err(error) if is_unsupported_request(&error) => self.proof(address),
-            proof => proof,
-        }
+        self.call("synod_proof", json!([address, false]))
     }
 
     fn fetch_inclusion_proof(&self, height: Height, indexes: &[u32]) -> Result<InclusionView, Fault> {
-        match self.call("synod_inclusion", json!([height, indexes])) {
-            Err(error) if is_unsupported_request(&error) => {}
-            view => return view.map_err(Fault::Call),
-        }
-        let block = block_from_view(&self.block(BlockReference::Height(height), true)?)?;
-        let ids = if indexes.is_empty() {
-            Vec::new()
-        } else {
-            block
-                .transactions
-                .iter()
-                .map(|transaction| transaction.id(self.checks.trust.genesis_hash))
-                .collect()
-        };
-        let receipts: Option<Vec<_>> = self.transactions(&ids)?.into_iter().map(receipt_from_view).collect();
-        let receipts = receipts.ok_or_else(|| unproven("the node lacks a receipt of the block"))?;
-        Ok(InclusionView::new(&block, &receipts, indexes.to_vec(), self.covering_certificate(height)?))
+        self.call("synod_inclusion", json!([height, indexes])).map_err(|error| match &error {
+            CallError::Refused(refusal) if refusal.code == ErrorCode::MethodNotFound => error.into(),
+            _ => Fault::Call(error),
+        })
     }
 
     fn covering_certificate(&self, height: Height) -> Result<Option<Bytes>, CallError> {
@@ -205,11 +156,6 @@ impl Node {
             view => Ok(Some(view?.certificate)),
         }
     }
-}
-
-/// Returns true if the error means that the node does not support the method or one of its parameters.
-fn is_unsupported_request(error: &CallError) -> bool {
-    matches!(error, CallError::Refused(refusal) if matches!(refusal.code, ErrorCode::MethodNotFound | ErrorCode::Malformed))
 }
 
 pub(super) fn decode_certificate(bytes: Option<&Bytes>) -> Result<Certificate, Fault> {
@@ -247,11 +193,4 @@ pub(super) fn block_from_view(view: &BlockView) -> Result<Block, Fault> {
     };
     block.check_body().map_err(|error| Fault::Refuted(format!("in its block {}, {error}", view.height)))?;
     Ok(block)
-}
-
-fn receipt_from_view(view: TransactionStatusView) -> Option<Receipt> {
-    let ReceiptView { succeeded, gas_used, effective_fee, created, output, logs, .. } = view.receipt?;
-    let logs =
-        logs.into_iter().map(|LogView { address, topics, data }| Log { address, topics, data }).collect();
-    Some(Receipt { transaction: view.id, succeeded, gas_used, effective_fee, created, output, logs })
 }

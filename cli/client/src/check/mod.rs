@@ -7,7 +7,7 @@
 //! - `committees` follows the committee changes from the genesis to the committee that signed a certificate.
 //! - `store` caches proven facts between commands.
 //! - [`proofs`] contains the checks that need no node.
-//! - `fetch` fetches proofs, including from nodes that run earlier releases.
+//! - `fetch` fetches proofs.
 //! - `reads` compares accounts, transactions, blocks and committees with their proofs.
 //!
 //! No certificate covers a pending transaction, or block 0 while the chain has no other blocks. A node that
@@ -28,7 +28,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 use synod_api::codes;
-use synod_api::types::{StatusView, WeakestView};
+use synod_api::types::{ErrorCode, StatusView, WeakestView};
 use synod_files::escape::escape_line;
 use synod_types::{Address, B256, Genesis, Height};
 
@@ -167,6 +167,14 @@ enum Fault {
 impl From<CallError> for Fault {
     fn from(error: CallError) -> Self {
         match error {
+            CallError::Refused(refusal)
+                if matches!(refusal.code, ErrorCode::MethodNotFound | ErrorCode::Malformed) =>
+            {
+                Self::Unproven(format!(
+                    "the node gives no proof ({}); if it runs a release before 0.8.0, it must be upgraded",
+                    refusal.code.as_str()
+                ))
+            }
             CallError::Refused(refusal) => {
                 Self::Unproven(format!("the node gives no proof ({})", refusal.code.as_str()))
             }

@@ -187,7 +187,7 @@ impl Node {
         self.call("synod_fees", json!([]))
     }
 
-    /// Calls `synod_history`. Nodes of earlier releases accept only the default `kinds`.
+    /// Calls `synod_history`.
     pub fn history(
         &self,
         address: Address,
@@ -200,6 +200,13 @@ impl Node {
             kinds => json!([format_address(&address), cursor, limit, kinds]),
         };
         self.call("synod_history", params)
+    }
+
+    /// Returns the failure for a node that rejects a request which release 0.8.0 understands.
+    pub fn old_release_failure(&self) -> Failure {
+        let message = format!("the node at {} runs a release before 0.8.0", self.url());
+        Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
+            .hint("update synod on that machine, restart the node, and try again")
     }
 
     /// Fetches an account proof with `synod_proof`.

@@ -37,10 +37,7 @@ pub(in crate::committee) fn review(
     change: &CommitteeChange,
     amended: Option<&Amended>,
 ) -> Outcome<Vec<String>> {
-    let rules = match current.rules(Some(COMMITTEE_ADDRESS)) {
-        Err(failure) if failure.code() == codes::OLD_RELEASE => return Ok(Vec::new()),
-        rules => rules?,
-    };
+    let rules = current.rules(Some(COMMITTEE_ADDRESS))?;
     let members = current.session.node.validators()?.members.into_iter();
     let leaving = members.filter(|old| change.members.iter().all(|member| member.key != old.key));
     let mut review = Review {
@@ -145,19 +142,14 @@ impl Amended {
         let is_listed = |follower: &FollowerView| {
             self.after.register.nodes.values().any(|(id, _)| *id == follower.peer_id)
         };
-        let change_status = |follower: &FollowerView| {
+        let mut lines = Vec::new();
+        for follower in followers.into_iter().filter(|follower| closes && !is_listed(follower)) {
             let id = follower.peer_id;
             let ip = escape_line(&follower.ip);
-            if closes && !is_listed(follower) {
-                return Some(format!(
-                    "the follower at {ip} will be cut off; to keep it: synod validator allow node NAME --peer {id}"
-                ));
-            }
-            follower.is_old.then(|| {
-                format!("the follower {id} at {ip} has an older release, and stops until it is updated")
-            })
-        };
-        let mut lines: Vec<String> = followers.into_iter().filter_map(change_status).collect();
+            lines.push(format!(
+                "the follower at {ip} will be cut off; to keep it: synod validator allow node NAME --peer {id}"
+            ));
+        }
         let open: Vec<_> = members.iter().copied().filter(|member| !member.has_tokens).collect();
         if closes && !open.is_empty() {
             lines.push(format!(

@@ -139,7 +139,7 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
 }
 
 #[test]
-fn a_node_that_lists_only_transactions_gives_a_warning_and_no_statement() {
+fn a_history_that_does_not_add_up_to_the_balance_gives_no_statement() {
     let node = FakeNode::start();
     let home = Home::connected_to(&node);
     let send = ["wallet", "send", "--from", "dev0", "--to", "dev1", "all", "--json"];
@@ -148,7 +148,7 @@ fn a_node_that_lists_only_transactions_gives_a_warning_and_no_statement() {
     assert_eq!(home.run(&send).json()["resumed"], true);
 
     let history = home.run(&["wallet", "history", "dev0"]);
-    assert!(history.stdout.contains("SYN  to dev1") && history.stderr.contains("may lack"), "{history:?}");
+    assert!(history.stdout.contains("SYN  to dev1"), "{history:?}");
     let statement = home.run(&["wallet", "history", "dev0", "--csv"]);
     assert!(statement.code == 6 && statement.stdout.is_empty(), "{statement:?}");
 }

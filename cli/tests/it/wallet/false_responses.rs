@@ -62,35 +62,29 @@ impl World {
             std::fs::remove_dir_all(self.file("wallet/proven")).ok();
             command();
         };
-        let mut done = BTreeSet::new();
-        for answer in [|call: &Call<'_>| call.forward(), respond_as_an_earlier_release] {
-            let fields = Arc::new(Mutex::new(BTreeSet::new()));
-            let seen = fields.clone();
+        let fields = Arc::new(Mutex::new(BTreeSet::new()));
+        let seen = fields.clone();
+        self.proxy.respond_with(move |call| {
+            let result = call.forward()?;
+            seen.lock()
+                .unwrap()
+                .extend(json_pointers(&result).into_iter().map(|field| (call.method.to_owned(), field)));
+            Ok(result)
+        });
+        run();
+        let fields = fields.lock().unwrap().clone();
+        for (method, field) in fields.into_iter().step_by(step) {
+            eprintln!("{method} {field}");
             self.proxy.respond_with(move |call| {
-                let result = answer(call)?;
-                seen.lock()
-                    .unwrap()
-                    .extend(json_pointers(&result).into_iter().map(|field| (call.method.to_owned(), field)));
+                let mut result = call.forward()?;
+                if call.method == method
+                    && let Some(value) = result.pointer_mut(&field)
+                {
+                    falsify_value(value);
+                }
                 Ok(result)
             });
             run();
-            let fields = fields.lock().unwrap().clone();
-            let is_new = |method_and_field: &(String, String)| {
-                done.insert(method_and_field.clone()) || method_and_field.0 == "synod_transaction"
-            };
-            for (method, field) in fields.into_iter().filter(is_new).step_by(step) {
-                eprintln!("{method} {field}");
-                self.proxy.respond_with(move |call| {
-                    let mut result = answer(call)?;
-                    if call.method == method
-                        && let Some(value) = result.pointer_mut(&field)
-                    {
-                        falsify_value(value);
-                    }
-                    Ok(result)
-                });
-                run();
-            }
         }
     }
 }
@@ -107,7 +101,7 @@ fn respond_as_an_earlier_release(call: &Call<'_>) -> Answer {
     match call.method {
         "synod_inclusion" | "synod_epochs" => refusal_with(ErrorCode::MethodNotFound),
         "synod_proof" if call.params.get(1).is_some() => refusal_with(ErrorCode::Malformed),
-        "synod_transaction" => call.forward_with_field("/block_time", Value::Null),
+        "synod_history" if call.params.get(3).is_some() => refusal_with(ErrorCode::Malformed),
         _ => call.forward(),
     }
 }
@@ -222,6 +216,11 @@ fn a_response_is_reported_as_proven_refuted_or_not_checked() {
     assert_eq!(world.run_via_proxy(&format!("{show} --checked")).error_code(5), "not_checked");
     assert_eq!(world.run_via_proxy(&(send_command("dev1") + " --timeout 1")).error_code(5), "still_pending");
     proxy.respond_with(respond_as_an_earlier_release);
+    let unproven = world.run_via_proxy(&format!("{show} --checked"));
+    assert_eq!(unproven.error_code(5), "not_checked");
+    assert!(unproven.stderr.contains("a release before 0.8.0"), "{unproven:?}");
+    assert_eq!(world.run_via_proxy("wallet history dev1").error_code(3), "old_release");
+    proxy.respond_with(|call| call.forward());
     assert_eq!(world.run_via_proxy(&send_command("dev1")).json()["checked"], true);
 
     let node = world.net.rpc(0);
@@ -544,7 +543,7 @@ fn false_responses_cannot_raise_a_fee_scale_a_token_amount_or_add_a_member() {
     std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},1 wei\n")).unwrap();
     assert_eq!(world.run_via_proxy(&format!("wallet pay {} --from dev0", world.file("list.csv"))).code, 0);
     // No block has this base fee yet, and none is of this epoch.
-    world.proxy.respond_with(respond_as_an_earlier_release);
+    world.proxy.respond_with(|call| call.forward());
     world.run_via_proxy("validator set base_fee_floor=500gwei").json();
     assert_eq!(world.run_directly(&send_command("dev1")).json()["warnings"], Value::Null);
 }

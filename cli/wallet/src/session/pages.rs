@@ -1,7 +1,4 @@
 //! Reads an account's history page by page, newest first.
-//!
-//! A node of an earlier release lists only transactions, and rejects requests for other kinds of entry. The
-//! reader then falls back to transactions, and [`Pages::has_all_entry_kinds`] returns false.
 
 use synod_api::types::{ErrorCode, HistoryKinds, HistoryPage};
 use synod_client::node::{CallError, Node};
@@ -18,13 +15,12 @@ pub struct Pages<'a> {
     kinds: HistoryKinds,
     cursor: Option<String>,
     has_ended: bool,
-    is_whole: bool,
 }
 
 impl<'a> Pages<'a> {
     /// Starts reading the history of `address` at `cursor`, or at the newest entry if there is no cursor.
     pub fn new(node: &'a Node, address: Address, kinds: HistoryKinds, cursor: Option<String>) -> Self {
-        Self { node, address, kinds, cursor, has_ended: false, is_whole: true }
+        Self { node, address, kinds, cursor, has_ended: false }
     }
 
     /// Fetches the next page, with at most `limit` entries. Returns `None` after the last page. An empty page
@@ -36,26 +32,19 @@ impl<'a> Pages<'a> {
         if self.has_ended {
             return Ok(None);
         }
-        let ask = |kinds| self.node.history(self.address, self.cursor.as_deref(), limit, kinds);
-        let page = match ask(self.kinds) {
+        let page = match self.node.history(self.address, self.cursor.as_deref(), limit, self.kinds) {
+            // Without a cursor, `kinds` is the only parameter that a node can find malformed.
             Err(CallError::Refused(refusal))
-                if refusal.code == ErrorCode::Malformed && self.kinds != HistoryKinds::Transactions =>
+                if refusal.code == ErrorCode::Malformed
+                    && self.cursor.is_none()
+                    && self.kinds != HistoryKinds::Transactions =>
             {
-                let page = ask(HistoryKinds::Transactions)?;
-                self.kinds = HistoryKinds::Transactions;
-                self.is_whole = false;
-                page
+                return Err(CallError::Denied(self.node.old_release_failure()));
             }
             page => page?,
         };
         self.has_ended = page.next_cursor.is_none() || page.next_cursor == self.cursor;
         self.cursor.clone_from(&page.next_cursor);
         Ok(Some(page))
-    }
-
-    /// Returns true if the pages so far include all requested kinds of entry, and false if an older node
-    /// listed only transactions.
-    pub fn has_all_entry_kinds(&self) -> bool {
-        self.is_whole
     }
 }

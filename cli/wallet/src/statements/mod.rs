@@ -31,9 +31,6 @@ use crate::text::{count, escape_and_truncate};
 use crate::tokens::Token;
 use crate::tokens::asset::Asset;
 
-/// The warning shown when an older node's history contains only transactions.
-pub const OF_AN_EARLIER_RELEASE: &str = "this node runs an earlier release, so the history may lack items: payments by contracts, rewards, \
-     the genesis, and tokens";
 const HEADER: [&str; 11] =
     ["time", "block", "id", "kind", "address", "name", "asset", "amount", "fee", "balance", "note"];
 /// The maximum number of times that an account's history is read for one statement. The read is repeated if
@@ -53,7 +50,6 @@ struct Counted<'a> {
     rest: I512,
     opening: I512,
     immature: U256,
-    is_whole: bool,
 }
 
 /// An account statement in CSV form, with warnings about data that may be missing.
@@ -76,7 +72,7 @@ pub fn make(
     book.load_all_notes(output);
     let mut counted = read_history(output, book, period)?;
     for _ in 1..ATTEMPTS {
-        if counted.is_whole && !counted.matches_balance() {
+        if !counted.matches_balance() {
             counted = read_history(output, book, period)?;
         }
     }
@@ -163,7 +159,7 @@ fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period)
     rows.reverse();
     let span = Span { heights, base: blocks.base };
     let immature = account.immature;
-    Ok(Counted { blocks, span, rows, tokens, rest, opening, immature, is_whole: pages.has_all_entry_kinds() })
+    Ok(Counted { blocks, span, rows, tokens, rest, opening, immature })
 }
 
 impl Counted<'_> {
@@ -182,7 +178,7 @@ impl Counted<'_> {
             Row::balance_row(Cause::Opening, first, None, opening),
             Row::balance_row(Cause::Closing, last, None, closing),
         ];
-        for token in if self.is_whole { Token::in_book_unchecked(book.session)? } else { Vec::new() } {
+        for token in Token::in_book_unchecked(book.session)? {
             self.tokens.entry(token.contract.address).or_insert(u64::MAX);
             book.add_token(token);
         }
@@ -219,12 +215,8 @@ impl Counted<'_> {
             .unwrap_or_default();
         let message =
             format!("the node's history does not add up to the balance{gap}, so there is no statement");
-        Failure::new(Exit::Verification, codes::HISTORY_INCOMPLETE, message).hint(if self.is_whole {
-            "query another node with --rpc"
-        } else {
-            "this node runs an earlier release, and lists only transactions: upgrade it, or query \
-                 another node with --rpc"
-        })
+        Failure::new(Exit::Verification, codes::HISTORY_INCOMPLETE, message)
+            .hint("query another node with --rpc")
     }
 
     fn remarks(&self) -> impl Iterator<Item = String> {
@@ -235,7 +227,6 @@ impl Counted<'_> {
                 format!("this node has pruned the blocks up to {base}, so the history begins there, with an opening balance")
             }),
             (!self.immature.is_zero()).then(|| format!("the current balance includes {immature} SYN of immature rewards")),
-            (!self.is_whole).then(|| format!("{OF_AN_EARLIER_RELEASE}; the rows do add up to the balance")),
         ];
         remarks.into_iter().flatten()
     }

@@ -373,8 +373,7 @@ pub fn number(output: &Bytes) -> Option<U256> {
 pub struct Holdings {
     /// The account's balances in the tokens that have a name in the wallet.
     pub known: Vec<(Token, U256)>,
-    /// The addresses of unnamed tokens found in the account's recent transfers. `None` if the node does not
-    /// list token transfers.
+    /// The addresses of unnamed tokens found in the account's recent transfers. `None` if the search failed.
     pub others: Option<Vec<Address>>,
     /// The error, if any, that interrupted the search of the account's history for tokens that are not saved
     /// in the wallet.
@@ -393,7 +392,7 @@ impl Holdings {
         let known =
             known.iter().zip(amounts).filter_map(|(token, amount)| Some((token.clone(), held(amount)?)));
         let search = || {
-            let Some(mut others) = recently_transferred_tokens(session, holder)? else { return Ok(None) };
+            let mut others = recently_transferred_tokens(session, holder)?;
             others.retain(|other| !addresses.contains(other));
             let amounts = balances(session, &others, holder, at)?;
             let others = others.into_iter().zip(amounts).filter(|(_, amount)| held(*amount).is_some());
@@ -405,9 +404,8 @@ impl Holdings {
     }
 }
 
-/// Returns the token contracts in an account's recent transfers, or `None` if the node does not list token
-/// transfers.
-fn recently_transferred_tokens(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
+/// Returns the token contracts in an account's recent transfers.
+fn recently_transferred_tokens(session: &Session, holder: Address) -> Outcome<Vec<Address>> {
     let mut tokens = BTreeSet::new();
     let mut cursor = None;
     for _ in 0..SEARCHED_PAGES {
@@ -423,23 +421,20 @@ fn recently_transferred_tokens(session: &Session, holder: Address) -> Outcome<Op
             break;
         }
     }
-    Ok(Some(tokens.into_iter().collect()))
+    Ok(tokens.into_iter().collect())
 }
 
 /// Finds the tokens by reading every recent transfer, because a node of release 0.8.0 cannot list distinct tokens.
-fn tokens_in_listed_transfers(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
+fn tokens_in_listed_transfers(session: &Session, holder: Address) -> Outcome<Vec<Address>> {
     let mut pages = Pages::new(&session.node, holder, HistoryKinds::Tokens, None);
     let mut tokens = BTreeSet::new();
     for _ in 0..SEARCHED_PAGES {
         let Some(page) = pages.next(PAGE)? else { break };
-        if !pages.has_all_entry_kinds() {
-            return Ok(None);
-        }
         tokens.extend(
             page.items.iter().filter(|item| item.kind == HistoryKind::Token).filter_map(|item| item.token),
         );
     }
-    Ok(Some(tokens.into_iter().collect()))
+    Ok(tokens.into_iter().collect())
 }
 
 fn call_request(to: Address, data: Bytes) -> CallRequest {

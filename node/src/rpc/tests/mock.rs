@@ -601,7 +601,7 @@ impl Backend for Mock {
     }
 
     fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
-        let head = self.whole_block(BlockReference::Latest)?;
+        let head = self.block_head(BlockReference::Latest)?;
         let parent = head.hash();
         let time = self.status().clock.max(head.time());
         let commitment = Commitment {

@@ -27,8 +27,8 @@ use crate::output::shell_quote;
 use crate::table::Mark;
 use crate::wallet::asset::Asset;
 use crate::wallet::pages::{PAGE, Pages};
+use crate::wallet::statements;
 use crate::wallet::statements::book::Book;
-use crate::wallet::statements::{self, OF_AN_EARLIER_RELEASE};
 
 /// List an account's payments, newest first, or export a CSV statement
 ///
@@ -76,7 +76,7 @@ struct AccountHistory {
     page: HistoryPage,
     /// The token transfers from the same history page.
     token_items: Vec<HistoryItem>,
-    /// False if the node runs an older release whose history contains only transactions.
+    /// Always true. Scripts may read the field.
     all_kinds: bool,
     /// The ids of third-party transactions that transferred zero tokens from or to the account, as address
     /// poisoning does.
@@ -121,7 +121,6 @@ impl History {
         warnings.extend(session.questions.warning().inspect(|warning| context.output.warning(warning)));
         let lines = lines::format_history(&book, &pending, &page.items)?;
         let token_items = page.items.extract_if(.., |item| item.token.is_some()).collect();
-        let all_kinds = pages.has_all_entry_kinds();
         let has_period = self.since.is_some() || self.until.is_some();
         let address = format_address(&address);
         context.output.result(&AccountHistory {
@@ -129,15 +128,12 @@ impl History {
             pending,
             page,
             token_items,
-            all_kinds,
+            all_kinds: true,
             unasked: book.unasked.iter().map(ToString::to_string).collect(),
             warnings,
             lines,
             has_period,
         });
-        if !all_kinds {
-            context.output.warning(OF_AN_EARLIER_RELEASE);
-        }
         Ok(())
     }
 
