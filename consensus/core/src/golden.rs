@@ -393,7 +393,7 @@ fn pow_lines() -> Vec<String> {
         NewHeader(*body.header())
     };
     let records = samples! { Record:
-        Condemned { block_hash }
+        InvalidBlock { block_hash }
     };
     let messages = lines("message of pow", messages, std::convert::identity);
     [messages, lines("record of pow", records, std::convert::identity)].concat()

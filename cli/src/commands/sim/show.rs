@@ -246,9 +246,9 @@ impl fmt::Display for StoryText<'_> {
             )?;
             for step in &act.steps {
                 write_with_hanging_indent(formatter, "\n", 0, &step.note)?;
-                number += usize::from(!step.told.is_empty());
+                number += usize::from(!step.narration.is_empty());
                 let mut first = format!("{number:>3}  ");
-                for paragraph in &step.told {
+                for paragraph in &step.narration {
                     write_with_hanging_indent(
                         formatter,
                         &std::mem::replace(&mut first, " ".repeat(5)),

@@ -3,7 +3,7 @@
 //!
 //! The tip moves only to a branch with strictly more work, so the first-seen branch wins a tie. To
 //! reorganise, the node rewinds to the fork point and appends the other branch. If the ledger rejects a
-//! block, that block and its descendants are marked invalid (*condemned*), and the heaviest remaining branch
+//! block, that block and its descendants are marked invalid, and the heaviest remaining branch
 //! is chosen. That may be the old branch, which is still in the block log. A reorganisation can have any
 //! depth, because `settled` is only informational (POW-14).
 //!
@@ -226,9 +226,9 @@ impl ProofOfWork {
         let Some(node) = self.tree.node(hash) else { return };
         let height = Height(node.height);
         let from = node.from;
-        self.condemned.insert(hash);
+        self.invalid_blocks.insert(hash);
         if !mutant!("gen-2-forget-condemned") {
-            cx.persist(Record::Condemned { block_hash: hash });
+            cx.persist(Record::InvalidBlock { block_hash: hash });
         }
         for removed in self.tree.remove_subtree(hash) {
             self.forget_block(removed);
@@ -236,6 +236,6 @@ impl ProofOfWork {
         if let Some(from) = from {
             self.accuse(from, Fault::InvalidBlock(hash), cx);
         }
-        cx.tell(Event::Condemned { block_hash: hash, height, reason });
+        cx.tell(Event::InvalidBlock { block_hash: hash, height, reason });
     }
 }

@@ -186,7 +186,7 @@ pub struct Limits {
     /// The maximum number of peers whose state is tracked.
     pub peers: usize,
     /// The maximum number of invalid block hashes that are remembered (POW-7).
-    pub condemned: usize,
+    pub invalid_blocks: usize,
     /// The time in milliseconds after which a request without a response may also be sent to another peer.
     pub request_timeout_ms: u64,
     /// The time in milliseconds after which a peer's requests are given up if nothing of a response arrives.
@@ -219,7 +219,7 @@ impl Default for Limits {
             requests_per_peer: 16,
             appends_in_flight: 16,
             peers: 256,
-            condemned: 1_024,
+            invalid_blocks: 1_024,
             request_timeout_ms: 2_000,
             stall_timeout_ms: 30_000,
             tip_interval_ms: 5_000,

@@ -70,8 +70,8 @@ impl ProofOfWork {
             return HeaderAdmission::Known;
         }
         // No amount of work makes a branch valid that contains an invalid block (POW-7).
-        if self.condemned.contains(hash) || self.condemned.contains(parent_hash) {
-            let invalid = if self.condemned.contains(hash) { hash } else { parent_hash };
+        if self.invalid_blocks.contains(hash) || self.invalid_blocks.contains(parent_hash) {
+            let invalid = if self.invalid_blocks.contains(hash) { hash } else { parent_hash };
             return self.reject_header(&received, Fault::OnInvalid(invalid), cx);
         }
         let Some(parent) = self.tree.parent_context(parent_hash) else { return HeaderAdmission::Orphan };
@@ -109,7 +109,7 @@ impl ProofOfWork {
     /// acceptable.
     fn buffer_future_header(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
         if mutant!("pow-3-future-is-invalid") {
-            self.condemned.insert(received.header.hash());
+            self.invalid_blocks.insert(received.header.hash());
             return HeaderAdmission::Refused;
         }
         self.orphans.insert_future(received);

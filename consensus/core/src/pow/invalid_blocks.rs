@@ -12,11 +12,11 @@ use super::messages::Record;
 /// Returns the journal records that are still needed after a restart. The driver may drop all other records,
 /// so that the journal does not grow without bound.
 pub fn live_records(records: Vec<Record>, limits: &Limits) -> Vec<Record> {
-    let mut condemned = InvalidBlocks::new(limits.condemned);
-    for Record::Condemned { block_hash } in records {
-        condemned.insert(block_hash);
+    let mut invalid_blocks = InvalidBlocks::new(limits.invalid_blocks);
+    for Record::InvalidBlock { block_hash } in records {
+        invalid_blocks.insert(block_hash);
     }
-    condemned.into_hashes().map(|block_hash| Record::Condemned { block_hash }).collect()
+    invalid_blocks.into_hashes().map(|block_hash| Record::InvalidBlock { block_hash }).collect()
 }
 
 /// A bounded set of invalid block hashes, which evicts the oldest entry first.
@@ -60,8 +60,8 @@ mod tests {
 
     #[test]
     fn pow_7_compaction_keeps_only_the_newest_records_without_duplicates() {
-        let record = |byte| Record::Condemned { block_hash: BlockHash(B256::repeat_byte(byte)) };
-        let limits = Limits { condemned: 3, ..Limits::default() };
+        let record = |byte| Record::InvalidBlock { block_hash: BlockHash(B256::repeat_byte(byte)) };
+        let limits = Limits { invalid_blocks: 3, ..Limits::default() };
         let live = live_records([1, 2, 2, 3, 4, 1, 5].map(record).to_vec(), &limits);
         assert_eq!(live, [4, 1, 5].map(record));
         assert_eq!(live_records(live.clone(), &limits), live);

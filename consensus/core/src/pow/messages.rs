@@ -85,7 +85,7 @@ pub enum Record {
     /// Records that a block with a valid header failed execution, so that it and its descendants stay
     /// rejected after a restart (POW-7). Such records cannot be used to fill the disk cheaply, because each
     /// requires a mined block.
-    Condemned {
+    InvalidBlock {
         /// The hash of the invalid block.
         block_hash: BlockHash,
     },
@@ -157,7 +157,7 @@ pub enum Event {
         depth: u64,
     },
     /// The ledger rejected a block that has a valid header.
-    Condemned {
+    InvalidBlock {
         /// The hash of the invalid block.
         block_hash: BlockHash,
         /// The height of the invalid block.

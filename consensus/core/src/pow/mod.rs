@@ -17,7 +17,7 @@
 //! - POW-5 [`sync`], [`downloads`]: headers are synced first. Bodies are fetched only for the heaviest branch.
 //! - POW-6 [`body`], [`bodies`]: if a body does not match its header, the sender is at fault, and the header
 //!   stays valid.
-//! - POW-7 [`chain`]: a block that the ledger rejects is marked invalid (*condemned*) together with its
+//! - POW-7 [`chain`]: a block that the ledger rejects is marked invalid together with its
 //!   descendants. A bounded number of these marks survive restarts.
 //! - POW-8 [`orphans`]: only a few orphan headers are kept, and their parents are requested only from their
 //!   sender.
@@ -112,7 +112,7 @@ pub struct History {
 pub struct ProofOfWork {
     config: Config,
     tree: HeaderTree,
-    condemned: InvalidBlocks,
+    invalid_blocks: InvalidBlocks,
     orphans: OrphanPool,
     peers: BTreeMap<Peer, PeerState>,
     bodies: BodyCache,
@@ -153,9 +153,9 @@ impl Protocol for ProofOfWork {
     }
 
     fn recover(config: Config, records: Vec<Record>, history: History, cx: &mut Cx<'_>) -> Self {
-        let mut condemned = InvalidBlocks::new(config.limits.condemned);
-        for Record::Condemned { block_hash } in records {
-            condemned.insert(block_hash);
+        let mut invalid_blocks = InvalidBlocks::new(config.limits.invalid_blocks);
+        for Record::InvalidBlock { block_hash } in records {
+            invalid_blocks.insert(block_hash);
         }
         let tree = HeaderTree::new(&config.rules, &history.chain, config.limits.recent_blocks);
         let tip = tree.tip();
@@ -164,7 +164,7 @@ impl Protocol for ProofOfWork {
             orphans: OrphanPool::new(config.limits.orphans, config.limits.orphans_per_peer),
             chain: ExecutionQueue::new(tip.height, config.rules.settled_depth),
             tree,
-            condemned,
+            invalid_blocks,
             peers: BTreeMap::new(),
             bodies: BodyCache::default(),
             downloads: BodyDownloads::default(),
@@ -273,7 +273,7 @@ impl ProofOfWork {
         for header in undone {
             let header = HashedHeader::new(*header);
             let is_new = !self.tree.contains(header.hash()) && self.tree.contains(header.parent());
-            if is_new && !self.condemned.contains(header.hash()) {
+            if is_new && !self.invalid_blocks.contains(header.hash()) {
                 self.tree.insert(header, None);
                 self.tree.mark_body_logged(header.hash());
             }

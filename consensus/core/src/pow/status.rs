@@ -65,8 +65,8 @@ impl ProofOfWork {
     }
 
     /// Whether the block is remembered as invalid.
-    pub fn is_condemned(&self, block_hash: BlockHash) -> bool {
-        self.condemned.contains(block_hash)
+    pub fn is_marked_invalid(&self, block_hash: BlockHash) -> bool {
+        self.invalid_blocks.contains(block_hash)
     }
 
     /// True while blocks are being executed, or are queued for execution, to bring the tip to the best
@@ -79,12 +79,12 @@ impl ProofOfWork {
     /// body requests.
     pub fn sizes(&self) -> [usize; 5] {
         let (nodes, side) = self.tree.total_and_side_counts();
-        [nodes, side, self.orphans.len(), self.condemned.len(), self.downloads.open_request_count()]
+        [nodes, side, self.orphans.len(), self.invalid_blocks.len(), self.downloads.open_request_count()]
     }
 
     pub(super) fn describe(&self) -> Status {
         let tip = self.tip();
-        let [_, side, orphans, condemned, requested] = self.sizes();
+        let [_, side, orphans, invalid_blocks, requested] = self.sizes();
         let clocks = self.compare_with_peer_clocks();
         Status {
             protocol: Self::NAME,
@@ -99,7 +99,7 @@ impl ProofOfWork {
                 ("caught_up_with_peers", self.count_peers_not_ahead().to_string()),
                 ("side_headers", side.to_string()),
                 ("orphans", orphans.to_string()),
-                ("condemned", condemned.to_string()),
+                ("condemned", invalid_blocks.to_string()),
                 ("bodies_requested", requested.to_string()),
                 ("mining", self.mining.is_on().to_string()),
                 ("clock_ahead_seconds", clocks.ahead_of_majority.to_string()),

@@ -13,7 +13,7 @@ use super::{BASE_TIMEOUT_MS, Envelope, Event, FaultOf, MessageOf, Packet, World}
 use crate::ledger::Complaint;
 use crate::swarm::Fault;
 use crate::trace::TraceKind;
-use crate::words::{Spoken as _, Words, committee_event, short};
+use crate::words::{DescribedMessage as _, Words, committee_event, short};
 use synod_consensus_core::committee::{
     CommitteeMessage as _, CommitteeProtocol as _, Event as ProtocolEvent, Job, MemberIndex, Outcome,
 };

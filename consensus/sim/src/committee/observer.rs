@@ -120,7 +120,7 @@ impl<C: Chain> World<C> {
         }
         let committee = &process.committee;
         let judge = self.judges.entry(committee.epoch()).or_default();
-        let broken = judge.said(replica.protocol(), &mut process.sent, to, message, committee);
+        let broken = judge.check_sent(replica.protocol(), &mut process.sent, to, message, committee);
         self.report_violations(at, broken);
     }
 
@@ -128,7 +128,7 @@ impl<C: Chain> World<C> {
     pub(super) fn check_received(&mut self, at: usize, message: &MessageOf<C>) {
         if self.processes[at].is_honest() {
             let committee = &self.processes[at].committee;
-            let broken = self.judges.entry(committee.epoch()).or_default().heard(message, committee);
+            let broken = self.judges.entry(committee.epoch()).or_default().check_received(message, committee);
             self.report_violations(at, broken);
         }
     }

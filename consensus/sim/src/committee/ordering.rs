@@ -9,7 +9,7 @@ use synod_types::Epoch;
 
 use crate::report::Subject;
 use crate::swarm::{Fault, Swarm};
-use crate::words::Spoken;
+use crate::words::DescribedMessage;
 use synod_consensus_core::committee::{
     Committee, CommitteeProtocol, Evidence, FaultModel, MemberIndex, Payload, Signer,
 };
@@ -20,7 +20,7 @@ use synod_consensus_core::random::Random;
 pub type Broken = Vec<(&'static str, String)>;
 
 /// A committee protocol that can run in the simulator.
-pub trait Simulated: CommitteeProtocol<Message: Spoken> + 'static {
+pub trait Simulated: CommitteeProtocol<Message: DescribedMessage> + 'static {
     /// The value that selects this protocol on the simulator's command line.
     const SUBJECT: Subject;
     /// The first view or ballot. Any later one means that the leader has changed.
@@ -73,7 +73,7 @@ pub trait Simulated: CommitteeProtocol<Message: Spoken> + 'static {
 /// Checks the messages that honest members send and receive.
 pub trait Judge<P: Simulated>: Default {
     /// Checks a message that an honest member sends, to one member or to all.
-    fn said(
+    fn check_sent(
         &mut self,
         machine: &P,
         sent: &mut P::Sent,
@@ -82,7 +82,7 @@ pub trait Judge<P: Simulated>: Default {
         committee: &Committee,
     ) -> Broken;
     /// Checks a valid message that an honest member received.
-    fn heard(&mut self, message: &P::Message, committee: &Committee) -> Broken;
+    fn check_received(&mut self, message: &P::Message, committee: &Committee) -> Broken;
     /// Returns the members that are proven to be Byzantine.
     fn named(&self) -> BTreeSet<MemberIndex>;
     /// Returns the number of pieces of evidence that failed verification.

@@ -160,7 +160,7 @@ pub struct Observed {
 }
 
 impl Judge<Agreement> for Observed {
-    fn said(
+    fn check_sent(
         &mut self,
         machine: &Agreement,
         sent: &mut Sent,
@@ -170,22 +170,22 @@ impl Judge<Agreement> for Observed {
     ) -> Broken {
         match (machine, message) {
             (Agreement::Pbft(machine), Message::Pbft(message)) => {
-                self.pbft.said(machine, &mut sent.pbft, to, message, committee)
+                self.pbft.check_sent(machine, &mut sent.pbft, to, message, committee)
             }
             (Agreement::Paxos(machine), Message::Paxos(message)) => {
-                self.paxos.said(machine, &mut sent.paxos, to, message, committee)
+                self.paxos.check_sent(machine, &mut sent.paxos, to, message, committee)
             }
             (Agreement::Zab(machine), Message::Zab(message)) => {
-                self.zab.said(machine, &mut sent.zab, to, message, committee)
+                self.zab.check_sent(machine, &mut sent.zab, to, message, committee)
             }
             (Agreement::FastPaxos(machine), Message::FastPaxos(message)) => {
-                self.fast_paxos.said(machine, &mut sent.fast_paxos, to, message, committee)
+                self.fast_paxos.check_sent(machine, &mut sent.fast_paxos, to, message, committee)
             }
             (Agreement::Bpcon(machine), Message::Bpcon(message)) => {
-                self.bpcon.said(machine, &mut sent.bpcon, to, message, committee)
+                self.bpcon.check_sent(machine, &mut sent.bpcon, to, message, committee)
             }
             (Agreement::EPaxos(machine), Message::EPaxos(message)) => {
-                self.epaxos.said(machine, &mut sent.epaxos, to, message, committee)
+                self.epaxos.check_sent(machine, &mut sent.epaxos, to, message, committee)
             }
             _ => vec![("A1", "a machine speaks another protocol than its own".to_owned())],
         }
@@ -193,7 +193,7 @@ impl Judge<Agreement> for Observed {
 
     /// Does nothing. Received messages are checked only to identify Byzantine members, and this simulation
     /// has none.
-    fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
+    fn check_received(&mut self, _: &Message, _: &Committee) -> Broken {
         Vec::new()
     }
 

@@ -65,7 +65,7 @@ impl<L: Ledger> World<'_, L> {
     fn check_bounds(&mut self, node: usize) {
         self.note_heavy_headers(node);
         let Some(replica) = &self.nodes[node].replica else { return };
-        let [kept, side, orphans, condemned, requested] = replica.protocol().sizes();
+        let [kept, side, orphans, invalid_blocks, requested] = replica.protocol().sizes();
         let limits = &self.config.limits;
         // Surplus side branches are removed only now and then, so there may be twice as many as the limit. Branches
         // with the tip's work are exempt, and stay until the next removal after they have fallen behind.
@@ -74,7 +74,7 @@ impl<L: Ledger> World<'_, L> {
             ("side headers", side, side_bound),
             ("headers in full", kept, side_bound + limits.recent_blocks as usize + 1),
             ("orphans", orphans, limits.orphans),
-            ("condemned blocks", condemned, limits.condemned),
+            ("condemned blocks", invalid_blocks, limits.invalid_blocks),
             ("requests", requested, limits.requests),
         ];
         if let Some((what, count, bound)) = bounds.into_iter().find(|(_, count, bound)| count > bound) {
@@ -142,10 +142,10 @@ impl<L: Ledger> World<'_, L> {
 
     /// Checks that a restarted node still remembers the last block that it marked invalid (A10).
     pub(super) fn check_invalid_mark_survived(&mut self, node: usize) {
-        let (Some(replica), Some(hash)) = (&self.nodes[node].replica, self.nodes[node].condemned) else {
+        let (Some(replica), Some(hash)) = (&self.nodes[node].replica, self.nodes[node].invalid_block) else {
             return;
         };
-        if !replica.protocol().is_condemned(hash) {
+        if !replica.protocol().is_marked_invalid(hash) {
             self.report_violation("A10", || format!("node {node} forgot that it had condemned block {hash}"));
         }
     }

@@ -9,7 +9,7 @@ use super::node::NodeInput;
 use super::{EPOCH_MS, Event, World, grind, recipient, short};
 use crate::ledger::{Ledger, Template};
 use crate::trace::TraceKind;
-use crate::words::{Spoken as _, mining_event};
+use crate::words::{DescribedMessage as _, mining_event};
 use synod_consensus_core::effects::Effect;
 use synod_consensus_core::pow::{Body, Event as ProtocolEvent, Fault, Job, Message, Outcome, ProofOfWork};
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
@@ -377,8 +377,8 @@ impl<L: Ledger> World<'_, L> {
                 self.nodes[node].owes_event = false;
                 self.count_coverage("settled reversed");
             }
-            ProtocolEvent::Condemned { block_hash, .. } => {
-                self.nodes[node].condemned = Some(*block_hash);
+            ProtocolEvent::InvalidBlock { block_hash, .. } => {
+                self.nodes[node].invalid_block = Some(*block_hash);
                 self.count_coverage("block condemned");
             }
         }

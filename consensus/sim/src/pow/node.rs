@@ -84,7 +84,7 @@ pub(super) struct Node<L> {
     /// not yet emitted the required warning event.
     pub(super) owes_event: bool,
     /// The last block that the node reported as invalid.
-    pub(super) condemned: Option<BlockHash>,
+    pub(super) invalid_block: Option<BlockHash>,
     /// The most side headers that the node has needed at once, for branches with at least its tip's work.
     pub(super) peak_heavy_headers: usize,
     /// True if the node's disk is full.
@@ -118,7 +118,7 @@ impl<L: Ledger> Node<L> {
             heaviest_announced: None,
             settled: 0,
             owes_event: false,
-            condemned: None,
+            invalid_block: None,
             peak_heavy_headers: 0,
             is_full: false,
             has_image: false,
@@ -158,7 +158,7 @@ impl<L: Ledger> Node<L> {
         self.journal.restore_image();
         self.ledger.restore_image();
         self.heaviest_announced = None;
-        self.condemned = None;
+        self.invalid_block = None;
     }
 
     /// True if the node is running and all its appended blocks are executed and durable.

@@ -52,7 +52,7 @@ pub(super) fn config<L>(setting: &Setting<'_, L>) -> Config {
         requests: 8,
         requests_per_peer: 4,
         recent_blocks: 12,
-        condemned: 16,
+        invalid_blocks: 16,
         ..Limits::default()
     };
     let rules =

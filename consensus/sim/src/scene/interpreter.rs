@@ -178,7 +178,7 @@ impl Interpreter {
         act.steps.push(Step {
             line: line.number,
             note: std::mem::take(&mut self.note).join(" "),
-            told: narration::narrate(&act.cast, &events, self.log.includes_housekeeping()),
+            narration: narration::narrate(&act.cast, &events, self.log.includes_housekeeping()),
             events,
             states: stage.states(),
             graph: stage.graph(),

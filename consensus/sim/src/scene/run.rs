@@ -108,7 +108,7 @@ impl Story {
             steps.push(Step {
                 line,
                 note,
-                told: paragraphs,
+                narration: paragraphs,
                 events,
                 states: states.clone(),
                 ..Step::default()

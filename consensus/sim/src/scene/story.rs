@@ -65,7 +65,8 @@ pub struct Step {
     /// Commentary to show before this step, such as the text of the script's `say` lines.
     pub note: String,
     /// The step's events, described in English sentences for the reader.
-    pub told: Vec<Paragraph>,
+    #[serde(rename = "told")]
+    pub narration: Vec<Paragraph>,
     /// The step's events, in order.
     pub events: Vec<Event>,
     /// Each member's state after the step.

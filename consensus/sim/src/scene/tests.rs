@@ -87,7 +87,7 @@ fn the_explanation_of_a_message_matches_the_events_that_caused_it() {
     ] {
         let (story, refusal) = play("", script, false);
         assert!(refusal.is_none(), "{script}");
-        let paragraphs = story.acts[0].steps.iter().flat_map(|step| &step.told);
+        let paragraphs = story.acts[0].steps.iter().flat_map(|step| &step.narration);
         let text = paragraphs.flat_map(|it| it.lines.clone()).collect::<Vec<_>>().join("\n");
         assert!(text.contains(right) && !text.contains(wrong), "{right}, and not {wrong}:\n{text}");
     }

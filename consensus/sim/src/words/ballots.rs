@@ -6,8 +6,8 @@ use synod_consensus_core::{fast_paxos, paxos};
 use synod_types::Slot;
 
 use super::{
-    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, payload, sync_status,
-    truncated_list,
+    DescribedMessage, Fact, Names, Words, Written, ask_payload, attestation, certificate, fact, payload,
+    sync_status, truncated_list,
 };
 
 fn of_ballot(name: &'static str, ballot: Ballot) -> Words {
@@ -43,7 +43,7 @@ fn chosen(slot: Slot, digest: Option<B256>, names: &mut Names) -> Words {
         .because("the receiver has missed this decision")
 }
 
-impl Spoken for paxos::Message {
+impl DescribedMessage for paxos::Message {
     fn words(&self, names: &mut Names) -> Words {
         let mut voted = |name, vote: &paxos::messages::Vote| {
             let payload = names.payload_name(vote.digest);
@@ -96,7 +96,7 @@ impl Written for paxos::Record {
     }
 }
 
-impl Spoken for fast_paxos::Message {
+impl DescribedMessage for fast_paxos::Message {
     fn words(&self, names: &mut Names) -> Words {
         let mut voted = |name, vote: &fast_paxos::messages::Vote| {
             Words::new(

@@ -5,8 +5,8 @@ use synod_consensus_core::epaxos::messages::{Command, Id, Kind, Phase, Value};
 use synod_consensus_core::epaxos::{Message, Record, Vector};
 
 use super::{
-    Fact, Names, Spoken, Vertex, Words, Written, ask_payload, attestation, certificate, fact, payload,
-    sync_status, truncated_list,
+    DescribedMessage, Fact, Names, Vertex, Words, Written, ask_payload, attestation, certificate, fact,
+    payload, sync_status, truncated_list,
 };
 
 fn instance(id: Id) -> String {
@@ -56,7 +56,7 @@ fn describe_instance_message(name: &'static str, id: Id, detail: &str, why: &'st
     }
 }
 
-impl Spoken for Message {
+impl DescribedMessage for Message {
     fn words(&self, names: &mut Names) -> Words {
         match self {
             Self::PreAccept { id, initial, .. } => describe_instance_message(

@@ -128,7 +128,7 @@ pub struct Vertex {
 }
 
 /// A protocol message that can be described in readable text.
-pub trait Spoken {
+pub trait DescribedMessage {
     /// Returns a readable description of the message.
     fn words(&self, names: &mut Names) -> Words;
 }
@@ -279,7 +279,7 @@ pub(crate) fn committee_event(event: &Event, names: &mut Names) -> String {
     }
 }
 
-impl Spoken for agreement::Message {
+impl DescribedMessage for agreement::Message {
     fn words(&self, names: &mut Names) -> Words {
         match self {
             Self::Pbft(message) => message.words(names),

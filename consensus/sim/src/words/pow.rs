@@ -2,13 +2,13 @@
 
 use synod_consensus_core::pow::{Body, Event, Message, Record};
 
-use super::{Fact, Names, Spoken, Words, Written, fact, truncated_list};
+use super::{DescribedMessage, Fact, Names, Words, Written, fact, truncated_list};
 
 fn block(body: &Body, names: &mut Names) -> String {
     format!("{} on {}", names.block_at(body.hash(), body.height()), names.block(body.header().parent()))
 }
 
-impl Spoken for Message {
+impl DescribedMessage for Message {
     fn words(&self, names: &mut Names) -> Words {
         match self {
             Self::AskTip => Words::new("ASK-TIP", ""),
@@ -35,7 +35,7 @@ impl Spoken for Message {
 
 impl Written for Record {
     fn fact(&self, names: &mut Names) -> Option<Fact> {
-        let Self::Condemned { block_hash } = self;
+        let Self::InvalidBlock { block_hash } = self;
         fact(format!("block {}", names.block(*block_hash)), "invalid")
     }
 }
@@ -50,7 +50,7 @@ pub(crate) fn mining_event(event: &Event, names: &mut Names) -> String {
         Event::SettledReversed { depth } => {
             format!("warns that settled blocks were among the {depth} undone")
         }
-        Event::Condemned { block_hash, height, reason } => {
+        Event::InvalidBlock { block_hash, height, reason } => {
             format!("condemns block {}: {reason}", names.block_at(*block_hash, *height))
         }
     }

@@ -5,8 +5,8 @@ use synod_consensus_core::views::messages::{Carried, Choice, Decision, NewView, 
 use synod_consensus_core::{bpcon, pbft};
 
 use super::{
-    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, payload, signers,
-    sync_status, truncated_list,
+    DescribedMessage, Fact, Names, Words, Written, ask_payload, attestation, certificate, fact, payload,
+    signers, sync_status, truncated_list,
 };
 
 fn choice(round: &str, choice: Choice, names: &mut Names) -> String {
@@ -47,7 +47,7 @@ fn voted(verb: &str, round: &str, choice: Choice, names: &mut Names) -> Option<F
     fact(format!("{verb} for slot {}", choice.slot), format!("{payload} in {round} {}", choice.view))
 }
 
-impl Spoken for pbft::Message {
+impl DescribedMessage for pbft::Message {
     fn words(&self, names: &mut Names) -> Words {
         match self {
             Self::PrePrepare { vote, .. } => Words::new("PRE-PREPARE", choice("view", vote.choice, names))
@@ -86,7 +86,7 @@ impl Written for pbft::Record {
     }
 }
 
-impl Spoken for bpcon::Message {
+impl DescribedMessage for bpcon::Message {
     fn words(&self, names: &mut Names) -> Words {
         match self {
             Self::PrePrepare { vote, .. } => Words::new("PRE-PREPARE", choice("ballot", vote.choice, names))

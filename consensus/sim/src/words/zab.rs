@@ -5,8 +5,8 @@ use synod_consensus_core::zab::{Message, Record, ZabEpoch};
 use synod_types::Slot;
 
 use super::{
-    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, payload, sync_status,
-    truncated_list,
+    DescribedMessage, Fact, Names, Words, Written, ask_payload, attestation, certificate, fact, payload,
+    sync_status, truncated_list,
 };
 
 fn entry(entry: &Entry, names: &mut Names) -> String {
@@ -20,7 +20,7 @@ fn up_to(name: &'static str, epoch: ZabEpoch, through: Slot) -> Words {
     }
 }
 
-impl Spoken for Message {
+impl DescribedMessage for Message {
     fn words(&self, names: &mut Names) -> Words {
         match self {
             Self::Vote(vote) => Words::new(

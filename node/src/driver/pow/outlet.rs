@@ -122,7 +122,7 @@ impl PowOutlet {
                     "the reorganisation exceeds the settled depth, so it undoes mature rewards"
                 );
             }
-            Event::Condemned { block_hash, height, reason } => {
+            Event::InvalidBlock { block_hash, height, reason } => {
                 tracing::error!(block = %block_hash, %height, reason, "a block has valid proof of work, but the ledger rejects it");
             }
         }

@@ -208,7 +208,7 @@ fn network_and_disk_decoders() -> Vec<Decoder> {
         transactions: vec![transfer.clone(), call],
     };
     let wrapped = ethereum().map(Transaction::Ethereum);
-    let records = [pow::Record::Condemned { block_hash: BlockHash(B256::repeat_byte(1)) }];
+    let records = [pow::Record::InvalidBlock { block_hash: BlockHash(B256::repeat_byte(1)) }];
     let empty = Proof { steps: Vec::new(), end: None };
     vec![
         Decoder::bytes(

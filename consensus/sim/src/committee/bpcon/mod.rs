@@ -92,7 +92,7 @@ pub struct Observed {
 }
 
 impl Judge<Bpcon> for Observed {
-    fn said(
+    fn check_sent(
         &mut self,
         machine: &Bpcon,
         sent: &mut Sent,
@@ -127,7 +127,7 @@ impl Judge<Bpcon> for Observed {
         }
     }
 
-    fn heard(&mut self, message: &Message, committee: &Committee) -> Broken {
+    fn check_received(&mut self, message: &Message, committee: &Committee) -> Broken {
         self.auditor.record_message(message, committee);
         if let Message::NewBallot(new_ballot) = message {
             check_new_ballot_proposals(new_ballot)

@@ -93,7 +93,7 @@ impl Observed {
 }
 
 impl Judge<EPaxos> for Observed {
-    fn said(
+    fn check_sent(
         &mut self,
         machine: &EPaxos,
         sent: &mut Sent,
@@ -150,7 +150,7 @@ impl Judge<EPaxos> for Observed {
         }
     }
 
-    fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
+    fn check_received(&mut self, _: &Message, _: &Committee) -> Broken {
         Vec::new()
     }
 

@@ -166,7 +166,7 @@ impl Observed {
 }
 
 impl Judge<FastPaxos> for Observed {
-    fn said(
+    fn check_sent(
         &mut self,
         machine: &FastPaxos,
         sent: &mut Sent,
@@ -220,7 +220,7 @@ impl Judge<FastPaxos> for Observed {
         }
     }
 
-    fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
+    fn check_received(&mut self, _: &Message, _: &Committee) -> Broken {
         Vec::new()
     }
 

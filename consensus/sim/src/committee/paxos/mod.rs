@@ -137,7 +137,7 @@ impl Observed {
 }
 
 impl Judge<Paxos> for Observed {
-    fn said(
+    fn check_sent(
         &mut self,
         machine: &Paxos,
         sent: &mut Sent,
@@ -207,7 +207,7 @@ impl Judge<Paxos> for Observed {
         }
     }
 
-    fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
+    fn check_received(&mut self, _: &Message, _: &Committee) -> Broken {
         Vec::new()
     }
 

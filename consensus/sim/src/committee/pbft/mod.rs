@@ -108,7 +108,7 @@ impl Observed {
 }
 
 impl Judge<Pbft> for Observed {
-    fn said(
+    fn check_sent(
         &mut self,
         machine: &Pbft,
         sent: &mut Sent,
@@ -151,7 +151,7 @@ impl Judge<Pbft> for Observed {
         broken
     }
 
-    fn heard(&mut self, message: &Message, committee: &Committee) -> Broken {
+    fn check_received(&mut self, message: &Message, committee: &Committee) -> Broken {
         self.auditor.record_message(message, committee);
         if let Message::NewView(new_view) = message { check_new_view_proposals(new_view) } else { Vec::new() }
     }

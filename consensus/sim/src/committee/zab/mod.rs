@@ -173,7 +173,7 @@ impl Observed {
 }
 
 impl Judge<Zab> for Observed {
-    fn said(
+    fn check_sent(
         &mut self,
         machine: &Zab,
         sent: &mut Sent,
@@ -230,7 +230,7 @@ impl Judge<Zab> for Observed {
         }
     }
 
-    fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
+    fn check_received(&mut self, _: &Message, _: &Committee) -> Broken {
         Vec::new()
     }
 

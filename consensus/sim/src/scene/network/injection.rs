@@ -5,7 +5,7 @@ use super::possible_moves::DUPLICATE_LIMIT;
 use super::{Host, InFlight, MessageOf, Network};
 use crate::scene::filter::{MessageFilter, WaitingMessage};
 use crate::scene::story::{Kind, Log};
-use crate::words::Spoken as _;
+use crate::words::DescribedMessage as _;
 
 /// The work of signing one message that a traitor could send, counted in inputs to a replica.
 const WORK_PER_TRAITOR_MESSAGE: usize = 10;

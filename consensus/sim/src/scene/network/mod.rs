@@ -24,7 +24,7 @@ use super::story::{Kind, Log, Ticket};
 use crate::journal::ModelJournal;
 use crate::pow::EPOCH_MS;
 use crate::words::{
-    Fact, Names, Spoken, Vertex, Written, calls_for_new_leader, is_housekeeping, restarts_handshake,
+    DescribedMessage, Fact, Names, Vertex, Written, calls_for_new_leader, is_housekeeping, restarts_handshake,
 };
 
 /// The maximum number of messages and timer events that the replicas may process in one step of a scripted
@@ -39,7 +39,7 @@ type MessageOf<H> = <<H as Host>::Ordering as Protocol>::Message;
 /// The environment in which consensus replicas run during a scripted scenario. It provides their mempools and
 /// ledgers.
 pub(super) trait Host: Sized {
-    type Ordering: Protocol<Message: Spoken, Record: Written>;
+    type Ordering: Protocol<Message: DescribedMessage, Record: Written>;
     /// The noun by which a scenario's text output refers to a participant, such as "member" or "miner".
     const MEMBER: &'static str;
     /// True if a scenario's text output should say what each idle replica is waiting for, as reported in the

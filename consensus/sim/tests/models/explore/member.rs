@@ -363,7 +363,8 @@ impl<P: Explored> Member<P> {
         // The votes show contradictions between members. This check looks only for contradictions of one
         // member.
         let mut judge = P::Judge::default();
-        let broken = judge.said(self.replica.protocol(), &mut self.sent, to, &message, &self.fixed.committee);
+        let broken =
+            judge.check_sent(self.replica.protocol(), &mut self.sent, to, &message, &self.fixed.committee);
         self.record.broken = self.record.broken.take().or(broken.into_iter().next().map(|(_, how)| how));
         if !P::is_left_out(&message) {
             outbox.push((to, message));
