@@ -150,7 +150,6 @@ impl Command {
 }
 
 /// Returns the parser of the command line, for the test that lists all commands and flags.
-#[doc(hidden)]
 pub fn command() -> clap::Command {
     Synod::command()
 }

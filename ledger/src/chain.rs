@@ -373,7 +373,6 @@ impl<H: BlockHistory> Ledger<H> {
     ///
     /// # Errors
     /// Fails if the block log fails. A failure of the index is reported through [`Options::on_index_failure`].
-    #[doc(hidden)]
     pub fn close_at_head(mut self) -> Result<(), H::Error> {
         // The index is derived from the log, so it must not hold a block that a power failure could still erase.
         self.commit()?;
@@ -656,7 +655,6 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Writes the queued blocks, and then no checkpoint until the ledger closes. A benchmark can then reach the
     /// worst moment for a crash.
-    #[doc(hidden)]
     pub fn suspend_checkpoints(&mut self) {
         self.writer = None;
         let never = Extent { blocks: usize::MAX, weight: usize::MAX };
@@ -664,7 +662,6 @@ impl<H: BlockHistory> Ledger<H> {
     }
 
     /// Returns true if the unwritten blocks weigh as much as a restart ever has to replay.
-    #[doc(hidden)]
     pub fn has_reached_max_replay_cost(&self) -> bool {
         let Some(stored) = self.index.as_ref().map(|index| index.checkpoint_state()) else { return true };
         let recent = self.recent.read().expect(UNPOISONED);

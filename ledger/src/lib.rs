@@ -70,11 +70,9 @@ pub use block_log::{BlockHistory, HistoryError, LoggedHistory, MemoryHistory};
 pub use call_at_block::{At, Bounds, CallError, Watched};
 pub use chain::{AppendError, Built, Extended, Ledger, Refused, RewindError, Rewound};
 pub use epochs::EpochEnd;
-#[doc(hidden)]
 pub use index::check::{check_accounts, check_tables, indexed_height, stored_account};
 pub use index::home::SimulatedIndex;
 pub use open::{Floor, IndexFound, OpenError, OpenReport, Options, Progress};
-#[doc(hidden)]
 pub use options::DiscardNotice;
 pub use prefetch::Prefetcher;
 pub use prove::AccountProof;

@@ -37,7 +37,6 @@ pub struct Options {
     /// startup, and can look up only recent transactions and receipts.
     pub index: Option<PathBuf>,
     /// A simulated disk that stores the index instead of the `index` directory.
-    #[doc(hidden)]
     pub simulated: Option<SimulatedIndex>,
     /// The cache size for accounts, storage slots, code, the state tree and decoded blocks, in bytes. Without an
     /// index, the whole state stays in memory.
@@ -57,7 +56,6 @@ pub struct Options {
     /// the ledger, and the next startup rebuilds the index (STO-5).
     pub on_index_failure: Alarm,
     /// The callback for an unusable index, which is called before the index is discarded and rebuilt.
-    #[doc(hidden)]
     pub on_discard: DiscardNotice,
     /// The callback that reports the progress of block replays, at startup and during deep rewinds.
     pub on_progress: Progress,
@@ -139,7 +137,6 @@ impl std::fmt::Debug for Progress {
 }
 
 /// A callback that receives the reason why stored index data is about to be discarded.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct DiscardNotice(Arc<dyn Fn(&Unusable) + Send + Sync>);
 

@@ -97,7 +97,6 @@ pub struct HistoryEntry {
 }
 
 /// The size of the state's cache, and the work of the account database since the ledger was opened.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct CacheStatus {
     /// The configured size of the cache, in bytes.
@@ -127,7 +126,6 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Returns the genesis document with its lazily computed block. Unlike a reader, it does not keep the ledger's
     /// files open.
-    #[doc(hidden)]
     pub fn beginning(&self) -> Arc<Beginning> {
         Arc::clone(&self.beginning)
     }
@@ -207,7 +205,6 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// Like [`Self::state_base`], for a caller that knows the block log's base and must not wait for the log's lock.
-    #[doc(hidden)]
     pub fn state_base_with(&self, log_base: Height) -> Height {
         let oldest = self.with_recent(Recent::oldest);
         self.index.as_ref().map_or(oldest, |index| index.state_base().max(log_base).min(oldest))
@@ -232,33 +229,28 @@ impl<H: BlockHistory> Reader<H> {
     ///
     /// # Errors
     /// Fails if the index cannot be read or written.
-    #[doc(hidden)]
     pub fn compact(&self) -> Result<(), StoreError> {
         while self.index.as_ref().map_or(Ok(false), |index| index.compact())? {}
         Ok(())
     }
 
     /// Returns the free disk space, in bytes, that a postponed table compaction is waiting for.
-    #[doc(hidden)]
     pub fn space_needed_for_compaction(&self) -> Option<u64> {
         self.index()?.postponed_merge_bytes()
     }
 
     /// Returns true if the account database still uses storage format 1, because the disk lacked the space to
     /// migrate it at startup.
-    #[doc(hidden)]
     pub fn has_old_account_format(&self) -> bool {
         self.index.as_ref().is_some_and(|index| index.checkpoint_state().has_unpacked_pages())
     }
 
     /// Returns the size of the state at the last checkpoint, in bytes.
-    #[doc(hidden)]
     pub fn state_bytes(&self) -> u64 {
         self.index().map_or(0, |index| index.checkpoint_state().live_bytes())
     }
 
     /// Returns the status of the state's cache. Without an index, all figures are zero.
-    #[doc(hidden)]
     pub fn cache_status(&self) -> CacheStatus {
         let Some(stored) = self.index().map(Index::checkpoint_state) else { return CacheStatus::default() };
         let counters = stored.counters();
@@ -309,7 +301,6 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// Like [`Self::base`], for a caller that knows the block log's base and must not wait for the log's lock.
-    #[doc(hidden)]
     pub fn base_with(&self, log_base: Height) -> Height {
         log_base.max(self.index.as_ref().map_or(Height(0), |index| index.receipts_base()))
     }

@@ -39,7 +39,6 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Reads every index table in full, and marks those that are damaged. The scan starts at table number
     /// `first` and wraps around. It stops early if `keep_running` returns false.
-    #[doc(hidden)]
     pub fn scrub_tables(&self, first: usize, keep_running: &dyn Fn() -> bool) {
         let Some(index) = self.index() else { return };
         let count = index.tables().count();

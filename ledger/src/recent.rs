@@ -108,7 +108,6 @@ impl Executed {
 
     /// Returns the number of transactions in the block, even if its state was loaded from a checkpoint. The result
     /// is 0 for the block of a snapshot at which the log begins, because the node never had that block's body.
-    #[doc(hidden)]
     pub fn transaction_count(&self) -> usize {
         self.transaction_count
     }

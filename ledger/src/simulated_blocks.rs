@@ -107,7 +107,6 @@ impl<H> Reader<H> {
     ///
     /// # Errors
     /// Fails in the same cases as [`simulate`].
-    #[doc(hidden)]
     pub fn simulate(
         &self,
         base: &Base<'_>,

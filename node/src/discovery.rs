@@ -29,7 +29,6 @@ pub fn read_book(folder: &Path, genesis: B256) -> AddressBook {
 ///
 /// # Errors
 /// Fails if the address book cannot be written.
-#[doc(hidden)]
 pub fn save_host_names(folder: &Path, invitation: &Invitation) -> std::io::Result<()> {
     if invitation.third_party_names().next().is_none() {
         return Ok(());

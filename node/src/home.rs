@@ -208,7 +208,6 @@ pub fn is_locked(folder: &Path) -> bool {
 ///
 /// # Errors
 /// Fails if the lock file exists, but cannot be read.
-#[doc(hidden)]
 pub fn running_instance(folder: &Path) -> std::io::Result<Option<String>> {
     let lock = match File::open(folder.join(LOCK_FILE)) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -232,13 +231,11 @@ fn is_held(lock: &File) -> bool {
 }
 
 /// Opens the data directory's lock file without locking it.
-#[doc(hidden)]
 pub fn open_lock(folder: &Path) -> std::io::Result<File> {
     OpenOptions::new().create(true).truncate(false).read(true).write(true).open(folder.join(LOCK_FILE))
 }
 
 /// Returns true if the data directory was deleted, moved or replaced after `lock` was opened.
-#[doc(hidden)]
 pub fn is_gone(folder: &Path, lock: &File) -> bool {
     match std::fs::metadata(folder.join(LOCK_FILE)) {
         Ok(there) => lock.metadata().is_ok_and(|own| (own.dev(), own.ino()) != (there.dev(), there.ino())),

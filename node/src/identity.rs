@@ -19,9 +19,7 @@ use synod_types::address::address_of;
 use synod_types::{Address, SecretKey};
 use zeroize::Zeroizing;
 
-#[doc(hidden)]
 pub use self::paths::KeyPaths;
-#[doc(hidden)]
 pub use self::rotation::{ValidatorFile, ValidatorFiles};
 use crate::files::{self, FileError};
 use crate::keyfile::{KeyFile, KeyFileError};
@@ -230,7 +228,6 @@ impl KeyPaths {
 
 /// Returns the account address of the key in a file, without needing the password. Returns `None` if the file
 /// does not exist.
-#[doc(hidden)]
 pub fn address_in(path: &Path) -> Result<Option<Address>, IdentityError> {
     Ok(read(path)?.map(|stored| match stored {
         Stored::Plain(key) => address_of(&key.public()),
@@ -259,14 +256,12 @@ fn unseal(file: &KeyFile, path: PathBuf, password: Option<&Password>) -> Result<
 
 /// Returns the temporary path to which a password change writes the re-encrypted key before it replaces the
 /// file at `path`.
-#[doc(hidden)]
 pub fn resealed_path(path: &Path) -> PathBuf {
     path.canonicalize().as_deref().unwrap_or(path).with_added_extension("resealed")
 }
 
 /// Decrypts the re-encrypted copy of `file` that an interrupted password change left next to `path`. Returns
 /// `None` if there is no such copy or the password does not match.
-#[doc(hidden)]
 pub fn open_resealed(path: &Path, file: &KeyFile, password: &Password) -> Option<SecretKey> {
     match read(&resealed_path(path)).ok()?? {
         Stored::Sealed(resealed) if resealed.address() == file.address() => resealed.open_with(password).ok(),

@@ -35,19 +35,15 @@ mod free_space;
 pub mod getwork;
 pub mod home;
 pub mod identity;
-#[doc(hidden)]
 pub mod lean_genesis;
 pub mod logging;
-#[doc(hidden)]
 pub mod port_mapping;
 pub mod rpc;
 pub mod run;
 mod serving;
-#[doc(hidden)]
 pub mod signals;
 mod tasks;
 pub mod test_controls;
-#[doc(hidden)]
 pub mod test_time;
 #[cfg(test)]
 mod testing;

@@ -91,7 +91,6 @@ pub fn run(config: Config, password: Option<Password>, log_file: Option<&Path>) 
 ///
 /// The thread also keeps the directory's lock file open. CLI commands find the process through that open
 /// file, even while the node restarts.
-#[doc(hidden)]
 pub fn exit_when_data_dir_disappears(folder: &Path) -> Result<(), RunError> {
     // If the lock file cannot be opened, the node's startup reports the error.
     let Ok(lock) = home::open_lock(folder) else { return Ok(()) };

@@ -75,7 +75,6 @@ const UNREAD_OF_ALL: usize = 4 * UNREAD;
 pub const INSTANCE_HEADER: &str = "synod-instance";
 
 /// The body of a failed probe for a caller without a valid token.
-#[doc(hidden)]
 pub const WITHHELD_REASON: &str = "not ready";
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -144,7 +143,6 @@ pub struct WebError {
 }
 
 /// Returns all URL paths that the server handles, for tests.
-#[doc(hidden)]
 pub fn routes() -> impl Iterator<Item = &'static str> {
     ["/metrics", "/health", "/ready"]
         .into_iter()

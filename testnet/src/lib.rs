@@ -35,7 +35,6 @@ pub mod ports;
 pub mod process;
 mod process_table;
 pub mod proxy;
-#[doc(hidden)]
 pub mod rival;
 pub mod simulation;
 pub mod snapshots;

@@ -246,7 +246,6 @@ fn random_bytes() -> Result<B256, TestnetError> {
 
 /// Derives a chain id from random bytes. The few highest valid ids are excluded, because MetaMask rejects
 /// them.
-#[doc(hidden)]
 pub fn random_chain_id(bytes: [u8; 8]) -> u64 {
     const HIGHEST: u64 = 4_503_599_627_370_476;
     u64::from_be_bytes(bytes) % (CHAIN_ID_LIMIT - 1) % HIGHEST + 1

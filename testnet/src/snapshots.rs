@@ -281,7 +281,6 @@ impl Testnet {
     ///
     /// # Errors
     /// Fails if the snapshot directory cannot be read.
-    #[doc(hidden)]
     pub fn snapshot_names(&self) -> Result<Vec<String>, TestnetError> {
         let folder = self.root().join(SNAPSHOTS);
         let failed = |source| file_error(&folder, source);

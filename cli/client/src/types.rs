@@ -3,9 +3,6 @@
 //! Under a committee, *settled* blocks are certified and final. Under proof of work no block is final, and `settled`
 //! only reports that a block has reached a configured depth.
 
-// Earlier releases also exported the types of the RPC methods that `Client` does not call.
-#[doc(hidden)]
-pub use synod_api::types::*;
 pub use synod_api::types::{
     AccessView, AccountView, BlockReference, BlockSummary, BlockTransactions, BlockView, CacheView,
     CommitmentView, Concern, ErrorCode, HeaderView, LinkView, LogView, LostReward, MempoolSummary,

@@ -25,7 +25,6 @@ pub mod ballots;
 pub mod bpcon;
 pub mod committee;
 #[cfg(feature = "mutants")]
-#[doc(hidden)]
 pub mod drills;
 pub mod effects;
 pub mod epaxos;

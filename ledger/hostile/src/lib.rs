@@ -13,7 +13,6 @@
 
 #![allow(clippy::print_stdout, reason = "tests read the figures")]
 
-#[doc(hidden)]
 pub mod victim_process;
 
 use std::io::Write;
@@ -190,13 +189,11 @@ impl Decoder {
     }
 
     /// Returns the decoder's name.
-    #[doc(hidden)]
     pub fn name(&self) -> &'static str {
         self.name
     }
 
     /// Returns the valid inputs from which mutations start.
-    #[doc(hidden)]
     pub fn samples(&self) -> &[Vec<u8>] {
         &self.samples
     }
@@ -206,7 +203,6 @@ impl Decoder {
     ///
     /// # Panics
     /// Panics if an accepted input does not round-trip.
-    #[doc(hidden)]
     pub fn check(&self, input: &[u8]) -> bool {
         let Some(written) = (self.rewrite)(input) else { return false };
         assert!(

@@ -278,7 +278,6 @@ fn count_frames<D: Disk>(disk: &D, options: &LogOptions, listing: &Listing) -> R
 ///
 /// The old minimum length is forgotten, so a rollback of the log can go unnoticed. Use this function only for
 /// a log whose content can be recovered elsewhere.
-#[doc(hidden)]
 pub fn restore_marker<D: Disk>(disk: &D, options: &LogOptions) -> Result<(), LogError> {
     match Marker::read(disk, options.kind) {
         Ok(Some(marker)) if !is_interrupted_journal_creation(&marker, options.kind) => Ok(()),

@@ -124,7 +124,6 @@ impl<D: Disk> DamagedLog<D> {
 
     /// Removes the first damaged frame and everything after it, without reopening the log. Use it only for a
     /// log whose content can be recovered elsewhere.
-    #[doc(hidden)]
     pub fn truncate_at_damage(&self) -> Result<(), LogError> {
         let Some(damage) = self.scan.damage.first().copied() else { return Ok(()) };
         let later: Vec<u32> = Listing::read(&self.disk)?

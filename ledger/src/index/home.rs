@@ -128,7 +128,6 @@ fn copy_version(version: &Version, into: &Versions) -> Result<(), StoreError> {
 
 /// The location of an index on a simulated disk. Checkpoints are written synchronously there, so that
 /// simulations are deterministic.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct SimulatedIndex(pub SimDisk);
 

@@ -71,7 +71,6 @@ pub fn make<D: Disk>(
 
 /// Writes a snapshot like [`make`], but from a state that the caller has already captured with
 /// `View::freeze`. Fails with [`MakeError::Stopped`] if `keep_running` returns false.
-#[doc(hidden)]
 pub fn make_from_frozen_state<D: Disk>(
     snapshots: &Snapshots<D>,
     genesis: &Genesis,

@@ -15,7 +15,6 @@ use crate::trie::Leaf;
 ///
 /// Use it for long tasks, such as writing a snapshot. A `View` would keep the changes of all later blocks in
 /// memory for as long as it is held.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Frozen {
     /// The on-disk state from which all entries are read that are not in `newer`, the in-memory entries. This

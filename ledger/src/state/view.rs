@@ -176,7 +176,6 @@ impl View {
     ///
     /// Blocks may be applied during the call. The current values are therefore read first, and then the list of
     /// later changes, which undoes any newer values that were read.
-    #[doc(hidden)]
     pub fn freeze(&self) -> Frozen {
         let mut current = Vec::new();
         if self.maps.version_for_cache_misses().is_none() {
@@ -213,7 +212,6 @@ impl View {
 
     /// Given an account's value in the `older` view, computes its value in this view from the diffs in
     /// between, without reading the disk. Returns `None` if `older` does not precede this view.
-    #[doc(hidden)]
     pub fn roll_account_forward(
         &self,
         older: &Self,

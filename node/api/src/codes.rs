@@ -4,29 +4,18 @@
 //! A code does not determine the exit code, which depends on the context. For example, a false response exits with
 //! "verification failed" during a read, but with "outcome unknown" once a payment may have been made. A request that
 //! a node rejects fails with the name of its [`ErrorCode`](crate::types::ErrorCode).
-//!
-//! The documentation shows only the codes that the libraries can return. The manual also lists those of the CLI.
 
-/// Declares the table. Mark a code as `documented` if a documented call of a library can return it.
+/// Declares a constant for each code, and the table of all codes.
 macro_rules! codes {
-    ($($topic:literal { $($name:ident = $code:literal, $meaning:literal $(, $mark:ident)?;)* })*) => {
-        $($(constant!($name = $code, $meaning $(, $mark)?);)*)*
+    ($($topic:literal { $($name:ident = $code:literal, $meaning:literal;)* })*) => {
+        $($(
+            #[doc = $meaning]
+            pub const $name: &str = $code;
+        )*)*
 
         /// Each topic, with its codes and their meanings.
         #[doc(hidden)]
         pub const BY_TOPIC: &[(&str, &[(&str, &str)])] = &[$(($topic, &[$(($name, $meaning)),*])),*];
-    };
-}
-
-macro_rules! constant {
-    ($name:ident = $code:literal, $meaning:literal, documented) => {
-        #[doc = $meaning]
-        pub const $name: &str = $code;
-    };
-    ($name:ident = $code:literal, $meaning:literal) => {
-        #[doc = $meaning]
-        #[doc(hidden)]
-        pub const $name: &str = $code;
     };
 }
 
@@ -35,136 +24,136 @@ codes! {
         USAGE = "usage", "the command line is not valid";
         CONFIRMATION_NEEDED = "confirmation_needed", "the command needs a confirmation, but has no terminal";
         DECLINED = "declined", "the user did not confirm";
-        INTERRUPTED = "interrupted", "the command was interrupted; a payment that it has sent may still be made", documented;
-        FILE = "file", "a file or the terminal cannot be read or written, or a file is not suitable", documented;
+        INTERRUPTED = "interrupted", "the command was interrupted; a payment that it has sent may still be made";
+        FILE = "file", "a file or the terminal cannot be read or written, or a file is not suitable";
         EXISTS = "exists", "a file exists already, and is not replaced";
-        MALFORMED = "malformed", "a file, a transaction or a request cannot be parsed", documented;
+        MALFORMED = "malformed", "a file, a transaction or a request cannot be parsed";
         DAMAGED = "damaged", "a data directory or a file of the test network is damaged";
         TOO_LARGE = "too_large", "an input exceeds its size limit";
-        NO_HOME = "no_home", "the home directory cannot be determined", documented;
+        NO_HOME = "no_home", "the home directory cannot be determined";
         OUTPUT = "output", "the output cannot be written";
         SYSTEM = "system", "a call to the operating system, or a thread, failed";
-        NO_RANDOMNESS = "no_randomness", "the operating system supplied no random bytes for a wallet's key", documented;
+        NO_RANDOMNESS = "no_randomness", "the operating system supplied no random bytes for a wallet's key";
         RANDOMNESS = "randomness",
-            "the operating system supplied no random bytes for a node, a network or an access token", documented;
+            "the operating system supplied no random bytes for a node, a network or an access token";
         PANIC = "panic", "the command stopped because of a bug";
     }
     "Connections and proofs" {
-        BAD_RPC = "bad_rpc", "a node's URL is not valid", documented;
-        BAD_RPC_CA = "bad_rpc_ca", "the certificate authority's file is not valid", documented;
-        BAD_TOKEN = "bad_token", "an access token is not valid", documented;
+        BAD_RPC = "bad_rpc", "a node's URL is not valid";
+        BAD_RPC_CA = "bad_rpc_ca", "the certificate authority's file is not valid";
+        BAD_TOKEN = "bad_token", "an access token is not valid";
         BAD_TOKEN_FILE = "bad_token_file", "the file with the access token cannot be used";
-        TOKEN_OVER_HTTP = "token_over_http", "an access token would have been sent without encryption", documented;
-        UNAUTHORIZED = "unauthorized", "the node requires an access token, or rejects the given one", documented;
-        TLS = "tls", "no secure connection could be established", documented;
-        NODE_UNREACHABLE = "node_unreachable", "the node does not respond", documented;
+        TOKEN_OVER_HTTP = "token_over_http", "an access token would have been sent without encryption";
+        UNAUTHORIZED = "unauthorized", "the node requires an access token, or rejects the given one";
+        TLS = "tls", "no secure connection could be established";
+        NODE_UNREACHABLE = "node_unreachable", "the node does not respond";
         UNREACHABLE = "unreachable",
             "an invitation's peer, a probed node or a node of the test network does not respond";
-        NOT_A_NODE = "not_a_node", "the server's response is not that of a Synod node", documented;
-        REQUEST_TOO_LARGE = "request_too_large", "the node or a proxy rejected the request's size", documented;
-        BUSY = "busy", "the node or the test network is busy, or the chain changed during the request", documented;
+        NOT_A_NODE = "not_a_node", "the server's response is not that of a Synod node";
+        REQUEST_TOO_LARGE = "request_too_large", "the node or a proxy rejected the request's size";
+        BUSY = "busy", "the node or the test network is busy, or the chain changed during the request";
         NOT_READY = "not_ready", "a node, or the committee, is not ready for the request";
-        LIMIT_EXCEEDED = "limit_exceeded", "the request exceeds a limit of the node or the client", documented;
+        LIMIT_EXCEEDED = "limit_exceeded", "the request exceeds a limit of the node or the client";
         NOT_FOUND = "not_found", "the node does not know the transaction or block";
-        PRUNED = "pruned", "the node has pruned the data", documented;
+        PRUNED = "pruned", "the node has pruned the data";
         OLD_RELEASE = "old_release", "a node runs a release that lacks the feature";
-        WRONG_NETWORK = "wrong_network", "a node or a file belongs to another network", documented;
+        WRONG_NETWORK = "wrong_network", "a node or a file belongs to another network";
         NO_NETWORK = "no_network", "there is no test network, or the wallet does not know its network yet";
-        PIN_DAMAGED = "pin_damaged", "the file that names the wallet's network is damaged", documented;
-        ANSWER_REFUTED = "answer_refuted", "a node's response contradicts a proof", documented;
-        NOT_CHECKED = "not_checked", "the result must be proven, but no node can prove it", documented;
-        PROOF_REFUTED = "proof_refuted", "a proof is not valid, or does not show what was required", documented;
+        PIN_DAMAGED = "pin_damaged", "the file that names the wallet's network is damaged";
+        ANSWER_REFUTED = "answer_refuted", "a node's response contradicts a proof";
+        NOT_CHECKED = "not_checked", "the result must be proven, but no node can prove it";
+        PROOF_REFUTED = "proof_refuted", "a proof is not valid, or does not show what was required";
         HISTORY_INCOMPLETE = "history_incomplete", "the node's history of an account does not add up to its balance";
     }
     "Keys and names" {
-        BAD_ADDRESS = "bad_address", "an address is not valid", documented;
-        BAD_CHECKSUM = "bad_checksum", "an address has a wrong checksum", documented;
+        BAD_ADDRESS = "bad_address", "an address is not valid";
+        BAD_CHECKSUM = "bad_checksum", "an address has a wrong checksum";
         BAD_NAME = "bad_name", "a name is not valid";
-        BAD_LABEL = "bad_label", "a label is too long, or has several lines", documented;
-        AMBIGUOUS_NAME = "ambiguous_name", "a name belongs to several addresses", documented;
-        NAME_TAKEN = "name_taken", "the name is already in use", documented;
-        UNKNOWN_NAME = "unknown_name", "no account, contact or contract has the name", documented;
-        UNKNOWN_KEY = "unknown_key", "the wallet has no key for the account", documented;
-        DEV_ACCOUNT = "dev_account", "a public test account cannot be used for this", documented;
-        ZERO_ADDRESS = "zero_address", "the recipient is the zero address, where money is lost", documented;
-        BAD_KEY = "bad_key", "a private key or its account index is not valid", documented;
+        BAD_LABEL = "bad_label", "a label is too long, or has several lines";
+        AMBIGUOUS_NAME = "ambiguous_name", "a name belongs to several addresses";
+        NAME_TAKEN = "name_taken", "the name is already in use";
+        UNKNOWN_NAME = "unknown_name", "no account, contact or contract has the name";
+        UNKNOWN_KEY = "unknown_key", "the wallet has no key for the account";
+        DEV_ACCOUNT = "dev_account", "a public test account cannot be used for this";
+        ZERO_ADDRESS = "zero_address", "the recipient is the zero address, where money is lost";
+        BAD_KEY = "bad_key", "a private key or its account index is not valid";
         BAD_INDEX = "bad_index", "an account index was given for a secret that has only one account";
         BAD_MNEMONIC = "bad_mnemonic", "the recovery phrase to import is not valid";
-        BAD_WORDS = "bad_words", "the recovery phrase that a program passed is not valid", documented;
+        BAD_WORDS = "bad_words", "the recovery phrase that a program passed is not valid";
         BAD_SEED = "bad_seed", "a seed or a private key in hex is not valid";
         NO_SECRET = "no_secret", "the input to import is empty";
         SECRET_TOO_LONG = "secret_too_long", "the input to import is too long";
         OTHER_ACCOUNT = "other_account", "a key file names an account that its secret does not belong to";
-        KEY_EXISTS = "key_exists", "the wallet already has this key", documented;
-        KEY_FILE = "key_file", "a key file cannot be read or written, or is not valid", documented;
+        KEY_EXISTS = "key_exists", "the wallet already has this key";
+        KEY_FILE = "key_file", "a key file cannot be read or written, or is not valid";
         PASSWORD_NEEDED = "password_needed", "a password is needed, but there is no terminal or password file";
         PASSWORD_EMPTY = "password_empty", "the new password is empty";
         PASSWORD_MISMATCH = "password_mismatch", "the two entries of the new password differ";
         PASSWORD_TOO_LONG = "password_too_long", "the password file is too long";
-        WRONG_PASSWORD = "wrong_password", "the password is wrong", documented;
-        CONTACTS_DAMAGED = "contacts_damaged", "the file of contacts is damaged", documented;
-        LABELS_DAMAGED = "labels_damaged", "the file of labels is damaged", documented;
+        WRONG_PASSWORD = "wrong_password", "the password is wrong";
+        CONTACTS_DAMAGED = "contacts_damaged", "the file of contacts is damaged";
+        LABELS_DAMAGED = "labels_damaged", "the file of labels is damaged";
     }
     "Payments" {
         BAD_AMOUNT = "bad_amount", "an amount is not valid";
-        BAD_REFERENCE = "bad_reference", "a payment's reference is not valid", documented;
+        BAD_REFERENCE = "bad_reference", "a payment's reference is not valid";
         BAD_SIGNATURE = "bad_signature", "the transaction's signature is not valid on this network";
-        FEE_ABSURD = "fee_absurd", "the fee is so high that it must be a mistake", documented;
-        FEE_NEEDED = "fee_needed", "the fees must be given, because there is no node to query", documented;
-        TIP_ABOVE_FEE = "tip_above_fee", "the tip is higher than the maximum fee", documented;
+        FEE_ABSURD = "fee_absurd", "the fee is so high that it must be a mistake";
+        FEE_NEEDED = "fee_needed", "the fees must be given, because there is no node to query";
+        TIP_ABOVE_FEE = "tip_above_fee", "the tip is higher than the maximum fee";
         GAS_NEEDED = "gas_needed", "the gas limit must be given, because there is no node to query";
-        GAS_TOO_LOW = "gas_too_low", "the gas limit is below the transaction's minimum", documented;
-        NO_EXPIRY = "no_expiry", "the transactions of an Ethereum account cannot expire", documented;
+        GAS_TOO_LOW = "gas_too_low", "the gas limit is below the transaction's minimum";
+        NO_EXPIRY = "no_expiry", "the transactions of an Ethereum account cannot expire";
         NO_FEES = "no_fees", "a transaction cannot be sped up on a network without fees";
-        INSUFFICIENT_FUNDS = "insufficient_funds", "the account cannot pay the amount and the fee", documented;
+        INSUFFICIENT_FUNDS = "insufficient_funds", "the account cannot pay the amount and the fee";
         NOT_PERMITTED = "not_permitted", "the network's rules do not permit the sender or the transaction";
-        NONCE_TOO_LOW = "nonce_too_low", "another transaction has used the nonce", documented;
-        EXPIRED = "expired", "the transaction expired before a block included it", documented;
-        WOULD_FAIL = "would_fail", "the transaction fails in a simulation, so nothing was sent", documented;
-        TRANSACTION_FAILED = "transaction_failed", "the transaction is in a block, but failed or moved no tokens", documented;
-        STILL_PENDING = "still_pending", "the payment is still pending, and may be made later", documented;
-        PAYMENT_IN_PROGRESS = "payment_in_progress", "another command is making the same payment", documented;
-        EQUAL_PAYMENT = "equal_payment", "the payment may repeat an earlier one, so nothing was sent", documented;
-        REFERENCE_TAKEN = "reference_taken", "the reference belongs to a different payment", documented;
+        NONCE_TOO_LOW = "nonce_too_low", "another transaction has used the nonce";
+        EXPIRED = "expired", "the transaction expired before a block included it";
+        WOULD_FAIL = "would_fail", "the transaction fails in a simulation, so nothing was sent";
+        TRANSACTION_FAILED = "transaction_failed", "the transaction is in a block, but failed or moved no tokens";
+        STILL_PENDING = "still_pending", "the payment is still pending, and may be made later";
+        PAYMENT_IN_PROGRESS = "payment_in_progress", "another command is making the same payment";
+        EQUAL_PAYMENT = "equal_payment", "the payment may repeat an earlier one, so nothing was sent";
+        REFERENCE_TAKEN = "reference_taken", "the reference belongs to a different payment";
         OUTCOME_UNKNOWN = "outcome_unknown",
-            "the payment may have been made, or may still be made, but its outcome is not known", documented;
-        OUTCOME_UNCLEAR = "outcome_unclear", "the transaction succeeded, but nothing shows that the tokens arrived", documented;
+            "the payment may have been made, or may still be made, but its outcome is not known";
+        OUTCOME_UNCLEAR = "outcome_unclear", "the transaction succeeded, but nothing shows that the tokens arrived";
         OUTCOME_AMBIGUOUS = "outcome_ambiguous",
-            "an equal transaction was executed, and the user must decide whether it made this payment", documented;
-        NOTHING_TO_RESOLVE = "nothing_to_resolve", "no payment needs this decision", documented;
+            "an equal transaction was executed, and the user must decide whether it made this payment";
+        NOTHING_TO_RESOLVE = "nothing_to_resolve", "no payment needs this decision";
         REPLACED = "replaced", "another transaction with the same sender and nonce replaced the transaction";
         ALREADY_INCLUDED = "already_included", "the transaction cannot be replaced, because a block has used its nonce";
         NONCE_SHARED = "nonce_shared", "another pending payment has the same nonce";
         UNKNOWN_TRANSACTION = "unknown_transaction",
-            "the transaction is not known, or belongs to no unresolved payment of the wallet", documented;
-        CANCELLED = "cancelled", "the payment was cancelled while the command was waiting", documented;
-        NOT_CANCELLED = "not_cancelled", "the payment may be made despite the cancellation", documented;
-        TOO_LATE = "too_late", "the payment was made before it could be cancelled", documented;
-        WOULD_RELEASE = "would_release", "the cancellation would fill a nonce gap, and so release other payments", documented;
-        NOT_OWED = "not_owed", "the payment was given up, or has continued as another payment", documented;
-        UNKNOWN_TOKEN = "unknown_token", "no token has the name", documented;
-        NOT_A_TOKEN = "not_a_token", "the contract is not an ERC-20 token", documented;
+            "the transaction is not known, or belongs to no unresolved payment of the wallet";
+        CANCELLED = "cancelled", "the payment was cancelled while the command was waiting";
+        NOT_CANCELLED = "not_cancelled", "the payment may be made despite the cancellation";
+        TOO_LATE = "too_late", "the payment was made before it could be cancelled";
+        WOULD_RELEASE = "would_release", "the cancellation would fill a nonce gap, and so release other payments";
+        NOT_OWED = "not_owed", "the payment was given up, or has continued as another payment";
+        UNKNOWN_TOKEN = "unknown_token", "no token has the name";
+        NOT_A_TOKEN = "not_a_token", "the contract is not an ERC-20 token";
         DECIMALS_CHANGED = "decimals_changed",
-            "the node reports other decimals for a token than the wallet has recorded", documented;
+            "the node reports other decimals for a token than the wallet has recorded";
     }
     "Why a payment is pending" {
-        NONCE_MISSING = "nonce_missing", "an earlier nonce of the account has no transaction", documented;
-        NONCE_HELD = "nonce_held", "a transaction from another machine is pending with the nonce", documented;
-        DISPLACED = "displaced", "another transaction used the nonce in a block that is not settled yet", documented;
-        FEE_TOO_LOW = "fee_too_low", "the payment offers less than the base fee", documented;
-        EARLIER_FEE_TOO_LOW = "earlier_fee_too_low", "an earlier payment offers less than the base fee", documented;
-        PASSED_OVER = "passed_over", "miners produced blocks without the payment", documented;
-        NO_BLOCK = "no_block", "no block was produced in time", documented;
+        NONCE_MISSING = "nonce_missing", "an earlier nonce of the account has no transaction";
+        NONCE_HELD = "nonce_held", "a transaction from another machine is pending with the nonce";
+        DISPLACED = "displaced", "another transaction used the nonce in a block that is not settled yet";
+        FEE_TOO_LOW = "fee_too_low", "the payment offers less than the base fee";
+        EARLIER_FEE_TOO_LOW = "earlier_fee_too_low", "an earlier payment offers less than the base fee";
+        PASSED_OVER = "passed_over", "miners produced blocks without the payment";
+        NO_BLOCK = "no_block", "no block was produced in time";
     }
     "Wallet recovery" {
-        JOURNAL_DAMAGED = "journal_damaged", "the payment journal is damaged", documented;
-        JOURNAL_INCOMPLETE = "journal_incomplete", "neither the journal nor a node has some of the account's transactions", documented;
-        RECORD_DAMAGED = "record_damaged", "a stored payment record is damaged", documented;
-        CHAIN_BEHIND = "chain_behind", "the node lacks blocks that the wallet's records depend on", documented;
-        ROLLED_BACK = "rolled_back", "the chain no longer has payments that the wallet recorded as made", documented;
-        EARLIER_NETWORK = "earlier_network", "the network continues another network on which this wallet has paid", documented;
+        JOURNAL_DAMAGED = "journal_damaged", "the payment journal is damaged";
+        JOURNAL_INCOMPLETE = "journal_incomplete", "neither the journal nor a node has some of the account's transactions";
+        RECORD_DAMAGED = "record_damaged", "a stored payment record is damaged";
+        CHAIN_BEHIND = "chain_behind", "the node lacks blocks that the wallet's records depend on";
+        ROLLED_BACK = "rolled_back", "the chain no longer has payments that the wallet recorded as made";
+        EARLIER_NETWORK = "earlier_network", "the network continues another network on which this wallet has paid";
         UNKNOWN_NETWORK = "unknown_network", "the wallet has not paid on the named network";
-        ALREADY_LINKED = "already_linked", "the payments of the earlier network are already linked", documented;
+        ALREADY_LINKED = "already_linked", "the payments of the earlier network are already linked";
     }
     "Payment lists" {
         BAD_TABLE = "bad_table", "the file is not a list of payments, has ambiguous columns, or names too many tokens";
@@ -178,7 +167,7 @@ codes! {
         RUN_PENDING = "run_pending", "an earlier run is not finished";
         UNKNOWN_RUN = "unknown_run", "no run has the name";
         SEVERAL_RUNS = "several_runs", "several accounts have a run with the name";
-        MIXED_ROWS = "mixed_rows", "the rows need separate decisions", documented;
+        MIXED_ROWS = "mixed_rows", "the rows need separate decisions";
     }
     "Contracts" {
         BAD_ARTIFACT = "bad_artifact", "the file is not a compiled contract";
@@ -189,7 +178,7 @@ codes! {
         BAD_LIBRARY = "bad_library", "a library's address is not valid, or the library has two addresses";
         NO_LIBRARY = "no_library", "the contract uses no library with the name";
         WHICH_LIBRARY = "which_library", "the contract uses several libraries with the name";
-        UNKNOWN_CONTRACT = "unknown_contract", "the wallet has no contract with the name", documented;
+        UNKNOWN_CONTRACT = "unknown_contract", "the wallet has no contract with the name";
         NO_CODE = "no_code", "there is no contract at the address";
         NO_INTERFACE = "no_interface", "the contract's ABI is not known";
         BAD_INTERFACE = "bad_interface", "the ABI has a type that cannot be used";
@@ -203,12 +192,12 @@ codes! {
         CALL_FAILED = "call_failed", "the simulated call failed";
         BAD_ANSWER = "bad_answer", "the contract's return data does not fit its ABI";
         BAD_RANGE = "bad_range", "the last block to search for events is before the first";
-        CONTRACT_DAMAGED = "contract_damaged", "the file of a saved contract is damaged", documented;
+        CONTRACT_DAMAGED = "contract_damaged", "the file of a saved contract is damaged";
         CATALOGUE_DAMAGED = "catalogue_damaged", "a catalogue of ABIs cannot be read";
         CATALOGUE_FULL = "catalogue_full", "a catalogue of ABIs would exceed its limits";
     }
     "Creating and joining a network" {
-        GENESIS = "genesis", "the genesis cannot be created or used as requested", documented;
+        GENESIS = "genesis", "the genesis cannot be created or used as requested";
         BAD_GENESIS = "bad_genesis", "the genesis file is not valid";
         BAD_ALLOC = "bad_alloc", "an initial balance or contract is not valid";
         FUNDED_TWICE = "funded_twice", "an account has several initial balances";
@@ -291,9 +280,9 @@ codes! {
         TIMED_OUT = "timed_out", "the change has not taken effect yet";
     }
     "Health of a node or a network" {
-        SYNCING = "syncing", "the node is catching up", documented;
+        SYNCING = "syncing", "the node is catching up";
         LEFT_BEHIND = "left_behind", "the node is behind the other nodes";
-        ISOLATED = "isolated", "the node has no peer", documented;
+        ISOLATED = "isolated", "the node has no peer";
         NODE_DOWN = "node_down", "a node is not running";
         NODE_FROZEN = "node_frozen", "a node runs, but does not respond";
         OTHER_GENESIS = "other_genesis", "a peer has another genesis";
@@ -305,36 +294,36 @@ codes! {
         LOST_DATA = "lost_data", "data is lost between nodes";
         SLOW_LINK = "slow_link", "a link has a high latency";
         NARROW_LINK = "narrow_link", "a link has little bandwidth";
-        DISORDER = "disorder", "an injected fault duplicates or reorders messages", documented;
-        CLOCK = "clock", "a node's clock is wrong", documented;
-        CLOCK_DISPUTED = "clock_disputed", "the nodes disagree about the time, without a majority", documented;
-        CHAIN_TIME = "chain_time", "the chain's time is ahead of the clocks", documented;
-        DISK_LOW = "disk_low", "the disk is nearly full", documented;
-        DISK_FULL = "disk_full", "the disk is full", documented;
-        STALLED = "stalled", "the disk does not respond, or a thread of the node makes no progress", documented;
-        JOB_FAILING = "job_failing", "a background storage job keeps failing", documented;
-        MEMBER_MISSING = "member_missing", "the committee continues without some members", documented;
-        MEMBER_LAGGING = "member_lagging", "a member is connected, but stays behind the chain", documented;
-        MEMBER_WITHOUT_VOTE = "member_without_vote", "another member runs, but does not vote", documented;
-        NO_VOTE = "no_vote", "the member does not vote", documented;
-        JOURNAL_COPIED = "journal_copied", "the vote journal was copied or moved, so the node waits for the other members", documented;
-        JOURNAL_IDENTITY_UNSTABLE = "journal_identity_unstable", "the vote journal looks like a copy at every start", documented;
-        MEMBERS_UNSEEN = "members_unseen", "a follower reaches no member, so it cannot count them", documented;
-        NO_QUORUM = "no_quorum", "too few members take part", documented;
-        QUORUM_LOST = "quorum_lost", "too many members have lost their vote journals for the committee to decide again", documented;
-        UNDECIDED = "undecided", "a transaction is pending, but the committee decides no block", documented;
-        VIEW_CHANGE = "view_change", "the committee is changing its leader", documented;
-        ALONE_IN_VIEW = "alone_in_view", "a member is in a later view than the others", documented;
+        DISORDER = "disorder", "an injected fault duplicates or reorders messages";
+        CLOCK = "clock", "a node's clock is wrong";
+        CLOCK_DISPUTED = "clock_disputed", "the nodes disagree about the time, without a majority";
+        CHAIN_TIME = "chain_time", "the chain's time is ahead of the clocks";
+        DISK_LOW = "disk_low", "the disk is nearly full";
+        DISK_FULL = "disk_full", "the disk is full";
+        STALLED = "stalled", "the disk does not respond, or a thread of the node makes no progress";
+        JOB_FAILING = "job_failing", "a background storage job keeps failing";
+        MEMBER_MISSING = "member_missing", "the committee continues without some members";
+        MEMBER_LAGGING = "member_lagging", "a member is connected, but stays behind the chain";
+        MEMBER_WITHOUT_VOTE = "member_without_vote", "another member runs, but does not vote";
+        NO_VOTE = "no_vote", "the member does not vote";
+        JOURNAL_COPIED = "journal_copied", "the vote journal was copied or moved, so the node waits for the other members";
+        JOURNAL_IDENTITY_UNSTABLE = "journal_identity_unstable", "the vote journal looks like a copy at every start";
+        MEMBERS_UNSEEN = "members_unseen", "a follower reaches no member, so it cannot count them";
+        NO_QUORUM = "no_quorum", "too few members take part";
+        QUORUM_LOST = "quorum_lost", "too many members have lost their vote journals for the committee to decide again";
+        UNDECIDED = "undecided", "a transaction is pending, but the committee decides no block";
+        VIEW_CHANGE = "view_change", "the committee is changing its leader";
+        ALONE_IN_VIEW = "alone_in_view", "a member is in a later view than the others";
         FORK = "fork", "nodes have different final blocks";
         NOT_COMPARED = "not_compared", "a node's final blocks cannot be compared with those of the other nodes";
-        HASH_SPLIT = "hash_split", "members computed different hashes for one block", documented;
+        HASH_SPLIT = "hash_split", "members computed different hashes for one block";
         NOBODY_MINES = "nobody_mines", "no block arrives, and no miner is working";
         MINER_IDLE = "miner_idle", "the node's miner is enabled, but does not search";
-        MINER_STARVED = "miner_starved", "other programs leave almost no CPU time to a miner at idle priority", documented;
+        MINER_STARVED = "miner_starved", "other programs leave almost no CPU time to a miner at idle priority";
         TOO_DIFFICULT = "too_difficult", "the difficulty is too high for the miners";
-        LOW_WORK = "low_work", "the difficulty is far below its recent level", documented;
-        PEER_AHEAD = "peer_ahead", "a peer reports a chain with more work", documented;
-        PRIVATE_BRANCH = "private_branch", "no peer has this node's newest blocks", documented;
+        LOW_WORK = "low_work", "the difficulty is far below its recent level";
+        PEER_AHEAD = "peer_ahead", "a peer reports a chain with more work";
+        PRIVATE_BRANCH = "private_branch", "no peer has this node's newest blocks";
     }
     "Test networks" {
         TESTNET = "testnet", "the test network cannot be created or changed as requested";

@@ -11,14 +11,10 @@
 //! - `shell` quotes the arguments of commands that appear in messages.
 
 pub mod catalogue;
-#[doc(hidden)]
 pub mod client;
 pub mod codes;
 pub mod diagnosis;
-#[doc(hidden)]
 pub mod recipient;
-#[doc(hidden)]
 pub mod shell;
-#[doc(hidden)]
 pub mod token;
 pub mod types;

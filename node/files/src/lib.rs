@@ -11,16 +11,11 @@
 //! - `escape` makes untrusted text safe to display.
 //! - `full_disk` simulates a full disk on test networks.
 
-#[doc(hidden)]
 pub mod escape;
-#[doc(hidden)]
 pub mod full_disk;
 pub mod keyfile;
-#[doc(hidden)]
 pub mod listing;
 pub mod password;
 pub mod read;
-#[doc(hidden)]
 pub mod version;
-#[doc(hidden)]
 pub mod write;

@@ -65,7 +65,6 @@ pub fn replace_with(
 
 /// Atomically creates or replaces a file in a directory that others use too, with the contents that `fill`
 /// writes. The temporary file has a random name, and the default mode.
-#[doc(hidden)]
 pub fn replace_shared_with(path: &Path, fill: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
     fill_and_move_into_place(create_draft(path, 0o666)?, path, Existing::Replace, Durability::Synced, fill)
         .map(drop)

@@ -51,5 +51,4 @@ pub use pace::Share;
 pub use puzzle::{NONCES, Puzzle, digest};
 pub use rate::{HashRate, Snapshot, measure};
 pub use search::{MOST_THREADS, Miner, MinerError, Report, Settings};
-#[doc(hidden)]
 pub use starvation::{Activity, StarvationMeter};

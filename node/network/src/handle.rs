@@ -152,7 +152,6 @@ impl Network {
 
     /// Counts `bytes` that the peer charges to this node's rate limit for direct messages, so that this node's
     /// requests wait instead of exceeding that limit.
-    #[doc(hidden)]
     pub fn charge_outgoing_rate_limit(&self, peer: PeerName, bytes: usize) {
         if let Some(link) = self.0.links.find(&peer) {
             link.pacer.charge_bytes(bytes);
@@ -209,7 +208,6 @@ impl Network {
     }
 
     /// Returns true during a series of long downloads, which probably fill this node's link.
-    #[doc(hidden)]
     pub fn is_busy_downloading(&self) -> bool {
         self.0.links.has_recent_long_download(Instant::now())
     }

@@ -49,11 +49,9 @@ mod admission;
 #[allow(clippy::unwrap_used, clippy::print_stdout)]
 mod attacks;
 mod backpressure;
-#[doc(hidden)]
 pub mod bucket;
 mod config;
 mod discovery;
-#[doc(hidden)]
 pub mod disorder;
 mod download;
 mod driver;
@@ -61,7 +59,6 @@ mod endpoint;
 mod error;
 mod event;
 mod frame;
-#[doc(hidden)]
 pub mod fuzzing;
 mod gate;
 mod genesis;
@@ -76,7 +73,6 @@ mod invitation;
 mod key_proof;
 mod kind;
 mod link;
-#[doc(hidden)]
 pub mod listen;
 mod lock;
 mod lookup;
@@ -125,7 +121,6 @@ pub use invitation::{Invitation, InvitationError};
 pub use key_proof::KeyProof;
 pub use kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
 pub use link::{LinkInfo, PeerInfo};
-#[doc(hidden)]
 pub use memory::memory_limit;
 pub use name::{NetworkKey, PeerAddress, PeerName};
 pub use policy::{AdmissionPolicy, Allowlist};

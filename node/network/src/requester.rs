@@ -72,7 +72,6 @@ impl Network {
     ///
     /// # Errors
     /// Fails with a [`RequestError`].
-    #[doc(hidden)]
     pub async fn query(&self, peer: PeerName, subject: Subject, query: Bytes) -> Result<Bytes, RequestError> {
         let link = self.link_for(peer, &query)?;
         let request = self.clone().send_query(Arc::clone(&link), subject, query.clone());
@@ -121,7 +120,6 @@ impl Network {
     ///
     /// # Errors
     /// Fails with a [`RequestError`].
-    #[doc(hidden)]
     pub async fn query_unshared(
         &self,
         peer: PeerName,

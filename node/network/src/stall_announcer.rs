@@ -27,7 +27,6 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(3);
 impl Network {
     /// Keeps the peers informed of whether this node `is_stalled`, until the future is dropped. A stalled node also
     /// refuses [`Subject::Seats`] and [`Subject::Readiness`].
-    #[doc(hidden)]
     pub async fn announce_stalls(self, is_stalled: impl Fn() -> bool) {
         let mut announcer = StallAnnouncer::default();
         loop {
@@ -43,7 +42,6 @@ impl Network {
 
     /// Returns true if `node`, which is a connected peer or this node, announces a stall. Only reports may use the
     /// result, because the node may vote again at any moment.
-    #[doc(hidden)]
     pub fn is_stalled(&self, node: PeerName) -> bool {
         if node == self.name() {
             return self.0.services.is_stalled.load(Ordering::Relaxed);

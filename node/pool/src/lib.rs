@@ -33,7 +33,6 @@
 mod admission;
 mod eviction;
 mod fees;
-#[doc(hidden)]
 pub mod fixture;
 mod hold_back;
 pub mod journal;

@@ -49,7 +49,6 @@ impl Rejection {
     /// Converts the ledger's validation error into a mempool rejection. The transaction must have been
     /// validated against an empty block at the minimum base fee, so that the error does not depend on the
     /// current load.
-    #[doc(hidden)]
     pub fn of(reason: LeftOut, sender: Address, next_nonce: u64) -> Self {
         match reason {
             LeftOut::BlockGas { wanted, left } => Self::GasTooHigh { limit: wanted, block: left },

@@ -138,7 +138,6 @@ impl Config {
     }
 
     /// Returns every address that the node listens on, with the name of its setting.
-    #[doc(hidden)]
     pub fn listeners(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
         let p2p = self.p2p.listen.iter().map(|address| ("p2p.listen", *address));
         let getwork = self.getwork.enabled.then_some(("getwork.listen", self.getwork.listen));

@@ -75,7 +75,6 @@ impl Config {
 
     /// Reads the configuration file without validating it, and applies the environment variables that the
     /// function `variable` returns.
-    #[doc(hidden)]
     pub fn read_with_env(
         path: &Path,
         variable: impl Fn(&str) -> Option<String>,
@@ -108,7 +107,6 @@ impl Config {
     ///
     /// # Errors
     /// Fails if the file already has that key, or defines `rpc` other than as a `[rpc]` section.
-    #[doc(hidden)]
     pub fn text_with_tokens_file(path: &Path, tokens_file: &str) -> Result<String, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;
         let setting = format!("tokens_file = {}", toml::Value::from(tokens_file));
@@ -129,7 +127,6 @@ impl Config {
 
     /// Sets the getwork password from the value of `SYNOD_GETWORK_PASSWORD`. Spaces are kept, but trailing
     /// line breaks are removed.
-    #[doc(hidden)]
     pub fn apply_password(&mut self, given: Option<String>) {
         if let Some(password) = given.filter(|password| !password.trim().is_empty()) {
             self.getwork.password = Password::new(password.trim_end_matches(['\r', '\n']));
@@ -137,7 +134,6 @@ impl Config {
     }
 
     /// Returns true if the file at `path` contains the getwork password and is world-readable.
-    #[doc(hidden)]
     pub fn exposes_password(path: &Path) -> bool {
         use std::os::unix::fs::MetadataExt;
         path.metadata().is_ok_and(|file| file.mode() & 0o004 != 0)

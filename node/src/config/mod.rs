@@ -36,7 +36,6 @@ pub use self::limits::PoolConfig;
 pub use self::load::ConfigError;
 pub use self::p2p::P2pConfig;
 pub use self::priority::{MINING_PRIORITY_VARIABLE, MiningPriority};
-#[doc(hidden)]
 pub use self::saved_peers::save_peers;
 pub use self::settings::Settings;
 pub use self::span::Span;
@@ -181,14 +180,12 @@ pub struct RpcConfig {
     #[serde(skip)]
     pub unlock_test_accounts: bool,
     /// The `tokens.txt` beside the configuration file, which applies if `tokens_file` is not set.
-    #[doc(hidden)]
     #[serde(skip)]
     pub default_tokens_file: DefaultTokensFile,
 }
 
 impl RpcConfig {
     /// Returns the tokens file that applies: the configured one, or else an existing `tokens.txt`. Reads the disk.
-    #[doc(hidden)]
     pub fn find_tokens_file(&self) -> Option<&Path> {
         self.tokens_file.as_deref().or_else(|| self.default_tokens_file.find())
     }

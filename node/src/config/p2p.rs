@@ -87,7 +87,6 @@ impl Default for P2pConfig {
 impl P2pConfig {
     /// Prepends the given peers to the configured peers, skipping duplicates and stopping at `MAX_PEERS`.
     /// Returns true if any peer was added.
-    #[doc(hidden)]
     pub fn add_peers(&mut self, peers: &[String]) -> bool {
         let mut added = 0;
         for peer in peers {

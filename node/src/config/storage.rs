@@ -168,7 +168,6 @@ impl Size {
     ///
     /// # Errors
     /// Returns the rule that the size breaks.
-    #[doc(hidden)]
     pub fn check_as_cache(self) -> Result<Self, &'static str> {
         if !(64 << 10..=1 << 40).contains(&self.0) {
             return Err("must be from 64 KiB to 1024 GiB; write it with a unit, such as \"512 MiB\"");

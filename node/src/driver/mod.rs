@@ -58,35 +58,28 @@ pub use self::archive::{
     ArchiveCheck, Exported, Imported, Reached, Selection, archive_network, check_archive, export_chain,
     import_chain,
 };
-#[doc(hidden)]
 pub use self::bench::growth;
 pub use self::bench::{BenchMember, ordered_log};
 pub use self::committee::proofs::evidence::divergence;
 pub use self::committee::seat::commands::{MemberMemory, begin_seat, member_memory};
-#[doc(hidden)]
 pub use self::committee::seat::commands::{
     RejoinError, create_journal_for_new_key, has_vote_journal, journal_fits_genesis, note_next_key,
     prepare_rejoin,
 };
-#[doc(hidden)]
 pub use self::committee::seat::copies::identity::{
     DirectoryIdentity, confirm_journal_identity, forget_journal_identity, unconfirmed_journal_identity,
 };
 pub use self::committee::seat::quarantine::{has_lied, is_lying, void_votes};
 pub use self::committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
-#[doc(hidden)]
 pub use self::error::panic_message;
 pub use self::error::{NodeError, RecordsError};
-#[doc(hidden)]
 pub use self::future_blocks::{FutureBlocks, SetAsideError};
 pub use self::inspect::{
     BalancesError, CertifiedBalances, Damage, FolderCheck, StoredChain, StoredChainError, certified_balances,
     check_folder,
 };
-#[doc(hidden)]
 pub use self::inspect::{CertifiedState, certified_state};
 pub use self::ordering::RecordJournal;
-#[doc(hidden)]
 pub use self::rival::RivalBranch;
 pub(crate) use self::start::waiting::wait_for_capacity;
 pub use self::start::{Node, Starting};
@@ -97,7 +90,6 @@ pub use self::storage::records::DiskRecords;
 pub(crate) use self::storage::space::is_full;
 
 /// The private decoders and encoders that the fuzz targets in `testnet/fuzz` use.
-#[doc(hidden)]
 pub mod fuzzing {
     pub use crate::driver::committee::fuzzing::*;
     pub use crate::driver::intake::fuzzing::*;

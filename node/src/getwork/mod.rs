@@ -18,7 +18,6 @@ mod call;
 mod config;
 mod credentials;
 mod dispatcher;
-#[doc(hidden)]
 pub mod fuzzing;
 pub mod layout;
 pub mod server;

@@ -246,7 +246,6 @@ impl Default for RpcLimits {
 }
 
 /// Returns descriptions of the fixed, method-specific limits, for the manual.
-#[doc(hidden)]
 pub fn method_limit_descriptions() -> Vec<(&'static str, String)> {
     let of_all = vec![
         (

@@ -24,9 +24,7 @@ mod contracts;
 mod discover;
 pub mod ethereum;
 mod failed_calls;
-#[doc(hidden)]
 pub mod fuzzing;
-#[doc(hidden)]
 pub mod hosts;
 mod json_shape;
 mod large_messages;

@@ -31,7 +31,6 @@ use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::tokens::Pass;
 
 /// The file in a local test network's directory that maps account names to addresses for the explorer.
-#[doc(hidden)]
 pub const NAMES_FILE: &str = "names.json";
 /// The maximum size of the file of account names, in bytes.
 const NAMES_LIMIT: usize = 4 * 1024 * 1024;

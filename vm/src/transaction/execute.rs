@@ -50,7 +50,6 @@ impl Vm {
     ///
     /// It compiles another copy of the interpreter for each tracer, so only test builds have it.
     #[cfg(feature = "mutants")]
-    #[doc(hidden)]
     pub fn execute_translated<T: Tracer>(
         &mut self,
         host: &dyn Host,

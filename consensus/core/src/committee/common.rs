@@ -122,7 +122,6 @@ impl Common {
     }
 
     /// Returns the slot of the newest block certificate. All slots up to that slot are final.
-    #[doc(hidden)]
     pub fn certified_slot(&self) -> Slot {
         self.attestations.certified_slot()
     }
@@ -132,7 +131,6 @@ impl Common {
     }
 
     /// Returns the height of a slot's block.
-    #[doc(hidden)]
     pub fn height(&self, slot: Slot) -> Height {
         Height(self.config.committee.record().base.0.saturating_add(slot.0))
     }
@@ -143,13 +141,11 @@ impl Common {
     }
 
     /// Returns the accounts that a payload touches.
-    #[doc(hidden)]
     pub fn footprint(&self, payload: &super::Payload) -> super::Footprint {
         self.config.validity.footprint(payload)
     }
 
     /// Returns the highest block certificate that this member knows.
-    #[doc(hidden)]
     pub fn newest_certificate(&self) -> Option<&Certificate> {
         self.attestations.newest_certificate()
     }
@@ -175,7 +171,6 @@ impl Common {
 
     /// Returns the height of the highest block that this member has stored, has voted for, or knows to be
     /// certified.
-    #[doc(hidden)]
     pub fn highest_known_height(&self) -> Height {
         let voted = self.bodies.last_slot().max(Slot(self.proposing.next.0 - 1));
         self.height(self.executed.max(self.certified_slot()).max(voted))

@@ -39,7 +39,6 @@ pub(crate) mod rules;
 pub(crate) mod stage;
 pub mod succession;
 pub mod timeout;
-#[doc(hidden)]
 pub mod timestamps;
 
 pub use certificate::{Attestation, Attested, Certificate, CertificateError, Signatures};

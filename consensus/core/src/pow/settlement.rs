@@ -28,7 +28,6 @@ use alloy_primitives::U256;
 use synod_types::genesis::ProofOfWork as Parameters;
 use synod_types::{Header, Height, UnixMillis, mutant};
 
-#[doc(hidden)]
 pub use self::hold::ReportedHeights;
 use super::compact::Work;
 use super::header::work_of;

@@ -59,7 +59,6 @@ impl ProofOfWork {
 
     /// Returns the number of side-branch headers that `Limits::side_headers` does not limit, because their branches
     /// have as much work as the tip.
-    #[doc(hidden)]
     pub fn heavy_side_headers(&self) -> usize {
         self.tree.heavy_side_count()
     }

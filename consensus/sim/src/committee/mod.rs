@@ -36,7 +36,6 @@ pub mod stress;
 mod switching;
 mod sync;
 pub mod twins;
-#[doc(hidden)]
 pub mod view_based;
 pub(crate) mod zab;
 

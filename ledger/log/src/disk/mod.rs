@@ -22,7 +22,6 @@ use std::io;
 use std::sync::LazyLock;
 
 pub use folders::{Folders, RealFolders};
-#[doc(hidden)]
 pub use lock::FileLock;
 pub use real::{LOCK_NAME, RealDisk, RealFile};
 pub use sim::{Choices, Faults, Image, PowerCut, SimDisk, SimFile};

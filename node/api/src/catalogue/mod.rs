@@ -11,7 +11,6 @@ mod bounded;
 mod file;
 mod forwarders;
 mod identify;
-#[doc(hidden)]
 pub mod nesting;
 mod pattern;
 mod selectors;

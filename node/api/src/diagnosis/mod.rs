@@ -16,26 +16,20 @@ mod tracker;
 
 use std::collections::BTreeMap;
 
-#[doc(hidden)]
 pub use self::copied_journal::{of_copied_journal, of_unstable_journal_identity};
 use self::follower::diagnose_no_reachable_member;
-#[doc(hidden)]
 pub use self::follower::{isolated_follower_warning, unreachable_quorum_error};
-#[doc(hidden)]
 pub use self::future_blocks::{PeersOnClock, of_future_blocks, with_data_directory};
 pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
-#[doc(hidden)]
 pub use self::isolation::may_be_on_own_branch;
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
 use self::member_clocks::diagnose_member_clocks;
-#[doc(hidden)]
 pub use self::mining::of_starved_miner;
 pub use self::mining::{
     CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_lasting_low_work,
     of_peer_clocks,
 };
 pub use self::network::{Answer, Witness, not_listed, of_fork, of_network, of_wall_clock};
-#[doc(hidden)]
 pub use self::tracker::{WarningChange, WarningTracker, terminal_warnings};
 use crate::codes;
 use crate::shell::shell_quote;

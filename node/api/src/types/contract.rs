@@ -337,7 +337,6 @@ pub fn revert_reason(output: &[u8]) -> Option<String> {
 }
 
 /// Describes a Solidity panic code in the compiler's own terms, so that users can search for the text.
-#[doc(hidden)]
 pub fn describe_panic(code: U256) -> &'static str {
     match u8::try_from(code) {
         Ok(0x00) => "generic compiler inserted panic",

@@ -34,7 +34,6 @@ pub struct InclusionView {
 impl InclusionView {
     /// Builds the inclusion proof for the transactions at `indexes`. Indexes that are out of range are
     /// ignored.
-    #[doc(hidden)]
     pub fn new(
         block: &Block,
         receipts: &[Receipt],

@@ -39,7 +39,6 @@ pub enum NoVote {
 }
 
 /// The action that lets a committee member vote again.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
     /// Give the member a new key with `synod validator replace`.
@@ -63,7 +62,7 @@ impl NoVote {
         Self::deserialize(IntoDeserializer::<Error>::into_deserializer(name)).unwrap_or(Self::Unknown)
     }
 
-    #[doc(hidden)]
+    /// Returns what the operator must do so that the node votes.
     pub fn remedy(self) -> Remedy {
         match self {
             Self::NoMember => Remedy::Replace,

@@ -21,7 +21,6 @@ impl Node {
     /// # Errors
     /// Fails if a key cannot be opened, if the node has a vote journal but no validator key to vote with, or if its
     /// blocks belong to another genesis.
-    #[doc(hidden)]
     pub fn check_keys_and_blocks(config: &Config, password: Option<&Password>) -> Result<(), NodeError> {
         let genesis = read_genesis(&config.folder)?;
         let paths = KeyPaths::of(config);

@@ -34,7 +34,6 @@ pub(super) const WAIT: Duration = Duration::from_secs(4);
 
 /// The first ten keys derived from the recovery phrase "test test test test test test test test test test
 /// test junk", in the order of their addresses in [`synod_types::test_accounts::WELL_KNOWN`].
-#[doc(hidden)]
 pub const WELL_KNOWN_KEYS: [[u8; 32]; 10] = [
     hex!("ac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80"),
     hex!("59c6995e998f97a5a0044966f0945389dc9e86dae88c7a8412f4603b6b78690d"),
@@ -63,7 +62,6 @@ const FURTHER_KEYS: [[u8; 32]; 10] = [
 ];
 
 /// Returns the keys of Hardhat Network's twenty accounts.
-#[doc(hidden)]
 pub fn hardhat_keys() -> impl Iterator<Item = EthereumKey> {
     let keys = WELL_KNOWN_KEYS.iter().chain(&FURTHER_KEYS);
     keys.map(|bytes| EthereumKey::from_bytes(bytes).expect("the keys are valid"))

@@ -66,7 +66,6 @@ pub(super) fn raw(transaction: &Transaction) -> Bytes {
 }
 
 /// Returns an Ethereum transaction that is in no block yet, as `eth_getTransactionByHash` shows it.
-#[doc(hidden)]
 pub fn pending_transaction_json(signed: &EthereumTransaction) -> serde_json::Value {
     let hash = TransactionId(signed.hash());
     let transaction = Transaction::Ethereum(signed.clone());

@@ -24,7 +24,6 @@ use std::time::{Duration, Instant};
 use hyper::header::{self, HeaderMap, HeaderValue};
 use synod_types::B256;
 
-#[doc(hidden)]
 pub use self::default_file::DefaultTokensFile;
 pub use self::file::{LIMIT, TokensFile, is_name};
 use crate::blocking;

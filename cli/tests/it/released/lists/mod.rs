@@ -37,7 +37,7 @@ fn released_settings_still_exist() {
 /// Fails if a released entry no longer works, or if the list is outdated. `UPDATE_SNAPSHOTS=1` rewrites an outdated list.
 ///
 /// `offered` has the entries that the next release would promise. `still_works` is asked about each released entry that
-/// is not among them, such as an item that the documentation now hides.
+/// is not among them, such as a flag that the help now hides.
 fn assert_list_is_compatible(file: &str, offered: &BTreeSet<String>, still_works: impl Fn(&str) -> bool) {
     let path = super::directory().join("lists").join(file);
     let committed = std::fs::read_to_string(&path).unwrap();

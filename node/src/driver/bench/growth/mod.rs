@@ -19,10 +19,8 @@ use synod_types::{Address, Genesis, Height, NativeTransaction, U256};
 
 pub use self::chain::genesis;
 use self::chain::{GrowingChain, address};
-#[doc(hidden)]
 pub use self::contracts::{SlotCost, measure_new_slots, measure_token_transfers};
 use self::transfers::Asset;
-#[doc(hidden)]
 pub use self::transfers::TransferCost;
 use crate::config::Config;
 use crate::driver::archive::{Selection, export_chain, import_chain};

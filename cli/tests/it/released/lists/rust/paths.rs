@@ -1,4 +1,4 @@
-//! Lists every path by which a program can name a public item, following re-exports and type aliases.
+//! Lists every path at which the documentation shows an item, following re-exports and type aliases.
 //!
 //! A function is written as `path()`, a macro as `path!`, and a field as `Type.field`. The *members* of a type are its
 //! fields, variants, methods and associated items.
@@ -11,8 +11,6 @@ use super::documentation::{Documentation, Item};
 
 #[derive(Default)]
 pub(super) struct PublicPaths {
-    /// All paths, including hidden ones, and the members of a type under each of its paths.
-    resolving: BTreeSet<String>,
     /// The documented paths, without members.
     documented: BTreeSet<String>,
     /// The documented members of each type, under the type's main path.
@@ -33,8 +31,8 @@ struct Members {
 impl PublicPaths {
     pub(super) fn of(documentation: &Documentation) -> Self {
         let mut paths = Self::default();
-        for root in documentation.roots() {
-            paths.visit_children(root, root.name(), root.is_in_documented_library());
+        for root in documentation.roots().filter(|root| root.is_in_documented_library()) {
+            paths.visit_children(root, root.name());
         }
         paths
     }
@@ -45,65 +43,34 @@ impl PublicPaths {
         self.documented.iter().chain(members).cloned().collect()
     }
 
-    pub(super) fn resolves(&self, path: &str) -> bool {
-        self.resolving.contains(path)
-    }
-
-    fn visit_children(&mut self, module: Item<'_>, path: &str, is_documented: bool) {
+    fn visit_children(&mut self, module: Item<'_>, path: &str) {
         if self.ancestors.contains(&module.identity()) {
             return;
         }
         self.ancestors.push(module.identity());
-        for child in module.children() {
-            let is_documented = is_documented && !child.is_hidden();
+        for child in module.children().into_iter().filter(|child| !child.is_hidden()) {
             match (child.kind(), child.target()) {
                 ("impl", _) => {}
-                ("use", Some(target)) if child.is_glob() => self.visit_children(target, path, is_documented),
-                ("use", Some(target)) => {
-                    let path = join(path, child.name(), target.kind());
-                    self.visit(target, &path, is_documented && !target.is_hidden());
-                }
-                (kind, _) => self.visit(child, &join(path, child.name(), kind), is_documented),
+                ("use", Some(target)) if child.is_glob() => self.visit_children(target, path),
+                ("use", Some(target)) => self.visit(target, &join(path, child.name(), target.kind())),
+                (kind, _) => self.visit(child, &join(path, child.name(), kind)),
             }
         }
         self.ancestors.pop();
     }
 
-    fn visit(&mut self, item: Item<'_>, path: &str, is_documented: bool) {
-        self.resolving.insert(path.to_owned());
-        if is_documented {
-            self.documented.insert(path.to_owned());
+    fn visit(&mut self, item: Item<'_>, path: &str) {
+        if item.is_hidden() {
+            return;
         }
+        self.documented.insert(path.to_owned());
         if item.kind() == "module" {
-            self.visit_children(item, path, is_documented);
+            self.visit_children(item, path);
         } else if let Some(aliased) = item.target() {
-            self.visit(aliased, path, is_documented && !aliased.is_hidden());
+            self.visit(aliased, path);
         } else {
-            let entries = self.visit_members(item, path);
-            if is_documented {
-                self.keep_main_path(item, path, entries);
-            }
+            self.keep_main_path(item, path, documented_members(item, path));
         }
-    }
-
-    /// Records that the members of `owner` resolve under `path`, and returns those that are not hidden.
-    fn visit_members(&mut self, owner: Item<'_>, path: &str) -> Vec<String> {
-        let mut shown = Vec::new();
-        for member in owner.children() {
-            let mut entries = Vec::new();
-            if member.kind() == "impl" {
-                entries.extend(self.visit_members(member, path));
-            } else {
-                let path = join(path, member.name(), member.kind());
-                entries.extend(self.visit_members(member, &path));
-                self.resolving.insert(path.clone());
-                entries.push(path);
-            }
-            if !member.is_hidden() {
-                shown.extend(entries);
-            }
-        }
-        shown
     }
 
     fn keep_main_path(&mut self, owner: Item<'_>, path: &str, entries: Vec<String>) {
@@ -117,6 +84,21 @@ impl PublicPaths {
             self.members.insert(owner.identity(), members);
         }
     }
+}
+
+/// Returns the members of `owner` that are not hidden, as paths below `path`.
+fn documented_members(owner: Item<'_>, path: &str) -> Vec<String> {
+    let mut entries = Vec::new();
+    for member in owner.children().into_iter().filter(|member| !member.is_hidden()) {
+        if member.kind() == "impl" {
+            entries.extend(documented_members(member, path));
+        } else {
+            let path = join(path, member.name(), member.kind());
+            entries.extend(documented_members(member, &path));
+            entries.push(path);
+        }
+    }
+    entries
 }
 
 fn join(parent: &str, name: &str, kind: &str) -> String {
