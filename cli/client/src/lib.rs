@@ -12,6 +12,8 @@
 //!
 //! Every call blocks. Threads can share one [`Client`] in an `Arc`. From tokio, call it inside `tokio::task::spawn_blocking`.
 
+#![warn(missing_docs)]
+
 #[doc(hidden)]
 pub mod check;
 mod client;

@@ -1,7 +1,7 @@
 //! Helpers for the CLI's tests: a temporary home directory for each test, and a fake node that misbehaves on
 //! request.
 
-#![allow(dead_code, missing_docs, unreachable_pub)]
+#![allow(dead_code, unreachable_pub)]
 
 pub mod browser;
 pub mod consortium;

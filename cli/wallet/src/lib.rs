@@ -9,6 +9,8 @@
 //! Every call blocks. Threads can share one [`Wallet`] in an `Arc`. From tokio, call it inside `tokio::task::spawn_blocking`. A
 //! payment continues even if its future is dropped.
 
+#![warn(missing_docs)]
+
 // The hidden modules serve the CLI. Each one imports only from those before it in this list:
 // - `text`: amounts, dates and names as people write them.
 // - `home`: the home directory, its locks, and the network that it is pinned to.

@@ -15,6 +15,8 @@
 //! - [`number`]: newtypes for heights, slots, epochs, gas and timestamps.
 //! - [`codec`]: the canonical encoding, a single bincode configuration with size limits.
 
+#![warn(missing_docs)]
+
 // The hidden modules serve Synod's other crates:
 // - `block`: headers, commitments and payloads.
 // - `committee`: each epoch's members (validators), and committee changes.

@@ -17,4 +17,6 @@ pub mod diagnosis;
 pub mod recipient;
 pub mod shell;
 pub mod token;
+// The libraries for users show most of these types.
+#[warn(missing_docs)]
 pub mod types;

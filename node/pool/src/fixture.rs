@@ -1,7 +1,7 @@
 //! Test fixtures shared by several crates: transactions signed by numbered senders, and an in-memory account
 //! table.
 
-#![allow(clippy::unwrap_used, missing_docs)]
+#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 

@@ -64,7 +64,6 @@ pub struct Contents {
 /// The manifest's entry for a sealed segment. `low` and the following fields are copied from the segment's
 /// [`Contents`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "see Contents")]
 pub struct Summary {
     /// The start of this segment.
     pub begin: Boundary,

@@ -3,7 +3,7 @@
 //!
 //! It shares no code with the server, not even for byte order and hashing.
 
-#![allow(dead_code, missing_docs, unreachable_pub)]
+#![allow(dead_code, unreachable_pub)]
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
