@@ -11,7 +11,7 @@ use std::path::Path;
 use synod_api::codes;
 use synod_files::read::read_text;
 use synod_files::write::replace_shared_with;
-use synod_node::driver::archive_network;
+use synod_node::archive::archive_network;
 use synod_node::identity;
 
 use crate::failure::{Failure, Outcome};

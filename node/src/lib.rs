@@ -8,6 +8,8 @@
 //!   directory, the keys and the log.
 //! - [`driver`] contains the threads that own consensus and the ledger, and connects them to the other
 //!   components.
+//! - [`inspect`] and [`archive`] read, export and import a stopped node's data, and [`rival`] builds a competing branch
+//!   in it. [`mod@bench`] has the benchmarks, and `liar` the Byzantine test members. A running honest node uses none of these.
 //! - [`network`] wraps libp2p, [`mempool`] holds pending transactions, and [`miner`] is the CPU miner.
 //! - [`rpc`], [`getwork`] and [`web`] serve clients, external miners and monitoring. `serving` holds the code
 //!   that these servers share.
@@ -24,7 +26,9 @@
 
 mod address_text;
 mod allocator;
+pub mod archive;
 pub mod attack;
+pub mod bench;
 mod blocking;
 mod catalogue_file;
 pub mod config;
@@ -35,9 +39,12 @@ mod free_space;
 pub mod getwork;
 pub mod home;
 pub mod identity;
+pub mod inspect;
 pub mod lean_genesis;
+mod liar;
 pub mod logging;
 pub mod port_mapping;
+pub mod rival;
 pub mod rpc;
 pub mod run;
 mod serving;

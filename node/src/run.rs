@@ -18,8 +18,9 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{oneshot, watch};
 
 use crate::allocator;
+use crate::bench::BenchMember;
 use crate::config::{Config, ConfigError};
-use crate::driver::{BenchMember, Node, NodeError, Reason, is_full, wait_for_capacity};
+use crate::driver::{Node, NodeError, Reason, is_full, wait_for_capacity};
 use crate::home;
 use crate::identity::Password;
 use crate::logging::{self, LoggingError};
@@ -211,7 +212,9 @@ impl Starter {
         std::thread::Builder::new().name("start".to_owned()).spawn(move || {
             for (runtime, started) in receiver {
                 // If the node was asked to stop, nobody waits for it any more.
-                let _ = started.send(runtime.block_on(Node::start(config.clone(), password.clone())));
+                let misbehaviour = config.p2p.attack.map(crate::liar::misbehaviour);
+                let starting = Node::start_with_misbehaviour(config.clone(), password.clone(), misbehaviour);
+                let _ = started.send(runtime.block_on(starting));
             }
         })?;
         Ok(starter)

@@ -6,9 +6,10 @@
 use std::net::SocketAddr;
 
 use synod_node::config::Config;
-use synod_node::driver::{Node, RivalBranch};
+use synod_node::driver::Node;
 use synod_node::home::GENESIS_FILE;
 use synod_node::identity;
+use synod_node::rival::RivalBranch;
 use synod_types::Height;
 
 use crate::error::TestnetError;

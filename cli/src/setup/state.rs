@@ -4,9 +4,9 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use synod_api::codes;
-use synod_node::driver::CertifiedState;
 use synod_node::files;
 use synod_node::home::GENESIS_LIMIT;
+use synod_node::inspect::CertifiedState;
 use synod_types::rules::Who;
 use synod_types::{B256, Genesis, Height};
 

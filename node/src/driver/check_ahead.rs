@@ -33,7 +33,7 @@ impl<E, I: Iterator<Item = Result<VerifiedTransaction, E>>> AlreadyVerified for 
 
 /// Calls `execute`, which must append `blocks` in order, while another thread verifies their transactions'
 /// signatures and passes the transactions to `prefetcher`.
-pub(super) fn execute_while_verifying<'a, T>(
+pub(crate) fn execute_while_verifying<'a, T>(
     blocks: impl Iterator<Item = &'a Block> + Send,
     verify: impl Fn(Vec<Transaction>) -> Verdicts + Send,
     prefetcher: &Prefetcher,

@@ -14,23 +14,23 @@ const JUMP_MS: u64 = 2_000;
 
 /// A monotonic clock that starts at zero when the node starts, together with the system's wall clock.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Clock {
+pub(crate) struct Clock {
     start: Instant,
 }
 
 impl Clock {
     /// Creates a clock whose monotonic time starts now.
-    pub(super) fn start() -> Self {
+    pub(crate) fn start() -> Self {
         Self { start: Instant::now() }
     }
 
     /// Returns the monotonic time since the clock was started.
-    pub(super) fn now(&self) -> Time {
+    pub(crate) fn now(&self) -> Time {
         Time(u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX))
     }
 
     /// Returns the wall-clock time, including any offset set on a test network.
-    pub(super) fn wall(&self) -> UnixMillis {
+    pub(crate) fn wall(&self) -> UnixMillis {
         let (wall, ahead_ms) = self.wall_and_test_offset();
         UnixMillis(wall.0.saturating_add(ahead_ms))
     }

@@ -145,7 +145,7 @@ pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
     panic.downcast_ref::<&str>().copied().unwrap_or("without a message")
 }
 
-pub(super) fn random_bytes<const N: usize>() -> Result<[u8; N], NodeError> {
+pub(crate) fn random_bytes<const N: usize>() -> Result<[u8; N], NodeError> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|error| NodeError::System(std::io::Error::other(error)))?;
     Ok(bytes)

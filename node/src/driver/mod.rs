@@ -14,9 +14,9 @@
 //!
 //! | layer | job |
 //! |---|---|
-//! | [`inspect`], [`archive`], [`future_blocks`], [`rival`], [`bench`](mod@bench) | offline tools for a data directory; benchmarks |
+//! | [`future_blocks`] | sets aside a stopped node's blocks from the future |
 //! | [`start`] | starts and stops a node; its documentation lists every thread and task |
-//! | [`answers`], [`maintenance`], [`liar`] | the RPC backend; snapshots, pruning and repair; Byzantine test members |
+//! | [`answers`], [`maintenance`] | the RPC backend; snapshots, pruning and repair |
 //! | [`pow`], [`committee`] | the parts specific to proof of work and to committees |
 //! | [`intake`], [`execution`], [`shared`] | mempool admission; the thread that owns the ledger; shared handles |
 //! | [`storage`], [`chain`] | the logs on disk; read access to the chain |
@@ -24,42 +24,31 @@
 
 mod abandoned;
 mod answers;
-mod archive;
-mod bench;
-mod chain;
-mod check_ahead;
-mod clock;
-mod committee;
-mod error;
+pub(crate) mod chain;
+pub(crate) mod check_ahead;
+pub(crate) mod clock;
+pub(crate) mod committee;
+pub(crate) mod error;
 mod execution;
 mod future_blocks;
 #[cfg(test)]
 mod golden;
-mod inspect;
-mod intake;
-mod liar;
-mod maintenance;
-mod ordering;
+pub(crate) mod intake;
+pub(crate) mod maintenance;
+pub(crate) mod ordering;
 mod peer_clock;
-mod peers;
+pub(crate) mod peers;
 mod pow;
 mod recent;
-mod rival;
 mod shared;
 mod stall;
-mod start;
-mod stop;
-mod storage;
+pub(crate) mod start;
+pub(crate) mod stop;
+pub(crate) mod storage;
 mod supervisor;
 mod tip_log;
 mod views;
 
-pub use self::archive::{
-    ArchiveCheck, Exported, Imported, Reached, Selection, archive_network, check_archive, export_chain,
-    import_chain,
-};
-pub use self::bench::growth;
-pub use self::bench::{BenchMember, ordered_log};
 pub use self::committee::proofs::evidence::divergence;
 pub use self::committee::seat::commands::{MemberMemory, begin_seat, member_memory};
 pub use self::committee::seat::commands::{
@@ -74,13 +63,7 @@ pub use self::committee::{check_payload, footprint_of, payload_of, payload_room,
 pub use self::error::panic_message;
 pub use self::error::{NodeError, RecordsError};
 pub use self::future_blocks::{FutureBlocks, SetAsideError};
-pub use self::inspect::{
-    BalancesError, CertifiedBalances, Damage, FolderCheck, StoredChain, StoredChainError, certified_balances,
-    check_folder,
-};
-pub use self::inspect::{CertifiedState, certified_state};
 pub use self::ordering::RecordJournal;
-pub use self::rival::RivalBranch;
 pub(crate) use self::start::waiting::wait_for_capacity;
 pub use self::start::{Node, Starting};
 pub use self::stop::Reason;

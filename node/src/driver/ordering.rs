@@ -40,7 +40,7 @@ const STATUS_BURST: Duration = Duration::from_secs(5);
 
 /// Performs the effects that the consensus protocol requests, such as sending messages and appending blocks.
 /// Implementations must not block.
-pub(super) trait Outlet<P: Protocol>: Send + 'static {
+pub(crate) trait Outlet<P: Protocol>: Send + 'static {
     /// Performs or queues one action (effect) that the consensus protocol has requested. If the destination's
     /// queue is full, returns the effect as the error. The caller retries it after the next input, ahead of
     /// any later effect.
@@ -59,18 +59,18 @@ pub trait RecordJournal<R>: Journal + Send + 'static {
 /// A summary of the mempool's pending transactions, which tells the consensus protocol when a block is
 /// needed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct PendingSummary {
+pub(crate) struct PendingSummary {
     /// The time since which the oldest executable transaction has been pending.
-    pub(super) oldest_since: Option<Time>,
+    pub(crate) oldest_since: Option<Time>,
     /// The time since which the leader has been expected to include a transaction of the longest-waiting
     /// sender. A long wait indicates censorship.
-    pub(super) turn_since: Option<Time>,
+    pub(crate) turn_since: Option<Time>,
     /// The total size of the pending transactions that this node has not proposed yet.
-    pub(super) bytes: u64,
+    pub(crate) bytes: u64,
 }
 
 /// The replica, journal and input queue for the next epoch.
-pub(super) struct NextEpoch<P: Protocol, J> {
+pub(crate) struct NextEpoch<P: Protocol, J> {
     pub(super) replica: Replica<P>,
     pub(super) journal: J,
     /// The new replica's queue of network messages. Messages queued for the old replica are dropped.
@@ -96,7 +96,7 @@ pub(super) type EpochEndHook<P, J> = Box<dyn FnMut(&Replica<P>) -> Option<BeginE
 /// transactions. It holds one value, so the newest report is never dropped as it could be from a full queue.
 /// With a stale report, a validator might expect a block from a leader that has nothing to propose.
 #[derive(Debug, Clone)]
-pub(super) struct DemandBoard {
+pub(crate) struct DemandBoard {
     newest: Arc<Mutex<Option<PendingSummary>>>,
     signal: Sender<()>,
 }
@@ -105,7 +105,7 @@ impl DemandBoard {
     /// Publishes the size and age of the pending transactions, replacing any unread report. The caller must
     /// hold a lock from reading the mempool until this call returns, so that an older report cannot overwrite
     /// a newer one.
-    pub(super) fn write(&self, demand: PendingSummary) {
+    pub(crate) fn write(&self, demand: PendingSummary) {
         *self.newest.lock().unwrap_or_else(PoisonError::into_inner) = Some(demand);
         // If the channel is full, a notification is already pending.
         let _ = self.signal.try_send(());
@@ -113,13 +113,13 @@ impl DemandBoard {
 }
 
 /// The sending ends of the consensus thread's input queues.
-pub(super) struct OrderingInputs<P: Protocol> {
+pub(crate) struct OrderingInputs<P: Protocol> {
     /// The queue for peers' messages and connection events.
-    pub(super) network: Sender<Input<P>>,
+    pub(crate) network: Sender<Input<P>>,
     /// The queue for task results from the node's other threads.
-    pub(super) answers: Sender<Input<P>>,
+    pub(crate) answers: Sender<Input<P>>,
     /// The mailbox through which the mempool reports the size and age of its pending transactions.
-    pub(super) demand: DemandBoard,
+    pub(crate) demand: DemandBoard,
 }
 
 impl<P: Protocol> Clone for OrderingInputs<P> {
@@ -129,7 +129,7 @@ impl<P: Protocol> Clone for OrderingInputs<P> {
 }
 
 /// The receiving ends of [`OrderingInputs`].
-pub(super) struct OrderingInbox<P: Protocol> {
+pub(crate) struct OrderingInbox<P: Protocol> {
     network: Receiver<Input<P>>,
     answers: Receiver<Input<P>>,
     demand: Arc<Mutex<Option<PendingSummary>>>,
@@ -149,7 +149,7 @@ impl<P: Protocol> OrderingInbox<P> {
     }
 }
 
-pub(super) fn queues<P: Protocol>() -> (OrderingInputs<P>, OrderingInbox<P>) {
+pub(crate) fn queues<P: Protocol>() -> (OrderingInputs<P>, OrderingInbox<P>) {
     let (network, network_inbox) = crossbeam_channel::bounded(NETWORK_QUEUE);
     let (answers, answers_inbox) = crossbeam_channel::bounded(ANSWER_QUEUE);
     let (signal, demand_signal) = crossbeam_channel::bounded(1);
@@ -162,21 +162,21 @@ pub(super) fn queues<P: Protocol>() -> (OrderingInputs<P>, OrderingInbox<P>) {
 }
 
 /// The state of the thread that runs the consensus protocol.
-pub(super) struct OrderingThread<P: Protocol, J, O> {
+pub(crate) struct OrderingThread<P: Protocol, J, O> {
     /// The consensus protocol's state machine.
-    pub(super) replica: Replica<P>,
+    pub(crate) replica: Replica<P>,
     /// The journal for the replica's durable records. `None` only while switching to the next epoch's
     /// replica.
-    pub(super) journal: Option<J>,
-    pub(super) outlet: O,
-    pub(super) inbox: OrderingInbox<P>,
-    pub(super) clock: Clock,
+    pub(crate) journal: Option<J>,
+    pub(crate) outlet: O,
+    pub(crate) inbox: OrderingInbox<P>,
+    pub(crate) clock: Clock,
     /// Publishes the replica's status, at most [`STATUS_PAUSE`] after each step.
-    pub(super) status: watch::Sender<Status>,
+    pub(crate) status: watch::Sender<Status>,
     /// The node's shutdown handle.
-    pub(super) stop: StopHandle,
+    pub(crate) stop: StopHandle,
     /// The callback that checks whether the next epoch's replica should take over.
-    pub(super) successor: EpochEndHook<P, J>,
+    pub(crate) successor: EpochEndHook<P, J>,
 }
 
 impl<P, J, O> OrderingThread<P, J, O>
@@ -195,7 +195,7 @@ where
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
-    pub(super) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
+    pub(crate) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
         self.spawn_after(|| true)
     }
 

@@ -14,7 +14,7 @@ use crate::rpc::types::PeerView;
 
 /// The connected peers' connection numbers and announced heights. Clones share their state.
 #[derive(Debug, Clone, Default)]
-pub(super) struct PeerTable(Arc<Mutex<PeerEntries>>);
+pub(crate) struct PeerTable(Arc<Mutex<PeerEntries>>);
 
 #[derive(Debug, Default)]
 struct PeerEntries {

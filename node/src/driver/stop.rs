@@ -23,7 +23,7 @@ pub enum Reason {
 
 /// A cloneable handle with which any thread or task can trigger or observe the node's shutdown.
 #[derive(Debug, Clone)]
-pub(super) struct StopHandle {
+pub(crate) struct StopHandle {
     reason: watch::Sender<Option<Reason>>,
     /// The sender that is dropped to signal shutdown, so that non-async threads can `select!` on its channel.
     sender: Arc<Mutex<Option<Sender<()>>>>,
@@ -34,14 +34,14 @@ pub(super) struct StopHandle {
 
 impl StopHandle {
     /// Creates a shutdown handle in the running state.
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let (sender, receiver) = crossbeam_channel::bounded(0);
         let (reason, _) = watch::channel(None);
         Self { reason, sender: Arc::new(Mutex::new(Some(sender))), receiver, is_unclean: Arc::default() }
     }
 
     /// Stops the node gracefully.
-    pub(super) fn request(&self) {
+    pub(crate) fn request(&self) {
         self.end(Reason::Asked);
     }
 
@@ -52,7 +52,7 @@ impl StopHandle {
     }
 
     /// Stops the node because of a fatal error, such as a failed sync, a damaged log or a dead thread.
-    pub(super) fn fail(&self, reason: String) {
+    pub(crate) fn fail(&self, reason: String) {
         tracing::error!(%reason, "the node stops");
         self.end(Reason::Failed(reason));
     }
@@ -99,12 +99,12 @@ impl StopHandle {
     }
 
     /// Returns a channel that disconnects when the node is stopping, for use in `select!`.
-    pub(super) fn signal(&self) -> &Receiver<()> {
+    pub(crate) fn signal(&self) -> &Receiver<()> {
         &self.receiver
     }
 
     /// Waits until the node stops, and returns the reason.
-    pub(super) async fn stopped(&self) -> Reason {
+    pub(crate) async fn stopped(&self) -> Reason {
         let mut watched = self.reason.subscribe();
         match watched.wait_for(Option::is_some).await {
             Ok(reason) => reason.clone().unwrap_or(Reason::Asked),

@@ -18,8 +18,8 @@ use synod_api::client::Url;
 use synod_api::codes;
 use synod_files::listing;
 use synod_ledger::bench::Token;
+use synod_node::bench::growth::{self, CatchUp, Loaded, SlotCost, TransferCost, Written};
 use synod_node::config::{Config, Size};
-use synod_node::driver::growth::{self, CatchUp, Loaded, SlotCost, TransferCost, Written};
 use synod_node::ports::unused;
 use synod_testnet::process::{peak_memory, resident_memory};
 

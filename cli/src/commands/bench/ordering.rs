@@ -587,7 +587,7 @@ fn count_payloads_in_logs(
         let mut own = 0;
         let mut lacks = 0;
         let mut slot = 0;
-        let read = synod_node::driver::ordered_log(&folder, |content| {
+        let read = synod_node::bench::ordered_log(&folder, |content| {
             let here = slot;
             slot += 1;
             slots.resize_with(slots.len().max(slot), Decided::default);

@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_node::driver::{
-    ArchiveCheck, ArchiveError, Exported, FolderCheck, Imported, NodeError, Selection, archive_network,
-    check_archive, check_folder, export_chain, import_chain,
+use synod_node::archive::{
+    ArchiveCheck, Exported, Imported, Selection, archive_network, check_archive, export_chain, import_chain,
 };
+use synod_node::driver::{ArchiveError, NodeError};
 use synod_node::home::{GENESIS_FILE, HomeError, read_genesis_file};
+use synod_node::inspect::{FolderCheck, check_folder};
 use synod_types::Height;
 
 use crate::context::Context;

@@ -12,7 +12,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView, StatusView, TransactionStatus, text};
-use synod_node::driver::RivalBranch;
+use synod_node::rival::RivalBranch;
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;

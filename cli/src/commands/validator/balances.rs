@@ -12,7 +12,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_files::write::{Existing, write_public};
-use synod_node::driver::{BalancesError, CertifiedBalances, certified_balances};
+use synod_node::inspect::{BalancesError, CertifiedBalances, certified_balances};
 use synod_testnet::accounts::is_public;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;

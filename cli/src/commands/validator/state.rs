@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_files::write::{Existing, write_public};
-use synod_node::driver::certified_state;
+use synod_node::inspect::certified_state;
 use synod_types::amount::format_syn;
 use synod_types::{B256, Height};
 

@@ -31,9 +31,9 @@ const DRIVER_LAYERS: [&str; 7] = [
     "chain storage",
     "execution intake shared",
     "committee pow",
-    "answers liar maintenance",
+    "answers maintenance",
     "start",
-    "archive bench future_blocks inspect rival",
+    "future_blocks",
 ];
 
 #[test]

@@ -28,7 +28,7 @@ use crate::rpc::types::Cursor;
 const LOOKUP_THREADS: usize = 4;
 
 /// Read access to the chain, shared between the node's threads.
-pub(super) struct SharedChain {
+pub(crate) struct SharedChain {
     reader: Reader<SharedBlocks<NodeDisk>>,
     blocks: SharedBlocks<NodeDisk>,
     tips: watch::Sender<Tips>,
@@ -49,7 +49,7 @@ pub(super) struct SharedChain {
 impl SharedChain {
     /// Creates a view of the chain in `reader`, whose data directory is `folder`. Under proof of work, `headers`
     /// must contain all headers from height 1 on.
-    pub(super) fn new(
+    pub(crate) fn new(
         reader: Reader<SharedBlocks<NodeDisk>>,
         blocks: SharedBlocks<NodeDisk>,
         headers: &[Header],
@@ -80,7 +80,7 @@ impl SharedChain {
     }
 
     /// Returns the ledger's reader.
-    pub(super) fn reader(&self) -> &Reader<SharedBlocks<NodeDisk>> {
+    pub(crate) fn reader(&self) -> &Reader<SharedBlocks<NodeDisk>> {
         &self.reader
     }
 
@@ -170,7 +170,7 @@ impl SharedChain {
     }
 
     /// Returns true if the block is on the best chain.
-    pub(super) fn is_on_best_chain(&self, height: Height, hash: BlockHash) -> bool {
+    pub(crate) fn is_on_best_chain(&self, height: Height, hash: BlockHash) -> bool {
         self.hash_at(height) == Some(hash)
     }
 }

@@ -23,22 +23,22 @@ use crate::rpc::types::WeakestView;
 
 /// The committee-dependent state of one epoch.
 #[derive(Debug)]
-pub(in crate::driver) struct EpochState {
+pub(crate) struct EpochState {
     /// The committee, and this node's signer if it is a member.
-    pub(in crate::driver) config: Config,
+    pub(crate) config: Config,
     /// The mapping between connected peers and committee members.
-    pub(in crate::driver) members: MemberPeers,
+    pub(crate) members: MemberPeers,
     /// The input queue of this epoch's consensus replica.
     pub(in crate::driver) ordering: InputQueue,
 }
 
 impl EpochState {
-    pub(in crate::driver) fn new(config: Config, ordering: Sender<Input<Agreement>>) -> Self {
+    pub(crate) fn new(config: Config, ordering: Sender<Input<Agreement>>) -> Self {
         let members = MemberPeers::new(config.committee().clone());
         Self { config, members, ordering: InputQueue::new(ordering) }
     }
 
-    pub(in crate::driver) fn committee(&self) -> &Committee {
+    pub(crate) fn committee(&self) -> &Committee {
         self.config.committee()
     }
 
@@ -49,15 +49,15 @@ impl EpochState {
 
 /// A shared handle to the current epoch's state. When a new epoch begins, all clones switch to it.
 #[derive(Debug, Clone)]
-pub(in crate::driver) struct SharedEpoch(Arc<RwLock<Arc<EpochState>>>);
+pub(crate) struct SharedEpoch(Arc<RwLock<Arc<EpochState>>>);
 
 impl SharedEpoch {
-    pub(in crate::driver) fn new(current: EpochState) -> Self {
+    pub(crate) fn new(current: EpochState) -> Self {
         Self(Arc::new(RwLock::new(Arc::new(current))))
     }
 
     /// Returns the current epoch's state. The epoch may end at any time after the call.
-    pub(in crate::driver) fn current(&self) -> Arc<EpochState> {
+    pub(crate) fn current(&self) -> Arc<EpochState> {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -68,7 +68,7 @@ impl SharedEpoch {
 }
 
 /// Provides this node's newest certificates and its height, without using the disk.
-pub(in crate::driver) trait EpochHistory: Send + 'static {
+pub(crate) trait EpochHistory: Send + 'static {
     /// Returns the newest finality certificate.
     fn newest(&self) -> Option<Certificate>;
     /// Returns the newest finality certificate if it belongs to `epoch`. It can belong to a later epoch than the
@@ -95,7 +95,7 @@ pub(in crate::driver) trait EarlierEpochs: EpochHistory {
 }
 
 /// The history of epochs and their committees, read from this node's block log and certificates.
-pub(in crate::driver) struct StoredEpochs {
+pub(crate) struct StoredEpochs {
     chain: Arc<SharedChain>,
     certificates: CertificateStore<NodeDisk>,
     /// Proofs of earlier committee changes, kept because their blocks may not be stored on this node.
@@ -113,7 +113,7 @@ impl Clone for StoredEpochs {
 }
 
 impl StoredEpochs {
-    pub(in crate::driver) fn new(
+    pub(crate) fn new(
         chain: Arc<SharedChain>,
         certificates: CertificateStore<NodeDisk>,
         inherited: Vec<Succession>,
@@ -206,7 +206,7 @@ impl StoredEpochs {
 
     /// Returns the proofs of all committee changes up to `epoch`, oldest first. Returns `None` if a
     /// certificate is missing.
-    pub(in crate::driver) fn successions(&self, epoch: Epoch) -> Option<Vec<Succession>> {
+    pub(crate) fn successions(&self, epoch: Epoch) -> Option<Vec<Succession>> {
         self.ends_of(Epoch(0)..epoch)
     }
 

@@ -62,7 +62,7 @@ pub(in crate::driver) enum CommitteeTask {
 
 /// A hook that alters the transactions selected for a proposal. Only Byzantine members of test networks use
 /// it.
-pub(in crate::driver) type SelectionFilter = Box<dyn FnMut(&mut Vec<VerifiedTransaction>) + Send>;
+pub(crate) type SelectionFilter = Box<dyn FnMut(&mut Vec<VerifiedTransaction>) + Send>;
 
 /// The committee-specific work of the ledger's thread: it turns decided transaction batches (payloads) into
 /// blocks, and builds new batches to propose.

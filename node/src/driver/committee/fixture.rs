@@ -7,13 +7,13 @@ use synod_consensus_core::committee::{
 };
 use synod_types::{B256, Block, BlockHash, Epoch, Genesis, Height, Position, SecretKey, Slot, UnixMillis};
 
-pub(in crate::driver) struct Four {
-    pub(in crate::driver) committee: Committee,
+pub(crate) struct Four {
+    pub(crate) committee: Committee,
     pub(in crate::driver) signers: Vec<Signer>,
 }
 
 impl Four {
-    pub(in crate::driver) fn new(network: u8) -> Self {
+    pub(crate) fn new(network: u8) -> Self {
         let keys: Vec<SecretKey> = (1..=4).map(|seed| SecretKey::from_seed(&[seed; 32])).collect();
         let record = EpochRecord {
             epoch: Epoch(0),
@@ -33,7 +33,7 @@ impl Four {
     }
 
     /// Returns a certificate for block `hash` at `height`, signed by three members.
-    pub(in crate::driver) fn certificate(&self, height: u64, hash: BlockHash) -> Certificate {
+    pub(crate) fn certificate(&self, height: u64, hash: BlockHash) -> Certificate {
         let position = Position { epoch: Epoch(0), slot: Slot(height) };
         let statement = Attested { position, height: Height(height), block_hash: hash };
         let attest = |signer: &Signer| {
@@ -45,7 +45,7 @@ impl Four {
 }
 
 /// Returns a test genesis with default values.
-pub(in crate::driver) fn genesis() -> Genesis {
+pub(crate) fn genesis() -> Genesis {
     Genesis {
         chain_id: 1,
         salt: B256::ZERO,

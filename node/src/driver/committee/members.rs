@@ -50,7 +50,7 @@ impl Introduction {
 
 /// The mapping between connected peers and committee members. Clones share their state.
 #[derive(Debug, Clone)]
-pub(in crate::driver) struct MemberPeers {
+pub(crate) struct MemberPeers {
     committee: Committee,
     table: Arc<Mutex<MemberTable>>,
     introduced: Arc<Notify>,
@@ -168,7 +168,7 @@ impl MemberPeers {
     }
 
     /// Returns the peer IDs of all connected members.
-    pub(in crate::driver) fn peers(&self) -> Vec<PeerName> {
+    pub(crate) fn peers(&self) -> Vec<PeerName> {
         self.table().members.keys().copied().collect()
     }
 }

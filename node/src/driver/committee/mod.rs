@@ -18,33 +18,35 @@
 //! - [`roll_call`] finds out which other members are able to vote right now.
 //! - [`behind`] decides whether this node is behind the chain.
 //! - [`lag`] finds the members that stay behind the chain, and [`clocks`] reads their clocks.
+//! - [`misbehaviour`] lists what a Byzantine test member replaces.
 //! - [`reads`] implements linearisable reads, and [`rpc_backend`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;
 pub(super) mod behind;
-pub(super) mod catch_up;
-pub(super) mod changes;
+pub(crate) mod catch_up;
+pub(crate) mod changes;
 pub(super) mod clocks;
-pub(super) mod contacts;
+pub(crate) mod contacts;
 pub(super) mod copy_wait;
-pub(super) mod epoch;
-pub(super) mod execution;
+pub(crate) mod epoch;
+pub(crate) mod execution;
 #[cfg(test)]
-pub(super) mod fixture;
+pub(crate) mod fixture;
 pub(super) mod fuzzing;
 #[cfg(test)]
 mod golden;
 mod input_queue;
 pub(super) mod lag;
 mod members;
+pub(crate) mod misbehaviour;
 pub(super) mod payload;
-pub(super) mod proofs;
+pub(crate) mod proofs;
 mod queries;
 pub(super) mod reads;
 pub(super) mod roll_call;
 pub(super) mod rpc_backend;
-pub(super) mod seat;
-pub(super) mod wire;
+pub(crate) mod seat;
+pub(crate) mod wire;
 
 pub use self::payload::footprint::footprint_of;
 pub use self::payload::{check_payload, payload_of, payload_room, proposal_of};

@@ -179,7 +179,7 @@ impl Intake {
 }
 
 /// Handles peers' messages about transactions; see [`crate::mempool`].
-pub(super) trait TransactionHandler: Send + 'static {
+pub(crate) trait TransactionHandler: Send + 'static {
     /// Handles a gossiped batch of transactions. The implementation must report the gossip validation result
     /// for `id`.
     fn on_gossip(&self, id: GossipId, from: PeerName, data: Bytes);

@@ -31,4 +31,4 @@ pub(super) mod proofs;
 mod prune;
 pub(super) mod scrubber;
 pub(super) mod segment;
-pub(super) mod snapshots;
+pub(crate) mod snapshots;

@@ -238,7 +238,7 @@ impl SnapshotMaker {
 /// takes much longer. `state_base` is the oldest height whose state the node keeps. The proof of an older
 /// snapshot is not checked, because that snapshot could not be recreated and is used only to rebuild the
 /// local index.
-pub(in crate::driver) fn find_damage<D: Disk>(
+pub(crate) fn find_damage<D: Disk>(
     snapshots: &Snapshots<D>,
     manifest: &Manifest,
     genesis: &Genesis,

@@ -53,7 +53,6 @@ use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
 use crate::driver::error::NodeError;
 use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread, LedgerCommand};
 use crate::driver::intake::Intake;
-use crate::driver::liar;
 use crate::driver::maintenance::proofs::FinalityProofs;
 use crate::driver::maintenance::scrubber;
 use crate::driver::ordering::{OrderingInbox, OrderingInputs, OrderingThread};
@@ -70,7 +69,7 @@ pub(in crate::driver) fn start(
     inputs: OrderingInputs<Agreement>,
     inbox: OrderingInbox<Agreement>,
 ) -> Result<(ConsensusHandles, ConsensusWorkers), NodeError> {
-    let ConsensusParts { config, genesis, shared, stores, events, .. } = parts;
+    let ConsensusParts { config, genesis, shared, stores, events, misbehaviour, .. } = parts;
     let (certificates, unwritten) = open_certificates(&config.folder, config.storage.sync)?;
     let (journal_folder, twin) = twin::prepare_byzantine_node(config, &shared.stop)?;
     let seat = OwnSeat::new(journal_folder, config.storage.sync, keys.clone());
@@ -90,14 +89,20 @@ pub(in crate::driver) fn start(
     let (queries, asked) = bounded(QUERIES);
     let (peer_events, peer_event_queue) = bounded(PEER_EVENTS);
     let evidence_folder = EvidenceFolder::of(&config.folder);
-    let execution = wiring.execution_thread(&shared_epoch, stores.ledger, inputs.answers, command_queue)?;
+    let mut execution =
+        wiring.execution_thread(&shared_epoch, stores.ledger, inputs.answers, command_queue)?;
+    let mut block_server = wiring.block_server(asked);
+    if let Some(misbehaviour) = misbehaviour {
+        execution.worker.filter = (misbehaviour.selection_filter)(misbehaviour.attack);
+        block_server.falsified = misbehaviour.falsify_sync_response;
+    }
     let outlet = wiring.outlet(&shared_epoch, &evidence_folder, commands.clone(), fetches);
     let ordering = wiring.ordering_thread(starter, started, outlet, inbox);
     let status = ordering.status.subscribe();
     let rpc_backend = wiring.rpc_backend(shared_epoch, evidence_folder, inquiry_latch.clone());
 
     let mut tasks = wiring.spawn_tasks(&rpc_backend, status.clone(), commands.clone());
-    let ordering = match config.p2p.attack {
+    let ordering = match misbehaviour {
         None => {
             let inquiry = wiring.backup_inquiry(&rpc_backend.shared_epoch).run(waiting);
             let stop = shared.stop.clone();
@@ -113,7 +118,7 @@ pub(in crate::driver) fn start(
                 !stop.is_stopping()
             })
         }
-        Some(attack) => liar::spawn(ordering, attack),
+        Some(misbehaviour) => (misbehaviour.spawn_ordering)(ordering, misbehaviour.attack),
     };
     let mut threads = vec![
         execution.spawn().map_err(NodeError::System)?,
@@ -123,7 +128,7 @@ pub(in crate::driver) fn start(
             .reply_thread(&rpc_backend.shared_epoch, peer_event_queue)
             .spawn()
             .map_err(NodeError::System)?,
-        wiring.block_server(asked).spawn().map_err(NodeError::System)?,
+        block_server.spawn().map_err(NodeError::System)?,
         wiring.block_fetcher(goals, commands.clone(), &rpc_backend).spawn().map_err(NodeError::System)?,
         wiring.certificates.spawn(unwritten, shared.stop.clone()).map_err(NodeError::System)?,
     ];
@@ -231,7 +236,7 @@ impl<'a> CommitteeWiring<'a> {
                 record: record_at_tip(&self.shared.chain)?,
                 shared_epoch: shared_epoch.clone(),
                 checked: self.checked.clone(),
-                filter: self.config.p2p.attack.and_then(liar::selection_filter),
+                filter: None,
                 clocks: self.clocks.clone(),
                 postponed: None,
             },
@@ -453,7 +458,7 @@ impl<'a> CommitteeWiring<'a> {
             chain: Arc::clone(&self.shared.chain),
             snapshots: Arc::clone(&self.snapshots),
             prunes: self.config.storage.prunes(),
-            falsified: liar::sync_response_falsifier(self.config.p2p.attack),
+            falsified: std::convert::identity,
             stop: self.shared.stop.clone(),
         }
     }

@@ -58,7 +58,7 @@ use synod_types::genesis::Ordering;
 use synod_types::{Genesis, SecretKey};
 
 pub use self::node::Node;
-pub(super) use self::opening::network_config;
+pub(crate) use self::opening::network_config;
 use self::opening::{StartupContext, peer_addresses};
 use self::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers};
 use self::progress::StartupProgress;
@@ -84,6 +84,7 @@ use super::supervisor::Supervisor;
 use crate::attack::Attack;
 use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
+use crate::driver::committee::misbehaviour::Misbehaviour;
 use crate::free_space::poll_free_bytes;
 use crate::home::Home;
 use crate::identity::{KeyPaths, Password};
@@ -138,10 +139,24 @@ impl Node {
     // the whole node.
     #[inline(never)]
     pub fn start(config: Config, password: Option<Password>) -> Starting {
-        Box::pin(Self::start_parts(config, password))
+        Self::start_with_misbehaviour(config, password, None)
     }
 
-    async fn start_parts(config: Config, password: Option<Password>) -> Result<Self, NodeError> {
+    /// Starts a node like [`Self::start`]. `misbehaviour` implements the attack that the configuration names, if any.
+    pub(crate) fn start_with_misbehaviour(
+        config: Config,
+        password: Option<Password>,
+        misbehaviour: Option<Misbehaviour>,
+    ) -> Starting {
+        assert_eq!(config.p2p.attack, misbehaviour.map(|misbehaviour| misbehaviour.attack));
+        Box::pin(Self::start_parts(config, password, misbehaviour))
+    }
+
+    async fn start_parts(
+        config: Config,
+        password: Option<Password>,
+        misbehaviour: Option<Misbehaviour>,
+    ) -> Result<Self, NodeError> {
         Self::check(&config)?;
         let startup = Startup::begin(&config, password.as_ref()).await?;
         let genesis = &startup.genesis;
@@ -169,7 +184,15 @@ impl Node {
 
         let nat = NatStatus::new(config.p2p.map_port);
         let shared = NodeHandles { chain, intake, network, nat, peers: PeerTable::default(), clock, stop };
-        let parts = ConsensusParts { config: &config, genesis, shared: &shared, stores, headers, events };
+        let parts = ConsensusParts {
+            config: &config,
+            genesis,
+            shared: &shared,
+            stores,
+            headers,
+            events,
+            misbehaviour,
+        };
         let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.abandon_startup())?;
 
         let backend = Arc::new(startup.backend(&shared, running));

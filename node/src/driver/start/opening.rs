@@ -69,7 +69,7 @@ impl StartupContext<'_> {
     }
 }
 
-pub(in crate::driver) fn network_config(
+pub(crate) fn network_config(
     config: &Config,
     genesis: &Genesis,
     key: &SecretKey,

@@ -41,7 +41,7 @@ pub(in crate::driver) fn start(
     inputs: OrderingInputs<ProofOfWork>,
     inbox: OrderingInbox<ProofOfWork>,
 ) -> Result<(ConsensusHandles, ConsensusWorkers), NodeError> {
-    let ConsensusParts { config, genesis, shared, stores, headers, events } = parts;
+    let ConsensusParts { config, genesis, shared, stores, headers, events, .. } = parts;
     // Ignore unreadable reverted blocks, which are fetched from peers if they are needed.
     let mut undone = stores.blocks.undone().unwrap_or_default();
     // The protocol returns to reverted blocks if they have the most work, which would undo

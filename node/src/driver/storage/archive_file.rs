@@ -24,7 +24,7 @@ pub const BLOCK: u8 = 1;
 /// The kind of an entry that holds a certificate.
 pub const CERTIFICATE: u8 = 2;
 
-pub(in crate::driver) enum ArchiveEntry {
+pub(crate) enum ArchiveEntry {
     Block(Box<Block>),
     Certificate(Certificate),
 }
@@ -59,17 +59,17 @@ pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[ArchiveEntry]) 
 }
 
 /// A sequential reader of an archive file.
-pub(in crate::driver) struct ArchiveReader {
+pub(crate) struct ArchiveReader {
     path: PathBuf,
     file: BufReader<File>,
     /// The file offset after the last complete entry that was read.
-    pub(in crate::driver) offset: u64,
+    pub(crate) offset: u64,
     /// True if the file ended inside an entry, as happens when an export is interrupted.
-    pub(in crate::driver) is_cut: bool,
+    pub(crate) is_cut: bool,
 }
 
 impl ArchiveReader {
-    pub(in crate::driver) fn open(path: &Path, genesis: B256) -> Result<Self, ArchiveError> {
+    pub(crate) fn open(path: &Path, genesis: B256) -> Result<Self, ArchiveError> {
         match Self::open_any(path)? {
             (archive, found) if found == genesis => Ok(archive),
             (archive, _) => Err(archive.unreadable_error("this is an archive of another network".to_owned())),
@@ -77,7 +77,7 @@ impl ArchiveReader {
     }
 
     /// Opens an archive of any network, and also returns its genesis hash.
-    pub(in crate::driver) fn open_any(path: &Path) -> Result<(Self, B256), ArchiveError> {
+    pub(crate) fn open_any(path: &Path) -> Result<(Self, B256), ArchiveError> {
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed(path))?);
         let mut archive = Self { path: path.to_owned(), file, offset: 44, is_cut: false };
         let found = archive.read(44)?;
@@ -97,7 +97,7 @@ impl ArchiveReader {
     }
 
     /// Reads the next entry, or returns `None` at the end of the archive.
-    pub(in crate::driver) fn next(&mut self) -> Result<Option<ArchiveEntry>, ArchiveError> {
+    pub(crate) fn next(&mut self) -> Result<Option<ArchiveEntry>, ArchiveError> {
         let head = self.read(5)?;
         let [kind, length @ ..]: [u8; 5] = head[..].try_into().unwrap_or_default();
         let length = u32::from_be_bytes(length) as usize;
@@ -200,7 +200,7 @@ pub enum ArchiveError {
     },
 }
 
-pub(in crate::driver) fn failed(path: &Path) -> impl Fn(std::io::Error) -> ArchiveError {
+pub(crate) fn failed(path: &Path) -> impl Fn(std::io::Error) -> ArchiveError {
     move |source| ArchiveError::File { path: path.to_owned(), source }
 }
 

@@ -15,7 +15,7 @@ use crate::config::Config;
 use crate::driver::error::{NodeError, random_bytes};
 
 /// The name of the block log's directory within the data directory.
-pub(in crate::driver) const BLOCKS: &str = "blocks";
+pub(crate) const BLOCKS: &str = "blocks";
 /// The maximum number of reverted blocks that are read at startup.
 const UNDONE: usize = 1_024;
 
@@ -168,7 +168,7 @@ impl<D: Disk> BlockHistory for SharedBlocks<D> {
 /// Opens the block log called `name` in the data directory. First writes the index table of any full segment
 /// that lacks one, such as a segment written by an earlier release. The progress callback `sealing` receives
 /// the number of bytes indexed so far.
-pub(in crate::driver) fn open_log(
+pub(crate) fn open_log(
     config: &Config,
     genesis: &Genesis,
     name: &str,

@@ -18,7 +18,7 @@ use crate::faults;
 ///
 /// # Errors
 /// Returns [`NodeError::Folder`] if the directory cannot be created or locked.
-pub(in crate::driver) fn open_disk(path: &Path, sync: bool) -> Result<NodeDisk, NodeError> {
+pub(crate) fn open_disk(path: &Path, sync: bool) -> Result<NodeDisk, NodeError> {
     let fail = |problem: String| NodeError::Folder { path: path.to_owned(), problem };
     std::fs::create_dir_all(path).map_err(|error| fail(error.to_string()))?;
     NodeDisk::open(path, sync).map_err(|error| fail(error.to_string()))
@@ -29,7 +29,7 @@ static SYNCS: AtomicU64 = AtomicU64::new(0);
 
 /// Returns the number of file and directory syncs that this process has performed. Benchmarks use it to count
 /// the syncs per consensus decision.
-pub(in crate::driver) fn syncs() -> u64 {
+pub(crate) fn syncs() -> u64 {
     SYNCS.load(Ordering::Relaxed)
 }
 
@@ -40,13 +40,13 @@ fn count_sync<T>(sync: impl FnOnce() -> T) -> T {
 
 /// A locked directory of files on the real disk. A test network may disable its syncs.
 #[derive(Debug, Clone)]
-pub(in crate::driver) struct NodeDisk {
+pub(crate) struct NodeDisk {
     real: Arc<RealDisk>,
     sync: bool,
 }
 
 #[derive(Debug)]
-pub(in crate::driver) struct NodeFile {
+pub(crate) struct NodeFile {
     real: RealFile,
     name: String,
     sync: bool,
@@ -70,7 +70,7 @@ impl NodeFile {
 impl NodeDisk {
     /// Opens and locks a directory. If `sync` is false, written data survives a process crash but not a power
     /// failure.
-    pub(in crate::driver) fn open(folder: &Path, sync: bool) -> Result<Self, DiskError> {
+    pub(crate) fn open(folder: &Path, sync: bool) -> Result<Self, DiskError> {
         Ok(Self { real: Arc::new(RealDisk::open(folder)?), sync })
     }
 }

@@ -16,7 +16,7 @@ use super::disk::write_text;
 use crate::config::{Keep, StorageConfig};
 use crate::driver::error::NodeError;
 
-pub(in crate::driver) const FLOOR: &str = "floor";
+pub(crate) const FLOOR: &str = "floor";
 
 fn encode_with_checksum(floor: Floor) -> String {
     let heights = format!("{} {}", floor.blocks, floor.state);
@@ -25,14 +25,14 @@ fn encode_with_checksum(floor: Floor) -> String {
 
 /// Reads the `floor` file, which records the heights up to which blocks and historical state have been
 /// pruned. Returns `None` if the file is damaged or missing. Earlier releases did not write it.
-pub(in crate::driver) fn read(folder: &Path) -> Option<Floor> {
+pub(crate) fn read(folder: &Path) -> Option<Floor> {
     let text = crate::files::read_text(&folder.join(FLOOR), 256).ok()?;
     let mut heights = text.split(' ').map(|word| word.parse().ok().map(Height));
     Some(Floor { blocks: heights.next()??, state: heights.next()?? })
         .filter(|floor| encode_with_checksum(*floor) == text)
 }
 
-pub(in crate::driver) fn write(folder: &Path, floor: Floor) -> Result<(), NodeError> {
+pub(crate) fn write(folder: &Path, floor: Floor) -> Result<(), NodeError> {
     if read(folder) == Some(floor) {
         Ok(())
     } else {

@@ -17,10 +17,10 @@ use synod_types::{Header, Height};
 use super::disk::failed;
 use crate::driver::error::NodeError;
 
-pub(in crate::driver) const HEADERS: &str = "headers";
+pub(crate) const HEADERS: &str = "headers";
 
 /// Returns true if `headers`, which must already be hash-linked, run from height 1 exactly to block `base`.
-pub(in crate::driver) fn end_at(headers: &[Header], base: Tip) -> bool {
+pub(crate) fn end_at(headers: &[Header], base: Tip) -> bool {
     headers.len() as u64 == base.height.0 && headers.last().is_some_and(|last| last.hash() == base.hash)
 }
 
@@ -38,7 +38,7 @@ pub(in crate::driver) fn extend(headers: &mut Vec<Header>, base: Tip, more: impl
 /// Reads the headers of pruned blocks, up to block `base`, from the `headers` file. Where the file ends or is
 /// damaged, continues with `in_tables`, which looks up a header in the block log's index tables. Also returns
 /// how many headers came from the file.
-pub(in crate::driver) fn read(
+pub(crate) fn read(
     folder: &Path,
     base: Tip,
     in_tables: impl Fn(Height) -> Option<Header>,

@@ -26,7 +26,7 @@ struct HeldBlocks {
 
 /// Returns the heights at which settling was held, on the chain whose `headers` begin at height 1. A damaged file,
 /// or a block that has left the chain, gives the height 0.
-pub(in crate::driver) fn read(folder: &Path, headers: &[Header]) -> Option<SettledHeights> {
+pub(crate) fn read(folder: &Path, headers: &[Header]) -> Option<SettledHeights> {
     let path = folder.join(FILE);
     if !path.exists() {
         return None;

@@ -14,21 +14,21 @@
 //! - [`set_aside`] lists the future blocks that the operator has dropped.
 //! - [`jobs`] tracks failing background jobs.
 
-pub(super) mod archive_file;
-pub(super) mod block_log;
+pub(crate) mod archive_file;
+pub(crate) mod block_log;
 pub(super) mod cut;
-pub(super) mod disk;
-pub(super) mod floor;
-pub(super) mod headers;
-pub(super) mod held;
+pub(crate) mod disk;
+pub(crate) mod floor;
+pub(crate) mod headers;
+pub(crate) mod held;
 pub(super) mod jobs;
 pub(super) mod log_copy;
 pub(super) mod lost_blocks;
 pub(super) mod moved_log;
-pub(super) mod open;
+pub(crate) mod open;
 pub(super) mod records;
 pub(super) mod set_aside;
-pub(super) mod space;
-pub(super) mod stores;
+pub(crate) mod space;
+pub(crate) mod stores;
 mod watch_progress;
-pub(super) mod watched;
+pub(crate) mod watched;

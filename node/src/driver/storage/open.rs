@@ -25,7 +25,7 @@ use crate::driver::error::NodeError;
 /// Opens the node's block log, after completing any replacement or move of the log that a crash interrupted.
 /// A damaged tail is truncated. If blocks may have been lost, this is recorded in `blocks.lost` before the
 /// truncation.
-pub(in crate::driver) fn open_own_log(
+pub(crate) fn open_own_log(
     config: &Config,
     genesis: &Genesis,
     sealing: &mut dyn FnMut(u64),

@@ -17,8 +17,8 @@ use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::stop::StopHandle;
 
 /// The name of the ledger index's directory. `INDEX_COPY` is the temporary index that an import builds.
-pub(in crate::driver) const INDEX: &str = "index";
-pub(in crate::driver) const INDEX_COPY: &str = "index.copy";
+pub(crate) const INDEX: &str = "index";
+pub(crate) const INDEX_COPY: &str = "index.copy";
 /// The number of blocks between ledger checkpoints, unless the blocks are large. Checkpoints are infrequent
 /// because each syncs two files.
 const CHECKPOINT_BLOCKS: usize = 256;
@@ -26,17 +26,17 @@ const CHECKPOINT_BLOCKS: usize = 256;
 type Blocks = SharedBlocks<NodeDisk>;
 
 /// A node's opened ledger, block log and snapshot store.
-pub(in crate::driver) struct Stores {
+pub(crate) struct Stores {
     /// The ledger, with its state at the tip of the block log.
-    pub(in crate::driver) ledger: Ledger<Blocks>,
+    pub(crate) ledger: Ledger<Blocks>,
     /// The block log, including reverted blocks.
-    pub(in crate::driver) blocks: Blocks,
+    pub(crate) blocks: Blocks,
     /// The state snapshots. Under a committee, they are also served to newly joining nodes.
-    pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
+    pub(crate) snapshots: Arc<Snapshots<NodeDisk>>,
 }
 
 /// Opens the snapshot store and the ledger on top of an open block log.
-pub(in crate::driver) fn open_stores(
+pub(crate) fn open_stores(
     config: &Config,
     genesis: &Genesis,
     log: BlockLog<NodeDisk>,
@@ -80,7 +80,7 @@ pub(in crate::driver) fn replay(
 
 /// Opens a ledger whose index is in the subdirectory `index` of the data directory. `adjust` may change the
 /// ledger's options.
-pub(in crate::driver) fn open_ledger(
+pub(crate) fn open_ledger(
     config: &Config,
     genesis: &Genesis,
     log: BlockLog<NodeDisk>,

@@ -20,7 +20,7 @@ const FILE: &str = "settled.json";
 const FILE_LIMIT: usize = 4 * 1024;
 
 /// The files in which a node keeps the watched blocks.
-pub(in crate::driver) struct WatchedFiles {
+pub(crate) struct WatchedFiles {
     path: PathBuf,
     stored: Option<WatchedBlocks>,
     progress: ProgressFile,
@@ -36,11 +36,7 @@ struct WatchedBlocks {
 impl WatchedFiles {
     /// Reads the files in a data directory, and applies the rule of settling to the chain whose `headers` begin at
     /// height 1. A missing or damaged file is treated as empty. Nothing is written.
-    pub(in crate::driver) fn open(
-        folder: &Path,
-        genesis: &Genesis,
-        headers: &[Header],
-    ) -> (Self, Settlement) {
+    pub(crate) fn open(folder: &Path, genesis: &Genesis, headers: &[Header]) -> (Self, Settlement) {
         let mut settlement =
             Settlement::new(&genesis.pow, genesis.testnet, &genesis_block(genesis).header, headers);
         let path = folder.join(FILE);

@@ -5,8 +5,8 @@ use std::path::Path;
 use synod_api::codes;
 use synod_api::types::{BlockReference, ErrorCode, StatusView};
 use synod_consensus_core::committee::{Certificate, Succession};
-use synod_node::driver::StoredChain;
 use synod_node::home::GENESIS_FILE;
+use synod_node::inspect::StoredChain;
 use synod_types::{Address, B256, BlockHash, Genesis, Height};
 
 use crate::client::locate::locate_named;

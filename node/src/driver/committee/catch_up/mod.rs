@@ -6,7 +6,7 @@
 //! - [`serving`] responds to the requests of peers.
 
 pub(in crate::driver) mod fetch;
-pub(in crate::driver) mod queries;
-pub(in crate::driver) mod serving;
+pub(crate) mod queries;
+pub(crate) mod serving;
 mod snapshot_sync;
 mod unverified;

@@ -15,7 +15,7 @@ pub(in crate::driver) const ANSWER_LIMIT: usize = 8 * 1024 * 1024;
 
 /// A request to a peer for chain data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) enum SyncRequest {
+pub(crate) enum SyncRequest {
     /// Requests consecutive block headers, ending at height `end`.
     Headers {
         /// The height of the last requested header.
@@ -52,7 +52,7 @@ impl SyncRequest {
 
 /// A peer's response to a request for chain data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) enum SyncResponse {
+pub(crate) enum SyncResponse {
     /// The requested data.
     Here(Bytes),
     /// The requested blocks are pruned. The peer stores blocks from this height on (GEN-13).

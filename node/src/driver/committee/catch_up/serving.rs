@@ -21,7 +21,7 @@ const BLOCKS: u32 = 512;
 /// it.
 const BLOCKS_BYTES: usize = 4 * 1024 * 1024;
 /// The capacity of the queue of peers' requests. The network layer limits each peer's share.
-pub(in crate::driver) const QUERIES: usize = 64;
+pub(crate) const QUERIES: usize = 64;
 
 /// The state of the thread that serves headers, blocks and snapshots to peers.
 pub(in crate::driver) struct BlockServer {

@@ -73,7 +73,7 @@ impl CandidateSeats {
 
 /// Responds to peers' requests for this node's validator keys. The responses depend on files, so they are built
 /// outside the `wire` thread, which must keep serving peers while the disk hangs.
-pub(in crate::driver) struct SeatResponder {
+pub(crate) struct SeatResponder {
     seat: OwnSeat,
     genesis: B256,
     name: PeerName,
@@ -83,7 +83,7 @@ pub(in crate::driver) struct SeatResponder {
 
 impl SeatResponder {
     /// Creates a responder on the current runtime. `name` is this node's peer ID.
-    pub(in crate::driver) fn new(seat: OwnSeat, genesis: B256, name: PeerName) -> Self {
+    pub(crate) fn new(seat: OwnSeat, genesis: B256, name: PeerName) -> Self {
         Self { seat, genesis, name, disk_reader: ThreadLimit::new(1), runtime: Handle::current() }
     }
 

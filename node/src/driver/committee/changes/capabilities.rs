@@ -37,7 +37,7 @@ impl CapabilityReport {
 
 /// Builds this node's report of its supported chain rules and connected followers.
 #[derive(Clone)]
-pub(in crate::driver) struct CapabilityReporter {
+pub(crate) struct CapabilityReporter {
     shared_epoch: SharedEpoch,
     network: Network,
     rules: Vec<String>,
@@ -45,7 +45,7 @@ pub(in crate::driver) struct CapabilityReporter {
 }
 
 impl CapabilityReporter {
-    pub(in crate::driver) fn new(
+    pub(crate) fn new(
         genesis: &Genesis,
         shared_epoch: SharedEpoch,
         network: Network,

@@ -6,6 +6,6 @@
 //! - [`allowlist`] determines which peers a closed network admits in an epoch.
 
 pub(in crate::driver) mod allowlist;
-pub(in crate::driver) mod candidates;
-pub(in crate::driver) mod capabilities;
+pub(crate) mod candidates;
+pub(crate) mod capabilities;
 pub(in crate::driver) mod readiness;

@@ -51,7 +51,7 @@ pub(in crate::driver::committee) struct MalformedContacts;
 
 /// The store of the members' signed contact records. Clones share their state.
 #[derive(Clone)]
-pub(in crate::driver) struct Contacts(Arc<ContactStore>);
+pub(crate) struct Contacts(Arc<ContactStore>);
 
 struct ContactStore {
     genesis: B256,
@@ -72,7 +72,7 @@ struct ContactRecords {
 
 impl Contacts {
     /// Loads the contact records from the data directory.
-    pub(in crate::driver) fn open(
+    pub(crate) fn open(
         folder: &Path,
         genesis: B256,
         own: Option<OwnContact>,

@@ -29,7 +29,7 @@ use synod_consensus_core::committee::MemberIndex;
 use synod_types::B256;
 use synod_types::committee::EpochRecord;
 
-pub(in crate::driver) use self::book::Contacts;
+pub(crate) use self::book::Contacts;
 use self::statement::{ADDRESSES, ConnectedMembers};
 pub(in crate::driver) use self::task::ContactExchange;
 use super::epoch::EpochState;
@@ -40,7 +40,7 @@ use crate::network::{Endpoint, Network, PeerName};
 use crate::port_mapping::NatStatus;
 
 /// The keys, peer ID and addresses from which this node builds its own contact record.
-pub(in crate::driver) struct OwnContact {
+pub(crate) struct OwnContact {
     keys: OwnKeys,
     peer: PeerName,
     addresses: Vec<String>,

@@ -40,12 +40,12 @@ const PACE: Duration = Duration::from_millis(100);
 const RECENT: usize = 1_024;
 /// The maximum number of certificates in one record (frame) of the log. The limit ensures that a record fits
 /// into one log file even if each certificate has 64 signatures.
-pub(in crate::driver) const GROUP: usize = 128;
+pub(crate) const GROUP: usize = 128;
 /// The name of the file that stores the latest certificate signed by each member.
 const SIGNERS: &str = "signers";
 
 /// The persistent store of finality certificates. Clones share their state.
-pub(in crate::driver) struct CertificateStore<D: Disk> {
+pub(crate) struct CertificateStore<D: Disk> {
     shared: Arc<Mutex<IndexedLog<D>>>,
     /// This lock is never held during a disk operation, so async tasks and the `wire` thread may take it.
     latest: Arc<Mutex<LatestCertificates>>,
@@ -99,10 +99,7 @@ where
     ///
     /// # Errors
     /// Fails on an I/O error.
-    pub(in crate::driver) fn open(
-        disk: D,
-        options: LogOptions,
-    ) -> Result<(Self, Receiver<Certificate>), LogError>
+    pub(crate) fn open(disk: D, options: LogOptions) -> Result<(Self, Receiver<Certificate>), LogError>
     where
         D: Clone,
     {
@@ -164,7 +161,7 @@ where
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
-    pub(in crate::driver) fn spawn(
+    pub(crate) fn spawn(
         &self,
         waiting: Receiver<Certificate>,
         stop: StopHandle,
@@ -177,7 +174,7 @@ where
     }
 
     /// Stores a certificate. It is visible to readers immediately, and is written to disk in the background.
-    pub(in crate::driver) fn store_in_background(&self, certificate: &Certificate) {
+    pub(crate) fn store_in_background(&self, certificate: &Certificate) {
         self.latest().note(certificate.clone());
         self.certificate_added.notify_all();
         if self.queue.try_send(certificate.clone()).is_err() {
@@ -195,7 +192,7 @@ where
     }
 
     /// Stores up to [`GROUP`] certificates and waits until they are durable.
-    pub(in crate::driver) fn store_all_durably(&self, group: &[Certificate]) -> Result<(), LogError> {
+    pub(crate) fn store_all_durably(&self, group: &[Certificate]) -> Result<(), LogError> {
         append(&self.shared, &self.writing, group)?;
         group.iter().for_each(|certificate| self.latest().note(certificate.clone()));
         self.certificate_added.notify_all();
@@ -208,7 +205,7 @@ where
 
     /// Seals the next full log segment, replacing its in-memory index with an index on disk. Returns false if
     /// no segment is due.
-    pub(in crate::driver) fn seal_next(&self) -> Result<bool, LogError> {
+    pub(crate) fn seal_next(&self) -> Result<bool, LogError> {
         if !self.sealed.is_due()? {
             return Ok(false);
         }
@@ -231,7 +228,7 @@ where
     }
 
     /// Returns the certificate with the greatest height.
-    pub(in crate::driver) fn newest(&self) -> Option<Certificate> {
+    pub(crate) fn newest(&self) -> Option<Certificate> {
         self.latest().newest.clone()
     }
 
@@ -399,7 +396,7 @@ const CERTIFICATES_SEGMENT: u32 = 1 << 20;
 
 /// Opens the certificate store in a data directory. The returned receiver must be passed to the writer
 /// thread.
-pub(in crate::driver) fn open_certificates(
+pub(crate) fn open_certificates(
     folder: &Path,
     sync: bool,
 ) -> Result<(CertificateStore<NodeDisk>, Receiver<Certificate>), NodeError> {

@@ -21,7 +21,7 @@ use crate::driver::storage::disk::NodeDisk;
 pub(in crate::driver) const EPOCHS: &str = "epochs";
 
 /// If `block` ends an epoch, returns the members and consensus protocol of the next epoch.
-pub(in crate::driver) fn next_record(block: &Block) -> Option<EpochRecord> {
+pub(crate) fn next_record(block: &Block) -> Option<EpochRecord> {
     record_in_body(
         block.transactions.iter().map(Transaction::body),
         block.commitment.next_committee,
@@ -31,7 +31,7 @@ pub(in crate::driver) fn next_record(block: &Block) -> Option<EpochRecord> {
 
 /// Reads the proofs of committee changes from `epochs/` and `snapshots/`, keeping those that can be verified
 /// from the genesis.
-pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Succession> {
+pub(crate) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Succession> {
     verified_successions(genesis, unverified_ends(folder, genesis))
 }
 
@@ -73,7 +73,7 @@ pub(in crate::driver) fn verified_successions(
 ///
 /// # Errors
 /// Returns a [`RecordError`] if the genesis does not describe a valid committee.
-pub(in crate::driver) fn first_committee(genesis: &Genesis) -> Result<Option<Committee>, RecordError> {
+pub(crate) fn first_committee(genesis: &Genesis) -> Result<Option<Committee>, RecordError> {
     EpochRecord::first(genesis).map(|record| Committee::new(genesis.hash(), record)).transpose()
 }
 
@@ -83,7 +83,7 @@ pub(in crate::driver) fn first_committee(genesis: &Genesis) -> Result<Option<Com
 ///
 /// The list is empty if the node has all blocks or no snapshot is usable. Missing proofs are restored later
 /// in the background.
-pub(in crate::driver) fn successions_from_snapshot(
+pub(crate) fn successions_from_snapshot(
     chain: &SharedChain,
     snapshots: &Snapshots<NodeDisk>,
     certificates: &CertificateStore<NodeDisk>,

@@ -46,7 +46,7 @@ pub(in crate::driver) struct MisbehaviourProof {
 
 /// A handle to the `evidence/` directory. Clones share the in-memory cache.
 #[derive(Debug, Clone)]
-pub(in crate::driver) struct EvidenceFolder {
+pub(crate) struct EvidenceFolder {
     path: PathBuf,
     /// The shortest proof of misbehaviour for each Byzantine member's key.
     caught: Arc<Mutex<BTreeMap<PublicKey, MisbehaviourProof>>>,
@@ -55,7 +55,7 @@ pub(in crate::driver) struct EvidenceFolder {
 impl EvidenceFolder {
     /// Opens the evidence store of the data directory `node`. The `evidence/` directory is created on the
     /// first write.
-    pub(in crate::driver) fn of(node: &Path) -> Self {
+    pub(crate) fn of(node: &Path) -> Self {
         let folder = Self { path: node.join("evidence"), caught: Arc::default() };
         let all = folder.all().unwrap_or_else(|error| {
             tracing::warn!(%error, "evidence/ cannot be read");

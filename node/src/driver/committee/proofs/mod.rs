@@ -5,8 +5,8 @@
 //! - [`snapshot`] defines the finality proof of a snapshot.
 //! - [`evidence`] stores proofs of members' faults.
 
-pub(in crate::driver) mod certificates;
-pub(in crate::driver) mod epoch_ends;
-pub(in crate::driver) mod evidence;
-pub(in crate::driver) mod sealed_certificates;
-pub(in crate::driver) mod snapshot;
+pub(crate) mod certificates;
+pub(crate) mod epoch_ends;
+pub(crate) mod evidence;
+pub(crate) mod sealed_certificates;
+pub(crate) mod snapshot;

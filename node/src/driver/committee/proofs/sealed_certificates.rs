@@ -7,10 +7,7 @@ use synod_ledger::log::sealed::{Contents, Frame, Row, SealedSegments, Summary, T
 use synod_ledger::log::{LogError, LogOptions};
 use synod_types::{Height, codec};
 
-pub(in crate::driver) fn open_sealed<D: Disk>(
-    disk: D,
-    options: LogOptions,
-) -> Result<SealedSegments<D>, LogError> {
+pub(crate) fn open_sealed<D: Disk>(disk: D, options: LogOptions) -> Result<SealedSegments<D>, LogError> {
     SealedSegments::open(
         disk,
         options,
@@ -19,7 +16,7 @@ pub(in crate::driver) fn open_sealed<D: Disk>(
 }
 
 /// Decodes the certificates in a log frame. Returns an empty list if the frame is malformed.
-pub(in crate::driver) fn decode(payload: &[u8]) -> Vec<Certificate> {
+pub(crate) fn decode(payload: &[u8]) -> Vec<Certificate> {
     codec::decode::<_, FRAME_LIMIT>(payload).unwrap_or_default()
 }
 
@@ -41,7 +38,7 @@ fn index_frames(frames: &[Frame<'_>]) -> Option<Contents> {
 }
 
 /// Returns the lowest sealed certificate in the height range `height..end`, skipping damaged certificates.
-pub(in crate::driver) fn lowest<D: Disk>(
+pub(crate) fn lowest<D: Disk>(
     sealed: &SealedSegments<D>,
     height: Height,
     mut end: u64,
@@ -87,7 +84,7 @@ fn read<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary, row: &Row) -> Op
 }
 
 /// Returns all readable certificates in a sealed segment.
-pub(in crate::driver) fn all_in<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary) -> Vec<Certificate> {
+pub(crate) fn all_in<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary) -> Vec<Certificate> {
     let mut frames = sealed.rows(summary, 0..summary.rows).unwrap_or_default();
     frames.retain(|row| row.at == 0);
     let payloads =

@@ -13,13 +13,13 @@ const PROOF_LIMIT: usize = 4 * 1024 * 1024;
 pub(in crate::driver) const LINKS: u64 = 1_024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) struct SnapshotProof {
+pub(crate) struct SnapshotProof {
     /// The proofs of all committee changes before the certificate's epoch, oldest first.
-    pub(in crate::driver) ends: Vec<Succession>,
+    pub(crate) ends: Vec<Succession>,
     /// The certificate of the snapshot's block or of a descendant.
-    pub(in crate::driver) certificate: Certificate,
+    pub(crate) certificate: Certificate,
     /// The headers after the snapshot's block up to the certified block, in ascending order.
-    pub(in crate::driver) headers: Vec<Header>,
+    pub(crate) headers: Vec<Header>,
 }
 
 impl SnapshotProof {
@@ -34,7 +34,7 @@ impl SnapshotProof {
     }
 
     /// Returns true if the proof shows that the given block is final on the network of `genesis`.
-    pub(in crate::driver) fn proves(&self, genesis: &Genesis, height: Height, hash: BlockHash) -> bool {
+    pub(crate) fn proves(&self, genesis: &Genesis, height: Height, hash: BlockHash) -> bool {
         let Some(first) = EpochRecord::first(genesis) else { return false };
         let certified = self.certificate.statement;
         let is_linked = certified.height.0.checked_sub(height.0) == Some(self.headers.len() as u64);

@@ -26,22 +26,22 @@ use crate::identity::KeyPaths;
 
 /// The latest block that each member has signed in an archive.
 #[derive(Debug, Default)]
-pub(in crate::driver) struct LatestSignatures(BTreeMap<PublicKey, AttestationPosition>);
+pub(crate) struct LatestSignatures(BTreeMap<PublicKey, AttestationPosition>);
 
 /// The end of a data directory's chain before an import.
-pub(in crate::driver) struct ChainEnd {
+pub(crate) struct ChainEnd {
     /// The committee responsible for the next block.
-    pub(in crate::driver) committee: Committee,
+    pub(crate) committee: Committee,
     /// The greatest height for which the data directory has a block or a certificate.
-    pub(in crate::driver) height: Height,
+    pub(crate) height: Height,
     /// The time of the last block.
-    pub(in crate::driver) time: UnixMillis,
+    pub(crate) time: UnixMillis,
 }
 
 impl LatestSignatures {
     /// Records a certificate's signers. Certificates must be passed in ascending order, and must be verified
     /// before [`Self::retire_journal_if_outdated`] is called.
-    pub(in crate::driver) fn record(&mut self, committee: &Committee, certificate: &Certificate) {
+    pub(crate) fn record(&mut self, committee: &Committee, certificate: &Certificate) {
         for (index, member) in committee.indexes().zip(&committee.record().members) {
             if certificate.signatures.has(index) {
                 self.0.insert(member.key, attestation_position(certificate));
@@ -55,7 +55,7 @@ impl LatestSignatures {
     ///
     /// # Errors
     /// Fails on an I/O error, or if a validator key cannot be read.
-    pub(in crate::driver) fn retire_journal_if_outdated(
+    pub(crate) fn retire_journal_if_outdated(
         &self,
         folder: &Path,
         end: &ChainEnd,

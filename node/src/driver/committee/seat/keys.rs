@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// This node's current validator key and its replacement, if any. Clones share their state.
 #[derive(Clone, Default)]
-pub(in crate::driver) struct OwnKeys(Arc<KeyStore>);
+pub(crate) struct OwnKeys(Arc<KeyStore>);
 
 #[derive(Default)]
 struct KeyStore {
@@ -79,7 +79,7 @@ impl OwnKeys {
     }
 
     /// Wraps a validator key that is already decrypted.
-    pub(in crate::driver) fn of(key: SecretKey) -> Self {
+    pub(crate) fn of(key: SecretKey) -> Self {
         Self(Arc::new(KeyStore {
             keys: Mutex::new(LoadedKeys { current: Some(key), ..LoadedKeys::default() }),
             ..KeyStore::default()

@@ -14,20 +14,20 @@
 //! - `model` tests this code with a simulated operator who makes backups, restores them and rotates keys.
 
 mod attested;
-pub(in crate::driver) mod commands;
+pub(crate) mod commands;
 pub(in crate::driver) mod copies;
 mod files;
-pub(in crate::driver) mod imported;
+pub(crate) mod imported;
 pub(in crate::driver) mod inquiry;
-pub(in crate::driver) mod keys;
+pub(crate) mod keys;
 mod late_members;
 #[cfg(test)]
 mod model;
-pub(in crate::driver) mod quarantine;
+pub(crate) mod quarantine;
 mod rule;
 #[cfg(test)]
 mod tests;
-pub(in crate::driver) mod vote_journal;
+pub(crate) mod vote_journal;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -56,7 +56,7 @@ use crate::rpc::types::NoVote;
 
 /// This node's right to vote: its validator keys and the state of its vote journal. Clones share their state.
 #[derive(Clone, Default)]
-pub(in crate::driver) struct OwnSeat(Arc<SeatData>);
+pub(crate) struct OwnSeat(Arc<SeatData>);
 
 #[derive(Default)]
 struct SeatData {
@@ -98,12 +98,12 @@ struct SeatState {
 }
 
 /// The opened vote journal and signer with which a node begins an epoch.
-pub(in crate::driver) struct OpenedSeat {
-    pub(in crate::driver) journal: VoteJournal,
+pub(crate) struct OpenedSeat {
+    pub(crate) journal: VoteJournal,
     /// The voting records that the journal already holds for this epoch.
-    pub(in crate::driver) records: Vec<Record>,
+    pub(crate) records: Vec<Record>,
     /// The signer for this node's votes, or `None` if the node may not vote.
-    pub(in crate::driver) signer: Option<Signer>,
+    pub(crate) signer: Option<Signer>,
     /// The incarnation (rejoin count) and epoch in the vote journal's header, before the header was updated
     /// for the new epoch. `None` if the node does not vote.
     pub(in crate::driver) previous_header: Option<JournalHeader>,
@@ -123,7 +123,7 @@ pub(in crate::driver) enum SeatOffer {
 }
 
 impl OwnSeat {
-    pub(in crate::driver) fn new(folder: PathBuf, sync: bool, keys: OwnKeys) -> Self {
+    pub(crate) fn new(folder: PathBuf, sync: bool, keys: OwnKeys) -> Self {
         Self(Arc::new(SeatData { folder, sync, keys, ..SeatData::default() }))
     }
 
@@ -135,7 +135,7 @@ impl OwnSeat {
     ///
     /// # Errors
     /// Fails if the journal or the key files cannot be read or written.
-    pub(in crate::driver) fn enter_epoch(
+    pub(crate) fn enter_epoch(
         &self,
         committee: &Committee,
         stored_height: Height,

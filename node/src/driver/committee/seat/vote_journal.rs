@@ -29,7 +29,7 @@ use crate::driver::storage::disk::{NodeDisk, failed, open_disk};
 use crate::driver::storage::records::DiskRecords;
 
 /// The name of the vote journal's directory within the data directory.
-pub(in crate::driver) const VOTES: &str = "votes";
+pub(crate) const VOTES: &str = "votes";
 /// The name of the directory for a non-voting node's journal, which can safely be discarded.
 const FOLLOWER: &str = "follower";
 
@@ -58,7 +58,7 @@ enum JournalEntry {
 
 /// The open vote journal of one epoch.
 #[derive(Debug)]
-pub(in crate::driver) struct VoteJournal {
+pub(crate) struct VoteJournal {
     log: DiskRecords<NodeDisk, JournalEntry>,
     header: JournalHeader,
     /// Records how long the journal's syncs take.

@@ -11,7 +11,7 @@
 
 pub(in crate::driver) mod dissent_log;
 pub(in crate::driver) mod evidence_sync;
-pub(in crate::driver) mod outlet;
+pub(crate) mod outlet;
 pub(in crate::driver) mod replies;
 pub(in crate::driver) mod reply_thread;
 pub(in crate::driver) mod round_trips;
@@ -98,32 +98,32 @@ pub(super) enum DirectMessage {
 }
 
 /// The state of the `wire` thread, which decodes, verifies and dispatches messages from peers.
-pub(in crate::driver) struct CommitteeReader<T, K> {
-    pub(in crate::driver) events: NetworkEvents,
+pub(crate) struct CommitteeReader<T, K> {
+    pub(crate) events: NetworkEvents,
     /// The network handle, used to send replies, validate gossip and penalise peers.
-    pub(in crate::driver) network: Network,
+    pub(crate) network: Network,
     /// The current epoch's committee, its members' peer IDs, and the consensus thread's input queue.
-    pub(in crate::driver) shared_epoch: SharedEpoch,
+    pub(crate) shared_epoch: SharedEpoch,
     /// The newest certificates and the chain's height.
-    pub(in crate::driver) epochs: K,
+    pub(crate) epochs: K,
     /// The queue of the `replies` thread, which helps peers at another height or in another epoch.
-    pub(in crate::driver) peer_events: Sender<(PeerName, PeerEvent)>,
+    pub(crate) peer_events: Sender<(PeerName, PeerEvent)>,
     /// The members' addresses.
-    pub(in crate::driver) contacts: Contacts,
+    pub(crate) contacts: Contacts,
     /// Reports this node's validator keys, and whether it could vote with them.
-    pub(in crate::driver) seats: SeatResponder,
+    pub(crate) seats: SeatResponder,
     /// Builds the report that peers request before a change of the chain rules: the rules that this release
     /// supports, and the non-voting nodes connected to this node.
-    pub(in crate::driver) capabilities: CapabilityReporter,
+    pub(crate) capabilities: CapabilityReporter,
     /// The stored evidence against Byzantine members.
-    pub(in crate::driver) evidence_folder: EvidenceFolder,
+    pub(crate) evidence_folder: EvidenceFolder,
     /// The heights that peers reported.
-    pub(in crate::driver) heights: PeerTable,
+    pub(crate) heights: PeerTable,
     /// The handler for transaction gossip and mempool requests.
-    pub(in crate::driver) transactions: T,
+    pub(crate) transactions: T,
     /// Forwards peers' block and snapshot requests to the `serving` thread.
-    pub(in crate::driver) queries: Sender<(PeerName, SyncRequest, Reply)>,
-    pub(in crate::driver) clock: Clock,
+    pub(crate) queries: Sender<(PeerName, SyncRequest, Reply)>,
+    pub(crate) clock: Clock,
 }
 
 impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
@@ -131,7 +131,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
-    pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
+    pub(crate) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
         let shared_epoch = self.shared_epoch.clone();
         let heights = self.heights.clone();
         self.events
@@ -411,16 +411,16 @@ fn check_and_forward(current: &EpochState, from: Peer, message: Message) -> Resu
 
 /// Encodes the consensus protocol's outgoing messages and sends them to peers.
 #[derive(Clone)]
-pub(in crate::driver) struct CommitteeWriter {
-    pub(in crate::driver) network: Network,
+pub(crate) struct CommitteeWriter {
+    pub(crate) network: Network,
     /// The current epoch and its members' peer IDs.
-    pub(in crate::driver) shared_epoch: SharedEpoch,
+    pub(crate) shared_epoch: SharedEpoch,
 }
 
 impl CommitteeWriter {
     /// Sends a consensus message to one member. The message is dropped if the member is not connected or its
     /// queue is full.
-    pub(in crate::driver) fn send(&self, to: Peer, message: Message) {
+    pub(crate) fn send(&self, to: Peer, message: Message) {
         let current = self.shared_epoch.current();
         let member = u8::try_from(to.0).ok().map(MemberIndex);
         if let Some(peer) = member.and_then(|member| current.members.peer(member)) {
@@ -429,7 +429,7 @@ impl CommitteeWriter {
     }
 
     /// Sends a consensus message to all other connected members.
-    pub(in crate::driver) fn broadcast(&self, message: Message) {
+    pub(crate) fn broadcast(&self, message: Message) {
         let current = self.shared_epoch.current();
         self.send_to_peers(&current.members.peers(), current.epoch(), message);
     }
@@ -515,7 +515,7 @@ impl CommitteeWriter {
     }
 
     /// Penalises a committee member for a protocol violation, by lowering the peer score of its node.
-    pub(in crate::driver) fn accuse(&self, member: Peer, fault: &Fault) {
+    pub(crate) fn accuse(&self, member: Peer, fault: &Fault) {
         let member = u8::try_from(member.0).ok().map(MemberIndex);
         if let Some(peer) = member.and_then(|member| self.shared_epoch.current().members.peer(member)) {
             penalise(&self.network, peer, fault);

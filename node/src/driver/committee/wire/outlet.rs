@@ -21,9 +21,9 @@ use crate::driver::ordering::Outlet;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
 
-pub(in crate::driver) struct CommitteeOutlet {
+pub(crate) struct CommitteeOutlet {
     /// Sends consensus messages to the other members.
-    pub(in crate::driver) writer: CommitteeWriter,
+    pub(crate) writer: CommitteeWriter,
     /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<LedgerCommand<CommitteeTask>>,
     /// Passes certificates to the `fetch` thread, which downloads the blocks up to them.

@@ -22,7 +22,7 @@ use crate::network::{Class, Network, PeerName};
 pub(in crate::driver) const PEER_EVENTS: usize = 1_024;
 
 /// Something that the `wire` thread has learnt about a peer, and that may need a reply.
-pub(in crate::driver) enum PeerEvent {
+pub(crate) enum PeerEvent {
     /// The peer has connected, or has introduced itself as a member.
     Met,
     /// The peer has announced its epoch and height.

@@ -24,15 +24,13 @@ use super::verifier::ChainVerifier;
 use super::{Reached, node_error, rejected_block_error};
 use crate::driver::committee::proofs::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::proofs::sealed_certificates::all_in;
-use crate::driver::inspect::logs::{
-    has_lost_blocks, known_height, read_blocks, read_certificates, read_headers,
-};
 use crate::driver::storage::archive_file::{
     ArchiveError, ArchiveReader, BLOCK, CERTIFICATE, encode_entry, encode_header, failed,
 };
 use crate::driver::storage::held;
 use crate::driver::storage::watched::WatchedFiles;
 use crate::home::{is_locked, read_genesis};
+use crate::inspect::logs::{has_lost_blocks, known_height, read_blocks, read_certificates, read_headers};
 
 /// How many times an export re-reads a running node's logs while it waits for the latest blocks and their
 /// finality certificates to be written. Attempts are `CERTIFICATE_PAUSE` apart.

@@ -9,11 +9,11 @@
 //! - `forgery` falsifies each protocol's messages, and signs them with the member's own key.
 //! - `outlet` sends the falsified messages.
 //! - `selection` censors transactions.
-//! - [`sync_response_falsifier`] corrupts the responses to nodes that are catching up.
+//! - [`corrupt_response`] corrupts the responses to nodes that are catching up.
 //!
 //! An honest node runs none of this code.
 
-pub(super) mod forgery;
+pub(crate) mod forgery;
 mod outlet;
 mod selection;
 #[cfg(test)]
@@ -24,32 +24,42 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
-use synod_consensus_core::agreement::{Agreement, Message};
+use synod_consensus_core::agreement::Message;
 use synod_consensus_core::committee::{Limits, MemberIndex};
 
 use self::forgery::{Falsifiable as _, Forger, falsify};
 use self::outlet::LyingOutlet;
 use self::selection::FalseSelection;
-use super::committee::catch_up::queries::SyncResponse;
-use super::committee::execution::SelectionFilter;
-use super::committee::seat::vote_journal::VoteJournal;
-use super::committee::wire::outlet::CommitteeOutlet;
-use super::ordering::OrderingThread;
 use crate::attack::Attack;
+use crate::driver::committee::catch_up::queries::SyncResponse;
+use crate::driver::committee::execution::SelectionFilter;
+use crate::driver::committee::misbehaviour::{CommitteeOrdering, Misbehaviour};
+use crate::driver::ordering::OrderingThread;
 
 /// In the replay attack, each message is sent a second time after this many newer messages.
 const REPEATED_AFTER: usize = 60;
 /// The interval between the spurious view change requests sent to each member, in milliseconds.
 const DEMAND_MS: u64 = 50;
 
+/// Returns the functions with which the driver carries out `attack`.
+pub(crate) fn misbehaviour(attack: Attack) -> Misbehaviour {
+    Misbehaviour {
+        attack,
+        spawn_ordering: spawn,
+        selection_filter,
+        falsify_sync_response: if attack == Attack::LyingSync {
+            corrupt_response
+        } else {
+            std::convert::identity
+        },
+    }
+}
+
 /// Starts the consensus thread of a deliberately Byzantine member.
 ///
 /// # Errors
 /// Fails if the thread cannot be spawned.
-pub(super) fn spawn(
-    ordering: OrderingThread<Agreement, VoteJournal, CommitteeOutlet>,
-    attack: Attack,
-) -> std::io::Result<JoinHandle<()>> {
+fn spawn(ordering: CommitteeOrdering, attack: Attack) -> std::io::Result<JoinHandle<()>> {
     tracing::warn!(%attack, "THIS MEMBER IS BYZANTINE: it {}", attack.does());
     let OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor } = ordering;
     let outlet = LyingOutlet::new(outlet, ByzantineSender::new(attack));
@@ -57,14 +67,9 @@ pub(super) fn spawn(
 }
 
 /// Returns the filter that `attack` applies to this member's proposed transactions, if any.
-pub(super) fn selection_filter(attack: Attack) -> Option<SelectionFilter> {
+fn selection_filter(attack: Attack) -> Option<SelectionFilter> {
     let mut lie = FalseSelection::of(attack)?;
     Some(Box::new(move |selected| lie.apply(selected)))
-}
-
-/// Returns the function that `attack` applies to this node's responses to syncing peers.
-pub(super) fn sync_response_falsifier(attack: Option<Attack>) -> fn(SyncResponse) -> SyncResponse {
-    if attack == Some(Attack::LyingSync) { corrupt_response } else { std::convert::identity }
 }
 
 /// Corrupts a response that contains headers, blocks or snapshot data, by flipping a bit in its middle.

@@ -6,15 +6,15 @@ use synod_ledger::Ledger;
 use synod_ledger::execution::Proposal;
 use synod_types::{Address, Block, Height, UnixMillis};
 
-use super::error::NodeError;
-use super::inspect::logs::read_blocks;
-use super::stop::StopHandle;
-use super::storage::block_log::SharedBlocks;
-use super::storage::disk::NodeDisk;
-use super::storage::open::open_own_log;
-use super::storage::stores::open_stores;
 use crate::config::Config;
+use crate::driver::error::NodeError;
+use crate::driver::stop::StopHandle;
+use crate::driver::storage::block_log::SharedBlocks;
+use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::open::open_own_log;
+use crate::driver::storage::stores::open_stores;
 use crate::home::Home;
+use crate::inspect::logs::read_blocks;
 
 /// The ledger of a stopped node, which shares another node's chain up to a fork and then gets blocks of its own.
 pub struct RivalBranch {

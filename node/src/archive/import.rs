@@ -446,7 +446,7 @@ impl ImportTarget {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::driver::bench::growth::prepare_import;
+    use crate::bench::growth::prepare_import;
 
     #[test]
     fn an_import_fails_if_its_final_checkpoint_cannot_be_written_and_succeeds_when_repeated() {

@@ -28,12 +28,12 @@ use synod_types::Genesis;
 
 pub use self::log::ordered_log;
 use self::wiring::BenchWiring;
-use super::clock::Clock;
-use super::committee::proofs::epoch_ends::first_committee;
-use super::error::{NodeError, random_bytes};
-use super::start::network_config;
-use super::stop::{Reason, StopHandle};
 use crate::config::Config;
+use crate::driver::clock::Clock;
+use crate::driver::committee::proofs::epoch_ends::first_committee;
+use crate::driver::error::{NodeError, random_bytes};
+use crate::driver::start::network_config;
+use crate::driver::stop::{Reason, StopHandle};
 use crate::home::Home;
 use crate::identity;
 use crate::network::{self, Network};

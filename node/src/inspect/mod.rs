@@ -16,7 +16,7 @@ mod auxiliary_files;
 mod balances;
 mod before_start;
 mod check;
-pub(super) mod logs;
+pub(crate) mod logs;
 mod state;
 mod stored;
 

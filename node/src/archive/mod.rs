@@ -16,8 +16,8 @@ use synod_types::Height;
 pub use self::check::{ArchiveCheck, archive_network, check_archive};
 pub use self::export::{Exported, Selection, export_chain};
 pub use self::import::{Imported, import_chain};
-use super::error::NodeError;
-use super::storage::archive_file::ArchiveError;
+use crate::driver::error::NodeError;
+use crate::driver::storage::archive_file::ArchiveError;
 
 /// A progress callback, which receives the name of the phase, the current height and the target height.
 pub type Reached<'a> = &'a dyn Fn(&str, Height, Height);

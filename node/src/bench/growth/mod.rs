@@ -22,8 +22,8 @@ use self::chain::{GrowingChain, address};
 pub use self::contracts::{SlotCost, measure_new_slots, measure_token_transfers};
 use self::transfers::Asset;
 pub use self::transfers::TransferCost;
+use crate::archive::{Selection, export_chain, import_chain};
 use crate::config::Config;
-use crate::driver::archive::{Selection, export_chain, import_chain};
 use crate::driver::error::NodeError;
 use crate::driver::storage::archive_file::ArchiveError;
 use crate::driver::storage::block_log::BLOCKS;
@@ -209,7 +209,7 @@ fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, Ar
 
 /// Creates an empty data directory and an archive of its network in `folder`, and returns their paths. The archive
 /// has `blocks` blocks with `transfers` transfers each.
-pub(in crate::driver) fn prepare_import(
+pub(crate) fn prepare_import(
     folder: &Path,
     blocks: usize,
     transfers: usize,

@@ -35,7 +35,7 @@ struct DelayedMessage {
 
 impl LyingOutlet {
     /// Wraps the honest effect handler. Must be called inside the node's tokio runtime.
-    pub(in crate::driver) fn new(honest: CommitteeOutlet, liar: ByzantineSender) -> Self {
+    pub(crate) fn new(honest: CommitteeOutlet, liar: ByzantineSender) -> Self {
         let (later, held_back) = mpsc::channel(HELD_BACK);
         crate::tasks::spawn(send_late(honest.writer.clone(), held_back));
         Self { honest, liar, began: Instant::now(), later }

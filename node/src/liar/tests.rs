@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::agreement::{Config, proves};
 use synod_consensus_core::committee::{Committee, Event, History, Job, Outcome, Payload, Signer, Validity};
 use synod_consensus_core::{
@@ -291,10 +292,9 @@ fn a_slow_leader_delays_every_block_until_shortly_before_the_timeout() {
 #[test]
 fn sync_responses_are_falsified_only_by_the_lying_sync_attack() {
     let answer = SyncResponse::Here(vec![7; 9].into());
-    for attack in [None, Some(Attack::Silent)] {
-        assert_eq!(sync_response_falsifier(attack)(answer.clone()), answer);
-    }
-    let lies = sync_response_falsifier(Some(Attack::LyingSync));
+    let unchanged = misbehaviour(Attack::Silent).falsify_sync_response;
+    assert_eq!(unchanged(answer.clone()), answer);
+    let lies = misbehaviour(Attack::LyingSync).falsify_sync_response;
     assert_ne!(lies(answer.clone()), answer);
     assert_eq!(lies(SyncResponse::Here(Bytes::new())), SyncResponse::Here(Bytes::new()));
     assert_eq!(lies(SyncResponse::None), SyncResponse::None);

@@ -51,17 +51,17 @@ pub fn check_archive(
 /// The extent of the verified part of an archive.
 #[derive(Clone, Copy, Default)]
 pub(super) struct VerifiedExtent {
-    pub(in crate::driver) first: Option<Height>,
+    pub(crate) first: Option<Height>,
     /// The last verified block. Under a committee, this is the last block that has a certificate.
-    pub(in crate::driver) last: Option<Tip>,
+    pub(crate) last: Option<Tip>,
     /// The file offset just after the entries of the last verified block.
-    pub(in crate::driver) offset: u64,
+    pub(crate) offset: u64,
     is_cut: bool,
     is_proven: bool,
 }
 
 impl VerifiedExtent {
-    pub(in crate::driver) fn of(
+    pub(crate) fn of(
         mut archive: ArchiveReader,
         genesis: Option<&Genesis>,
         reached: Reached<'_>,

@@ -29,7 +29,7 @@ pub(super) fn disk(folder: &Path, name: &str) -> Result<RealDisk, NodeError> {
     RealDisk::open_to_read(&path).map_err(|_| NodeError::Folder { path, problem })
 }
 
-pub(in crate::driver) fn read_blocks(
+pub(crate) fn read_blocks(
     folder: &Path,
 ) -> Result<(ReadOnlyBlocks<RealDisk>, Arc<SealedSegments<RealDisk>>), NodeError> {
     let options = LogOptions::blocks(SALT);
@@ -60,7 +60,7 @@ pub(super) fn read_pruned_headers(folder: &Path) -> Option<PrunedHeaders> {
 }
 
 /// Returns the headers of a proof-of-work chain from height 1, up to the tip or the first unreadable header.
-pub(in crate::driver) fn read_headers(folder: &Path, blocks: &ReadOnlyBlocks<RealDisk>) -> Vec<Header> {
+pub(crate) fn read_headers(folder: &Path, blocks: &ReadOnlyBlocks<RealDisk>) -> Vec<Header> {
     let first = blocks.heights().start.0.max(1);
     let mut headers = read_pruned_headers(folder).map(|pruned| pruned.headers).unwrap_or_default();
     // A running node may have pruned more since `blocks` was opened.
@@ -87,7 +87,7 @@ pub(in crate::driver) fn read_headers(folder: &Path, blocks: &ReadOnlyBlocks<Rea
 
 /// Returns a lower bound on the height that the chain has reached, derived from the file names of the index
 /// tables and snapshots.
-pub(in crate::driver) fn known_height(folder: &Path) -> Height {
+pub(crate) fn known_height(folder: &Path) -> Height {
     let names = disk(folder, "snapshots").ok().and_then(|disk| disk.list().ok()).unwrap_or_default();
     let snapshots = names.iter().filter_map(|name| name.strip_suffix(".manifest")?.parse().ok().map(Height));
     snapshots.chain(indexed_height(&folder.join(INDEX))).max().unwrap_or_default()
@@ -95,14 +95,14 @@ pub(in crate::driver) fn known_height(folder: &Path) -> Height {
 
 /// Returns true if the log ends below the height `known`, which the chain had reached, and no reorganisation to a
 /// shorter branch explains that.
-pub(in crate::driver) fn has_lost_blocks(blocks: &ReadOnlyBlocks<RealDisk>, known: Height) -> bool {
+pub(crate) fn has_lost_blocks(blocks: &ReadOnlyBlocks<RealDisk>, known: Height) -> bool {
     let last = Height(blocks.heights().end.0.saturating_sub(1));
     known > last.max(blocks.highest_reverted().unwrap_or_default())
 }
 
 /// Opens the log of finality certificates read-only. Returns its older, indexed (sealed) segments, the
 /// certificates in the newer segments, and the number of damaged records in those newer segments.
-pub(in crate::driver) fn read_certificates(
+pub(crate) fn read_certificates(
     folder: &Path,
 ) -> Result<(SealedSegments<RealDisk>, Vec<Certificate>, u64), NodeError> {
     let options = LogOptions::votes(SALT);
@@ -135,7 +135,7 @@ pub struct Damage {
 }
 
 impl Damage {
-    pub(in crate::driver) fn of(file: &str, problem: impl std::fmt::Display) -> Self {
+    pub(crate) fn of(file: &str, problem: impl std::fmt::Display) -> Self {
         Self { file: file.to_owned(), problem: problem.to_string(), block: None }
     }
 }
