@@ -13,7 +13,6 @@ mod committee;
 mod console;
 mod context;
 mod decoder;
-mod dropped_payments;
 mod duration;
 mod formats;
 mod genesis;

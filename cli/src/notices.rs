@@ -9,12 +9,12 @@ use std::time::Instant;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::diagnosis::{ISOLATED, LOW_WORK, WarningChange, WarningTracker, with_data_directory};
-use synod_api::types::{Concern, NatView, ReorganisationView, StatusView};
+use synod_api::types::{Concern, NatView, ReorganisationView, StatusView, TransactionStatus};
 use synod_types::{BlockHash, UnixMillis};
+use synod_wallet::payments::dropped::{DroppedPayment, find_and_record};
 
 use crate::client::Node;
 use crate::client::local_node::LocalNode;
-use crate::dropped_payments::{self, DroppedPayment};
 use crate::home::Home;
 use crate::node_flags::with_node_flags;
 use crate::output::escape_line;
@@ -119,7 +119,7 @@ impl Notices {
             if dropped.time < since || self.known.contains(&identity(dropped)) {
                 continue;
             }
-            let payments = dropped_payments::find(node, dropped);
+            let payments = dropped_payments(node, dropped);
             if dropped.affects_node() || !payments.is_empty() {
                 notices.push(Notice::Reorganisation {
                     message: dropped.to_string(),
@@ -186,7 +186,7 @@ pub(crate) fn warn_of_new_reorganisations(node: &Node, status: &StatusView, home
         if let Notice::Reorganisation { message, payments, .. } = notice {
             node.warn(message);
             for payment in payments {
-                node.warn(payment.to_string());
+                node.warn(describe_dropped_payment(&payment));
             }
         }
     }
@@ -197,6 +197,29 @@ pub(crate) fn warn_of_new_reorganisations(node: &Node, status: &StatusView, home
     reported.extend(notices.known);
     let newest: Vec<_> = reported.iter().rev().take(REPORTED_LIMIT).collect();
     let _ = synod_files::write::replace_shared_with(&path, |file| Ok(serde_json::to_writer(file, &newest)?));
+}
+
+/// Returns the wallet's payments that a reorganisation dropped. The wallet records that the user is told of them.
+pub(crate) fn dropped_payments(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPayment> {
+    Home::locate().map(|home| find_and_record(&home.wallet(), node, dropped)).unwrap_or_default()
+}
+
+pub(crate) fn describe_dropped_payment(payment: &DroppedPayment) -> String {
+    let DroppedPayment { id, from, value, .. } = payment;
+    let to = payment.to.as_deref().unwrap_or("a new contract");
+    let status = match payment.status {
+        TransactionStatus::Included => "has been included again".to_owned(),
+        TransactionStatus::Pending if payment.outgoing => {
+            let command = with_node_flags(&format!("synod wallet cancel {id}"));
+            format!("is pending again; to withdraw it, run `{command}`")
+        }
+        TransactionStatus::Pending => "is pending again".to_owned(),
+        TransactionStatus::Unknown => {
+            let command = with_node_flags(&format!("synod chain tx {id}"));
+            format!("was not found on the new branch; check it with `{command}`")
+        }
+    };
+    format!("payment {id} of {value} from {from} to {to} was dropped, and {status}")
 }
 
 impl fmt::Display for Notice {
@@ -211,7 +234,9 @@ impl fmt::Display for Notice {
             }
             Self::Reorganisation { message, payments, .. } => {
                 write!(formatter, "! {}", escape_line(message))?;
-                payments.iter().try_for_each(|payment| write!(formatter, "\n  {payment}"))
+                payments
+                    .iter()
+                    .try_for_each(|payment| write!(formatter, "\n  {}", describe_dropped_payment(payment)))
             }
         }
     }

@@ -8,8 +8,8 @@ use synod_types::{Height, U256};
 
 use super::{HealthyReport, check_synced_and_ready, diagnosis_failure};
 use crate::context::RespondingNode;
-use crate::dropped_payments;
 use crate::failure::{Failure, Outcome};
+use crate::notices::{describe_dropped_payment, dropped_payments};
 use crate::output::count;
 use crate::reachability::{ASK_FOR_BLOCKS, left_behind_warning};
 
@@ -41,8 +41,11 @@ pub(super) fn reorganisation_warning(status: &StatusView) -> Option<String> {
 /// included since.
 pub(super) fn dropped_payment_warnings(answering: &RespondingNode) -> Vec<String> {
     let reorganisations = answering.status.reorganisations.iter();
-    let payments = reorganisations.flat_map(|dropped| dropped_payments::find(&answering.node, dropped));
-    payments.filter(|payment| !payment.is_included_again()).map(|payment| payment.to_string()).collect()
+    let payments = reorganisations.flat_map(|dropped| dropped_payments(&answering.node, dropped));
+    payments
+        .filter(|payment| !payment.is_included_again())
+        .map(|payment| describe_dropped_payment(&payment))
+        .collect()
 }
 
 /// Returns the mean interval between recent blocks, in seconds. Returns `None` if there are too few blocks

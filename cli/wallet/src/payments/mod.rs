@@ -15,7 +15,7 @@
 //! - [`store`]: the journal on disk, and the only place that loads finished payments.
 //! - `nodes` and `observe`: the requests to the nodes.
 //! - [`error`] and `diagnosis`: why a payment stopped, and what the user can do.
-//! - [`alerts`] and [`unresolved`]: the outcomes of earlier payments.
+//! - [`alerts`], [`dropped`] and [`unresolved`]: the outcomes of earlier payments.
 //! - [`list`]: matches the rows of a payment list with earlier payments.
 //! - [`draft`], [`fees`] and [`recipients`]: prepare and check a transaction before it is signed.
 
@@ -23,6 +23,7 @@ pub mod alerts;
 mod debts;
 mod diagnosis;
 pub mod draft;
+pub mod dropped;
 mod early_retries;
 pub mod engine;
 pub mod error;

@@ -198,7 +198,7 @@ impl Store {
 
     /// Records that the user is told that these transactions, given with their nonces, were dropped. This
     /// needs no account lock, so a reading command does not wait for a running list.
-    pub fn record_reported_drops(
+    pub(super) fn record_reported_drops(
         wallet: &Path,
         network: &Network,
         sender: Address,
