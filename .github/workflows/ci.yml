@@ -101,6 +101,7 @@ jobs:
         run: |
           ulimit -S -n 10240
           cargo test --workspace --locked --no-fail-fast
+          .ci/system --no-fail-fast
 
   quick-start:
     strategy:

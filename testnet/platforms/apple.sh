@@ -11,8 +11,11 @@ fi
 messages="$(mktemp)"
 trap 'rm -f "$messages"' EXIT
 code=0
-CC_aarch64_apple_darwin=true AR_aarch64_apple_darwin=true \
-  cargo check --quiet --color never --locked --workspace --all-targets --target "$target" 2>"$messages" || code=$?
+# --all-targets skips the test programs with `test = false`.
+for selection in --all-targets '--test=*'; do
+  CC_aarch64_apple_darwin=true AR_aarch64_apple_darwin=true \
+    cargo check --quiet --color never --locked --workspace "$selection" --target "$target" 2>>"$messages" || code=$?
+done
 cat "$messages" >&2
 # RUSTFLAGS could deny warnings, but would replace the flags of the repository's configuration.
 if [ "$code" != 0 ] || grep -q '^warning' "$messages"; then

@@ -4,8 +4,8 @@
 //! payment model's user does. Every payment is 1 wei, so a balance shows how many intentions have executed.
 //!
 //! The node runs Multi-Paxos or proof of work. Each seed issues seven commands to two recipients, and then
-//! follows the hints. A proxy rejects, loses or conceals transactions, and the node is rolled back. `cargo
-//! test` runs 2 seeds for each network, and `.ci/long` runs 25. The test has one wallet and one node, and
+//! follows the hints. A proxy rejects, loses or conceals transactions, and the node is rolled back. `.ci/system`
+//! runs 2 seeds for each network, and `.ci/long` runs 25. The test has one wallet and one node, and
 //! kills no command. `SYNOD_WALLET` can name the binary of another release.
 
 #![allow(clippy::print_stderr, reason = "a failure shows its seed and its commands")]

@@ -13,6 +13,7 @@ use crate::payments::mutants::Mutant;
 use crate::payments::store::Store;
 
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn a_partly_loaded_journal_gives_the_same_decisions() {
     check_walks(150);
 }
@@ -24,6 +25,7 @@ fn a_partly_loaded_journal_gives_the_same_decisions_on_many_walks() {
 }
 
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn the_comparison_detects_a_forgotten_load() {
     let scenario = Scenario {
         mutant: Some(Mutant::UnseenRowsStayOnDisk),

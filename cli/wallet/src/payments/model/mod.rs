@@ -146,7 +146,8 @@ fn check_walks(count: u64) {
     for (seed, has_committee, found) in failures.iter().take(10) {
         eprintln!("committee: {has_committee}; {}", describe(found));
         eprintln!(
-            "replay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo test -p synod-wallet --lib random_walks"
+            "replay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo test -p synod-wallet --lib random_walks \
+             -- --ignored"
         );
     }
     assert_eq!(failures.len(), 0, "walks have broken an invariant");
@@ -159,6 +160,7 @@ fn check_every_state(scenario: &Scenario) {
 }
 
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn the_invariants_hold_on_random_walks() {
     check_walks(1_000);
 }
@@ -173,6 +175,7 @@ fn the_invariants_hold_on_many_walks() {
 /// a replaced row, a plain `--retry-now` follows a settled failure, and a plain command retries the payment that it finds
 /// dropped although it also equals an owed row.
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn the_invariants_hold_on_rare_walks_with_early_retries() {
     for seed in [940_164, 936_641, 927_480, 25_125] {
         if let Some(found) = scenario_with_intact_journals(false).walk(seed) {
@@ -183,6 +186,7 @@ fn the_invariants_hold_on_rare_walks_with_early_retries() {
 
 /// In this walk, a plain `--retry-now` resumes a retry that was reported as submitted, and times out.
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn the_invariants_hold_after_an_early_retry_is_resumed() {
     let scenario = Scenario { forms: PLAIN_AND_AGAIN.to_vec(), ..scenario_with_intact_journals(false) };
     if let Some(found) = scenario.walk(299_572) {
@@ -192,6 +196,7 @@ fn the_invariants_hold_after_an_early_retry_is_resumed() {
 
 /// Few commands make it likely that a payment is retried early, and that a reorganisation follows.
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn the_invariants_hold_for_early_retries() {
     let count = std::env::var("SYNOD_PAYMENT_WALKS").map_or(500, |count| count.parse().expect("a number"));
     for form in [Form::Send(1), Form::Reference("invoice-1", 1), Form::List("march", &[1, 2])] {
@@ -218,6 +223,7 @@ fn the_invariants_hold_for_deliberate_repeats() {
 }
 
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn the_invariants_hold_for_any_two_commands_and_one_fault() {
     check_every_state(&small_scenario(true, &SEND_AND_LIST, 2, 1));
 }
@@ -237,6 +243,7 @@ fn the_invariants_hold_for_more_commands_and_faults() {
 }
 
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn the_invariants_hold_for_names_that_move_between_journals() {
     check_walks_with_names(1_000);
 }
@@ -255,7 +262,7 @@ fn check_walks_with_names(count: u64) {
             if let Some(found) = scenario.walk(seed) {
                 panic!(
                     "committee: {has_committee}; {}\nreplay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo test -p \
-                     synod-wallet --lib between_journals",
+                     synod-wallet --lib between_journals -- --ignored",
                     describe(&found)
                 );
             }
@@ -264,6 +271,7 @@ fn check_walks_with_names(count: u64) {
 }
 
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn a_wallet_that_only_trusts_its_journal_pays_twice_from_a_second_home_and_after_a_loss() {
     for form in [NAMES[0], NAMES[2]] {
         let alone =
@@ -283,6 +291,7 @@ fn a_wallet_that_only_trusts_its_journal_pays_twice_from_a_second_home_and_after
 }
 
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn submitting_a_lost_name_that_the_other_home_has_paid_breaks_an_invariant() {
     let [first_invoice, second_invoice, both_rows, second_row] = NAMES;
     let cases = [
@@ -305,6 +314,7 @@ fn submitting_a_lost_name_that_the_other_home_has_paid_breaks_an_invariant() {
 }
 
 #[test]
+#[ignore = "model checker: .ci/system runs it"]
 fn each_mutant_breaks_an_invariant() {
     let mut survivors = Vec::new();
     for mutant in Mutant::ALL {

@@ -2,7 +2,9 @@
 //!
 //! The commands run in a stand-in for a clone, whose scripts skip the build and choose free ports.
 
-mod first_output;
+#![allow(clippy::unwrap_used)]
+
+mod support;
 
 use std::path::Path;
 
@@ -10,7 +12,7 @@ use crate::support::net::Net;
 use crate::support::ports;
 use crate::support::shell::{Shell, printed_command};
 
-const README: &str = include_str!("../../../../../README.md");
+const README: &str = include_str!("../../README.md");
 
 #[test]
 fn the_commands_in_the_readme_and_the_join_guide_run_as_printed() {
@@ -21,7 +23,7 @@ fn the_commands_in_the_readme_and_the_join_guide_run_as_printed() {
     let mut hash = String::new();
     let mut invitation = String::new();
     let mut balances = Vec::new();
-    let pages = [README, include_str!("../../../../../docs/join.md")];
+    let pages = [README, include_str!("../../docs/join.md")];
     for (introduction, commands) in pages.into_iter().flat_map(shell_blocks) {
         if introduction.contains("second terminal") {
             terminals.push(Shell::open(clone.path(), own_home.0.path()));
@@ -59,7 +61,7 @@ fn the_commands_in_the_quick_start_run_as_printed_after_the_readme() {
     let mut terminal = Shell::open(clone.path(), home.0.path());
     run_page_commands(&mut terminal, README);
     terminal.run("./testnet/up.sh");
-    let output = run_page_commands(&mut terminal, include_str!("../../../../../docs/quickstart.md"));
+    let output = run_page_commands(&mut terminal, include_str!("../../docs/quickstart.md"));
     assert!(output.contains("12.5 SYN to bob, in block 1, final"), "{output}");
     assert!(output.contains("12000000000000000000 (12e18)"), "{output}");
 }
