@@ -4,13 +4,13 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use synod_api::codes;
+use synod_files::keyfile::KeyFileError;
+use synod_files::read::FileError;
+use synod_network::PeerName;
 use synod_node::config::{Config, ConfigError};
 use synod_node::driver::NodeError;
-use synod_node::files::FileError;
 use synod_node::home::{self, HomeError};
 use synod_node::identity::{IdentityError, KeyPaths};
-use synod_node::keyfile::KeyFileError;
-use synod_node::network::PeerName;
 use synod_node::run::RunError;
 use synod_types::Genesis;
 

@@ -4,10 +4,9 @@ use std::net::SocketAddr;
 
 use clap::Args;
 use synod_api::codes;
+use synod_network::PeerAddress;
 use synod_node::config::{LogFormat, Settings, parse_threads};
-use synod_node::network::PeerAddress;
-use synod_testnet::accounts;
-use synod_types::Address;
+use synod_types::{Address, test_accounts};
 
 use crate::choice::{Choice, one_of};
 use crate::context::Context;
@@ -150,7 +149,7 @@ impl SettingsOptions {
 /// is publicly known.
 pub(crate) fn resolve_recipient(context: &Context, text: &str, testnet: bool) -> Outcome<Address> {
     let address = resolve_account(context, text, testnet)?;
-    if !testnet && accounts::is_public(&address) {
+    if !testnet && test_accounts::is_public(&address) {
         return Err(Failure::usage(
             codes::DEV_ACCOUNT,
             format!("the key of {text} is public, and this is not a test network"),

@@ -14,6 +14,9 @@ pub use contracts::{ContractFigures, ContractLoad, Token, contracts};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};
 use serde::Serialize;
+use synod_log::blocks::{BlockLog, BlockLogError, OpenedBlocks};
+use synod_log::disk::{Disk, DiskError, DiskFile, RealDisk};
+use synod_log::{LogOptions, Salt};
 use synod_types::address::address_of;
 use synod_types::amount::SYN;
 use synod_types::hash::sha256;
@@ -24,10 +27,7 @@ use synod_types::{
     UnixMillis, VerifiedTransaction,
 };
 
-use crate::disk::{Disk, DiskError, DiskFile, RealDisk};
 use crate::execution::{Proposal, Rules};
-use crate::log::blocks::{BlockLog, BlockLogError, OpenedBlocks};
-use crate::log::{LogOptions, Salt};
 use crate::testing::{genesis, key, unsigned};
 use crate::trie::{Change, Leaf, Trie};
 use crate::verify::AlreadyVerified;

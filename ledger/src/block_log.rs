@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 
+use synod_log::blocks::{BlockLog, BlockLogError, Tip};
+use synod_log::disk::{Disk, DiskError, PendingSync};
+use synod_log::{Durable, LogError};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::codec::{self, DecodeError};
 use synod_types::{Block, BlockHash, Genesis, Header, Height};
 
-use crate::disk::{Disk, DiskError, PendingSync};
 use crate::execution::genesis_block;
-use crate::log::blocks::{BlockLog, BlockLogError, Tip};
-use crate::log::{Durable, LogError};
 
 /// A closure that decodes a block whose bytes have already been read from the log.
 pub type Undecoded<E> = Box<dyn FnOnce() -> Result<Block, E> + Send>;

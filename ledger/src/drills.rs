@@ -7,11 +7,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
 
+use synod_log::disk::{Faults, SimDisk};
+use synod_log::{LogKind, LogOptions, Opened, Salt, create, open};
 use synod_types::{Block, Height};
 
-use crate::disk::{Faults, SimDisk};
-
-use crate::log::{LogKind, LogOptions, Opened, Salt, create, open};
 use crate::state::stored::Versions;
 use crate::store::memory::MemoryPages;
 use crate::store::{Pages as _, SledPages, StoreError};

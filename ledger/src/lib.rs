@@ -19,12 +19,12 @@
 //! - [`trie`] implements the state tree, and [`prove`] provides proofs that can be verified offline.
 //! - `prefetch` loads the state of upcoming blocks on worker threads ([`Prefetcher`]), and `tree` shares the
 //!   state tree with these threads.
-//! - [`log`] is the block log, which is the source of truth, and [`disk`] provides real and simulated disks.
+//! - [`synod_log`] is the block log, which is the source of truth, and [`synod_log::disk`] provides real and simulated disks.
 //!   [`block_log`] is the ledger's interface to the log.
 //! - [`snapshot`] splits a whole state into verifiable chunks, for nodes that join later.
 //! - `index` and `store` keep the accounts in sled and historical data in tables. Both are derived from the
 //!   log.
-//! - [`mod@bench`] contains benchmarks, [`testing`] builds chains for tests, and [`hostile`] supports
+//! - [`mod@bench`] contains benchmarks, [`testing`] builds chains for tests, and [`synod_hostile`] supports
 //!   hostile-input tests.
 
 pub mod account_history;
@@ -79,7 +79,4 @@ pub use prove::AccountProof;
 pub use reader::{HistoryEntry, Located, NoState, Reader};
 pub use recent::{Executed, Included};
 pub use store::{Alarm, StoreError};
-pub use synod_hostile as hostile;
-pub use synod_log as log;
-pub use synod_log::disk;
 pub use verify::{AlreadyVerified, VerifiedCache};

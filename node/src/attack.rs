@@ -8,10 +8,10 @@
 use std::fmt;
 use std::net::SocketAddr;
 
+use synod_network::PeerAddress;
 use synod_types::Genesis;
 
 use crate::config::Config;
-use crate::network::PeerAddress;
 
 /// A Byzantine behaviour of a committee member on a test network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -157,11 +157,11 @@ pub enum AttackRefused {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_network::PeerName;
     use synod_types::SecretKey;
     use synod_types::genesis::Ordering;
 
     use super::*;
-    use crate::network::PeerName;
 
     fn genesis() -> Genesis {
         Genesis { ordering: Ordering::Pbft, testnet: true, ..synod_ledger::testing::genesis() }

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
+use synod_api::types::{ReachView, ReachedFrom};
+use synod_files::read;
+use synod_network::{AddressBook, Invitation, Network, Scope};
 use synod_types::{B256, Genesis};
 use tokio::sync::watch;
 
 use crate::config::{Config, P2pConfig};
-use crate::files;
-use crate::network::{AddressBook, Invitation, Network, Scope};
 use crate::port_mapping::NatStatus;
-use crate::rpc::types::{ReachView, ReachedFrom};
 
 /// The name of the address book's file in the data directory.
 pub const BOOK_FILE: &str = "peers.dat";
@@ -17,7 +17,7 @@ pub const BOOK_FILE: &str = "peers.dat";
 /// Reads a node's address book. Returns an empty book if the file is missing or corrupt.
 pub fn read_book(folder: &Path, genesis: B256) -> AddressBook {
     let path = folder.join(BOOK_FILE);
-    let bytes = files::read_bytes(&path, AddressBook::LIMIT).ok();
+    let bytes = read::read_bytes(&path, AddressBook::LIMIT).ok();
     let book = bytes.and_then(|bytes| AddressBook::from_bytes(&bytes, genesis));
     if book.is_none() && path.exists() {
         tracing::warn!("{BOOK_FILE} is damaged: the node learns the addresses again from its peers");

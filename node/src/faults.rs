@@ -13,12 +13,12 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_files::full_disk;
+use synod_files::{full_disk, read};
 use synod_network::disorder;
 use synod_types::Genesis;
 
+use crate::blocking;
 use crate::config::Config;
-use crate::{blocking, files};
 
 /// The name of the fault injection file in the data directory. If the file is missing, no faults are
 /// injected.
@@ -70,7 +70,7 @@ pub(crate) fn refresh(folder: &Path) {
 }
 
 fn read(folder: &Path) -> Option<Switches> {
-    serde_json::from_str(&files::read_text(&folder.join(FILE), LIMIT).ok()?).ok()
+    serde_json::from_str(&read::read_text(&folder.join(FILE), LIMIT).ok()?).ok()
 }
 
 /// Polls the fault injection file until the future is dropped.

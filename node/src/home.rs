@@ -31,11 +31,10 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use synod_files::read::{self, FileError};
 use synod_files::write::{Durability, replace_with};
-use synod_ledger::disk::FileLock;
+use synod_log::disk::FileLock;
 use synod_types::Genesis;
-
-use crate::files::{self, FileError};
 
 /// The name of the genesis file in the data directory.
 pub const GENESIS_FILE: &str = "genesis.json";
@@ -173,11 +172,11 @@ pub fn read_genesis(folder: &Path) -> Result<Genesis, HomeError> {
 
 /// Reads and checks a genesis file.
 pub fn read_genesis_file(path: &Path) -> Result<Genesis, HomeError> {
-    let text = files::read_text(path, GENESIS_LIMIT).map_err(|error| match error {
+    let text = read::read_text(path, GENESIS_LIMIT).map_err(|error| match error {
         FileError::Read { path, source } => HomeError::File { path, source },
         error => HomeError::Text(error),
     })?;
-    let text = files::json(&text);
+    let text = read::json(&text);
     Genesis::from_json(&text).map_err(|source| {
         if is_ethereum_genesis(&text) {
             HomeError::Ethereum(path.to_owned())

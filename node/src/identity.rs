@@ -1,7 +1,7 @@
 //! Loads a node's keys: the identity key `node.key`, by which peers know the node, and the validator keys.
 //!
 //! On a test network, the identity key is stored unencrypted as 64 hex digits, and is generated if it is
-//! missing. On all other networks it is a password-encrypted [key file](crate::keyfile) that `synod init`
+//! missing. On all other networks it is a password-encrypted [key file](synod_files::keyfile) that `synod init`
 //! creates once. These networks reject an unencrypted key. They never regenerate a missing key, because peers
 //! dial the identity that they were given.
 //!
@@ -14,6 +14,9 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use synod_files::keyfile::{KeyFile, KeyFileError};
+use synod_files::password::Password;
+use synod_files::read::{self, FileError};
 use synod_files::write::{Existing, write_private};
 use synod_types::address::address_of;
 use synod_types::{Address, SecretKey};
@@ -21,9 +24,6 @@ use zeroize::Zeroizing;
 
 pub use self::paths::KeyPaths;
 pub use self::rotation::{ValidatorFile, ValidatorFiles};
-use crate::files::{self, FileError};
-use crate::keyfile::{KeyFile, KeyFileError};
-pub use crate::password::Password;
 
 /// The name of the identity key's file in the data directory.
 pub const NODE_KEY_FILE: &str = "node.key";
@@ -301,7 +301,7 @@ fn can_be_made_private(path: &Path) -> bool {
 
 fn read(path: &Path) -> Result<Option<Stored>, IdentityError> {
     let fail = |source| IdentityError::File { path: path.to_owned(), source };
-    let text = match files::read_text(path, LENGTH_LIMIT) {
+    let text = match read::read_text(path, LENGTH_LIMIT) {
         Ok(text) => Zeroizing::new(text),
         Err(FileError::Read { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {
             return Ok(None);
@@ -324,7 +324,7 @@ fn read(path: &Path) -> Result<Option<Stored>, IdentityError> {
             .map_err(|source| IdentityError::Sealed { path: path.to_owned(), source })?;
         return Ok(Some(Stored::Sealed(Box::new(file))));
     }
-    let bytes = files::hex(&text).map(Zeroizing::new).ok();
+    let bytes = read::hex(&text).map(Zeroizing::new).ok();
     let seed = bytes.as_ref().and_then(|bytes| <&[u8; 32]>::try_from(bytes.as_slice()).ok());
     let seed = seed.ok_or_else(|| IdentityError::Form(path.to_owned()))?;
     Ok(Some(Stored::Plain(Box::new(SecretKey::from_seed(seed)))))
@@ -333,8 +333,9 @@ fn read(path: &Path) -> Result<Option<Stored>, IdentityError> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_files::keyfile::Freshness;
+
     use super::*;
-    use crate::keyfile::Freshness;
 
     fn write(folder: &Path, text: &str) {
         let path = folder.join(NODE_KEY_FILE);

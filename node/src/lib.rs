@@ -4,22 +4,18 @@
 //!
 //! - [`run`] runs a node as a process, which `signals` stops. `allocator` returns a stopped node's memory before a
 //!   restart.
-//! - [`config`], [`home`], [`identity`], [`keyfile`] and [`logging`] handle the configuration, the data
+//! - [`config`], [`home`], [`identity`] and [`logging`] handle the configuration, the data
 //!   directory, the keys and the log.
 //! - [`driver`] contains the threads that own consensus and the ledger, and connects them to the other
 //!   components.
 //! - [`inspect`] and [`archive`] read, export and import a stopped node's data, and [`rival`] builds a competing branch
 //!   in it. [`mod@bench`] has the benchmarks, and `liar` the Byzantine test members. A running honest node uses none of these.
-//! - [`network`] wraps libp2p, [`mempool`] holds pending transactions, and [`miner`] is the CPU miner.
 //! - [`rpc`], [`getwork`] and [`web`] serve clients, external miners and monitoring. `serving` holds the code
 //!   that these servers share.
 //! - `blocking` keeps file system calls away from tokio's workers.
 //! - `port_mapping` opens the peer port on a home router.
-//! - [`diagnosis`] identifies a node's problems and suggests commands to fix them.
-//! - [`files`] reads files that users supply, and [`password`] handles the equivalent forms of a typed
-//!   password.
 //! - [`attack`], [`faults`] and `test_time` give test networks Byzantine members, fault injection and an
-//!   adjustable clock. [`test_controls`] lets their gateway set that clock and propose blocks. [`ports`] allocates ports for benchmarks and tests.
+//!   adjustable clock. [`test_controls`] lets their gateway set that clock and propose blocks.
 //!
 //! The network, the mempool, the miner, the RPC types and the file utilities are separate crates in
 //! subdirectories of this crate.
@@ -55,10 +51,3 @@ pub mod test_time;
 #[cfg(test)]
 mod testing;
 pub mod web;
-
-pub use synod_api::diagnosis;
-pub use synod_files::{keyfile, password, read as files};
-pub use synod_miner as miner;
-pub use synod_network as network;
-pub use synod_network::ports;
-pub use synod_pool as mempool;

@@ -14,6 +14,7 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use synod_files::password::Password;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{oneshot, watch};
 
@@ -22,7 +23,6 @@ use crate::bench::BenchMember;
 use crate::config::{Config, ConfigError};
 use crate::driver::{Node, NodeError, Reason, is_full, wait_for_capacity};
 use crate::home;
-use crate::identity::Password;
 use crate::logging::{self, LoggingError};
 use crate::serving::descriptors;
 use crate::signals::{self, StopRequest};

@@ -11,10 +11,11 @@ use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_api::types::TestTimeView;
+use synod_files::read;
 use synod_types::UnixMillis;
 
-use crate::rpc::types::TestTimeView;
-use crate::{blocking, files};
+use crate::blocking;
 
 /// The name of the clock offset file in the test network's directory. If the file is missing, the network
 /// uses the machine's time.
@@ -59,7 +60,7 @@ pub(crate) fn raise_offset(ahead_ms: u64) {
 pub(crate) fn reload_offset(folder: &Path) {
     // Avoid `..`, because the data directory may be a symlink whose target has a different parent.
     let path = std::path::absolute(folder).ok().map(|folder| folder.with_file_name(FILE));
-    let text = path.and_then(|path| files::read_text(&path, LIMIT).ok());
+    let text = path.and_then(|path| read::read_text(&path, LIMIT).ok());
     if let Some(jump) = text.and_then(|text| serde_json::from_str(&text).ok()) {
         *LAST.write().unwrap_or_else(PoisonError::into_inner) = jump;
     }

@@ -24,13 +24,12 @@ use serde::{Deserialize, Serialize};
 use synod_api::client::{Credentials, Url};
 use synod_files::listing;
 use synod_files::write::{Existing, write_private, write_public};
+use synod_network::PeerName;
 use synod_node::config::{Config, ConfigError};
 use synod_node::driver::begin_seat;
-use synod_node::network::PeerName;
 use synod_node::{home, identity, test_controls, test_time};
-use synod_types::Genesis;
+use synod_types::{Genesis, test_accounts};
 
-use crate::accounts;
 use crate::error::TestnetError;
 use crate::plan::{Link, MOST_NODES, NodePlan, Options, Plan, peer_address};
 use crate::ports::{self, Ports};
@@ -456,7 +455,7 @@ fn endpoint(folder: &Path, config: &Config, p2p: SocketAddr, peer: PeerName) -> 
 }
 
 fn endpoints_from_genesis(genesis: &Genesis, nodes: Vec<Endpoint>) -> Endpoints {
-    let accounts = accounts::dev_accounts().into_iter().map(|(name, address)| FundedAccount {
+    let accounts = test_accounts::dev_accounts().into_iter().map(|(name, address)| FundedAccount {
         name,
         address: synod_types::address::format_address(&address),
     });

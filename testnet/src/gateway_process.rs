@@ -11,8 +11,8 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use synod_network::listen;
 use synod_node::driver::forget_journal_identity;
-use synod_node::network::listen;
 use synod_node::{home, test_time};
 
 use crate::copying::{LEFT_OUT, Zeros, copy};

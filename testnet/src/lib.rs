@@ -14,7 +14,7 @@
 //!   [`gateway_process`] starts and stops it.
 //! - [`snapshots`] saves and restores whole networks, using `copying` and `atomic_replace`.
 //! - `rival` runs the temporary node that causes a reorganisation.
-//! - [`accounts`] defines the accounts that every test network funds.
+//! - [`synod_types::test_accounts`] defines the accounts that every test network funds.
 //! - [`simulation`] runs the real ledger in the simulator, on simulated disks.
 //! - [`client`], [`load`] and [`soak`] send transfers over RPC, kill nodes under load, and check that nothing
 //!   is lost.
@@ -40,7 +40,6 @@ pub mod simulation;
 pub mod snapshots;
 pub mod soak;
 mod time;
-pub use synod_types::test_accounts as accounts;
 
 /// The longest wait for one event in this crate's tests. A busy or stalled machine must not reach it.
 #[cfg(test)]

@@ -10,9 +10,8 @@ use std::time::Instant;
 
 use alloy_primitives::{Address, B256, Bytes, U256};
 use synod_api::types::TransactionStatus;
-use synod_types::{Gas, NativeTransaction, SecretKey, Transaction, TransactionId};
+use synod_types::{Gas, NativeTransaction, SecretKey, Transaction, TransactionId, test_accounts};
 
-use crate::accounts;
 use crate::client::Client;
 use crate::error::TestnetError;
 
@@ -73,8 +72,8 @@ impl Load {
     pub async fn new(client: &Client, payers: u8, rule: Acknowledged) -> Result<Self, TestnetError> {
         let status = client.status().await?;
         let mut list = Vec::new();
-        for index in 0..payers.min(accounts::DEV_ACCOUNTS - 1) {
-            let key = accounts::dev_key(index);
+        for index in 0..payers.min(test_accounts::DEV_ACCOUNTS - 1) {
+            let key = test_accounts::dev_key(index);
             let address = synod_types::address::address_of(&key.public());
             let done = client.account(&address).await?.nonce;
             list.push(Payer { key, address, done, waiting: BTreeMap::new() });

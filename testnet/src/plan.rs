@@ -11,12 +11,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use alloy_primitives::{Address, B256, U256};
 use synod_consensus_core::pow::Target;
+use synod_network::PeerName;
 use synod_node::config::{
     CommitteeConfig, Config, LogConfig, MiningConfig, P2pConfig, PoolConfig, RpcConfig, Span, StorageConfig,
     SyncConfig, WebConfig,
 };
 use synod_node::getwork::{GetworkConfig, Password};
-use synod_node::network::PeerName;
 use synod_node::rpc::ethereum::hardhat_keys;
 use synod_types::amount::SYN;
 use synod_types::committee::{Quorums, fault_model};
@@ -26,9 +26,8 @@ use synod_types::genesis::{
 };
 use synod_types::hash::sha256;
 use synod_types::rules::Consortium;
-use synod_types::{ForkName, SecretKey, UnixMillis};
+use synod_types::{ForkName, SecretKey, UnixMillis, test_accounts};
 
-use crate::accounts;
 use crate::error::TestnetError;
 use crate::ports::Ports;
 
@@ -271,7 +270,7 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
     let mut pow = ProofOfWork { limit_bits, ..ProofOfWork::of_new_network(options.ordering, bits) };
     pow.spacing_seconds = options.spacing_seconds;
     pow.half_life_seconds = options.spacing_seconds.saturating_mul(4);
-    let mut alloc = accounts::funded();
+    let mut alloc = test_accounts::funded();
     if options.test_controls {
         alloc.extend(test_control_accounts());
     }
@@ -401,7 +400,7 @@ fn plan_node(
 
 /// Returns the address of `dev<i>`, which receives the rewards of node `i`.
 fn reward_address(index: usize) -> Address {
-    let mut accounts = accounts::dev_accounts();
+    let mut accounts = test_accounts::dev_accounts();
     let index = index % accounts.len();
     accounts.swap_remove(index).1
 }

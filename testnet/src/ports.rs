@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_node::network::listen;
+use synod_network::listen;
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, Endpoints, Network, file_error, write_text};
@@ -321,7 +321,7 @@ mod tests {
     fn a_port_in_use_is_replaced_in_every_configuration_file() {
         let root = tempfile::tempdir().expect("a folder");
         let folder = Folder::lock(root.path()).expect("free");
-        let first = synod_node::ports::block().expect("free ports");
+        let first = synod_network::ports::block().expect("free ports");
         let options = Options {
             ordering: Ordering::Pbft,
             nodes: 4,

@@ -21,9 +21,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 use synod_files::listing;
-use synod_ledger::disk::RealDisk;
-use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};
-use synod_ledger::log::{LogOptions, Salt};
+use synod_log::blocks::{BlockLog, OpenedBlocks};
+use synod_log::disk::RealDisk;
+use synod_log::{LogOptions, Salt};
 use synod_node::driver::forget_journal_identity;
 use synod_node::home::GENESIS_FILE;
 

@@ -17,7 +17,7 @@ use clap::Args;
 use synod_api::client::{Credentials, Roots, Url};
 use synod_api::codes;
 use synod_client::node::denial::unencrypted_token_failure;
-use synod_node::files;
+use synod_files::read;
 use zeroize::Zeroizing;
 
 use crate::failure::{Failure, Outcome};
@@ -168,7 +168,7 @@ fn read_roots(path: &Path) -> Outcome<Roots> {
                  certificate",
         )
     };
-    let text = files::read_text(path, CERTIFICATES_LIMIT).map_err(|error| failure(error.to_string()))?;
+    let text = read::read_text(path, CERTIFICATES_LIMIT).map_err(|error| failure(error.to_string()))?;
     Roots::from_pem(&text).map_err(|problem| failure(format!("{} {problem}", path.display())))
 }
 
@@ -180,13 +180,13 @@ fn read_tokens(path: &Path) -> Outcome<Vec<TokenLine>> {
         )
     };
     let text =
-        Zeroizing::new(files::read_text(path, TOKENS_LIMIT).map_err(|error| failure(error.to_string()))?);
+        Zeroizing::new(read::read_text(path, TOKENS_LIMIT).map_err(|error| failure(error.to_string()))?);
     let read = |(number, line): (usize, std::borrow::Cow<'_, str>)| {
         parse_token_line(&line).ok_or_else(|| {
             failure(format!("{}: line {number} is neither TOKEN nor URL TOKEN", path.display()))
         })
     };
-    let lines: Vec<TokenLine> = files::entries(&text).map(read).collect::<Outcome<_>>()?;
+    let lines: Vec<TokenLine> = read::entries(&text).map(read).collect::<Outcome<_>>()?;
     match lines.iter().filter(|(node, _)| node.is_none()).count() {
         _ if lines.is_empty() => Err(failure(format!("{} has no token", path.display()))),
         0 | 1 => Ok(lines),

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use synod_api::client::Url;
 use synod_api::codes;
-use synod_node::{files, home};
+use synod_files::read;
+use synod_node::home;
 use synod_types::B256;
 
 use super::locate::{START_ANY_NODE, START_TESTNET};
@@ -30,7 +31,7 @@ pub(crate) struct LocalNode {
 impl LocalNode {
     /// Returns the recorded node of the network with this genesis hash.
     pub(crate) fn of(genesis: B256) -> Option<Self> {
-        files::read_json(&default_data_directory(genesis).ok()?.with_extension("json"), FILE_LIMIT).ok()
+        read::read_json(&default_data_directory(genesis).ok()?.with_extension("json"), FILE_LIMIT).ok()
     }
 
     /// Returns the recorded node of the wallet's network.

@@ -24,8 +24,8 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_files::listing;
 use synod_ledger::bench::{self, ApplyLoad};
-use synod_ledger::disk::RealDisk;
-use synod_ledger::log::bench::{LogLoad, Percentiles};
+use synod_log::bench::{LogLoad, Percentiles};
+use synod_log::disk::RealDisk;
 
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -269,7 +269,7 @@ impl DiskSync {
     fn measure(scratch: &Scratch) -> Outcome<Self> {
         let raw = scratch.create_disk("disk-alone")?;
         let load = LogLoad { block_bytes: 16_384, commits: 1, raw_syncs: 100 };
-        let measured = synod_ledger::log::bench::measure(scratch.create_disk("disk-log")?, &raw, load)
+        let measured = synod_log::bench::measure(scratch.create_disk("disk-log")?, &raw, load)
             .map_err(|error| Failure::failed(codes::BENCH, error.to_string()))?;
         for name in ["disk-alone", "disk-log"] {
             // Cleanup is best effort: leftovers do not affect the benchmark.
@@ -406,7 +406,7 @@ fn measure_log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<F
         commits: commits.max(1),
         raw_syncs: commits.clamp(20, 500),
     };
-    let measured = synod_ledger::log::bench::measure(log, &raw, load)
+    let measured = synod_log::bench::measure(log, &raw, load)
         .map_err(|error| Failure::failed(codes::BENCH, error.to_string()))?;
     let result = LogResult {
         block_bytes: measured.block_bytes,

@@ -18,8 +18,8 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{NatView, ReachView, StatusView};
+use synod_network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, interface_addresses, listen};
 use synod_node::config::Config;
-use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, interface_addresses, listen};
 use synod_node::{discovery, home, port_mapping};
 use synod_types::{B256, Genesis};
 

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use synod_api::codes;
-use synod_node::files;
+use synod_files::read;
 use synod_sim::committee::{figures, twins};
 use synod_sim::{Fault, Options, RangeReport, Report, Subject, Timing};
 
@@ -396,7 +396,7 @@ impl Sim {
             workers: (0..u64::from(self.jobs)).map(|job| RangeReport::starting_at(from + job)).collect(),
         };
         let Some(path) = self.report.as_ref().filter(|path| path.exists()) else { return Ok(fresh) };
-        let text = files::read_text(path, REPORT_LIMIT)?;
+        let text = read::read_text(path, REPORT_LIMIT)?;
         let saved: SavedSearch = serde_json::from_str(&text).map_err(|error| {
             Failure::usage(
                 codes::REPORT,

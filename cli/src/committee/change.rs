@@ -7,7 +7,8 @@ use clap::Args;
 use synod_api::codes;
 use synod_api::types::{CommitteeView, ErrorCode, RulesView};
 use synod_client::check::{Check, Checked, epoch_record, missing_proof_failure};
-use synod_node::identity::{self, KeyPaths, Password};
+use synod_files::password::Password;
+use synod_node::identity::{self, KeyPaths};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange};
 use synod_types::{Address, B256, PublicKey, SecretKey};
 

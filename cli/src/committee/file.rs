@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use synod_api::codes;
-use synod_node::files;
+use synod_files::read;
 use synod_types::committee::{CHANGE_LIMIT, CommitteeChange, Member, SignedChange};
 
 use super::amend::consequences::Amended;
@@ -82,8 +82,8 @@ pub(crate) fn describe_difference(current: &CurrentCommittee, signed: &SignedCha
 }
 
 pub(crate) fn parse(path: &Path) -> Outcome<SignedChange> {
-    let text = files::read_text(path, 4 * CHANGE_LIMIT)?;
-    serde_json::from_str(&files::json(&text)).map_err(|error| {
+    let text = read::read_text(path, 4 * CHANGE_LIMIT)?;
+    serde_json::from_str(&read::json(&text)).map_err(|error| {
         Failure::usage(
             codes::MALFORMED,
             format!("{} is not a committee change file: {error}", path.display()),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use synod_api::codes;
 use synod_api::types::TemplateView;
 use synod_consensus_core::pow::Target;
-use synod_node::miner::{Job, JobId, NONCES};
+use synod_miner::{Job, JobId, NONCES};
 use synod_types::Header;
 use synod_types::hash::sha256;
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use synod_api::codes;
 use synod_api::types::SolveOutcome;
-use synod_node::miner::{Job, JobId, Kernel, MOST_THREADS, Miner, Report, Settings, Share, Solution};
-use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
+use synod_miner::{Job, JobId, Kernel, MOST_THREADS, Miner, Report, Settings, Share, Solution};
 use synod_types::address::address_of;
+use synod_types::test_accounts::{DEV_ACCOUNTS, dev_key};
 use synod_types::{Address, Block, Header, codec};
 
 use super::job;

@@ -7,7 +7,7 @@
 use alloy_json_abi::JsonAbi;
 use synod_api::codes;
 use synod_api::types::{BlockReference, CallRequest, CallView, HaltKind, TransactionStatus};
-use synod_node::mempool::Rejection;
+use synod_pool::Rejection;
 use synod_types::{Address, ForkName, Gas, TransactionId, U256};
 use synod_vm::fork::Fork;
 

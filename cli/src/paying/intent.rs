@@ -8,8 +8,8 @@ use clap::Args;
 use synod_api::codes;
 use synod_api::types::AccountView;
 use synod_client::{Check, Checked};
-use synod_testnet::accounts::dev_accounts;
 use synod_types::amount::{SYN, format_syn};
+use synod_types::test_accounts::dev_accounts;
 use synod_types::{Address, Bytes, Gas, U256};
 
 use super::hints::Rerun;

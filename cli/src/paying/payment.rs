@@ -11,7 +11,7 @@ use synod_api::codes;
 use synod_api::types::{TransactionStatus, TransactionStatusView};
 use synod_client::proof_file::payment::require_successful_receipt;
 use synod_client::{Check, Checked};
-use synod_node::keyfile::AccountKey;
+use synod_files::keyfile::AccountKey;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Address, TransactionId, U256, UnixMillis};

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use synod_api::codes;
-use synod_node::files;
+use synod_files::read;
+use synod_network::{FetchError, Invitation, NetworkKey, PeerName, PeerProblem, RequestError, Scope};
 use synod_node::home::GENESIS_LIMIT;
-use synod_node::network::{FetchError, Invitation, NetworkKey, PeerName, PeerProblem, RequestError, Scope};
 use synod_types::{Genesis, Height};
 
 use super::checks::read_genesis_to_join;
@@ -36,8 +36,7 @@ pub(crate) fn read_or_download_genesis(
     let _progress = context.output.progress("requesting the genesis from the invitation's peers");
     let check = |bytes: &[u8]| {
         let genesis =
-            Genesis::from_json(&files::json(&files::decode(bytes, files::OtherEncoding::Reject).ok()?))
-                .ok()?;
+            Genesis::from_json(&read::json(&read::decode(bytes, read::OtherEncoding::Reject).ok()?)).ok()?;
         (genesis.hash() == invitation.genesis).then_some(genesis)
     };
     let key = NetworkKey::from_bytes(*random_secret()?);

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 
 use synod_api::codes;
 use synod_files::write::{Existing, write_private};
+use synod_network::PeerName;
 use synod_node::driver::{begin_seat, journal_fits_genesis};
 use synod_node::home::GENESIS_FILE;
 use synod_node::identity::{self, NODE_KEY_FILE, VALIDATOR_KEY_FILE};
-use synod_node::network::PeerName;
 use synod_types::{Genesis, PublicKey, SecretKey};
 use zeroize::Zeroizing;
 

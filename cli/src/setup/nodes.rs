@@ -7,9 +7,9 @@ use std::str::FromStr;
 use serde::Serialize;
 use synod_api::codes;
 use synod_files::write::{Existing, write_private, write_public};
+use synod_network::{Endpoint, PeerAddress};
 use synod_node::config::{Config, Settings};
 use synod_node::home::GENESIS_FILE;
-use synod_node::network::{Endpoint, PeerAddress};
 use synod_types::{Genesis, PublicKey};
 
 use super::keys::{KEY_FILES, NodeKeys};

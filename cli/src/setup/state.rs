@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use synod_api::codes;
-use synod_node::files;
+use synod_files::read;
 use synod_node::home::GENESIS_LIMIT;
 use synod_node::inspect::CertifiedState;
 use synod_types::rules::Who;
@@ -56,7 +56,7 @@ impl StateFile {
     /// only once.
     pub(crate) fn is_state_file(path: &Path) -> bool {
         path.is_file()
-            && files::read_text(path, GENESIS_LIMIT).is_ok_and(|text| text.contains("\"synod_state\""))
+            && read::read_text(path, GENESIS_LIMIT).is_ok_and(|text| text.contains("\"synod_state\""))
     }
 
     /// Reads a state file, and verifies its version and checksum.
@@ -71,8 +71,8 @@ impl StateFile {
                      balances, use --alloc-file",
             )
         };
-        let text = files::read_text(path, GENESIS_LIMIT)?;
-        let file: Self = serde_json::from_str(&files::json(&text)).map_err(|error| refused(&error))?;
+        let text = read::read_text(path, GENESIS_LIMIT)?;
+        let file: Self = serde_json::from_str(&read::json(&text)).map_err(|error| refused(&error))?;
         if file.synod_state != VERSION {
             return Err(refused(&"it was written by a later release"));
         }

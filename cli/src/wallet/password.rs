@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_api::codes;
-use synod_node::files::{self, FileError};
+use synod_files::read::{self, FileError};
 use zeroize::Zeroizing;
 
 use crate::failure::{Failure, Outcome};
@@ -40,7 +40,7 @@ pub(crate) struct PasswordChange {
     new_password_file: Option<PathBuf>,
 }
 
-pub(crate) use synod_node::identity::Password;
+pub(crate) use synod_files::password::Password;
 
 impl PasswordChange {
     /// Returns true if `--new-password-file` was given.
@@ -109,7 +109,7 @@ impl PasswordSource {
 }
 
 fn read_file(path: &Path) -> Outcome<Password> {
-    let bytes = files::read_bytes(path, LENGTH_LIMIT).map_err(|error| match error {
+    let bytes = read::read_bytes(path, LENGTH_LIMIT).map_err(|error| match error {
         FileError::TooLarge { .. } => {
             Failure::usage(codes::PASSWORD_TOO_LONG, format!("{}: too long for a password", path.display()))
         }

@@ -4,8 +4,8 @@
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use synod_api::codes;
-use synod_node::files::{self, HexError};
-use synod_node::keyfile::{AccountKey, KeyFile, KeyFileError};
+use synod_files::keyfile::{AccountKey, KeyFile, KeyFileError};
+use synod_files::read::{self, HexError};
 use synod_types::address::format_address;
 use synod_types::ethereum::EthereumKey;
 use synod_types::{Address, SecretKey};
@@ -48,7 +48,7 @@ pub(crate) struct Choice {
 /// arriving.
 pub(crate) fn prompt_if_incomplete(text: &str, choice: Choice) -> Next {
     if text.contains('{') {
-        let document = serde_json::from_str::<IgnoredAny>(&files::json(text));
+        let document = serde_json::from_str::<IgnoredAny>(&read::json(text));
         return if document.is_err_and(|error| error.is_eof()) {
             Next::More("The JSON document is incomplete. Type the rest, or press Enter to stop:".to_owned())
         } else {
@@ -77,7 +77,7 @@ pub(crate) fn prompt_if_incomplete(text: &str, choice: Choice) -> Next {
 
 /// Returns the number of hex digits in `text`, or `None` if it is not hex.
 fn count_hex_digits(text: &str) -> Option<usize> {
-    match files::hex(text).map(Zeroizing::new) {
+    match read::hex(text).map(Zeroizing::new) {
         _ if !text.contains(|character: char| character.is_ascii_digit()) => None,
         Ok(bytes) => Some(bytes.len() * 2),
         Err(HexError::Odd(count)) => Some(count),
@@ -110,7 +110,7 @@ pub(crate) fn parse_secret(text: &str, choice: Choice) -> Outcome<Secret> {
     }
     let text = seed_line(text).unwrap_or(text);
     if text.bytes().any(|byte| byte.is_ascii_digit()) {
-        match files::hex(text).map(Zeroizing::new) {
+        match read::hex(text).map(Zeroizing::new) {
             Ok(bytes) => {
                 let digits = parse_seed(&bytes, choice.index)?;
                 return match choice.kind {
@@ -178,7 +178,7 @@ struct ExportedSecret {
 
 /// Reads a JSON document: a key file, or the output of `wallet new` or `wallet export`.
 fn parse_json_document(text: &str, choice: Choice) -> Outcome<Secret> {
-    let text = files::json(text);
+    let text = read::json(text);
     let Ok(exported) = serde_json::from_str::<ExportedSecret>(&text) else { return parse_key_file(&text) };
     let index = choice.index;
     let (key, named): (Box<dyn Fn(Kind) -> Outcome<AccountKey>>, _) =
@@ -190,7 +190,7 @@ fn parse_json_document(text: &str, choice: Choice) -> Outcome<Secret> {
                 (Box::new(move |kind| Ok(words.account_key(kind, index))), named)
             }
             (None, Some(digits)) => {
-                let bytes = files::hex(&digits).map(Zeroizing::new);
+                let bytes = read::hex(&digits).map(Zeroizing::new);
                 let bytes =
                     bytes.map_err(|error| Failure::usage(codes::BAD_SEED, format!("seed: {error}")))?;
                 let secret = parse_seed(&bytes, index)?;

@@ -442,7 +442,7 @@ fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs
     assert_eq!(ask("synod_fees", json!([])).unwrap()["transaction_gas"], 1 << 24);
     assert_eq!(ask("synod_genesis", json!([])).unwrap().get("unprotected_transactions"), None);
     assert_eq!(ask("eth_accounts", json!([])).unwrap(), json!([]));
-    let known = synod_testnet::accounts::WELL_KNOWN[0];
+    let known = synod_types::test_accounts::WELL_KNOWN[0];
     for (method, parameters) in
         [("eth_sendTransaction", json!([{ "from": known }])), ("eth_sign", json!([known, "0x"]))]
     {

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::json;
 use synod_api::types::{ErrorCode, Refusal};
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::falsifying_proxy::{Answer, FalsifyingProxy};
 use crate::support::net::Net;

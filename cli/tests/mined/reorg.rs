@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::call_rpc;
 use crate::support::deadline::DEADLINE;

@@ -2,7 +2,7 @@
 
 use alloy_primitives::keccak256;
 use serde_json::json;
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::contracts::{assert_in_order, creation_request, selector};
 use crate::support::net::Net;

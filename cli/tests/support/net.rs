@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
 use synod_api::client::{self, Url, http};
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use super::deadline::{DEADLINE, RunInTime, poll, request_timeout};
 use super::{Ran, node_environment, port_flags, ran, retry_until_ready};

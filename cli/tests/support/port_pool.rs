@@ -33,7 +33,7 @@ impl Drop for Loan {
 /// The first of 63 free ports. No other test gets them while this one runs, in this run or in another one beside it.
 pub fn ports() -> u16 {
     let first_port = take_rested_range().filter(|first_port| is_free(*first_port));
-    let first_port = first_port.unwrap_or_else(|| synod_node::ports::block().unwrap());
+    let first_port = first_port.unwrap_or_else(|| synod_network::ports::block().unwrap());
     LOANS.with_borrow_mut(|loans| loans.push(Loan { first_port }));
     first_port
 }

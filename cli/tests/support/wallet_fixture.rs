@@ -250,7 +250,7 @@ impl WalletFixture {
     }
 
     fn has_executable_payment(&self) -> bool {
-        let account = self.account(synod_testnet::accounts::dev_accounts()[1].1);
+        let account = self.account(synod_types::test_accounts::dev_accounts()[1].1);
         account["nonce"] != account["pending_nonce"]
     }
 

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};
 use serde::Serialize;
+use synod_log::disk::Disk;
 use synod_types::{
     Address, B256, Bytes, Gas, NativeTransaction, Receipt, U256, UnixMillis, VerifiedTransaction,
 };
@@ -19,7 +20,6 @@ use super::{
     AllVerified, ApplyLoad, BenchAccounts, BenchError, dummy_public_key, ledger_error, median_ms,
     milliseconds,
 };
-use crate::disk::Disk;
 use crate::execution::contract::{BlockHost, environment, to_vm_transaction};
 use crate::state::DiffBuilder;
 use crate::state::leaves;

@@ -5,12 +5,12 @@ use std::cmp::Reverse;
 use std::path::Path;
 use std::sync::Arc;
 
+use synod_log::disk::{Disk, RealDisk};
 use synod_types::{Address, B256, Height};
 
 use super::Floor;
 use super::sorted_tables::{Part, parse_file_name};
 use super::table::Table;
-use crate::disk::{Disk, RealDisk};
 use crate::snapshot::named_code;
 use crate::state::stored::Versions;
 use crate::state::{Account, State, StateRead};

@@ -1,7 +1,7 @@
 //! Provides type-erased access to a directory on a real or simulated disk, so that the ledger needs no type
 //! parameter for the index's disk.
 
-use crate::disk::{Disk, DiskError, DiskFile};
+use synod_log::disk::{Disk, DiskError, DiskFile};
 
 pub(crate) type File = Box<dyn DiskFile + Send + Sync>;
 

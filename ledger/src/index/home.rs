@@ -10,10 +10,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use synod_log::disk::{Disk, RealDisk, SimDisk};
 use synod_types::B256;
 
 use super::files::{Files, On};
-use crate::disk::{Disk, RealDisk, SimDisk};
 use crate::state::stored::{Version, Versions};
 use crate::store::memory::MemoryPages;
 use crate::store::{FirstFailure, SledPages, StoreError, forget_failure, read_recorded_failure};

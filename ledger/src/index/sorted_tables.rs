@@ -16,12 +16,12 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
+use synod_log::disk::DiskError;
 use synod_types::B256;
 
 use super::files::Files;
 use super::keys::height_of;
 use super::table::{Cursor, FOREIGN, Table, TableWriter};
-use crate::disk::DiskError;
 use crate::store::StoreError;
 
 /// The number of index tables that one compaction merges into a larger table. Tests use a smaller number, so

@@ -11,11 +11,11 @@ mod receipts;
 mod story;
 mod used_nonces;
 
+use synod_log::disk::{Disk, SimDisk};
 use synod_types::{Height, U256, UnixMillis};
 
 use self::story::{Machine, Story, people};
 use crate::account_history::{MovementKind, MovementPlace, Movements};
-use crate::disk::{Disk, SimDisk};
 use crate::execution::Proposal;
 use crate::logs::{LogFilter, LogPlace};
 use crate::state::{Record, StateRead};

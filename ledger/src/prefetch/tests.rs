@@ -5,6 +5,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use synod_log::disk::{Choices, SimDisk};
 use synod_types::address::address_of;
 use synod_types::amount::SYN;
 use synod_types::transaction::{AccessListItem, SignedNative};
@@ -15,7 +16,6 @@ use synod_types::{
 use super::queue::HINT_WEIGHT_LIMIT;
 use super::workers::perform;
 use super::*;
-use crate::disk::{Choices, SimDisk};
 use crate::execution::Proposal;
 use crate::state::StateRead;
 use crate::state::item::keys_of;

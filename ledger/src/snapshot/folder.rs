@@ -8,12 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use synod_log::disk::{Disk, DiskError, DiskFile};
 use synod_types::{Genesis, Height};
 
 use super::chunk::Item;
 use super::intake::{ChunkError, Intake, VerifiedChunk};
 use super::manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
-use crate::disk::{Disk, DiskError, DiskFile};
 use crate::state::{Loading, State, System};
 
 /// The number of most recent snapshots that are retained.

@@ -1,12 +1,13 @@
 //! Tests snapshots from other nodes whose chunks contain hostile bytes but match the manifest's hashes
 //! (PBFT-15, STO-9).
 
+use synod_hostile::{Decoder, alone, inputs, try_decoders};
+use synod_log::disk::SimDisk;
+
 use super::chunk::Chunk;
 use super::intake::Intake;
 use super::manifest::Manifest;
 use super::tests::{manifest_and_chunks, story};
-use crate::disk::SimDisk;
-use crate::hostile::{Decoder, alone, inputs, try_decoders};
 use crate::testing::genesis;
 
 #[test]

@@ -6,13 +6,13 @@
 
 use std::collections::BTreeSet;
 
+use synod_log::disk::Disk;
 use synod_types::{B256, Commitment, Genesis, Header, codec};
 
 use super::chunk::{CHUNK_BYTES, CHUNK_LIMIT, Chunk};
 use super::folder::{SnapshotError, Snapshots};
 use super::intake::referenced_code_hash;
 use super::manifest::Manifest;
-use crate::disk::Disk;
 use crate::recent::Executed;
 use crate::state::Frozen;
 use crate::store::StoreError;

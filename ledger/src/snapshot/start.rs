@@ -3,13 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
+use synod_log::blocks::{BlockLog, BlockLogError, Tip};
+use synod_log::disk::Disk;
 use synod_types::{Block, Height};
 
 use super::folder::{SnapshotError, Snapshots};
 use super::intake::VerifiedChunk;
 use super::manifest::Manifest;
-use crate::disk::Disk;
-use crate::log::blocks::{BlockLog, BlockLogError, Tip};
 use crate::state::stored::Update;
 use crate::state::{State, System};
 use crate::store::StoreError;

@@ -3,16 +3,16 @@
 
 use std::sync::Arc;
 
+use synod_log::blocks::{BlockLog, OpenedBlocks, Tip};
+use synod_log::disk::{Choices, Disk, DiskFile, Faults, PowerCut, SimDisk};
+use synod_log::{LogOptions, Salt};
 use synod_types::genesis::Contract;
 use synod_types::{Address, B256, Block, Bytes, Genesis, Header, Height, U256, UnixMillis, codec};
 
 use super::chunk::{CHUNK_BYTES, Chunk, Item};
 use super::*;
 use crate::block_log::LoggedHistory;
-use crate::disk::{Choices, Disk, DiskFile, Faults, PowerCut, SimDisk};
 use crate::execution::Proposal;
-use crate::log::blocks::{BlockLog, OpenedBlocks, Tip};
-use crate::log::{LogOptions, Salt};
 use crate::logs::{LogFilter, LogPlace, LogsError};
 use crate::testing::{account, deploying, genesis, key, running, signed, transfer};
 use crate::{BlockHistory, IndexFound, Ledger, MemoryHistory, OpenError, Options};

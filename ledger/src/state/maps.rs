@@ -417,11 +417,11 @@ fn record_shard(key: &RecordKey) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use synod_log::disk::SimDisk;
     use synod_types::hash::sha256;
     use synod_types::{Genesis, U256};
 
     use super::*;
-    use crate::disk::SimDisk;
     use crate::testing::{account, extend, genesis};
     use crate::{Ledger, MemoryHistory, Options, SimulatedIndex};
 

@@ -4,9 +4,8 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use synod_log::disk::DiskError;
 use synod_types::mutant;
-
-use crate::disk::DiskError;
 
 /// An error from the on-disk index, which consists of the account store and the history tables.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

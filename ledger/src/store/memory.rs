@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use synod_log::disk::{Disk, DiskError, DiskFile, SimDisk, SimFile};
 use synod_types::codec;
 
 use super::{
     FirstFailure, Pages, StoreError, VALUE_LIMIT, Write, prepend_checksum, verify_and_strip_checksum,
 };
 use crate::compact::Input;
-use crate::disk::{Disk, DiskError, DiskFile, SimDisk, SimFile};
 
 const FILE: &str = "batches";
 

@@ -1,12 +1,12 @@
 //! Tests the ledger on the real block log. Committed blocks and reorganisations must survive a restart, while
 //! uncommitted blocks may be lost (STO-1, A14).
 
-use synod_ledger::disk::{Disk, RealDisk};
 use synod_ledger::execution::Proposal;
-use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};
-use synod_ledger::log::{LogOptions, Salt};
 use synod_ledger::testing::{account, genesis, key, transfer};
 use synod_ledger::{BlockHistory, Ledger, LoggedHistory, Options};
+use synod_log::blocks::{BlockLog, OpenedBlocks};
+use synod_log::disk::{Disk, RealDisk};
+use synod_log::{LogOptions, Salt};
 use synod_types::{Block, Height, UnixMillis};
 
 fn open(folder: &std::path::Path) -> Ledger<LoggedHistory<RealDisk>> {

@@ -5,12 +5,12 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use synod_ledger::disk::{Disk, DiskError, DiskFile, RealDisk, RealFile};
 use synod_ledger::execution::Proposal;
-use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};
-use synod_ledger::log::{LogOptions, Salt};
 use synod_ledger::testing::{account, genesis};
 use synod_ledger::{Ledger, LoggedHistory, Options};
+use synod_log::blocks::{BlockLog, OpenedBlocks};
+use synod_log::disk::{Disk, DiskError, DiskFile, RealDisk, RealFile};
+use synod_log::{LogOptions, Salt};
 use synod_types::{Block, Height, UnixMillis};
 
 /// The longest wait for one event. A busy or stalled machine must not reach it.

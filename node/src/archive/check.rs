@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde::Serialize;
-use synod_ledger::log::blocks::Tip;
+use synod_log::blocks::Tip;
 use synod_types::{B256, Genesis, Height};
 
 use super::verifier::ChainVerifier;

@@ -14,9 +14,9 @@ use serde::Serialize;
 use synod_consensus_core::committee::{Certificate, Succession};
 use synod_consensus_core::pow::settlement::ReportedHeights;
 use synod_files::write::sync_folder;
-use synod_ledger::disk::{FileLock, RealDisk};
-use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip};
-use synod_ledger::log::sealed::{SealedSegments, Summary};
+use synod_log::blocks::{ReadOnlyBlocks, Tip};
+use synod_log::disk::{FileLock, RealDisk};
+use synod_log::sealed::{SealedSegments, Summary};
 use synod_types::{Block, Genesis, Height};
 
 use super::check::VerifiedExtent;

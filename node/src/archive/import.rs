@@ -11,11 +11,10 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use synod_consensus_core::committee::{Certificate, Committee};
-use synod_ledger::disk::{Folders, RealFolders};
-use synod_ledger::log::blocks::{
-    OpenedBlocks, begin_copy, finish_replacement, forget_replaced, replace_by_copy,
-};
 use synod_ledger::{AlreadyVerified, AppendError, Floor, Ledger, OpenError, Reader};
+use synod_log::blocks::{OpenedBlocks, begin_copy, finish_replacement, forget_replaced, replace_by_copy};
+use synod_log::disk::{Folders, RealFolders};
+use synod_pool::verify::Verifier;
 use synod_types::{B256, Block, Genesis, Height, Transaction};
 
 use super::verifier::ChainVerifier;
@@ -33,7 +32,6 @@ use crate::driver::storage::open::open_own_log;
 use crate::driver::storage::stores::{INDEX, INDEX_COPY, open_ledger, open_stores};
 use crate::driver::storage::{floor, space};
 use crate::home::Home;
-use crate::mempool::verify::Verifier;
 
 /// The maximum number of imported blocks per disk sync. A sync also happens after `GROUP_TRANSACTIONS`
 /// transactions.

@@ -7,8 +7,8 @@ use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Succe
 use synod_consensus_core::pow::header::is_too_early;
 use synod_consensus_core::pow::{Rules, Target};
 use synod_ledger::execution::genesis_block;
-use synod_ledger::log::blocks::Tip;
 use synod_ledger::{BlockHistory, Reader};
+use synod_log::blocks::Tip;
 use synod_types::{B256, Block, Genesis, Height};
 
 use super::mining_rules::MinedChain;

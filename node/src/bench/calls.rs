@@ -5,9 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use alloy_primitives::{B256, Bytes};
+use synod_api::types::{ErrorCode, Refusal};
 use synod_consensus_core::Time;
 use synod_consensus_core::committee::{MemberIndex, Payload};
-use synod_ledger::log::bench::Percentiles;
+use synod_log::bench::Percentiles;
+use synod_network::Network;
 use synod_types::Height;
 use tokio::sync::oneshot;
 
@@ -15,9 +17,7 @@ use crate::driver::clock::Clock;
 use crate::driver::committee::epoch::SharedEpoch;
 use crate::driver::ordering::{DemandBoard, PendingSummary};
 use crate::driver::storage::disk;
-use crate::network::Network;
 use crate::rpc::ordered::{OrderedView, Orders};
-use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The size of one dummy item (payload) that a benchmark client submits for consensus, in bytes.
 pub(crate) const PAYLOAD_BYTES: usize = 512;

@@ -24,6 +24,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use prometheus_client::registry::Registry;
+use synod_network::Network;
 use synod_types::Genesis;
 
 pub use self::log::ordered_log;
@@ -36,7 +37,6 @@ use crate::driver::start::network_config;
 use crate::driver::stop::{Reason, StopHandle};
 use crate::home::Home;
 use crate::identity;
-use crate::network::{self, Network};
 use crate::rpc::limits::Rate;
 use crate::rpc::{RpcConfig, RpcLimits, RpcServer};
 
@@ -76,7 +76,7 @@ impl BenchMember {
         let validator = identity::open_validator(&config.folder, genesis.testnet, None)?;
         let committee = first_committee(genesis)?.ok_or(NodeError::Ordering(genesis.ordering))?;
         let (network, events) =
-            network::start(network_config(&config, genesis, &key)?, &mut Registry::default()).await?;
+            synod_network::start(network_config(&config, genesis, &key)?, &mut Registry::default()).await?;
 
         let wiring = BenchWiring { config: &config, genesis, network: &network, clock, stop: &stop };
         let (front, threads) = wiring.start(committee, validator.as_ref(), events)?;

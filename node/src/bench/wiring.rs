@@ -11,7 +11,8 @@ use synod_consensus_core::committee::{
     Certificate, Committee, FaultModel, History, MemberIndex, Payload, Validity,
 };
 use synod_consensus_core::{Durable, Input, Replica};
-use synod_ledger::log::{LogOptions, Salt};
+use synod_log::{LogOptions, Salt};
+use synod_network::{GossipId, Network, NetworkEvents, PeerName, Verdict};
 use synod_types::genesis::Ordering;
 use synod_types::{Genesis, Height, SecretKey};
 use tokio::sync::watch;
@@ -38,7 +39,6 @@ use crate::driver::ordering::{self, DemandBoard, OrderingInbox, OrderingThread};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
-use crate::network::{GossipId, Network, NetworkEvents, PeerName, Verdict};
 
 /// The capacity of the log thread's task queue.
 const LOG_TASKS: usize = 256;

@@ -6,9 +6,9 @@
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
+use synod_pool::{COMMON_WINDOW, PoolLimits};
 
 use super::{Config, ConfigError, RpcConfig};
-use crate::mempool::{COMMON_WINDOW, PoolLimits};
 use crate::rpc::RpcLimits;
 use crate::rpc::limits::{Rate, TrustedProxies};
 use crate::serving::descriptors::Shares;

@@ -4,12 +4,12 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use synod_files::read::{self, FileError};
 use synod_types::address::parse_address;
 
 use super::priority::{MINING_PRIORITY_VARIABLE, MiningPriority};
 use super::threads::{self, THREADS_VARIABLE};
 use super::{Config, Settings};
-use crate::files::{self, FileError};
 use crate::getwork::Password;
 use crate::rpc::tokens::DefaultTokensFile;
 
@@ -84,9 +84,9 @@ impl Config {
 
     /// Implements [`Self::read_with_env`] without generics, so that only this crate compiles the TOML decoder.
     fn read_file(path: &Path, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
-        let text = files::read_text(path, FILE_LIMIT)?;
+        let text = read::read_text(path, FILE_LIMIT)?;
         // Text copied from a web page or a word processor may have unusual spaces.
-        let text = files::toml(&text);
+        let text = read::toml(&text);
         let mut config: Self = toml::from_str(&text).map_err(|error| ConfigError::Parse {
             path: path.to_owned(),
             problem: describe_parse_error(&error, &text),
@@ -108,10 +108,10 @@ impl Config {
     /// # Errors
     /// Fails if the file already has that key, or defines `rpc` other than as a `[rpc]` section.
     pub fn text_with_tokens_file(path: &Path, tokens_file: &str) -> Result<String, ConfigError> {
-        let text = files::read_text(path, FILE_LIMIT)?;
+        let text = read::read_text(path, FILE_LIMIT)?;
         let setting = format!("tokens_file = {}", toml::Value::from(tokens_file));
         let text = with_setting(&text, "[rpc]", &setting);
-        match toml::from_str::<Self>(&files::toml(&text)) {
+        match toml::from_str::<Self>(&read::toml(&text)) {
             Ok(config) if config.rpc.tokens_file.is_some() => Ok(text),
             _ => Err(ConfigError::Parse {
                 path: path.to_owned(),

@@ -3,10 +3,10 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
+use synod_network::{AddressError, Endpoint, NetworkLimits};
 
 use super::{ConfigError, loopback};
 use crate::attack::Attack;
-use crate::network::{AddressError, Endpoint, NetworkLimits};
 
 /// The maximum number of entries in `p2p.peers`.
 const MAX_PEERS: usize = 256;

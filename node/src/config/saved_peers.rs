@@ -4,12 +4,12 @@ use std::io;
 use std::path::Path;
 
 use serde::Deserialize;
+use synod_files::read;
 use synod_files::write::{Existing, write_private};
 use toml::Spanned;
 
 use super::Config;
 use super::load::FILE_LIMIT;
-use crate::files;
 
 /// A partial view of `node.toml`, used to find the position of `p2p.peers` in the text.
 #[derive(Deserialize)]
@@ -28,8 +28,8 @@ struct Section {
 /// Fails if the file cannot be read, parsed or written.
 pub fn save_peers(path: &Path, peers: &[String]) -> io::Result<()> {
     let path = path.canonicalize()?;
-    let text = files::read_text(&path, FILE_LIMIT).map_err(io::Error::other)?;
-    let Some(extended) = with_peers(&files::toml(&text), peers).map_err(io::Error::other)? else {
+    let text = read::read_text(&path, FILE_LIMIT).map_err(io::Error::other)?;
+    let Some(extended) = with_peers(&read::toml(&text), peers).map_err(io::Error::other)? else {
         return Ok(());
     };
     // The file may hold the getwork password, so it is private until it gets its former mode back.

@@ -336,7 +336,7 @@ fn the_error_for_an_address_in_use_names_its_setting() {
 #[test]
 fn two_listeners_on_one_port_are_rejected_unless_one_is_ipv4_and_one_ipv6() {
     let any: SocketAddr = "127.0.0.1:0".parse().expect("an address");
-    let free = crate::ports::unused().expect("a free port");
+    let free = synod_network::ports::unused().expect("a free port");
     let mut config = Config::default();
     config.rpc.listen = free;
     config.web.listen = free;
@@ -345,7 +345,7 @@ fn two_listeners_on_one_port_are_rejected_unless_one_is_ipv4_and_one_ipv6() {
     assert!(error.contains("rpc.listen") && error.contains("web.listen has this port"), "{error}");
     config.web.listen = any;
     for order in [["0.0.0.0", "[::]"], ["[::]", "0.0.0.0"]] {
-        let port = crate::ports::unused().expect("a free port").port();
+        let port = synod_network::ports::unused().expect("a free port").port();
         let both = order.map(|host| format!("{host}:{port}").parse().expect("an address"));
         config.p2p.listen = both.to_vec();
         config.check_addresses().expect("IPv4 and IPv6 are two listeners");

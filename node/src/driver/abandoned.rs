@@ -4,12 +4,12 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use synod_api::types::{Cursor, ErrorCode, Refusal};
 use synod_ledger::logs::{FoundLog, LogFilter, matching};
 use synod_types::{Block, BlockHash, Receipt};
 
 use crate::rpc::changes::{self, BlockTree, Step};
 use crate::rpc::log_cache::{self, LogCache};
-use crate::rpc::types::{Cursor, ErrorCode, Refusal};
 
 /// The maximum number of abandoned branches that are remembered.
 const MAX_BRANCHES: usize = 1_024;

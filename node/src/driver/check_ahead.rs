@@ -4,9 +4,8 @@
 use std::cell::RefCell;
 
 use synod_ledger::{AlreadyVerified, Prefetcher};
+use synod_pool::verify::Verdicts;
 use synod_types::{Block, Transaction, VerifiedTransaction};
-
-use crate::mempool::verify::Verdicts;
 
 /// The number of transactions in one signature verification batch. At most `BATCHES_AHEAD` batches wait for
 /// the ledger, so that their prefetched state is not evicted before it is used.
@@ -61,10 +60,10 @@ pub(crate) fn execute_while_verifying<'a, T>(
 mod tests {
     use synod_ledger::execution::{Rules, genesis_block};
     use synod_ledger::testing::{genesis, key, unsigned};
+    use synod_pool::verify::Verifier;
     use synod_types::Address;
 
     use super::*;
-    use crate::mempool::verify::Verifier;
 
     #[test]
     fn a_forged_signature_is_not_marked_verified_and_an_early_return_stops_the_thread() {

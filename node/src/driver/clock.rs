@@ -3,10 +3,10 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use synod_api::types::TestTimeView;
 use synod_consensus_core::Time;
 use synod_types::UnixMillis;
 
-use crate::rpc::types::TestTimeView;
 use crate::{faults, test_time};
 
 /// The smallest change of the wall clock against the monotonic clock that counts as a jump, in milliseconds.

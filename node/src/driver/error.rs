@@ -7,9 +7,12 @@ use synod_consensus_core::committee::RecordError;
 use synod_consensus_core::pow::RulesError;
 use synod_ledger::OpenError;
 use synod_ledger::block_log::HistoryError;
-use synod_ledger::log::LogError;
-use synod_ledger::log::blocks::BlockLogError;
 use synod_ledger::snapshot::BeginError;
+use synod_log::LogError;
+use synod_log::blocks::BlockLogError;
+use synod_miner::MinerError;
+use synod_network::{AddressError, NetworkError};
+use synod_pool::journal::JournalError;
 use synod_types::genesis::Ordering;
 
 use crate::attack::AttackRefused;
@@ -17,9 +20,6 @@ use crate::config::ConfigError;
 use crate::getwork::GetworkError;
 use crate::home::HomeError;
 use crate::identity::IdentityError;
-use crate::mempool::journal::JournalError;
-use crate::miner::MinerError;
-use crate::network::{AddressError, NetworkError};
 use crate::rpc::ServerError;
 use crate::web::WebError;
 
@@ -49,7 +49,7 @@ pub enum NodeError {
     Ordering(Ordering),
     /// The certificate log cannot be read or written.
     #[error("certificates/: {0}")]
-    Certificates(synod_ledger::log::LogError),
+    Certificates(synod_log::LogError),
     /// A directory cannot be created, locked or accessed.
     #[error("{path}: {problem}")]
     Folder {

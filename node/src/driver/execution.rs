@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, select};
 use synod_consensus_core::{Input, Protocol};
 use synod_ledger::{AccountProof, AlreadyVerified, AppendError, Executed, HistoryError, Ledger, RewindError};
+use synod_pool::Changed;
 use synod_types::codec::DecodeError;
 use synod_types::{
     Address, B256, BlockHash, Height, Position, Transaction, TransactionId, VerifiedTransaction,
@@ -32,7 +33,6 @@ use super::stop::StopHandle;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
 use super::tip_log::TipLog;
-use crate::mempool::Changed;
 
 /// The capacity of the ledger thread's command queue. Consensus has only a few appends in flight; the
 /// remaining capacity is for RPC requests.

@@ -10,8 +10,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use synod_api::types::ReorganisationView;
 use synod_consensus_core::pow::header::is_too_early;
 use synod_ledger::{BlockHistory, RewindError};
+use synod_pool::journal::PoolLog;
 use synod_types::{BlockHash, Header, Height, Transaction, UnixMillis};
 
 use super::answers::PEERS_SEEN_FILE;
@@ -26,8 +28,6 @@ use super::storage::stores::{Stores, open_stores};
 use super::storage::{headers, set_aside};
 use crate::config::Config;
 use crate::home::Home;
-use crate::mempool::journal::PoolLog;
-use crate::rpc::types::ReorganisationView;
 
 /// The reason why future blocks were not set aside.
 #[derive(Debug, thiserror::Error)]

@@ -3,10 +3,10 @@
 
 use alloy_primitives::Bytes;
 use synod_consensus_core::pow::ClockReading;
+use synod_network::{Network, PeerName, Subject};
 use synod_types::UnixMillis;
 
 use super::clock::Clock;
-use crate::network::{Network, PeerName, Subject};
 
 /// Requests a peer's clock. Returns `None` if the peer does not respond, or if its release rejects the request.
 pub(super) async fn read(network: &Network, peer: PeerName, clock: Clock) -> Option<ClockReading> {

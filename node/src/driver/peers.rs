@@ -6,11 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+use synod_api::types::PeerView;
 use synod_consensus_core::Peer;
+use synod_network::{Network, PeerInfo, PeerName};
 use synod_types::Height;
-
-use crate::network::{Network, PeerInfo, PeerName};
-use crate::rpc::types::PeerView;
 
 /// The connected peers' connection numbers and announced heights. Clones share their state.
 #[derive(Debug, Clone, Default)]

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use synod_api::types::{BlockSummary, LeaderChange, LeaderReason, LostBlock, RecentView};
 use synod_consensus_core::committee::{EpochRecord, FaultModel, MemberIndex};
 use synod_types::{Epoch, UnixMillis};
 
 use super::clock::Clock;
-use crate::rpc::types::{BlockSummary, LeaderChange, LeaderReason, LostBlock, RecentView};
 
 /// The maximum number of leader changes, and of reverted blocks, that are kept.
 const KEPT: usize = 50;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crossbeam_channel::Sender;
 use synod_consensus_core::{Input, Protocol};
 use synod_ledger::Ledger;
+use synod_network::Network;
 
 use super::chain::SharedChain;
 use super::clock::Clock;
@@ -14,7 +15,6 @@ use super::peers::PeerTable;
 use super::stop::StopHandle;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
-use crate::network::Network;
 use crate::port_mapping::NatStatus;
 
 /// The handles that most of a node's threads need.

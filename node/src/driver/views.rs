@@ -1,10 +1,9 @@
 //! Converts blocks, transactions and receipts into their RPC representations.
 
+use synod_api::types::{BlockSummary, HistoryItem, PoolEntry, TransactionOutcome, TransactionView};
 use synod_ledger::Executed;
+use synod_pool::{Listed, Origin};
 use synod_types::{Block, BlockHash, Height, Receipt, Transaction, TransactionId, U256, UnixMillis};
-
-use crate::mempool::{Listed, Origin};
-use crate::rpc::types::{BlockSummary, HistoryItem, PoolEntry, TransactionOutcome, TransactionView};
 
 /// Returns the RPC summary of a block.
 pub(super) fn summary(block: &Block) -> BlockSummary {
@@ -72,7 +71,7 @@ pub(super) fn history_item(
 ) -> HistoryItem {
     let body = transaction.body();
     HistoryItem {
-        kind: crate::rpc::types::HistoryKind::Transaction,
+        kind: synod_api::types::HistoryKind::Transaction,
         token: None,
         id: Some(receipt.transaction),
         height,

@@ -10,13 +10,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use synod_api::types::{ErrorCode, Refusal, SolveOutcome};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Address, BlockHash, U256};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::units::{Solution, SolutionError, Unit, Units, WorkTemplate};
-use crate::rpc::types::{ErrorCode, Refusal, SolveOutcome};
 use crate::rpc::{Backend, TemplateBase};
 
 /// The maximum number of reward accounts with a cached block template.

@@ -8,11 +8,10 @@
 use std::sync::Arc;
 
 use hashlink::LinkedHashMap;
+use synod_api::types::TemplateView;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::hash::sha256;
 use synod_types::{B256, BlockHash, U256};
-
-use crate::rpc::types::TemplateView;
 
 /// The number of issued mining jobs that are remembered, so that solutions can be matched to them. This
 /// covers hours at a few requests per second, and half a minute at the highest request rate allowed for one

@@ -5,9 +5,10 @@
 
 use std::path::{Path, PathBuf};
 
+use synod_files::read;
+
 use super::{IdentityError, NEXT_VALIDATOR_KEY_FILE, NODE_KEY_FILE, VALIDATOR_KEY_FILE};
 use crate::config::{Config, KeysConfig};
-use crate::files;
 
 const RECORDED_PATHS_FILE: &str = "key-paths.json";
 const RECORDED_PATHS_LIMIT: usize = 64 * 1024;
@@ -32,7 +33,7 @@ impl KeyPaths {
             Ok(config) if !config.keys.is_default() => config.keys,
             _ => {
                 let mut recorded: KeysConfig =
-                    files::read_json(&folder.join(RECORDED_PATHS_FILE), RECORDED_PATHS_LIMIT)
+                    read::read_json(&folder.join(RECORDED_PATHS_FILE), RECORDED_PATHS_LIMIT)
                         .unwrap_or_default();
                 // The keys may have been moved back since the last start.
                 recorded.node.take_if(|path| !path.exists() && folder.join(NODE_KEY_FILE).exists());
@@ -79,7 +80,7 @@ impl KeyPaths {
             }
             let mut absolute = self.configured.clone();
             absolute.resolve(&std::env::current_dir()?);
-            if files::read_json(&path, RECORDED_PATHS_LIMIT).is_ok_and(|old: KeysConfig| old == absolute) {
+            if read::read_json(&path, RECORDED_PATHS_LIMIT).is_ok_and(|old: KeysConfig| old == absolute) {
                 return Ok(());
             }
             synod_files::write::replace(&path, &serde_json::to_vec(&absolute)?)

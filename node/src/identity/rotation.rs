@@ -12,12 +12,13 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use synod_files::password::Password;
+use synod_files::read;
 use synod_types::address::address_of;
 use synod_types::committee::EpochRecord;
 use synod_types::{Address, Epoch, SecretKey};
 
-use super::{IdentityError, KeyPaths, NEXT_VALIDATOR_KEY_FILE, Password, address_in, open_at};
-use crate::files;
+use super::{IdentityError, KeyPaths, NEXT_VALIDATOR_KEY_FILE, address_in, open_at};
 
 const ROTATION_FILE: &str = "validator.json";
 const ROTATION_LIMIT: usize = 1024 * 1024;
@@ -157,6 +158,6 @@ impl KeyPaths {
     }
 
     fn read_rotation(&self) -> Option<Rotation> {
-        files::read_json(&self.folder.join(ROTATION_FILE), ROTATION_LIMIT).ok()
+        read::read_json(&self.folder.join(ROTATION_FILE), ROTATION_LIMIT).ok()
     }
 }

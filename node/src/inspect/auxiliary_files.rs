@@ -5,8 +5,8 @@ use std::fs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
-use synod_ledger::log::{LogError, LogOptions, ReadOnlyLog};
 use synod_ledger::{check_accounts, check_tables};
+use synod_log::{LogError, LogOptions, ReadOnlyLog};
 use synod_types::{B256, Genesis, Height};
 
 use super::logs::{Damage, PrunedHeaders, SALT, disk, read_pruned_headers};

@@ -9,8 +9,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use synod_ledger::log::blocks::OpenedBlocks;
 use synod_ledger::state::StateRead;
+use synod_log::blocks::OpenedBlocks;
 use synod_types::{Address, BlockHash, Genesis, Height, U256};
 
 use crate::config::Config;

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use synod_files::password::Password;
 use synod_ledger::OpenError;
 use synod_ledger::execution::genesis_block;
 use synod_types::{Genesis, Height};
@@ -13,7 +14,7 @@ use crate::driver::committee::seat::commands::has_vote_journal;
 use crate::driver::error::NodeError;
 use crate::driver::start::Node;
 use crate::home::read_genesis;
-use crate::identity::{KeyPaths, Password};
+use crate::identity::KeyPaths;
 
 impl Node {
     /// Checks what [`Node::check`] leaves to the start itself. `password` decrypts the keys if they are encrypted.

@@ -4,12 +4,12 @@
 use std::path::Path;
 
 use serde::Serialize;
-use synod_ledger::disk::RealDisk;
 use synod_ledger::indexed_height;
-use synod_ledger::log::LogError;
-use synod_ledger::log::blocks::ReadOnlyBlocks;
-use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::snapshot::Snapshots;
+use synod_log::LogError;
+use synod_log::blocks::ReadOnlyBlocks;
+use synod_log::disk::RealDisk;
+use synod_log::sealed::SealedSegments;
 use synod_types::{Block, Genesis, Height};
 
 use super::auxiliary_files;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use serde::Serialize;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::block_log::header_of;
-use synod_ledger::disk::{Disk, RealDisk};
 use synod_ledger::indexed_height;
-use synod_ledger::log::blocks::{BlockLogError, ReadOnlyBlocks, Tip, open_sealed};
-use synod_ledger::log::sealed::SealedSegments;
-use synod_ledger::log::{LogOptions, ReadOnlyLog, Salt};
+use synod_log::blocks::{BlockLogError, ReadOnlyBlocks, Tip, open_sealed};
+use synod_log::disk::{Disk, RealDisk};
+use synod_log::sealed::SealedSegments;
+use synod_log::{LogOptions, ReadOnlyLog, Salt};
 use synod_types::{Header, Height};
 
 use crate::driver::committee::proofs::sealed_certificates;
@@ -143,7 +143,7 @@ impl Damage {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use synod_ledger::log::blocks::{BlockLog, Tip};
+    use synod_log::blocks::{BlockLog, Tip};
     use synod_types::{B256, BlockHash};
 
     use super::*;

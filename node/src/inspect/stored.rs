@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use synod_consensus_core::committee::{Certificate, Succession};
-use synod_ledger::disk::RealDisk;
 use synod_ledger::execution::committee::record_in_body;
-use synod_ledger::log::blocks::Record;
-use synod_ledger::log::{FrameNumber, LogError, LogOptions, ReadOnlyLog, Salt};
+use synod_log::blocks::Record;
+use synod_log::disk::RealDisk;
+use synod_log::{FrameNumber, LogError, LogOptions, ReadOnlyLog, Salt};
 use synod_types::{Block, BlockHash, Epoch, Genesis, Height, Transaction};
 
 use crate::driver::committee::proofs::sealed_certificates::decode;

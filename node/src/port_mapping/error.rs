@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::network::Scope;
+use synod_network::Scope;
 
 /// The maximum length of a stored port mapping error, in characters. The limit is needed because the error
 /// may quote the router's response.

@@ -11,11 +11,11 @@ use std::time::Duration;
 use crab_nat::{
     InternetProtocol, PortMapping, PortMappingOptions, PortMappingType, TimeoutConfig, natpmp, pcp,
 };
+use synod_api::types::NatView;
 
 use super::error::{MappingError, require_public};
 use super::route::Route;
 use super::upnp;
-use crate::rpc::types::NatView;
 
 /// The lifetime requested for a port mapping on the router, in seconds. If the node crashes, its mapping
 /// expires within this time.

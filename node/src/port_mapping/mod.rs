@@ -24,6 +24,8 @@ use std::num::NonZeroU16;
 use std::path::Path;
 use std::time::Duration;
 
+use synod_api::types::NatView;
+use synod_network::{Network, Scope};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, timeout};
@@ -34,8 +36,6 @@ pub use self::published::PUBLISHED_PORT_FILE;
 use self::published::PublishedPort;
 use self::route::Route;
 use crate::blocking;
-use crate::network::{Network, Scope};
-use crate::rpc::types::NatView;
 
 /// How often the router's port mapping is renewed. Each renewal also detects a restarted router, a new public
 /// address and a new gateway.

@@ -11,7 +11,9 @@
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 
-use crate::{blocking, files};
+use synod_files::read;
+
+use crate::blocking;
 
 /// The name of the file in the data directory.
 pub const PUBLISHED_PORT_FILE: &str = "mapped.port";
@@ -32,7 +34,7 @@ impl PublishedPort {
     /// Returns the port, or `None` if none has been saved or the file is damaged.
     pub(super) async fn read(&self) -> Option<NonZeroU16> {
         let path = self.path.clone();
-        let bytes = blocking::run(move || files::read_bytes(&path, FILE_LIMIT).ok()).await;
+        let bytes = blocking::run(move || read::read_bytes(&path, FILE_LIMIT).ok()).await;
         bytes.and_then(|bytes| str::from_utf8(&bytes).ok()?.trim().parse().ok()).or(self.unsaved)
     }
 

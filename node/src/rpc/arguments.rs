@@ -11,9 +11,8 @@ use jsonrpsee::types::Params;
 use jsonrpsee::types::params::ParamsSequence;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer};
+use synod_api::types::{ErrorCode, Refusal, text};
 use synod_types::{Address, TransactionId};
-
-use super::types::{ErrorCode, Refusal, text};
 
 /// The declaration of one parameter of an RPC method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -19,6 +19,13 @@ use std::future::Future;
 use std::sync::Arc;
 
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
+use synod_api::types::{
+    AccessView, AccountView, ActiveBlocks, BlockReference, BlockView, CallRequest, CallView, CertificateView,
+    CodeView, CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryKinds,
+    HistoryPage, LogsFilter, LogsPage, LogsRequest, NonceUsesPage, PeerView, PoolView, ProofView,
+    ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView, StorageView,
+    SubmitView, TemplateView, TraceView, TransactionStatusView,
+};
 use synod_ledger::SharedReceipts;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::overrides::Overrides;
@@ -34,13 +41,6 @@ use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
-use super::types::{
-    AccessView, AccountView, ActiveBlocks, BlockReference, BlockView, CallRequest, CallView, CertificateView,
-    CodeView, CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryKinds,
-    HistoryPage, LogsFilter, LogsPage, LogsRequest, NonceUsesPage, PeerView, PoolView, ProofView,
-    ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView, StorageView,
-    SubmitView, TemplateView, TraceView, TransactionStatusView,
-};
 use crate::test_controls::Operation;
 
 /// The newest block, and the newest settled (final or deeply confirmed) block. Subscriptions watch these two

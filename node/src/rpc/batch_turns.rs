@@ -13,9 +13,10 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
+use synod_api::types::Refusal;
+
 use super::caller::Lane;
 use super::readers::OwnedSeat;
-use super::types::Refusal;
 
 /// The time after which a batch starts no further call on its present thread.
 const TURN: Duration = Duration::from_millis(1);

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use jsonrpsee::server::{BoundedSubscriptions, ConnectionId, MethodSink};
+use synod_api::types::{ErrorCode, Refusal};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
@@ -16,7 +17,6 @@ use super::limits::RpcLimits;
 use super::stream::Outbox;
 use super::submissions::SubmissionQueue;
 use super::tokens::Pass;
-use super::types::{ErrorCode, Refusal};
 
 /// The maximum number of RPC calls from one WebSocket that may be running or waiting for a worker thread. It
 /// applies separately to each kind of work, such as reads or contract execution.

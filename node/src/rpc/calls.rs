@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use hyper::body::Bytes;
 use jsonrpsee::server::{ConnectionId, IdProvider, MethodCallback, Methods, SubscriptionState};
 use jsonrpsee::types::{Extensions, Id, Params, SubscriptionId};
+use synod_api::types::{ErrorCode, Refusal};
 use tokio::sync::SemaphorePermit;
 
 use super::batch_turns;
@@ -29,7 +30,6 @@ use super::requests::rate_limit_error;
 use super::server::random_id;
 use super::shares::{Permit, Shares};
 use super::start_order::{SUBMISSION_METHODS, Ticket};
-use super::types::{ErrorCode, Refusal};
 
 /// The maximum number of consecutive transaction submissions in a batch that run concurrently.
 const TOGETHER: usize = 1_024;

@@ -1,14 +1,14 @@
 //! The handlers that read the node's catalogue of ABIs. No method changes it.
 
 use synod_api::catalogue::ContractState;
+use synod_api::types::{
+    BlockReference, CallRequest, CallView, ErrorCode, MAX_IMPLEMENTATIONS, Refusal, precompile_name,
+};
 use synod_types::{Address, B256, Bytes, ForkName};
 use synod_vm::fork::Fork;
 
 use super::backend::{Backend, Trial};
 use super::context::{Answer, Call};
-use super::types::{
-    BlockReference, CallRequest, CallView, ErrorCode, MAX_IMPLEMENTATIONS, Refusal, precompile_name,
-};
 
 /// Handles `synod_contract`. It runs on the thread pool for contract execution, because it may call a beacon.
 pub(super) async fn contract<B: Backend>(mut call: Call<'_, B>) -> Answer {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use alloy_primitives::hex::encode_prefixed;
+use synod_api::types::{ErrorCode, InclusionView, NonceUsesPage, Refusal};
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::{Height, Transaction};
 
 use super::backend::Backend;
 use super::caller::Lane;
 use super::context::{Answer, Call, json, json_within, response_too_large_error};
-use super::types::{ErrorCode, InclusionView, NonceUsesPage, Refusal};
 
 /// The advice for a genesis that is too large for a response.
 pub(super) const COPY_GENESIS: &str = "copy genesis.json from a node's data directory";

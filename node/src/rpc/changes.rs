@@ -5,9 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use synod_api::types::{Cursor, ErrorCode, Refusal};
 use synod_types::{BlockHash, Height};
-
-use super::types::{Cursor, ErrorCode, Refusal};
 
 /// A tree of blocks with one best chain.
 pub trait BlockTree {

@@ -8,6 +8,7 @@ use jsonrpsee::server::StopHandle;
 use jsonrpsee::types::{Extensions, Params};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
+use synod_api::types::{ErrorCode, Refusal, SubmitView};
 use synod_types::Transaction;
 
 use super::arguments::Arguments;
@@ -20,7 +21,6 @@ use super::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
 use super::methods::Method;
 use super::readers::Readers;
 use super::submissions::{Preparation, RecoveryPool, Submission};
-use super::types::{ErrorCode, Refusal, SubmitView};
 use crate::serving::budget::Budget;
 use crate::serving::client::Client;
 

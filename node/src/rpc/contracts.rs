@@ -1,12 +1,12 @@
 //! The handlers of the `synod_` methods for contracts. Methods that execute code have their own thread pool,
 //! so they never delay other reads.
 
+use synod_api::types::{AuthorizationView, BlockReference, ErrorCode, LogsFilter, LogsRequest, Refusal};
 use synod_types::Address;
 use synod_vm::fork::OSAKA;
 
 use super::backend::{Backend, Trial};
 use super::context::{Answer, Call};
-use super::types::{AuthorizationView, BlockReference, ErrorCode, LogsFilter, LogsRequest, Refusal};
 
 /// The maximum number of topics in a contract event.
 const TOPICS: usize = 4;

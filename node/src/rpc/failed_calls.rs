@@ -9,12 +9,12 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use synod_api::types::{ConsoleOutput, ErrorCode, FailedCallView, FailedCallsPage, Refusal};
 use synod_types::Bytes;
 use synod_vm::tracer::Accessed;
 
 use super::backend::{Backend, Traced, Trial};
 use super::context::{Answer, Call};
-use super::types::{ConsoleOutput, ErrorCode, FailedCallView, FailedCallsPage, Refusal};
 
 /// How long the node keeps recording after a poll.
 pub(super) const RECORDING_TIME: Duration = Duration::from_secs(5);

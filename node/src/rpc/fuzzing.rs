@@ -4,13 +4,13 @@
 use std::hint::black_box;
 
 use jsonrpsee::types::{ErrorCode, Params};
+use synod_api::types::{BlockReference, Refusal};
 
 use super::arguments::{Arguments, Parameter};
 pub use super::ethereum::fuzzing::*;
 use super::hosts;
 use super::json_shape::Shape;
 use super::message::{self, Entry, Message};
-use super::types::{BlockReference, Refusal};
 use crate::serving::authorization;
 
 /// Parses an HTTP body or a WebSocket message with at most `batch_limit` calls. Returns the responses of a

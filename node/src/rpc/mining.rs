@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use synod_api::types::{ErrorCode, Refusal};
+
 use super::backend::Backend;
 use super::context::{Answer, Call, json};
-use super::types::{ErrorCode, Refusal};
 
 /// The time after which a long poll fails if the backend has not responded. The backend normally responds
 /// within 30 seconds.

@@ -1,6 +1,6 @@
 //! The JSON-RPC server for wallets, miners and scripts, which serves HTTP and WebSocket on one port.
 //!
-//! - [`types`] defines the parameters and results, which the CLI also uses.
+//! - [`synod_api::types`] defines the parameters and results, which the CLI also uses.
 //! - [`methods`] is the table of methods, from which they are registered and `docs/rpc.md` is generated.
 //! - [`ethereum`] implements the methods that Ethereum tools call.
 //! - [`backend`] defines the operations that the server needs from the node.
@@ -58,4 +58,3 @@ pub use backend::{
 };
 pub use limits::{RpcConfig, RpcLimits};
 pub use server::{RpcServer, ServerError};
-pub use synod_api::types;

@@ -7,6 +7,7 @@ use alloy_primitives::{U64, keccak256};
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 use jsonrpsee::types::{ErrorObjectOwned, Params};
+use synod_api::types::{ErrorCode, PeerView, Refusal, StatusView};
 use synod_types::{Address, Genesis, Height};
 
 use super::arguments::Arguments;
@@ -14,7 +15,6 @@ use super::context::{Answer, json, json_within};
 use super::ethereum::network::{Progress, client_name};
 use super::limits::RpcLimits;
 use super::methods::Method;
-use super::types::{ErrorCode, PeerView, Refusal, StatusView};
 use super::{chain, discover, ethereum, methods};
 
 /// What a node knows without its chain.

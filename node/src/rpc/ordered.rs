@@ -11,11 +11,11 @@ use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 use jsonrpsee::types::Params;
 use serde::{Deserialize, Serialize};
+use synod_api::types::{ErrorCode, Refusal};
 use synod_types::Height;
 
 use super::arguments::{Arguments, Parameter};
 use super::context::{Answer, json};
-use super::types::{ErrorCode, Refusal};
 
 /// The operations that the RPC server needs from a node in a consensus benchmark. Such a node agrees on the
 /// order of opaque byte strings (payloads) instead of executing transactions.

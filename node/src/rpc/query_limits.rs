@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use synod_api::types::NonceUsesPage;
 use synod_ledger::call_at_block::{CODE_RELOADS, IDLE_VMS};
 use synod_ledger::logs::{PAGE_BLOCKS, PAGE_LOGS};
 use synod_vm::Vm;
 
 use super::methods::HISTORY_LIMIT;
-use super::types::NonceUsesPage;
 
 /// The limit on the total EVM memory of one simulated call, including its subcalls, in bytes.
 pub(crate) const MEMORY_BYTES: usize = 64 * 1024 * 1024;

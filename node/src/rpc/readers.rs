@@ -2,11 +2,11 @@
 
 use std::any::Any;
 
+use synod_api::types::Refusal;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::shares::{Permit, Shares, busy};
-use super::types::Refusal;
 use crate::serving::client::Client;
 
 /// A pool of reader threads on top of tokio's blocking pool. It limits the number of concurrent RPC reads,
@@ -102,8 +102,9 @@ impl OwnedSeat {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_api::types::ErrorCode;
+
     use super::*;
-    use crate::rpc::types::ErrorCode;
     use crate::testing::{DEADLINE, until};
     use std::sync::Arc;
     use std::sync::mpsc::sync_channel;

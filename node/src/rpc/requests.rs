@@ -16,6 +16,7 @@ use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use jsonrpsee::server::http::{content_type_is_json, response};
 use jsonrpsee::server::{HttpBody, HttpRequest, HttpResponse};
+use synod_api::types::{ErrorCode, Refusal};
 use tokio::sync::Semaphore;
 
 use super::json_shape::Shape;
@@ -23,7 +24,6 @@ use super::large_messages;
 use super::limits::RpcConfig;
 use super::rate::Rates;
 use super::tokens::{self, Pass};
-use super::types::{ErrorCode, Refusal};
 use crate::serving::budget::{Budget, Claim};
 use crate::serving::client::Client;
 use crate::serving::slots::Slot;

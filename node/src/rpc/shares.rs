@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use synod_api::types::{ErrorCode, Refusal};
 use tokio::sync::oneshot;
 
 use super::limits::{SPARE_THREADS, THREAD_WAIT};
-use super::types::{ErrorCode, Refusal};
 use crate::serving::client::Client;
 
 /// A semaphore that is fair among clients. Its wait queue is bounded by the server's limits on connections

@@ -16,10 +16,10 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
+use synod_api::types::{ErrorCode, Refusal, SubmitView};
 use tokio::sync::oneshot;
 
 use super::readers::Readers;
-use super::types::{ErrorCode, Refusal, SubmitView};
 use crate::serving::budget::{Budget, Claim};
 use crate::serving::client::Client;
 

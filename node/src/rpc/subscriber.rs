@@ -14,13 +14,13 @@ use jsonrpsee::server::{PendingSubscriptionSink, SubscriptionSink};
 use jsonrpsee::types::{ErrorObjectOwned, Extensions};
 use serde::Serialize;
 use serde_json::value::to_raw_value;
+use synod_api::types::{Cursor, ErrorCode, Refusal};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::backend::{Backend, Boundary};
 use super::caller::{Caller, Lane, PAUSE};
 use super::context::{Context, json};
 use super::limits::SMALL_RESPONSE_BYTES;
-use super::types::{Cursor, ErrorCode, Refusal};
 
 /// The sending side of one accepted subscription.
 pub(super) struct Subscriber<B> {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::{PendingSubscriptionSink, RpcModule};
 use jsonrpsee::types::{Extensions, Params};
+use synod_api::types::{Cursor, Event, EventKind, LogsFilter, Refusal, SubscribeOptions, Topic};
 use synod_types::Address;
 
 use super::arguments::Arguments;
@@ -16,7 +17,6 @@ use super::context::Context;
 use super::contracts::{check_filter_limits, filter_bytes, too_many_values_error};
 use super::methods::{SUBSCRIBE, UNSUBSCRIBE};
 use super::subscriber::{Steps, Subscriber};
-use super::types::{Cursor, Event, EventKind, LogsFilter, Refusal, SubscribeOptions, Topic};
 
 /// The number of block events that a subscription reads from the backend per query.
 const STEPS: usize = 64;

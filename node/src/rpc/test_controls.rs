@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use synod_api::types::{ErrorCode, Refusal};
+
 use super::backend::Backend;
 use super::caller::Lane;
 use super::context::{Answer, Call, json};
-use super::types::{ErrorCode, Refusal};
 use crate::test_controls::{GivenBlocks, Operation};
 
 /// How long `synod_test_propose` waits for the chain to grow.

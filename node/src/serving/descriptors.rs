@@ -6,9 +6,9 @@
 //! logs a warning.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use synod_network::NetworkLimits;
 
 use super::slots::{LEAVING, default_queue_capacity};
-use crate::network::NetworkLimits;
 
 /// The soft limit on open files that the node requests at startup. The node never needs more, and a higher
 /// limit would slow down programs that close every possible file descriptor.

@@ -3,8 +3,8 @@
 use prometheus_client::registry::Registry;
 use synod_consensus_core::pow::header::check_work;
 use synod_consensus_core::pow::{Body, Message, Target};
-use synod_node::network::{
-    self, Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, NetworkLimits, PeerAddress, Topic,
+use synod_network::{
+    Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, NetworkLimits, PeerAddress, Topic,
     Verdict,
 };
 use synod_types::{Block, Genesis, Height};
@@ -33,7 +33,7 @@ impl GossipPeer {
             limits: NetworkLimits::default(),
             testnet: true,
         };
-        let (network, events) = network::start(config, &mut Registry::default()).await.unwrap();
+        let (network, events) = synod_network::start(config, &mut Registry::default()).await.unwrap();
         Self { network, events }
     }
 

@@ -9,12 +9,12 @@
 
 use std::collections::BTreeSet;
 
+use synod_hostile::{Memory, alone, inputs, seed};
 use synod_ledger::execution::{Proposal, Rules, intrinsic_gas};
-use synod_ledger::hostile::{Memory, alone, inputs, seed};
 use synod_ledger::state::{StateRead, View};
 use synod_ledger::testing::{account, genesis, key, signed, unsigned};
 use synod_ledger::{Ledger, MemoryHistory, Options};
-use synod_node::mempool::{
+use synod_pool::{
     AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Tip,
 };
 use synod_types::amount::GWEI;

@@ -8,10 +8,10 @@ use jsonrpsee_core::client::ClientT;
 use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use serde_json::Value;
 use synod_api::client::RequestTimeout;
+use synod_network::{NetworkKey, PeerAddress};
 use synod_node::config::{Config, MiningConfig, MiningPriority, threads_from_environment};
 use synod_node::driver::{Node, Reason};
 use synod_node::identity::write_plain;
-use synod_node::network::{NetworkKey, PeerAddress};
 use synod_types::address::address_of;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
@@ -106,7 +106,7 @@ pub(crate) fn folder_with(genesis: &Genesis) -> TempDir {
 }
 
 pub(crate) fn free_port() -> SocketAddr {
-    synod_node::ports::unused().unwrap()
+    synod_network::ports::unused().unwrap()
 }
 
 pub(crate) fn follower(folder: &Path) -> Config {

@@ -11,7 +11,7 @@ use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::{StateRead, View};
 use synod_ledger::testing::{account, genesis, key, signed, unsigned};
 use synod_ledger::{Ledger, MemoryHistory, Options};
-use synod_node::mempool::{
+use synod_pool::{
     AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Offers, Origin, Pool, PoolLimits,
     Selection, Tip,
 };

@@ -38,7 +38,7 @@ async fn echo_server() -> SocketAddr {
 
 async fn start_proxied_link() -> (Link, SocketAddr) {
     let target = echo_server().await;
-    let free = synod_node::ports::unused().unwrap();
+    let free = synod_network::ports::unused().unwrap();
     let link = Link { from: 0, to: 1, listen: free, target };
     let (control_sender, control_receiver) = tokio::sync::oneshot::channel();
     let links = vec![link.clone()];

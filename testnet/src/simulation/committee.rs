@@ -31,7 +31,7 @@ use synod_ledger::verify::verify;
 use synod_node::driver::{
     RecordJournal as _, check_payload, footprint_of, payload_of, payload_room, proposal_of,
 };
-use synod_node::mempool::{BlockCapacity, Offers, Origin, Selection};
+use synod_pool::{BlockCapacity, Offers, Origin, Selection};
 use synod_sim::Complaint;
 use synod_sim::committee::application::{Chain, Node, Waiting, Wanted};
 use synod_sim::committee::ordering::Simulated;

@@ -10,7 +10,7 @@ use synod_consensus_core::random::Random;
 use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::{StateRead, View};
 use synod_ledger::{AppendError, BlockHistory as _, Executed, Ledger, Options, VerifiedCache};
-use synod_node::mempool::{
+use synod_pool::{
     AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Tip,
 };
 use synod_sim::{Complaint, DiskState, SyncError, Template};

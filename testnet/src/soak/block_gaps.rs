@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use synod_types::address::address_of;
+use synod_types::test_accounts::{DEV_ACCOUNTS, dev_key};
 use tokio::sync::watch;
 
 use super::committee::GLANCE;
 use super::milliseconds;
-use crate::accounts::{DEV_ACCOUNTS, dev_key};
 use crate::client::Client;
 use crate::error::TestnetError;
 use crate::load::transfer;

@@ -19,11 +19,11 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use synod_types::genesis::Ordering;
+use synod_types::test_accounts;
 
 use super::block_gaps::Pulse;
 use super::linearizability::{Readers, find_linearizability_violations};
 use super::{AGREEMENT, Soak, SoakOptions, SoakReport, all_agree_at_height, milliseconds};
-use crate::accounts;
 use crate::client::Client;
 use crate::error::TestnetError;
 use crate::folder::file_error;
@@ -293,7 +293,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             return Ok(());
         }
         // The load does not use this account, so their nonces cannot conflict.
-        let from = format!("dev{}", accounts::DEV_ACCOUNTS - 1);
+        let from = format!("dev{}", test_accounts::DEV_ACCOUNTS - 1);
         self.testnet.synod(&["validator", "rejoin", &node.name, "--from", &from, "--json"])?;
         let begun = Instant::now();
         while !self.is_voting(last).await? {

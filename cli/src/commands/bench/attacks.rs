@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::StatusView;
-use synod_ledger::log::bench::Percentiles;
+use synod_log::bench::Percentiles;
 use synod_node::attack::Attack;
 use synod_testnet::process;
 use synod_testnet::soak::leads;

@@ -10,7 +10,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 use synod_api::codes;
-use synod_ledger::log::bench::Percentiles;
+use synod_log::bench::Percentiles;
 use synod_types::ethereum::EthereumKey;
 use synod_types::genesis::Ordering;
 use synod_types::hash::sha256;

@@ -12,11 +12,11 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use synod_api::codes;
 use synod_api::types::StatusView;
-use synod_ledger::log::bench::Percentiles;
-use synod_testnet::accounts::dev_key;
+use synod_log::bench::Percentiles;
 use synod_types::U256;
 use synod_types::address::address_of;
 use synod_types::genesis::Ordering;
+use synod_types::test_accounts::dev_key;
 
 use super::load::connection::Connection;
 use super::load::follower::Follower;

@@ -18,9 +18,9 @@ use synod_api::client::Url;
 use synod_api::codes;
 use synod_files::listing;
 use synod_ledger::bench::Token;
+use synod_network::ports::unused;
 use synod_node::bench::growth::{self, CatchUp, Loaded, SlotCost, TransferCost, Written};
 use synod_node::config::{Config, Size};
-use synod_node::ports::unused;
 use synod_testnet::process::{peak_memory, resident_memory};
 
 use super::{Figures, Scratch};

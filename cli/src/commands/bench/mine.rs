@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_ledger::log::bench::Percentiles;
-use synod_node::miner::{Job, JobId, Kernel, Miner, NONCES, Settings, Share, measure};
+use synod_log::bench::Percentiles;
+use synod_miner::{Job, JobId, Kernel, Miner, NONCES, Settings, Share, measure};
 use synod_types::U256;
 
 use super::{Figures, Micros};

@@ -16,11 +16,11 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, SolveOutcome, TemplateView};
 use synod_consensus_core::pow::Target;
-use synod_ledger::log::bench::Percentiles;
+use synod_log::bench::Percentiles;
+use synod_miner::{Kernel, NONCES, Puzzle, measure};
+use synod_network::ports::unused;
 use synod_node::config::{Config, MiningConfig, P2pConfig, RpcConfig, StorageConfig, SyncConfig, WebConfig};
 use synod_node::driver::Node as RunningNode;
-use synod_node::miner::{Kernel, NONCES, Puzzle, measure};
-use synod_node::ports::unused;
 use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
 use synod_types::{Address, B256, U256, UnixMillis};
 

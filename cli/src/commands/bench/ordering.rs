@@ -21,7 +21,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 use synod_api::codes;
-use synod_ledger::log::bench::Percentiles;
+use synod_log::bench::Percentiles;
 use synod_node::config::Config;
 use synod_node::rpc::ordered::OrderedView;
 use synod_types::committee::{FaultModel, Quorums, fault_model, usual_members};

@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_node::network::{Endpoint, Invitation};
+use synod_network::{Endpoint, Invitation};
 use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
@@ -333,7 +333,7 @@ fn unsafe_funding_problem(genesis: &Genesis) -> Option<String> {
                 .to_owned(),
         );
     }
-    let address = genesis.alloc.keys().find(|address| synod_testnet::accounts::is_public(address))?;
+    let address = genesis.alloc.keys().find(|address| synod_types::test_accounts::is_public(address))?;
     let address = synod_types::address::format_address(address);
     Some(format!("alloc: the key of {address} is public, so anyone could spend its balance"))
 }

@@ -12,9 +12,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use synod_api::codes;
+use synod_api::diagnosis::duration;
 use synod_consensus_core::pow::Target;
-use synod_node::diagnosis::duration;
-use synod_node::miner::{Kernel, measure};
+use synod_miner::{Kernel, measure};
 use synod_types::amount::parse_amount;
 use synod_types::genesis::{CHAIN_ID_LIMIT, Fees, Genesis, Limits, Member, Ordering, ProofOfWork};
 use synod_types::{B256, ForkName, U256, UnixMillis};

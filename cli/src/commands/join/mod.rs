@@ -17,10 +17,10 @@ use std::sync::mpsc::sync_channel;
 
 use clap::Args;
 use synod_api::codes;
+use synod_network::{Endpoint, Invitation, listen};
 use synod_node::config::{Config, save_peers};
 use synod_node::driver::NodeError;
 use synod_node::home::{self, GENESIS_FILE, HomeError};
-use synod_node::network::{Endpoint, Invitation, listen};
 use synod_types::Genesis;
 
 use self::report::Joined;

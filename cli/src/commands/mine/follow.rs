@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use synod_api::codes;
 use synod_api::types::{BlockReference, BlockView, ErrorCode, StatusView, TemplateView};
-use synod_node::miner::Report;
+use synod_miner::Report;
 use synod_types::{Address, B256, Height, U256};
 
 use crate::client::{CallError, Node};

@@ -9,7 +9,7 @@ use synod_api::codes;
 use synod_api::diagnosis::of_starved_miner;
 use synod_api::types::{Concern, ErrorCode, SolveOutcome, StatusView, TemplateView};
 use synod_consensus_core::pow::Target;
-use synod_node::miner::{HashRate, JobId, Miner, Report, Snapshot, Solution, StarvationMeter};
+use synod_miner::{HashRate, JobId, Miner, Report, Snapshot, Solution, StarvationMeter};
 use synod_types::address::format_address;
 use synod_types::{Address, U256, UnixMillis};
 

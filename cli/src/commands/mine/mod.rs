@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_api::codes;
+use synod_miner::{Kernel, Miner, Settings, Share};
 use synod_node::config::{MINING_PRIORITY_VARIABLE, MiningPriority};
-use synod_node::miner::{Kernel, Miner, Settings, Share};
 use synod_types::B256;
 use synod_types::address::format_address;
 

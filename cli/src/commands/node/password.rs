@@ -12,11 +12,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_files::listing;
+use synod_files::keyfile::{KeyFile, KeyFileError};
+use synod_files::password::Password;
 use synod_files::write::{Existing, sync_folder, write_private};
-use synod_node::identity::{self, KeyPaths, Password};
-use synod_node::keyfile::{KeyFile, KeyFileError};
-use synod_node::{files, home};
+use synod_files::{listing, read};
+use synod_node::home;
+use synod_node::identity::{self, KeyPaths};
 use synod_types::SecretKey;
 
 use crate::context::Context;
@@ -116,7 +117,7 @@ impl ChangePassword {
         paths.retain(|path| path.canonicalize().is_ok_and(|file| seen.insert(file)));
         let mut sealed = Vec::new();
         for path in paths {
-            let text = zeroize::Zeroizing::new(files::read_text(&path, LENGTH_LIMIT)?);
+            let text = zeroize::Zeroizing::new(read::read_text(&path, LENGTH_LIMIT)?);
             if text.trim_start().starts_with('{') {
                 let file = KeyFile::from_json(&text).map_err(|error| damaged_key_failure(&path, &error))?;
                 sealed.push((path, file));

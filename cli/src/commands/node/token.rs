@@ -12,9 +12,9 @@ use serde::Serialize;
 use synod_api::client::{HttpError, RequestTimeout, Url, encode_request, http};
 use synod_api::codes;
 use synod_api::token::PREFIX;
+use synod_files::read::{FileError, read_text};
 use synod_files::write::{Existing, replace_shared_with, write_private};
 use synod_node::config::Config;
-use synod_node::files::{FileError, read_text};
 use synod_node::home;
 use synod_node::rpc::tokens::{self, DefaultTokensFile, TokensFile};
 

@@ -11,11 +11,11 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{AccountView, StatusView, TransactionStatus};
-use synod_node::keyfile::AccountKey;
-use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
+use synod_files::keyfile::AccountKey;
 use synod_types::U256;
 use synod_types::address::address_of;
 use synod_types::amount::SYN;
+use synod_types::test_accounts::{DEV_ACCOUNTS, dev_key};
 
 use super::payer::select_dev_account;
 use crate::client::interrupt;

@@ -6,8 +6,8 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::CallRequest;
-use synod_testnet::accounts::{DEV_ACCOUNTS, dev_accounts};
 use synod_types::amount::{SYN, parse_amount};
+use synod_types::test_accounts::{DEV_ACCOUNTS, dev_accounts};
 use synod_types::{Bytes, U256};
 
 use super::payer::select_dev_account;

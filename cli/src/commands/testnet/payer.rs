@@ -2,8 +2,8 @@
 
 use synod_api::codes;
 use synod_api::types::AccountView;
-use synod_testnet::accounts::dev_accounts;
 use synod_types::rules::Who;
+use synod_types::test_accounts::dev_accounts;
 
 use crate::context::Session;
 use crate::failure::{Exit, Failure, Outcome};

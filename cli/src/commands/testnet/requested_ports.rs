@@ -6,7 +6,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use synod_api::codes;
-use synod_node::network::listen;
+use synod_network::listen;
 use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::network::Testnet;
 use synod_testnet::plan::Options;

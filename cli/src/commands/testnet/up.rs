@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_api::codes;
-use synod_node::miner::{Kernel, measure};
+use synod_miner::{Kernel, measure};
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::listen::Listen;

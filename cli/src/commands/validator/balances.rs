@@ -13,9 +13,9 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_files::write::{Existing, write_public};
 use synod_node::inspect::{BalancesError, CertifiedBalances, certified_balances};
-use synod_testnet::accounts::is_public;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
+use synod_types::test_accounts::is_public;
 use synod_types::{Address, B256, Height, U256};
 
 use crate::committee::change::folder_of_node;

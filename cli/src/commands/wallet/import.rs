@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_node::files;
-use synod_node::keyfile::AccountKey;
+use synod_files::keyfile::AccountKey;
+use synod_files::read;
 use synod_types::address::format_address;
 use zeroize::Zeroizing;
 
@@ -127,9 +127,9 @@ fn read_secret(source: &Path, choice: Choice) -> Outcome<Zeroizing<String>> {
             }
         };
     }
-    let text = files::read_input(source, LENGTH_LIMIT);
+    let text = read::read_input(source, LENGTH_LIMIT);
     text.map(Zeroizing::new).map_err(|error| match error {
-        files::FileError::TooLarge { .. } => Failure::usage(codes::SECRET_TOO_LONG, error.to_string()),
+        read::FileError::TooLarge { .. } => Failure::usage(codes::SECRET_TOO_LONG, error.to_string()),
         error => error.into(),
     })
 }

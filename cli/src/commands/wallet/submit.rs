@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::Args;
 use synod_api::codes;
-use synod_node::files;
+use synod_files::read;
 use synod_types::Transaction;
 use synod_types::address::format_address;
 
@@ -78,11 +78,11 @@ pub(super) fn show_transaction(context: &Context, session: &Session, transaction
 
 fn read_hex_or_file(argument: &str) -> Outcome<String> {
     // Bare hex of this length is almost certainly a transaction rather than a file name.
-    let is_hex = argument.starts_with("0x") || argument.len() > 160 && files::hex(argument).is_ok();
+    let is_hex = argument.starts_with("0x") || argument.len() > 160 && read::hex(argument).is_ok();
     if is_hex && !Path::new(argument).exists() {
         return Ok(argument.to_owned());
     }
-    files::read_input(Path::new(argument), LENGTH_LIMIT).map_err(|error| {
+    read::read_input(Path::new(argument), LENGTH_LIMIT).map_err(|error| {
         Failure::from(error)
             .hint("pass a file from `synod wallet sign --out`, 0x hex, or - for standard input")
     })
@@ -94,9 +94,9 @@ fn decode_transaction(text: &str) -> Outcome<Transaction> {
             .hint("create a signed transaction with `synod wallet sign`")
     };
     // The output of `sign --json` is accepted, too.
-    let json = serde_json::from_str::<serde_json::Value>(&files::json(text)).ok();
+    let json = serde_json::from_str::<serde_json::Value>(&read::json(text)).ok();
     let raw = json.as_ref().and_then(|json| json["raw"].as_str()).unwrap_or(text);
-    let bytes = files::hex(raw).map_err(|error| malformed(error.to_string()))?;
+    let bytes = read::hex(raw).map_err(|error| malformed(error.to_string()))?;
     Transaction::from_bytes(&bytes).map_err(|error| malformed(error.to_string()))
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use synod_api::codes;
-use synod_node::files::{self, plain};
+use synod_files::read::{self, plain};
 use synod_types::amount::parse_amount;
 use synod_types::genesis::Contract;
 use synod_types::{Address, U256};
@@ -103,7 +103,7 @@ impl<'a> Allocation<'a> {
             );
         }
         let mut is_empty = true;
-        for (number, line) in files::entries(&text) {
+        for (number, line) in read::entries(&text) {
             is_empty = false;
             self.add(&line)
                 .map_err(|failure| failure.with_location(&format!("{}, line {number}", path.display())))?;

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 use std::path::Path;
 
 use synod_api::codes;
-use synod_node::files;
+use synod_files::read;
 use synod_types::address::format_address;
 use synod_types::{Address, U256};
 
@@ -28,7 +28,7 @@ pub(super) fn is_table(text: &str) -> bool {
         })
     };
     let is_pair = |line: &str| line.starts_with("0x") && line.contains(' ') && !line.contains('=');
-    let mut lines = files::entries(text).peekable();
+    let mut lines = read::entries(text).peekable();
     !lines.peek().is_some_and(|(_, first)| is_assignment(first))
         && lines.any(|(_, line)| line.contains(SEPARATORS) || is_pair(&line))
 }

@@ -9,9 +9,9 @@ use synod_consensus_core::agreement::proves;
 use synod_consensus_core::committee::{
     Attestation, Attested, Certificate, Committee, EpochRecord, Evidence, Signatures, Signer,
 };
-use synod_ledger::disk::RealDisk;
-use synod_ledger::log::blocks::{BlockLog, Tip};
-use synod_ledger::log::{FrameLog, LogOptions, Salt, create};
+use synod_log::blocks::{BlockLog, Tip};
+use synod_log::disk::RealDisk;
+use synod_log::{FrameLog, LogOptions, Salt, create};
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange, SignedChange};
 use synod_types::genesis::{Member, Ordering};
 use synod_types::{

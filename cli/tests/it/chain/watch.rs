@@ -1,9 +1,9 @@
 //! Tests `synod chain watch` under a committee. `tests/mined/reorg.rs` tests it under proof of work.
 
 use serde_json::{Value, json};
-use synod_testnet::accounts::WELL_KNOWN;
 use synod_types::Address;
 use synod_types::ethereum::{Authorization, EthereumKey};
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::call_rpc;
 use crate::support::contracts::{

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use synod_node::rpc::ethereum::WELL_KNOWN_KEYS;
-use synod_testnet::accounts::WELL_KNOWN;
 use synod_types::ethereum::{Authorization, EthereumKey};
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::call_rpc;
 use crate::support::contracts::{

@@ -25,7 +25,7 @@ pub(crate) fn words(line: &str) -> Vec<&str> {
 
 impl Person {
     pub(crate) fn new() -> Self {
-        let [rpc, p2p, web] = [(); 3].map(|()| synod_node::ports::unused().unwrap());
+        let [rpc, p2p, web] = [(); 3].map(|()| synod_network::ports::unused().unwrap());
         Self {
             home: Home::new(),
             listen: format!("--rpc-listen {rpc} --p2p-listen {p2p} --web-listen {web}"),
@@ -140,7 +140,7 @@ fn a_newer_invitation_is_saved() {
     let guest = Person::new();
     let (_node, invitation) = founder.create_network();
     drop(guest.join(&format!("{invitation} mine"), "joined"));
-    let moved = synod_node::ports::unused().unwrap();
+    let moved = synod_network::ports::unused().unwrap();
     let newer = founder.run(&format!("invite --config ours/node.toml --address {moved}")).json();
     drop(guest.join(&format!("{} mine", newer["invitation"].as_str().unwrap()), "joined"));
     let saved =
@@ -206,7 +206,7 @@ fn the_hints_of_join_lead_to_a_node_that_can_invite() {
 fn a_closed_network_admits_a_node_only_after_the_printed_commands_are_run() {
     let founder = Person::new();
     let guest = Person::new();
-    let [a, b, c, rpc, other_rpc] = [(); 5].map(|()| synod_node::ports::unused().unwrap());
+    let [a, b, c, rpc, other_rpc] = [(); 5].map(|()| synod_network::ports::unused().unwrap());
     founder.run("wallet new alice").json();
     founder
         .run(&format!(

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use serde_json::{Value, json};
-use synod_testnet::accounts::WELL_KNOWN;
 use synod_types::Address;
 use synod_types::ethereum::{Authorization, EthereumKey};
 use synod_types::genesis::CREATE2_DEPLOYER;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::call_rpc;
 use crate::support::net::Net;

@@ -1,7 +1,7 @@
 //! Tests how the base fee of a running network follows its load.
 
 use serde_json::{Value, json};
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::call_rpc;
 use crate::support::net::{Net, PAY};

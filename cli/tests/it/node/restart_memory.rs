@@ -1,8 +1,8 @@
 //! Tests that restarts inside the process do not add up in its memory.
 
 use serde_json::json;
-use synod_testnet::accounts::WELL_KNOWN;
 use synod_testnet::process::resident_memory;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::call_rpc;
 use crate::support::contracts::ONE_NODE;

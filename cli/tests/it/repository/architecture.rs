@@ -19,12 +19,16 @@ pub(crate) const PACKAGES: [(&str, &str, &str); 18] = [
     ("node/miner", "miner", "types"),
     ("node/network", "network", "types"),
     ("node/pool", "pool", "types vm consensus-core api files"),
-    ("node", "node", "types vm ledger consensus-core api files miner network pool"),
+    ("node", "node", "types vm ledger consensus-core api files miner network pool log"),
     ("cli/client", "client", "types consensus-core api files"),
     ("cli/wallet", "wallet", "types api files client"),
-    ("testnet", "testnet", "types ledger consensus-core sim api files node client"),
-    ("testnet/fuzz", "fuzz", "types hostile ledger consensus-core api network node client wallet"),
-    ("cli", "cli", "types vm ledger consensus-core sim api files node testnet client wallet"),
+    ("testnet", "testnet", "types ledger consensus-core sim api files node client log network pool"),
+    ("testnet/fuzz", "fuzz", "types hostile ledger consensus-core api network node client wallet log"),
+    (
+        "cli",
+        "cli",
+        "types vm ledger consensus-core sim api files node testnet client wallet log miner network pool",
+    ),
 ];
 
 pub(crate) fn root() -> PathBuf {

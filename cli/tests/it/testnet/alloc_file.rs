@@ -1,7 +1,7 @@
 //! Tests `synod testnet up --alloc-file`.
 
 use serde_json::{Value, json};
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::net::{Net, testnet_up_arguments};
 use crate::support::{call_rpc, port_flags};

@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use serde_json::{Value, json};
 use synod_api::client::{self, HttpError, Url, WebSocket, http};
 use synod_node::test_controls::SECRET_FILE;
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::deadline::request_timeout;
 use crate::support::net::{Net, testnet_up_arguments};

@@ -144,7 +144,7 @@ fn a_history_that_does_not_add_up_to_the_balance_gives_no_statement() {
     let home = Home::connected_to(&node);
     let send = ["wallet", "send", "--from", "dev0", "--to", "dev1", "all", "--json"];
     home.run_with_unwritable_stdout(&send).error(1);
-    node.set_balance(synod_testnet::accounts::dev_accounts()[0].1, 5);
+    node.set_balance(synod_types::test_accounts::dev_accounts()[0].1, 5);
     assert_eq!(home.run(&send).json()["resumed"], true);
 
     let history = home.run(&["wallet", "history", "dev0"]);
@@ -189,7 +189,7 @@ fn pay_with_kills(rows: u64, kills: u64) {
         longest = longest.mul_f64(if nonce() * kills < kill * rows { 1.15 } else { 0.95 });
     }
     net.json(&pay);
-    assert_eq!(account_at(&rpc, synod_testnet::accounts::dev_accounts()[0].1)["nonce"], rows);
+    assert_eq!(account_at(&rpc, synod_types::test_accounts::dev_accounts()[0].1)["nonce"], rows);
     for row in 1..=rows {
         assert_eq!(account_at(&rpc, recipient(row))["balance"], format!("{row}000000000"), "row {row}");
     }

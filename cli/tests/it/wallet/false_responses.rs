@@ -693,7 +693,7 @@ mod libraries {
             world.run_directly("chain status").json()["genesis_hash"].as_str().unwrap().parse().unwrap();
         let nodes = [Endpoint::new(&world.net.rpc(0)).unwrap()];
         let open = || Wallet::open(world.file("service"), &nodes, genesis).unwrap();
-        let key = Key::from_bytes(KeyKind::Native, &synod_testnet::accounts::dev_key(5).seed()).unwrap();
+        let key = Key::from_bytes(KeyKind::Native, &synod_types::test_accounts::dev_key(5).seed()).unwrap();
         let ten = U256::from(10);
 
         let rejected = open().with_max_fee(1).pay_token_once(&key, "a", gold, SHOP, ten).unwrap_err();

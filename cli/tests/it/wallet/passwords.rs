@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use synod_node::identity::{self, Password};
+use synod_files::password::Password;
+use synod_node::identity;
 
 use crate::support::Home;
 

@@ -207,7 +207,7 @@ fn the_faucet_resumes_a_payment_that_has_emptied_its_payer() {
     let home = Home::connected_to(&node);
     let faucet = ["testnet", "faucet", "--json", "dev9"];
     home.run_with_unwritable_stdout(&faucet).error(1);
-    node.set_balance(synod_testnet::accounts::dev_accounts()[0].1, 0);
+    node.set_balance(synod_types::test_accounts::dev_accounts()[0].1, 0);
     assert_eq!(home.run(&faucet).json()["resumed"], true);
     assert_eq!(node.payments(), [(0, 100 * SYN)]);
 }

@@ -81,7 +81,7 @@ fn simulate_months_of_payments(seed: u64, months: usize) {
     }
     let (end, before) = closed.unwrap();
     assert_eq!(treasurer.period_until(&end), before, "later blocks changed a closed period");
-    treasurer.check_statement(synod_testnet::accounts::dev_accounts()[5].1);
+    treasurer.check_statement(synod_types::test_accounts::dev_accounts()[5].1);
     treasurer.check_statement(person(0));
 }
 

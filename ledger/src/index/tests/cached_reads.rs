@@ -3,12 +3,12 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use synod_log::disk::{Choices, Disk, SimDisk};
 use synod_types::{Block, Height, TransactionId, UnixMillis};
 use synod_vm::Execution;
 use synod_vm::tracer::NoTracer;
 
 use super::story::{Machine, Story, people};
-use crate::disk::{Choices, Disk, SimDisk};
 use crate::execution::Proposal;
 use crate::logs::{FoundLog, LogFilter, LogPlace};
 use crate::testing::{account, genesis, key, signed, unsigned};

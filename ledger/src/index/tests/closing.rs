@@ -1,9 +1,9 @@
 //! Tests the checkpoint of the head with which a ledger can close.
 
+use synod_log::disk::{Choices, Faults, PowerCut, SimDisk};
 use synod_types::Height;
 
 use super::story::{Machine, Story};
-use crate::disk::{Choices, Faults, PowerCut, SimDisk};
 
 const LENGTH: u64 = 12;
 

@@ -4,11 +4,11 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use synod_log::blocks::BlockLog;
+use synod_log::disk::{Choices, Disk, Faults, PowerCut, SimDisk};
 use synod_types::Height;
 
 use super::story::{Failed, Machine, Story, log_options};
-use crate::disk::{Choices, Disk, Faults, PowerCut, SimDisk};
-use crate::log::blocks::BlockLog;
 use crate::state::StateRead;
 use crate::testing::genesis;
 use crate::{BlockHistory, LoggedHistory};

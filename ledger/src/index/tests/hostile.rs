@@ -1,10 +1,10 @@
 //! Tests that hostile bytes in index entries are either rejected or decoded, and never cause a panic (STO-9).
 
+use synod_hostile::{Decoder, alone, inputs, try_decoders};
 use synod_types::Height;
 
 use super::super::keys::{Batch, height_bytes, height_of, read_movement, read_previous_value, read_receipt};
 use super::story::Story;
-use crate::hostile::{Decoder, alone, inputs, try_decoders};
 
 /// The first byte is the length of the key.
 fn read_entry(bytes: &[u8]) -> Option<Vec<u8>> {

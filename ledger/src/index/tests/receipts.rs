@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use synod_log::disk::SimDisk;
 use synod_types::{Address, B256, Gas, Log, Receipt, TransactionId};
 use synod_vm::gas::LOG_BYTE;
 
-use crate::disk::SimDisk;
 use crate::index::files::{Files, On};
 use crate::index::keys::{read_receipt, write_receipt};
 use crate::index::table::{Table, TableWriter};

@@ -4,13 +4,13 @@ use std::error::Error;
 use std::sync::{Arc, LazyLock};
 
 use alloy_primitives::hex;
+use synod_log::blocks::{BlockLog, OpenedBlocks, open_sealed};
+use synod_log::disk::{Choices, SimDisk};
+use synod_log::{LogOptions, Salt};
 use synod_types::{Address, B256, Block, Height, NativeTransaction, U256, UnixMillis};
 
 use crate::account_history::{MovementKind, MovementPlace, Movements};
-use crate::disk::{Choices, SimDisk};
 use crate::execution::Proposal;
-use crate::log::blocks::{BlockLog, OpenedBlocks, open_sealed};
-use crate::log::{LogOptions, Salt};
 use crate::snapshot::{Bases, Snapshots, make};
 use crate::state::StateRead;
 use crate::testing::{account, deploying, genesis, key, running, signed, unsigned};

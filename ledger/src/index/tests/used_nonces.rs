@@ -1,9 +1,9 @@
 //! Tests the search for the transactions that have used an account's nonces.
 
+use synod_log::disk::SimDisk;
 use synod_types::{Address, Block, Height, UnixMillis};
 
 use super::story::{Machine, Story};
-use crate::disk::SimDisk;
 use crate::execution::Proposal;
 use crate::testing::{account, genesis, key, signed, unsigned};
 use crate::used_nonces::UsedNonce;

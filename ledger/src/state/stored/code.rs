@@ -58,8 +58,9 @@ fn key(hash: &B256, suffix: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_log::disk::SimDisk;
+
     use super::*;
-    use crate::disk::SimDisk;
     use crate::store::memory::MemoryPages;
 
     const HASH: B256 = B256::repeat_byte(7);

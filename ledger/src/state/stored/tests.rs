@@ -10,15 +10,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use synod_hostile::{Decoder, alone, inputs, try_decoders};
+use synod_log::disk::{Choices, SimDisk};
 use synod_types::{Address, B256, U256, codec};
 
 use super::branch::{self, Link};
 use super::bucket::{self, Bucket};
 use super::cache::Cache;
 use super::{MANIFEST_KEY, Manifest, Version, Versions, pack};
-use crate::disk::{Choices, SimDisk};
 use crate::execution::genesis_block;
-use crate::hostile::{Decoder, alone, inputs, try_decoders};
 use crate::index::home::Home;
 use crate::state::item::{Item, Name, sort_by_tree_key};
 use crate::state::{Account, Record, RecordKey};

@@ -11,12 +11,12 @@ use synod_consensus_core::committee::{
 };
 use synod_consensus_core::pbft::messages::{Choice, Phase, Prepared, Vote};
 use synod_consensus_core::{Frame, Journal, pbft};
-use synod_ledger::disk::Choices;
 use synod_ledger::execution::Proposal;
-use synod_ledger::log::blocks::OpenedBlocks;
 use synod_ledger::state::StateRead;
 use synod_ledger::testing::{deploying, key, unsigned};
 use synod_ledger::{Ledger, OpenError, Options};
+use synod_log::blocks::OpenedBlocks;
+use synod_log::disk::Choices;
 use synod_types::address::address_of;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::{Member, Ordering};

@@ -11,9 +11,9 @@ use std::time::Instant;
 use alloy_primitives::hex;
 use serde::{Deserialize, Serialize};
 use synod_ledger::Options;
-use synod_ledger::disk::{Choices, Disk, DiskFile, RealDisk};
 use synod_ledger::state::{StateRead, leaves};
 use synod_ledger::testing::account;
+use synod_log::disk::{Choices, Disk, DiskFile, RealDisk};
 use synod_types::amount::SYN;
 use synod_types::{Address, Genesis, Height, NativeTransaction, U256};
 

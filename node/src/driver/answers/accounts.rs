@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::bounded;
+use synod_api::types::{AccountView, BlockReference, ErrorCode, ProofView, Refusal};
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::AccountProof;
 use synod_ledger::state::StateRead;
@@ -10,7 +11,6 @@ use synod_types::{Address, codec};
 
 use super::backend::NodeBackend;
 use super::refusals;
-use crate::rpc::types::{AccountView, BlockReference, ErrorCode, ProofView, Refusal};
 
 /// How long an RPC request waits for the ledger's thread, or for a block's certificate.
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,12 +1,12 @@
 //! Implements `synod_active_blocks`, which finds the newest blocks with transactions, however old they are.
 
+use synod_api::types::{ActiveBlocks, Refusal};
 use synod_types::Height;
 
 use super::backend::NodeBackend;
 use super::refusals;
 use crate::driver::views;
 use crate::rpc::changes::chain_changed_error;
-use crate::rpc::types::{ActiveBlocks, Refusal};
 
 /// A page ends once its blocks hold this many transactions, because each block is read whole.
 const PAGE_TRANSACTIONS: usize = 1_000;

@@ -6,11 +6,19 @@ use std::sync::Arc;
 
 use crossbeam_channel::Sender;
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
+use synod_api::types::{
+    AccountView, ActiveBlocks, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView,
+    ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
+    NonceUsesPage, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal,
+    RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
+    TransactionStatusView,
+};
 use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_ledger::{AccountProof, SharedReceipts};
+use synod_network::Network;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
     Address, B256, Block, BlockHash, Bytes, Epoch, Height, Receipt, Transaction, TransactionId, UnixMillis,
@@ -33,17 +41,9 @@ use crate::driver::peers::PeerTable;
 use crate::driver::pow::MiningBackend;
 use crate::driver::pow::templates::SubmittedSolution;
 use crate::driver::stall::StallDetector;
-use crate::network::Network;
 use crate::port_mapping::NatStatus;
 use crate::rpc::backend::{
     Backend, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial, lowest_stored_height,
-};
-use crate::rpc::types::{
-    AccountView, ActiveBlocks, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView,
-    ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
-    NonceUsesPage, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal,
-    RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
-    TransactionStatusView,
 };
 use crate::test_controls::Operation;
 

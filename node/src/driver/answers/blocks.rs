@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use alloy_primitives::U256;
+use synod_api::types::{BlockReference, BlockView, Refusal};
 use synod_ledger::SharedReceipts;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Block, BlockHash, Height};
@@ -10,7 +11,6 @@ use synod_types::{Block, BlockHash, Height};
 use super::backend::NodeBackend;
 use super::refusals;
 use crate::rpc::backend::{lowest_stored_height, pruned_block_error};
-use crate::rpc::types::{BlockReference, BlockView, Refusal};
 
 impl NodeBackend {
     /// Returns a block with its depth, work and reward.

@@ -1,6 +1,7 @@
 //! Finds the code size of a contract that exceeds the size limit. The VM's halt reason does not include the
 //! size, so the creation is executed again under a tracer.
 
+use synod_api::types::BlockReference;
 use synod_types::Height;
 use synod_vm::tracer::{Step, Tracer};
 use synod_vm::{Execution, Halt, Status};
@@ -8,7 +9,6 @@ use synod_vm::{Execution, Halt, Status};
 use super::backend::NodeBackend;
 use super::contracts::{SHRINK, revert_or_halt_reason};
 use crate::rpc::Traced;
-use crate::rpc::types::BlockReference;
 
 /// A tracer that records the second operand of the last instruction. For the `RETURN` that ends a contract
 /// creation, this operand is the code size.

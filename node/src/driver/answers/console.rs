@@ -1,9 +1,8 @@
 //! Records the `console.log` messages of a simulated call, without the cost of a whole call tree.
 
+use synod_api::types::{CONSOLE_ADDRESS, ConsoleMessage, ConsoleOutput};
 use synod_vm::Status;
 use synod_vm::tracer::{CallEnd, CallStart, Tracer};
-
-use crate::rpc::types::{CONSOLE_ADDRESS, ConsoleMessage, ConsoleOutput};
 
 /// The maximum number of messages of one call.
 const MAX_MESSAGES: usize = 1_000;

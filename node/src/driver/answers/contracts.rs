@@ -2,6 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use synod_api::types::{
+    BlockReference, CallView, CodeView, ConsoleOutput, ErrorCode, EstimateView, HaltKind, LogItem, LogView,
+    LogsFilter, LogsPage, LogsRequest, Refusal, StorageView, revert_reason,
+};
 use synod_ledger::call_at_block::{At, Bounds, CODE_RELOADS, CallError};
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_LOGS, each_matching};
 use synod_ledger::overrides::CallQuery;
@@ -18,10 +22,6 @@ use super::refusals;
 use crate::rpc::Trial;
 use crate::rpc::backend::pruned_block_error;
 use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
-use crate::rpc::types::{
-    BlockReference, CallView, CodeView, ConsoleOutput, ErrorCode, EstimateView, HaltKind, LogItem, LogView,
-    LogsFilter, LogsPage, LogsRequest, Refusal, StorageView, revert_reason,
-};
 
 /// The hint shown when a contract exceeds the size limit.
 pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimize), split the contract, or raise the chain rule code_bytes (at most 64 KiB)";

@@ -1,5 +1,6 @@
 //! Builds the events that take a subscriber from its cursor to the head or to the last settled block.
 
+use synod_api::types::{ErrorCode, Event, EventKind, Refusal};
 use synod_ledger::SharedReceipts;
 use synod_types::Block;
 
@@ -7,7 +8,6 @@ use super::backend::NodeBackend;
 use crate::driver::views;
 use crate::rpc::backend::{Boundary, ChangesQuery};
 use crate::rpc::changes;
-use crate::rpc::types::{ErrorCode, Event, EventKind, Refusal};
 
 impl NodeBackend {
     /// Returns the events on the shortest path from the query's cursor.

@@ -8,10 +8,10 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
+use synod_api::diagnosis;
+use synod_api::types::CommitteeView;
 
 use super::NodeBackend;
-use crate::diagnosis;
-use crate::rpc::types::CommitteeView;
 use crate::web::openmetrics::{gauge, gauges};
 
 /// A Prometheus collector that reads the node's health metrics at every scrape.

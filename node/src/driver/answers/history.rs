@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use synod_api::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
 use synod_ledger::account_history::{Movement, MovementKind, MovementPlace, Movements};
 use synod_ledger::state::{StateRead, View};
 use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
@@ -10,7 +11,6 @@ use super::backend::NodeBackend;
 use super::refusals;
 use crate::driver::views;
 use crate::rpc::query_limits::PAGE_READS;
-use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
 
 /// The number of token transfers that one page of [`HistoryKinds::DistinctTokens`] examines.
 const SEARCHED_TRANSFERS: usize = 20_000;

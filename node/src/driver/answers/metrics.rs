@@ -9,8 +9,8 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
+use synod_api::diagnosis::hash_split_height;
 
-use crate::diagnosis::hash_split_height;
 use crate::getwork::server::Figures;
 use crate::rpc::Backend;
 use crate::web::openmetrics::{gauge, gauges};

@@ -1,5 +1,6 @@
 //! Implements `synod_nonce_uses`, which finds the transactions that have used an account's nonces.
 
+use synod_api::types::{ErrorCode, NonceUse, NonceUsesPage, Refusal};
 use synod_ledger::used_nonces::{Continuation, SearchError, UsedNonce};
 use synod_types::{Address, Height};
 
@@ -7,7 +8,6 @@ use super::backend::NodeBackend;
 use super::refusals;
 use crate::rpc::changes::chain_changed_error;
 use crate::rpc::query_limits::NONCE_SEARCH_WORK;
-use crate::rpc::types::{ErrorCode, NonceUse, NonceUsesPage, Refusal};
 
 impl NodeBackend {
     pub(super) fn find_nonce_uses(

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use synod_api::types::{BlockSummary, Concern, MempoolSummary, PeerView, StatusView};
 use synod_ledger::execution::genesis_block;
+use synod_network::{Network, PeerName};
 use synod_types::{Block, Genesis, Height, U256, UnixMillis};
 use tokio::sync::watch;
 
@@ -10,9 +12,7 @@ use crate::config::{Config, RpcConfig};
 use crate::driver::clock::Clock;
 use crate::driver::peers::PeerTable;
 use crate::driver::views;
-use crate::network::{Network, PeerName};
 use crate::rpc::not_ready::NotReady;
-use crate::rpc::types::{BlockSummary, Concern, MempoolSummary, PeerView, StatusView};
 
 pub(in crate::driver) struct WaitingNode {
     name: String,

@@ -6,11 +6,11 @@
 use std::sync::Weak;
 use std::time::{Duration, Instant};
 
+use synod_api::diagnosis;
 use synod_consensus_core::pow::settlement::SettledHeights;
 use synod_types::Height;
 
 use super::backend::NodeBackend;
-use crate::diagnosis;
 use crate::driver::chain::SharedChain;
 use crate::driver::storage::held;
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use synod_network::Network;
 use synod_types::B256;
 
 use crate::blocking;
 use crate::discovery::read_book;
 use crate::driver::peers::PeerTable;
-use crate::network::Network;
 
 /// The name of an empty marker file that is created when the node first has a peer.
 pub(in crate::driver) const MARKER_FILE: &str = "peers.seen";

@@ -4,14 +4,14 @@
 //! The mempool is always read before the tip. If a block arrives between the two reads, its transactions
 //! appear twice, and the ledger skips the duplicates. In the opposite order, they would be missed.
 
+use synod_api::types::Refusal;
 use synod_ledger::call_in_next_block::Next;
 use synod_ledger::state::StateRead;
+use synod_pool::{BlockCapacity, Pool};
 use synod_types::{Address, B256, VerifiedTransaction};
 use synod_vm::Host;
 
 use super::backend::NodeBackend;
-use crate::mempool::{BlockCapacity, Pool};
-use crate::rpc::types::Refusal;
 use crate::rpc::{PendingAccount, Trial};
 
 impl NodeBackend {

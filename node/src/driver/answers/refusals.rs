@@ -4,11 +4,11 @@
 
 use std::fmt::Display;
 
+use synod_api::types::{BlockReference, ErrorCode, Refusal};
 use synod_ledger::NoState;
 use synod_types::BlockHash;
 
 use crate::driver::intake::SubmitError;
-use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// Logs an internal failure, and returns a generic RPC error that omits the details.
 pub(super) fn internal(error: impl Display) -> Refusal {

@@ -1,12 +1,12 @@
 //! Implements `synod_rules`, which returns the chain rules, the allowlists and the coin supply after a block.
 
+use synod_api::types::{BlockReference, ListedAccountView, ListedNodeView, Refusal, RulesView};
 use synod_ledger::execution::lists::{self, Listing, Register};
 use synod_ledger::state::StateRead;
 use synod_types::Address;
 
 use super::backend::NodeBackend;
 use super::refusals;
-use crate::rpc::types::{BlockReference, ListedAccountView, ListedNodeView, Refusal, RulesView};
 
 /// The maximum number of allowlisted accounts in one response.
 const ACCOUNTS: usize = 10_000;

@@ -7,12 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use synod_api::codes;
+use synod_api::diagnosis::{CommitteeFacts, PeerFacts};
+use synod_api::types::{CacheView, CommitteeView, Concern, LinkView, MempoolSummary, StatusView, SyncView};
+use synod_api::{codes, diagnosis};
 use synod_ledger::Executed;
+use synod_network::LinkInfo;
 use synod_types::{Height, UnixMillis};
 
 use super::backend::NodeBackend;
-use crate::diagnosis::{self, CommitteeFacts, PeerFacts};
 use crate::driver::committee::CommitteeBackend;
 use crate::driver::committee::behind::is_far_behind;
 use crate::driver::pow::MiningBackend;
@@ -20,8 +22,6 @@ use crate::driver::pow::time::chain_ahead_warning;
 use crate::driver::stall::Stall;
 use crate::driver::views;
 use crate::faults;
-use crate::network::LinkInfo;
-use crate::rpc::types::{CacheView, CommitteeView, Concern, LinkView, MempoolSummary, StatusView, SyncView};
 
 /// Under proof of work, `eth_syncing` reports a few missing blocks only if the tip is older than this many
 /// milliseconds. On a busy chain, every node learns of a block shortly before it has executed it.

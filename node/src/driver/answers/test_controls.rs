@@ -1,10 +1,10 @@
 //! Performs the operations of [`crate::test_controls`].
 
+use synod_api::types::{ErrorCode, Refusal};
 use synod_types::genesis::Ordering;
 use synod_types::{B256, Bytes, Transaction, VerifiedTransaction};
 
 use super::backend::NodeBackend;
-use crate::rpc::types::{ErrorCode, Refusal};
 use crate::test_controls::{
     GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, decode_transaction, unavailable_error,
 };

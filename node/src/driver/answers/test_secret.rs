@@ -1,12 +1,13 @@
 //! Decides whether this node accepts the operations of [`crate::test_controls`], and from whom.
 
+use synod_api::types::{ErrorCode, Refusal};
+use synod_files::read;
 use synod_types::{B256, Genesis};
 
 use crate::config::Config;
-use crate::rpc::types::{ErrorCode, Refusal};
+use crate::faults;
 use crate::serving::authorization::constant_time_eq;
 use crate::test_controls::SECRET_FILE;
-use crate::{faults, files};
 
 const SECRET_FILE_BYTES: usize = 128;
 
@@ -21,7 +22,7 @@ impl Secret {
         if !faults::are_possible(config, genesis) || !genesis.ordering.has_committee() {
             return None;
         }
-        let text = files::read_text(&config.folder.join(SECRET_FILE), SECRET_FILE_BYTES).ok()?;
+        let text = read::read_text(&config.folder.join(SECRET_FILE), SECRET_FILE_BYTES).ok()?;
         text.trim().parse().ok().map(Self)
     }
 

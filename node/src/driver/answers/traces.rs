@@ -1,5 +1,6 @@
 //! Traces included transactions and simulated calls.
 
+use synod_api::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
 use synod_ledger::call_at_block::Watched;
 use synod_types::TransactionId;
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer, Tracer};
@@ -9,7 +10,6 @@ use super::backend::NodeBackend;
 use super::contracts::{log_view, revert_or_halt_reason, saturating_u32};
 use crate::rpc::backend::pruned_block_error;
 use crate::rpc::catalogue::precompile_at;
-use crate::rpc::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
 use crate::rpc::{Traced, Trial};
 
 /// The maximum number of calls in one trace. `TRACE_BYTES` limits the size of their data.

@@ -1,17 +1,17 @@
 //! Accepts submitted transactions, reports a transaction's status, and lists the mempool.
 
+use synod_api::types::{
+    PoolEntry, PoolView, Refusal, SubmitOutcome, SubmitView, TransactionStatus, TransactionStatusView,
+};
+use synod_pool::{Listed, Waiting};
 use synod_types::{Address, Block, Transaction, TransactionId};
 
 use super::backend::NodeBackend;
 use super::refusals;
 use crate::driver::intake::{AcceptedSubmission, SubmitError};
 use crate::driver::views;
-use crate::mempool::{Listed, Waiting};
 use crate::rpc::backend::{Pending, pruned_block_error};
 use crate::rpc::query_limits::POOL_PAGE;
-use crate::rpc::types::{
-    PoolEntry, PoolView, Refusal, SubmitOutcome, SubmitView, TransactionStatus, TransactionStatusView,
-};
 
 /// A pending transaction younger than this many milliseconds is assumed to be about to enter a block. An
 /// older one is not, because its age shows that the validators are busy or have high latency.

@@ -3,8 +3,9 @@
 use std::sync::Weak;
 use std::time::{Duration, Instant};
 
+use synod_api::diagnosis::{WarningChange, WarningTracker, with_data_directory};
+
 use super::NodeBackend;
-use crate::diagnosis::{WarningChange, WarningTracker, with_data_directory};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 

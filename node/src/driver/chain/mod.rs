@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
+use synod_api::types::Cursor;
 use synod_ledger::Reader;
 use synod_ledger::block_log::HistoryError;
 use synod_types::{Block, BlockHash, Header, Height};
@@ -22,7 +23,6 @@ use super::storage::jobs::JobTracker;
 use crate::blocking::ThreadLimit;
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
-use crate::rpc::types::Cursor;
 
 /// The maximum number of threads in [`SharedChain::look_up`].
 const LOOKUP_THREADS: usize = 4;

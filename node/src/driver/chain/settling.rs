@@ -266,9 +266,9 @@ fn work_of(header: &Header) -> U256 {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use synod_ledger::execution::Proposal;
-    use synod_ledger::log::blocks::BlockLog;
-    use synod_ledger::log::{LogOptions, Salt};
     use synod_ledger::{Ledger, LoggedHistory, Options, testing};
+    use synod_log::blocks::BlockLog;
+    use synod_log::{LogOptions, Salt};
     use synod_types::genesis::{Member, Ordering};
     use synod_types::{Address, Genesis};
 

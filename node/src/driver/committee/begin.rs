@@ -15,6 +15,7 @@ use synod_consensus_core::agreement::{Agreement, Config};
 use synod_consensus_core::committee::{Certificate, Committee, History, Limits, Pickup};
 use synod_consensus_core::{Durable, Replica};
 use synod_ledger::Executed;
+use synod_network::Network;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, BlockHash, Epoch, Genesis, Height, Slot};
 
@@ -34,7 +35,6 @@ use crate::driver::intake::Intake;
 use crate::driver::ordering::{EpochEndHook, NETWORK_QUEUE, NextEpoch};
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::lost_blocks::may_lack_signed;
-use crate::network::Network;
 
 /// The consensus configuration, replica and vote journal of a newly started epoch.
 pub(in crate::driver) struct StartedEpoch {

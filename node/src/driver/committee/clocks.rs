@@ -14,13 +14,13 @@ use std::time::Duration;
 use synod_consensus_core::Time;
 use synod_consensus_core::committee::timestamps::{READING_INTERVAL_MS, Timestamps};
 use synod_consensus_core::pow::ClockReading;
+use synod_network::{Network, PeerName};
 use synod_types::UnixMillis;
 use tokio::task::JoinSet;
 
 use super::epoch::{EpochState, SharedEpoch};
 use crate::driver::clock::{Clock, JumpDetector};
 use crate::driver::peer_clock;
-use crate::network::{Network, PeerName};
 
 /// How often the task looks for due requests, for a new epoch, and for a jump of this node's clock.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);

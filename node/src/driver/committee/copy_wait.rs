@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use synod_network::{PeerName, Subject};
 use synod_types::Epoch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -15,7 +16,6 @@ use super::seat::copies::rule::{MemberState, Response, Witnesses};
 use super::seat::copies::waiting_members::{connected_member_keys, request_is_waiting};
 use super::seat::inquiry::BackupInquiry;
 use crate::blocking;
-use crate::network::{PeerName, Subject};
 
 /// The pause between two rounds of requests.
 const PAUSE: Duration = Duration::from_millis(250);

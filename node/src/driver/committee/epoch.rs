@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use crossbeam_channel::Sender;
+use synod_api::types::WeakestView;
 use synod_consensus_core::Input;
 use synod_consensus_core::agreement::{Agreement, Config};
 use synod_consensus_core::committee::{Certificate, Committee, Succession};
@@ -19,7 +20,6 @@ use super::members::MemberPeers;
 use super::proofs::certificates::CertificateStore;
 use crate::driver::chain::SharedChain;
 use crate::driver::storage::disk::NodeDisk;
-use crate::rpc::types::WeakestView;
 
 /// The committee-dependent state of one epoch.
 #[derive(Debug)]

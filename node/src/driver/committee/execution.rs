@@ -12,6 +12,7 @@ use synod_consensus_core::committee::{Outcome, Payload};
 use synod_ledger::execution::Proposal;
 use synod_ledger::execution::committee::{position_in, unknown_ordering};
 use synod_ledger::{AlreadyVerified, Executed};
+use synod_pool::{BlockCapacity, Selection};
 use synod_types::address::address_of;
 use synod_types::committee::EpochRecord;
 use synod_types::transaction::Body;
@@ -27,7 +28,6 @@ use super::seat::keys::OwnKeys;
 use crate::driver::check_ahead::execute_while_verifying;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
 use crate::driver::intake::{CurrentProposer, NextProposal};
-use crate::mempool::{BlockCapacity, Selection};
 
 /// A task for the ledger's thread on a network with a committee.
 pub(in crate::driver) enum CommitteeTask {

@@ -10,6 +10,7 @@ use std::path::Path;
 use synod_consensus_core::agreement::{Agreement, Config, proves};
 use synod_consensus_core::committee::Committee;
 use synod_consensus_core::{Peer, Protocol};
+use synod_network::PeerName;
 use synod_types::{B256, Block, BlockHash, Genesis, Header, Height, codec};
 
 use super::catch_up::fetch::{read_blocks, read_headers};
@@ -22,7 +23,6 @@ use super::members::MemberPeers;
 use super::proofs::snapshot::SnapshotProof;
 use super::queries;
 use super::wire::{DirectMessage, WIRE_LIMIT};
-use crate::network::PeerName;
 
 const SENDER: PeerName = PeerName::from_bytes([1; 32]);
 

@@ -4,14 +4,17 @@
 #![allow(clippy::unwrap_used)]
 
 use serde_json::json;
+use synod_api::types::FollowerView;
 use synod_consensus_core::agreement::Message;
 use synod_consensus_core::committee::{
     Attestation, Certificate, Evidence, SignedStatement, Stand, Succession,
 };
-use synod_ledger::disk::SimDisk;
 use synod_ledger::execution::Proposal;
 use synod_ledger::snapshot::{Snapshots, make};
 use synod_ledger::{Ledger, MemoryHistory, Options, testing};
+use synod_log::disk::SimDisk;
+use synod_network::{KeyProof, PeerName};
+use synod_pool::fixture::{Terms, verified};
 use synod_types::genesis::{Contract, Member};
 use synod_types::rules::NodeId;
 use synod_types::{Address, B256, Block, BlockHash, Bytes, Epoch, Genesis, Height, U256, UnixMillis, codec};
@@ -30,9 +33,6 @@ use super::queries::MembershipRequest;
 use super::seat::SeatOffer;
 use super::wire::DirectMessage;
 use crate::driver::golden::Samples;
-use crate::mempool::fixture::{Terms, verified};
-use crate::network::{KeyProof, PeerName};
-use crate::rpc::types::FollowerView;
 
 const GENESIS: B256 = B256::repeat_byte(1);
 const PEER: PeerName = PeerName::from_bytes([0x9e; 32]);

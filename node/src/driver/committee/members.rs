@@ -12,10 +12,9 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::{Committee, MemberIndex, Signer};
+use synod_network::PeerName;
 use synod_types::{Epoch, Signature};
 use tokio::sync::Notify;
-
-use crate::network::PeerName;
 
 /// The minimum interval between two requests from one member that the leader prioritise a transaction. More
 /// frequent requests are ignored. An honest member waits at least half of its leader timeout before sending

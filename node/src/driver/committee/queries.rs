@@ -5,9 +5,8 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::Certificate;
+use synod_network::{Network, PeerName, RequestError, Subject};
 use synod_types::codec;
-
-use crate::network::{Network, PeerName, RequestError, Subject};
 
 /// The maximum size of a response, which fits one certificate per member of the largest possible committee.
 pub(super) const ANSWER_LIMIT: usize = 512 * 1024;

@@ -12,7 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
+use synod_api::types::{ErrorCode, Refusal};
 use synod_consensus_core::committee::{MemberIndex, ReadRound, Stand};
+use synod_network::{Demerit, Network, PeerName, Subject};
 use synod_types::{Height, codec};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -21,8 +23,6 @@ use tokio::time::{Instant, timeout_at};
 use super::catch_up::queries::SyncRequest;
 use super::epoch::{EpochHistory, EpochState, SharedEpoch, StoredEpochs};
 use crate::driver::chain::SharedChain;
-use crate::network::{Demerit, Network, PeerName, Subject};
-use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The maximum number of queued linearisable reads.
 const WAITING: usize = 4_096;

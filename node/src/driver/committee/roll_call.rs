@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus_core::committee::MemberIndex;
+use synod_network::{Network, RequestError, Subject};
 use synod_types::{Epoch, Height};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
@@ -19,7 +20,6 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::changes::candidates::ask_seats;
 use super::epoch::EpochState;
 use super::reads::{decode_status, status_request};
-use crate::network::{Network, RequestError, Subject};
 
 /// The time within which a member must respond. A caller may wait for two rounds, which must fit into the
 /// 2.5 s for which `synod node --probe` waits.

@@ -3,9 +3,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use synod_api::diagnosis::unreachable_quorum_error;
+use synod_api::types::{
+    CertificateView, CommitteeView, EvidenceView, MemberView, NoVote, ReadinessView, Refusal,
+};
 use synod_consensus_core::committee::{Certificate, MemberIndex, Succession};
 use synod_ledger::Executed;
 use synod_ledger::snapshot::Snapshots;
+use synod_network::Network;
 use synod_types::address::address_of;
 use synod_types::{B256, Epoch, Height};
 
@@ -23,13 +28,8 @@ use super::seat::OwnSeat;
 use super::seat::copies::waiting_members::WaitingMembers;
 use super::seat::inquiry::InquiryLatch;
 use crate::blocking::Polled;
-use crate::diagnosis::unreachable_quorum_error;
 use crate::driver::peers::PeerTable;
 use crate::driver::storage::disk::NodeDisk;
-use crate::network::Network;
-use crate::rpc::types::{
-    CertificateView, CommitteeView, EvidenceView, MemberView, NoVote, ReadinessView, Refusal,
-};
 
 /// The committee-specific part of the RPC backend.
 pub(in crate::driver) struct CommitteeBackend {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, after, never, select};
+use synod_network::{Network, Topic};
 use synod_types::codec;
 
 use super::EncodeBatch;
@@ -14,7 +15,6 @@ use super::direct::{CurrentProposer, DirectBatches, OutgoingTransaction, Propose
 use super::execution_timer::ExecutionTimer;
 use super::shared_pool::SharedPool;
 use crate::driver::stop::StopHandle;
-use crate::network::{Network, Topic};
 
 /// The size in bytes at which a batch of transactions is sent immediately.
 pub(super) const BATCH_BYTES: usize = 60 * 1024;

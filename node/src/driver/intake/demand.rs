@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use synod_consensus_core::Time;
 use synod_consensus_core::committee::Pickup;
+use synod_pool::verify::Verdicts;
+use synod_pool::{BlockCapacity, Origin, Waits};
 use synod_types::{B256, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::given::{GivenQueue, NextProposal};
 use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::{DemandBoard, PendingSummary};
-use crate::mempool::verify::Verdicts;
-use crate::mempool::{BlockCapacity, Origin, Waits};
 
 /// How often an idle node checks for a lower base fee.
 const FEE_CHECK: Duration = Duration::from_millis(200);
@@ -232,11 +232,11 @@ mod tests {
     use synod_consensus_core::agreement::Agreement;
     use synod_ledger::block_log::MemoryHistory;
     use synod_ledger::{Ledger, Options};
+    use synod_pool::fixture::{Accounts, ROOM, Terms, verified};
+    use synod_pool::{PoolLimits, Selection};
 
     use super::*;
     use crate::driver::ordering::queues;
-    use crate::mempool::fixture::{Accounts, ROOM, Terms, verified};
-    use crate::mempool::{PoolLimits, Selection};
 
     #[test]
     fn gen_15_a_payment_is_reported_at_once_while_the_one_before_is_in_flight() {

@@ -19,9 +19,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
+use synod_network::PeerName;
 use synod_types::TransactionId;
-
-use crate::network::PeerName;
 
 /// How long a transaction that was sent only to the block proposer may stay pending before it is gossiped to
 /// all nodes. Even under full load, an honest proposer normally includes it in half this time.

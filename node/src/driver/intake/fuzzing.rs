@@ -1,10 +1,10 @@
 //! Gives the fuzz targets in `testnet/fuzz` access to the messages of mempool synchronisation. Each function
 //! decodes and re-encodes one kind of message.
 
+use synod_network::REQUEST_LIMIT;
 use synod_types::codec;
 
 use super::pool_sync::messages::{ANSWER_LIMIT, IdPage, MempoolRequest, TransactionPiece};
-use crate::network::REQUEST_LIMIT;
 
 /// Reads a request for transaction IDs or transactions.
 #[inline]

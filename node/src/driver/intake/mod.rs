@@ -45,6 +45,10 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::{Sender, bounded};
 use synod_ledger::Executed;
 use synod_ledger::execution::Rules;
+use synod_network::{GossipId, Network, PeerName};
+use synod_pool::PoolLimits;
+use synod_pool::journal::PoolLog;
+use synod_pool::verify::Verifier;
 use synod_types::Genesis;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -65,10 +69,6 @@ use self::submissions::{QueuedSubmission, SubmissionThread};
 use super::clock::Clock;
 use super::ordering::DemandBoard;
 use super::stop::StopHandle;
-use crate::mempool::PoolLimits;
-use crate::mempool::journal::PoolLog;
-use crate::mempool::verify::Verifier;
-use crate::network::{GossipId, Network, PeerName};
 
 /// The capacity of the gossip queue, in groups of transactions. Excess groups are dropped, and peers later
 /// fetch them from the mempool ([`pool_sync`]).
@@ -178,7 +178,7 @@ impl Intake {
     }
 }
 
-/// Handles peers' messages about transactions; see [`crate::mempool`].
+/// Handles peers' messages about transactions; see [`synod_pool`].
 pub(crate) trait TransactionHandler: Send + 'static {
     /// Handles a gossiped batch of transactions. The implementation must report the gossip validation result
     /// for `id`.

@@ -6,8 +6,7 @@
 use std::collections::VecDeque;
 
 use crossbeam_channel::{Receiver, bounded};
-
-use crate::mempool::verify::Verdicts;
+use synod_pool::verify::Verdicts;
 
 /// The batches that are being verified, oldest first. `T` is the caller's description of a batch.
 pub(super) struct Pipeline<T> {

@@ -10,16 +10,16 @@ use synod_ledger::Executed;
 use synod_ledger::execution::committee::record_in_force;
 use synod_ledger::execution::{LeftOut, Rules, fees, intrinsic_gas, permission};
 use synod_ledger::state::{Account, StateRead, View};
+use synod_pool::verify::{Busy, Verdicts};
+use synod_pool::{
+    AccountState, AccountView, ChainRules, Changed, Insertion, NewTip, Offers, Origin, Pool, PoolLimits,
+    Rejection, ResetReport, Selection, Tip,
+};
 use synod_types::transaction::TransactionError;
 use synod_types::{Address, B256, Bytes, Epoch, Genesis, Height, TransactionId, VerifiedTransaction};
 use tokio::sync::{Notify, broadcast};
 
 use crate::driver::clock::Clock;
-use crate::mempool::verify::{Busy, Verdicts};
-use crate::mempool::{
-    AccountState, AccountView, ChainRules, Changed, Insertion, NewTip, Offers, Origin, Pool, PoolLimits,
-    Rejection, ResetReport, Selection, Tip,
-};
 
 /// The number of new transaction IDs buffered for subscribers. A subscriber that falls further behind misses
 /// the oldest IDs.

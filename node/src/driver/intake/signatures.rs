@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use alloy_primitives::Bytes;
+use synod_network::{Demerit, GossipId, Network, PeerName, Verdict};
+use synod_pool::verify::{Busy, Verdicts, Verifier};
+use synod_pool::{Insertion, Origin};
 use synod_types::{Transaction, codec};
 
 use super::demand::DemandReport;
 use super::shared_pool::{InsertResult, SharedPool};
-use crate::mempool::verify::{Busy, Verdicts, Verifier};
-use crate::mempool::{Insertion, Origin};
-use crate::network::{Demerit, GossipId, Network, PeerName, Verdict};
 
 /// The maximum size of a gossiped batch of transactions, in bytes.
 const BATCH_LIMIT: usize = 256 * 1024;

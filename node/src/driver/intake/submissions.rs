@@ -15,6 +15,9 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Select, TrySendError};
+use synod_pool::journal::{JournalError, PoolLog};
+use synod_pool::verify::Busy;
+use synod_pool::{BlockCapacity, Insertion, Waiting};
 use synod_types::{Transaction, TransactionId, VerifiedTransaction};
 use tokio::sync::{oneshot, watch};
 
@@ -25,9 +28,6 @@ use super::pipeline::Pipeline;
 use super::shared_pool::{InsertResult, SubmitError};
 use crate::driver::stall::{self, Activity};
 use crate::driver::stop::StopHandle;
-use crate::mempool::journal::{JournalError, PoolLog};
-use crate::mempool::verify::Busy;
-use crate::mempool::{BlockCapacity, Insertion, Waiting};
 
 /// The capacity of the submission queue. Further submissions are rejected as `busy`.
 pub(in crate::driver) const QUEUE: usize = 8_192;

@@ -7,14 +7,14 @@ use synod_ledger::block_log::MemoryHistory;
 use synod_ledger::execution::Rules;
 use synod_ledger::testing::{account, genesis, key, unsigned};
 use synod_ledger::{Ledger, Options};
+use synod_network::{NetworkConfig, NetworkEvents, NetworkKey};
+use synod_pool::PoolLimits;
 use synod_types::Genesis;
 
 use super::super::IntakeParts;
 use super::*;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::queues;
-use crate::mempool::PoolLimits;
-use crate::network::{self, NetworkConfig, NetworkEvents, NetworkKey};
 use crate::testing::with_deadline;
 
 /// Starts transaction admission with four verification threads, on a node that has no peers.
@@ -29,7 +29,7 @@ async fn start_intake(genesis: &Genesis, log: PoolLog, stop: &StopHandle) -> (In
         limits: Default::default(),
         testnet: true,
     };
-    let (network, events) = Box::pin(network::start(config, &mut Registry::default())).await.unwrap();
+    let (network, events) = Box::pin(synod_network::start(config, &mut Registry::default())).await.unwrap();
     let (ledger, _) = Ledger::open(genesis.clone(), MemoryHistory::default(), Options::new([1; 32])).unwrap();
     let parts = IntakeParts {
         genesis,

@@ -8,8 +8,9 @@ use std::time::Duration;
 use alloy_primitives::Bytes;
 use crossbeam_channel::{bounded, select};
 use synod_consensus_core::pow::Message;
-use synod_ledger::log::blocks::Tip;
-use synod_ledger::log::sealed::Summary;
+use synod_log::blocks::Tip;
+use synod_log::sealed::Summary;
+use synod_network::{Class, Network, PeerInfo, PeerName};
 use synod_types::{Block, BlockHash, Genesis, Header, Height, codec};
 use tokio::runtime::Handle;
 
@@ -18,7 +19,6 @@ use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, SyncRequest, Syn
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::headers;
-use crate::network::{Class, Network, PeerInfo, PeerName};
 
 /// The time in which a peer's response to a direct message must begin to arrive. The network ends a connection
 /// whose message stops arriving.

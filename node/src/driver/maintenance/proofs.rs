@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use synod_ledger::log::LogError;
+use synod_log::LogError;
 use synod_types::{B256, Commitment, Height};
 
 use crate::driver::chain::SharedChain;

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use synod_ledger::log::LogError;
-use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::snapshot::Snapshots;
+use synod_log::LogError;
+use synod_log::sealed::SealedSegments;
 use synod_types::{Epoch, Height};
 
 use super::peers::RepairClient;

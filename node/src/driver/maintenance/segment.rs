@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use synod_ledger::BlockHistory;
 use synod_ledger::block_log::header_of;
-use synod_ledger::disk::RealFolders;
-use synod_ledger::log::LogError;
-use synod_ledger::log::blocks::{Fetched, Tip, begin_copy, repair_segment};
+use synod_log::LogError;
+use synod_log::blocks::{Fetched, Tip, begin_copy, repair_segment};
+use synod_log::disk::RealFolders;
 use synod_types::{Genesis, Height};
 
 use super::peers::{BlockRefetcher, RepairClient};

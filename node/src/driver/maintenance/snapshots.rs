@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use synod_ledger::Floor;
-use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{MakeError, Manifest, SnapshotError, Snapshots, make_from_frozen_state};
+use synod_log::disk::Disk;
 use synod_types::{Genesis, Height};
 
 use super::proofs::FinalityProofs;

@@ -3,12 +3,14 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use alloy_primitives::Bytes;
+use synod_api::types::{ReorganisationView, TemplateView};
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Body, Job, Outcome, ProofOfWork};
 use synod_ledger::execution::Proposal;
-use synod_ledger::log::LogError;
-use synod_ledger::log::blocks::BlockLogError;
 use synod_ledger::{AppendError, HistoryError, Refused};
+use synod_log::LogError;
+use synod_log::blocks::BlockLogError;
+use synod_pool::BlockCapacity;
 use synod_types::amount::format_syn;
 use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
@@ -18,9 +20,7 @@ use super::templates::{IssuedTemplates, miner_payout};
 use super::time::mining_resumes_at;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
 use crate::driver::views;
-use crate::mempool::BlockCapacity;
 use crate::rpc::TemplateBase;
-use crate::rpc::types::{ReorganisationView, TemplateView};
 
 /// A task for the ledger's thread under proof of work.
 pub(in crate::driver) enum MiningTask {

@@ -10,9 +10,8 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use synod_network::PeerName;
 use synod_types::B256;
-
-use crate::network::PeerName;
 
 /// The time for which the network keeps a message that has no verdict.
 const LIFETIME: Duration = Duration::from_secs(10);

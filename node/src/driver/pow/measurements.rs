@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::Sender;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
 use synod_consensus_core::{Input, Peer};
+use synod_network::{Network, PeerName};
 
 use super::peer_clocks::PeerClocks;
 use crate::driver::clock::Clock;
 use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
-use crate::network::{Network, PeerName};
 
 /// How often the connections are examined. It must be well below the protocol's request timeout.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -11,13 +11,13 @@ use alloy_primitives::U256;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Body, Outcome, ProofOfWork, Target};
+use synod_miner::{
+    Job, JobId, Kernel, Miner, MinerError, Report, Settings, Share, Snapshot, Solution, StarvationMeter,
+};
 use synod_types::hash::sha256;
 use synod_types::{Block, Header, codec};
 
 use crate::config::MiningPriority;
-use crate::miner::{
-    Job, JobId, Kernel, Miner, MinerError, Report, Settings, Share, Snapshot, Solution, StarvationMeter,
-};
 
 /// An unsolved block whose header can be computed for any extra nonce.
 #[derive(Debug)]
@@ -141,7 +141,7 @@ impl OwnMiner {
             id,
             template: Arc::new(move |extra_nonce: u64| headers.header(extra_nonce).to_bytes()),
             target: target.to_number(),
-            nonces: 0..crate::miner::NONCES,
+            nonces: 0..synod_miner::NONCES,
             extra_nonces: self.first_extra_nonce..self.first_extra_nonce + (1 << 32),
             time_roll_s: 0,
             search_on: false,

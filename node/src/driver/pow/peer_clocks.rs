@@ -10,13 +10,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_api::diagnosis::PeersOnClock;
 use synod_consensus_core::pow::ClockReading;
+use synod_files::read;
+use synod_network::PeerName;
 use synod_types::UnixMillis;
 
-use crate::diagnosis::PeersOnClock;
 use crate::driver::clock::Clock;
-use crate::files;
-use crate::network::PeerName;
 
 const FILE: &str = "peer-time.json";
 const FILE_LIMIT: usize = 1_024;
@@ -47,7 +47,7 @@ struct StoredTime {
 
 /// Returns the time that most peers' clocks had reached when the node in `folder` last read them.
 pub(in crate::driver) fn stored_time(folder: &Path) -> Option<UnixMillis> {
-    files::read_json(&folder.join(FILE), FILE_LIMIT).ok().map(|stored: StoredTime| stored.time)
+    read::read_json(&folder.join(FILE), FILE_LIMIT).ok().map(|stored: StoredTime| stored.time)
 }
 
 /// Returns true if the clock `now` is so far behind `peers_time` that it would defer the peers' blocks.

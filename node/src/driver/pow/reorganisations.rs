@@ -11,11 +11,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
+use synod_api::types::{LostReward, ReorganisationView};
+use synod_files::read;
 use synod_types::genesis::ProofOfWork;
 use synod_types::{Address, Block, BlockHash, Height, U256, UnixMillis};
-
-use crate::files;
-use crate::rpc::types::{LostReward, ReorganisationView};
 
 const FILE: &str = "reorganisations.json";
 const FILE_LIMIT: usize = 1024 * 1024;
@@ -47,7 +46,7 @@ impl ReorganisationLog {
     /// Loads `reorganisations.json` from a data directory. A missing or damaged file is treated as empty.
     pub(in crate::driver) fn open(folder: &Path) -> Self {
         let path = folder.join(FILE);
-        let state = files::read_json(&path, FILE_LIMIT).unwrap_or_default();
+        let state = read::read_json(&path, FILE_LIMIT).unwrap_or_default();
         Self { path, state: Mutex::new(state) }
     }
 

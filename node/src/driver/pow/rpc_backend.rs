@@ -5,6 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
+use synod_api::diagnosis;
+use synod_api::types::{
+    Concern, ErrorCode, MiningView, Refusal, ReorganisationView, SolveOutcome, SolveView, TemplateView,
+};
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
 use synod_types::{Address, U256, UnixMillis};
@@ -17,15 +21,11 @@ use super::peer_clocks::PeerClocks;
 use super::reorganisations::ReorganisationLog;
 use super::templates::{IssuedTemplates, SubmittedSolution, rejected_solution};
 use super::time::chain_ahead_warning;
-use crate::diagnosis;
 use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
 use crate::driver::execution::LedgerCommand;
 use crate::driver::supervisor::Supervisor;
 use crate::rpc::TemplateBase;
-use crate::rpc::types::{
-    Concern, ErrorCode, MiningView, Refusal, ReorganisationView, SolveOutcome, SolveView, TemplateView,
-};
 
 /// How long a miner's request for a new template is held open.
 const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -7,12 +7,12 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use synod_api::types::{SolveOutcome, SolveView, TemplateView};
 use synod_consensus_core::pow::{Body, Target};
 use synod_types::{Block, BlockHash, Header, Height, U256, UnixMillis};
 
 use super::miner::UnsolvedBlock;
 use crate::rpc::TemplateBase;
-use crate::rpc::types::{SolveOutcome, SolveView, TemplateView};
 
 /// The maximum number of issued mining templates that are remembered.
 const TEMPLATE_LIMIT: usize = 512;

@@ -7,15 +7,15 @@
 use std::time::Duration;
 
 use crossbeam_channel::Sender;
+use synod_api::diagnosis;
+use synod_api::types::Concern;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::ProofOfWork;
 use synod_types::UnixMillis;
 
 use super::peer_clocks::PeerClocks;
-use crate::diagnosis;
 use crate::driver::chain::SharedChain;
 use crate::driver::clock::{Clock, JumpDetector};
-use crate::rpc::types::Concern;
 
 /// How often the clock is checked for a jump.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);

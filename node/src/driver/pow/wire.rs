@@ -14,6 +14,9 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::Sender;
 use synod_consensus_core::pow::{self, Fault, Message, ProofOfWork};
 use synod_consensus_core::{Input, Peer, Protocol};
+use synod_network::{
+    Class, Demerit, GossipId, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
+};
 use synod_types::hash::sha256;
 
 use super::held_gossip::{HeldGossip, HeldMessage};
@@ -22,9 +25,6 @@ use crate::driver::intake::TransactionHandler;
 use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
 use crate::driver::stall::{self, Activity};
-use crate::network::{
-    Class, Demerit, GossipId, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
-};
 
 /// The number of bytes charged to a peer's rate limit for each request for its tip or for headers.
 const REQUEST_COST_BYTES: usize = 32 * 1024;

@@ -8,6 +8,7 @@ use synod_consensus_core::committee::{Certificate, EpochRecord};
 use synod_consensus_core::{Input, Status};
 use synod_ledger::Ledger;
 use synod_ledger::snapshot::Snapshots;
+use synod_network::{NetworkEvents, PeerName, Reply};
 use synod_types::{Genesis, Height};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -60,7 +61,6 @@ use crate::driver::shared::NodeHandles;
 use crate::driver::stop::spawn_until_stop;
 use crate::driver::storage::block_log::SharedBlocks;
 use crate::driver::storage::disk::NodeDisk;
-use crate::network::{NetworkEvents, PeerName, Reply};
 
 /// Starts the consensus thread, the ledger's thread, and the committee's supporting threads and tasks.
 pub(in crate::driver) fn start(

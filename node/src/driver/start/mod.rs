@@ -54,6 +54,10 @@ use std::sync::Arc;
 use prometheus_client::registry::Registry;
 use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::pow::{ProofOfWork, Rules};
+use synod_files::password::Password;
+use synod_network::Network;
+use synod_pool::Changed;
+use synod_pool::journal::{JournalError, PoolLog};
 use synod_types::genesis::Ordering;
 use synod_types::{Genesis, SecretKey};
 
@@ -87,10 +91,7 @@ use crate::config::Config;
 use crate::driver::committee::misbehaviour::Misbehaviour;
 use crate::free_space::poll_free_bytes;
 use crate::home::Home;
-use crate::identity::{KeyPaths, Password};
-use crate::mempool::Changed;
-use crate::mempool::journal::{JournalError, PoolLog};
-use crate::network::{self, Network};
+use crate::identity::KeyPaths;
 use crate::port_mapping::{NatStatus, PortMapper};
 use crate::serving::descriptors::Shares;
 use crate::web::WebServer;
@@ -177,7 +178,7 @@ impl Node {
         let mut settings = startup.context().network()?;
         settings.door = allowlist::at_start(&chain, settings.key.name(), &keys);
         let mut registry = Registry::default();
-        let (network, events) = network::start(settings, &mut registry).await?;
+        let (network, events) = synod_network::start(settings, &mut registry).await?;
 
         let queues = OrderingQueues::new(genesis.ordering)?;
         let (intake, intake_workers) = startup.start_intake(&stores, &network, queues.demand())?;
@@ -324,7 +325,7 @@ impl<'a> Startup<'a> {
                 self.genesis.testnet,
             ),
             free_bytes: poll_free_bytes(&self.config.folder),
-            memory_limit_bytes: network::memory_limit(),
+            memory_limit_bytes: synod_network::memory_limit(),
             config: self.config.clone(),
             chain: Arc::clone(&shared.chain),
             intake: shared.intake.clone(),

@@ -3,11 +3,12 @@
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use synod_network::Network;
+
 use super::servers::NodeServers;
 use crate::driver::stop::{Reason, StopHandle};
 use crate::driver::storage::space;
 use crate::home::Home;
-use crate::network::Network;
 use crate::port_mapping::PortMapper;
 use crate::web::WebServer;
 

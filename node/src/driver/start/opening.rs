@@ -1,8 +1,9 @@
 //! Opens the block log at startup. The network and RPC settings are built here too, because a repair may need
 //! them before the node has started.
 
-use synod_ledger::log::blocks::BlockLog;
-use synod_ledger::log::{LogOptions, Salt};
+use synod_log::blocks::BlockLog;
+use synod_log::{LogOptions, Salt};
+use synod_network::{NetworkConfig, NetworkKey, NetworkLimits, PeerAddress};
 use synod_types::{Genesis, SecretKey};
 
 use super::progress::StartupProgress;
@@ -13,7 +14,6 @@ use crate::driver::storage::cut;
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::open::open_own_log;
 use crate::home::Home;
-use crate::network::{NetworkConfig, NetworkKey, NetworkLimits, PeerAddress};
 use crate::rpc::RpcConfig;
 use crate::serving::descriptors::Shares;
 use crate::web::WebServer;

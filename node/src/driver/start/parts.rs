@@ -4,6 +4,7 @@ use std::thread::JoinHandle;
 
 use crossbeam_channel::Sender;
 use synod_consensus_core::Status;
+use synod_network::NetworkEvents;
 use synod_types::{Genesis, Header};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -14,7 +15,6 @@ use crate::driver::committee::misbehaviour::Misbehaviour;
 use crate::driver::execution::LedgerCommand;
 use crate::driver::shared::NodeHandles;
 use crate::driver::storage::stores::Stores;
-use crate::network::NetworkEvents;
 
 /// The components needed to start a consensus protocol.
 pub(in crate::driver) struct ConsensusParts<'a> {

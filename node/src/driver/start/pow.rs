@@ -6,8 +6,8 @@ use std::sync::atomic::AtomicBool;
 use crossbeam_channel::{Sender, bounded};
 use synod_consensus_core::pow::{self, History, Limits, ProofOfWork, Record, Rules};
 use synod_consensus_core::{Durable, Input, Replica};
-use synod_ledger::disk::Disk;
-use synod_ledger::log::{LogOptions, Salt};
+use synod_log::disk::Disk;
+use synod_log::{LogOptions, Salt};
 use synod_types::Genesis;
 use tokio::sync::watch;
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use synod_ledger::execution::genesis_block;
 use synod_ledger::snapshot::SnapshotError;
 use synod_ledger::{BlockHistory, LoggedHistory, OpenError};
+use synod_network::KeyProof;
 use synod_types::{Header, Height};
 
 use super::{Startup, waiting};
@@ -18,7 +19,6 @@ use crate::driver::storage::headers;
 use crate::driver::storage::jobs::JobError;
 use crate::driver::storage::moved_log::plan_move;
 use crate::driver::storage::stores::{self, Stores};
-use crate::network::KeyProof;
 
 impl Startup<'_> {
     /// Opens the block log and rebuilds the state. Under proof of work it also returns the chain's headers.

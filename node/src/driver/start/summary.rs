@@ -2,12 +2,12 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use synod_network::PeerName;
 use synod_types::address::format_address;
 use synod_types::{Genesis, Height};
 
 use crate::config::Config;
 use crate::logging;
-use crate::network::PeerName;
 
 /// Logs the node's first line.
 pub(super) fn log_start(config: &Config, genesis: &Genesis) {

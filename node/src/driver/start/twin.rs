@@ -11,6 +11,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use crossbeam_channel::{Sender, bounded};
+use synod_network::ports;
 
 use super::Node;
 use crate::attack::Attack;
@@ -23,7 +24,6 @@ use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::failed;
 use crate::home::GENESIS_FILE;
 use crate::identity::{KeyPaths, VALIDATOR_KEY_FILE};
-use crate::ports;
 
 /// The name of the data directory, inside `lies/`, of the second node that the twins attack runs with the
 /// same validator key.

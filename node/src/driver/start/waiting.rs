@@ -8,6 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
+use synod_api::diagnosis;
+use synod_files::password::Password;
+use synod_network::{Network, NetworkConfig, NetworkEvent, NetworkEvents, PeerName, Verdict};
 use synod_types::SecretKey;
 use tokio::sync::watch;
 
@@ -21,12 +24,11 @@ use crate::driver::stop::StopHandle;
 use crate::driver::storage::jobs::{FETCH_OR_IMPORT, JobError};
 use crate::driver::storage::open::last_stored_block;
 use crate::driver::storage::space::is_full;
+use crate::faults;
 use crate::home::Home;
-use crate::identity::{KeyPaths, Password};
-use crate::network::{self, Network, NetworkConfig, NetworkEvent, NetworkEvents, PeerName, Verdict};
+use crate::identity::KeyPaths;
 use crate::rpc::RpcServer;
 use crate::web::{Readiness, ReadyView, WebServer};
-use crate::{diagnosis, faults};
 
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -48,7 +50,7 @@ pub(in crate::driver) async fn repair_before_start(
         watch::channel("the block log is damaged, and is being repaired from peers".to_owned());
     let mut registry = Registry::default();
     let table = PeerTable::default();
-    let (network, events) = network::start(settings, &mut registry).await?;
+    let (network, events) = synod_network::start(settings, &mut registry).await?;
     crate::tasks::spawn(route_repair_responses(events, network.clone(), table.clone()));
     let waiting =
         WaitingNode::new(config, genesis, network.name(), Some(network.clone()), status_text.clone());

@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use synod_ledger::BlockHistory;
 use synod_ledger::block_log::{HistoryError, LoggedHistory, Undecoded, header_of};
-use synod_ledger::disk::{Disk, DiskError, PendingSync};
-use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, Tip, open_sealed};
-use synod_ledger::log::sealed::SealedSegments;
-use synod_ledger::log::{Durable, LogError, LogOptions, Salt};
+use synod_log::blocks::{BlockLog, BlockLogError, OpenedBlocks, Tip, open_sealed};
+use synod_log::disk::{Disk, DiskError, PendingSync};
+use synod_log::sealed::SealedSegments;
+use synod_log::{Durable, LogError, LogOptions, Salt};
 use synod_types::{Block, BlockHash, Genesis, Header, Height};
 
 use super::disk::{NodeDisk, open_disk};

@@ -12,11 +12,9 @@
 //! `blocks.aside` is then renamed to `blocks.aside.1`, and so on.
 
 use synod_files::write::sync_folder;
-use synod_ledger::disk::RealFolders;
-use synod_ledger::log::LogOptions;
-use synod_ledger::log::blocks::{
-    BlockLog, DamagedBlockLog, OpenedBlocks, Tip, forget_replaced, replaced_log,
-};
+use synod_log::LogOptions;
+use synod_log::blocks::{BlockLog, DamagedBlockLog, OpenedBlocks, Tip, forget_replaced, replaced_log};
+use synod_log::disk::RealFolders;
 
 use super::block_log::BLOCKS;
 use super::disk::{NodeDisk, failed, open_disk, rename_durably};

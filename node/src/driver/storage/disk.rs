@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use synod_files::write::sync_folder;
-use synod_ledger::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
+use synod_log::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
 
 use crate::driver::error::NodeError;
 use crate::driver::stall::{watch_disk_operation, watch_sync};

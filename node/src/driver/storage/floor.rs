@@ -26,7 +26,7 @@ fn encode_with_checksum(floor: Floor) -> String {
 /// Reads the `floor` file, which records the heights up to which blocks and historical state have been
 /// pruned. Returns `None` if the file is damaged or missing. Earlier releases did not write it.
 pub(crate) fn read(folder: &Path) -> Option<Floor> {
-    let text = crate::files::read_text(&folder.join(FLOOR), 256).ok()?;
+    let text = synod_files::read::read_text(&folder.join(FLOOR), 256).ok()?;
     let mut heights = text.split(' ').map(|word| word.parse().ok().map(Height));
     Some(Floor { blocks: heights.next()??, state: heights.next()?? })
         .filter(|floor| encode_with_checksum(*floor) == text)

@@ -10,7 +10,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use synod_files::write::sync_folder;
-use synod_ledger::log::blocks::Tip;
+use synod_log::blocks::Tip;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Header, Height};
 

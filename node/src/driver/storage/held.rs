@@ -8,10 +8,10 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::pow::settlement::SettledHeights;
+use synod_files::read;
 use synod_types::{BlockHash, Header, Height};
 
 use super::watch_progress::WatchedBlock;
-use crate::files;
 
 pub(in crate::driver) const FILE: &str = "held.json";
 const FILE_LIMIT: usize = 4 * 1024;
@@ -31,7 +31,7 @@ pub(crate) fn read(folder: &Path, headers: &[Header]) -> Option<SettledHeights> 
     if !path.exists() {
         return None;
     }
-    let blocks: HeldBlocks = files::read_json(&path, FILE_LIMIT).unwrap_or_default();
+    let blocks: HeldBlocks = read::read_json(&path, FILE_LIMIT).unwrap_or_default();
     let height =
         |block: Option<WatchedBlock>| block.and_then(|block| block.height_in(headers)).unwrap_or_default();
     Some(SettledHeights {

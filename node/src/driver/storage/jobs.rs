@@ -10,8 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use synod_api::codes;
-
-use crate::rpc::types::Concern;
+use synod_api::types::Concern;
 
 /// How long a non-urgent job may keep failing before the node's status reports it. This is also the cap on
 /// the retry backoff.

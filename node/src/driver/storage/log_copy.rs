@@ -5,9 +5,9 @@ use std::fs;
 use std::path::Path;
 
 use synod_files::write::sync_folder;
-use synod_ledger::disk::{Folders, RealFolders};
-use synod_ledger::log::blocks::{OpenedBlocks, begin_copy, forget_replaced, replace_by_copy};
 use synod_ledger::{BlockHistory, LoggedHistory};
+use synod_log::blocks::{OpenedBlocks, begin_copy, forget_replaced, replace_by_copy};
+use synod_log::disk::{Folders, RealFolders};
 use synod_types::{Block, Genesis, Height};
 
 use super::block_log::{BLOCKS, SharedBlocks, open_log};

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use synod_files::listing;
-use synod_ledger::disk::{Folders, RealDisk, RealFolders};
 use synod_ledger::indexed_height;
-use synod_ledger::log::blocks::{
+use synod_log::blocks::{
     BlockLog, BlockLogError, OpenedBlocks, ReadOnlyBlocks, finish_replacement, open_sealed,
 };
-use synod_ledger::log::{LogOptions, Salt};
+use synod_log::disk::{Folders, RealDisk, RealFolders};
+use synod_log::{LogOptions, Salt};
 use synod_types::{Block, Genesis, Height};
 
 use super::block_log::{BLOCKS, open_log};

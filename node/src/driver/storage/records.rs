@@ -6,8 +6,8 @@ use std::marker::PhantomData;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use synod_consensus_core::{Frame, FrameNumber, Journal};
-use synod_ledger::disk::Disk;
-use synod_ledger::log::{FrameLog, LogError, LogOptions, Opened, create, open};
+use synod_log::disk::Disk;
+use synod_log::{FrameLog, LogError, LogOptions, Opened, create, open};
 use synod_types::codec;
 
 use crate::driver::error::RecordsError;
@@ -119,7 +119,7 @@ where
 {
     fn write(&mut self, frame: &Frame<R>) -> Result<(), String> {
         let pieces = encode_in_frames(&frame.records, self.log.largest_payload());
-        let begins = synod_ledger::log::FrameNumber(frame.number.0 + self.parts);
+        let begins = synod_log::FrameNumber(frame.number.0 + self.parts);
         self.parts += pieces.len() as u64 - 1;
         let mut number = begins;
         for piece in pieces {
@@ -148,8 +148,8 @@ where
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use synod_ledger::disk::{Choices, Faults, PowerCut, SimDisk};
-    use synod_ledger::log::Salt;
+    use synod_log::Salt;
+    use synod_log::disk::{Choices, Faults, PowerCut, SimDisk};
 
     const KEPT: usize = 5;
 

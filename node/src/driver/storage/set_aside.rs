@@ -7,11 +7,11 @@
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use synod_files::read;
 use synod_types::{BlockHash, Header, Height};
 
 use super::disk::failed;
 use crate::driver::error::NodeError;
-use crate::files;
 
 const FILE: &str = "set-aside.json";
 const FILE_LIMIT: usize = 128 * 1024;
@@ -55,5 +55,5 @@ pub(in crate::driver) fn remove_from(folder: &Path, reverted: &mut Vec<Header>) 
 
 /// A missing or damaged file is treated as empty.
 fn read(folder: &Path) -> SetAside {
-    files::read_json(&folder.join(FILE), FILE_LIMIT).unwrap_or_default()
+    read::read_json(&folder.join(FILE), FILE_LIMIT).unwrap_or_default()
 }

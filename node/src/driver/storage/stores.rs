@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use synod_ledger::block_log::LoggedHistory;
-use synod_ledger::log::blocks::{BlockLog, Tip};
 use synod_ledger::snapshot::{Bases, BeginError, SnapshotError, Snapshots, Untrue};
 use synod_ledger::{Alarm, DiscardNotice, Floor, IndexFound, Ledger, OpenError, Options};
+use synod_log::blocks::{BlockLog, Tip};
 use synod_types::{Genesis, Height};
 
 use super::block_log::SharedBlocks;

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::pow::settlement::{Arrival, WatchProgress, WatchedHeights};
+use synod_files::read;
 use synod_types::hash::sha256;
 use synod_types::{B256, BlockHash, Header, Height};
 
 use crate::driver::stall::watch_disk_operation;
-use crate::files;
 
 const FILE: &str = "watched.json";
 const FILE_LIMIT: usize = 64 * 1024;
@@ -74,7 +74,7 @@ impl ProgressFile {
 
     /// Returns the stored progress of those blocks that are among the `headers`, which begin at height 1.
     pub(super) fn read(&self, headers: &[Header]) -> Option<WatchProgress> {
-        let Checksummed { progress, checksum } = files::read_json(&self.path, FILE_LIMIT).ok()?;
+        let Checksummed { progress, checksum } = read::read_json(&self.path, FILE_LIMIT).ok()?;
         if progress.checksum() != checksum {
             return None;
         }

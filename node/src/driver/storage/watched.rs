@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::pow::settlement::{Settlement, WatchedHeights};
+use synod_files::read;
 use synod_ledger::execution::genesis_block;
 use synod_types::{BlockHash, Genesis, Header, Height};
 
 use super::watch_progress::{ProgressFile, WatchedBlock};
 use crate::driver::stall::watch_disk_operation;
-use crate::files;
 
 const FILE: &str = "settled.json";
 /// Release 0.6.0 reads a larger file as empty.
@@ -40,7 +40,7 @@ impl WatchedFiles {
         let mut settlement =
             Settlement::new(&genesis.pow, genesis.testnet, &genesis_block(genesis).header, headers);
         let path = folder.join(FILE);
-        let stored: Option<WatchedBlocks> = files::read_json(&path, FILE_LIMIT).ok();
+        let stored: Option<WatchedBlocks> = read::read_json(&path, FILE_LIMIT).ok();
         if let Some(WatchedBlocks { safe, settled }) = stored {
             settlement.restore(WatchedHeights {
                 safe: safe.height_in(headers).unwrap_or_default(),

@@ -2,13 +2,13 @@
 //! `eth_getStorageAt`.
 
 use alloy_primitives::{Address, B256, U64, U256};
+use synod_api::types::Refusal;
 
 use super::reference::Reference;
 use super::with_geth_state_wording;
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Steps, json};
-use crate::rpc::types::Refusal;
 
 pub(super) async fn balance<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use alloy_primitives::{B256, U64};
 use serde::Serialize;
+use synod_api::types::{BlockReference, Refusal, TransactionStatusView};
 use synod_ledger::SharedReceipts;
 use synod_types::{Block, BlockHash, Receipt, Transaction, TransactionId};
 
@@ -22,7 +23,6 @@ use super::{none_if_not_found, receipt};
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, json, json_within};
-use crate::rpc::types::{BlockReference, Refusal, TransactionStatusView};
 
 /// How long a receipt request waits for a block that is about to include the transaction.
 const MOMENT: Duration = Duration::from_millis(100);

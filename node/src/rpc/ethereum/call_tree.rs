@@ -5,12 +5,12 @@
 use alloy_primitives::{Address, B256, Bytes, U64, U256};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use synod_api::types::{ErrorCode, Refusal, revert_reason};
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer};
 use synod_vm::{Execution, Status};
 
 use super::calls::geth_error_text;
 use crate::rpc::context::RAISE_RESPONSE_LIMIT;
-use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
 
 /// The typical size of a call's JSON without its data, from which the limit on calls follows.
 const CALL_BYTES: usize = 256;

@@ -2,6 +2,7 @@
 
 use alloy_primitives::{B256, Bytes, U64, U256, hex};
 use serde::Serialize;
+use synod_api::types::{AccessView, BlockReference, ErrorCode, HaltKind, Refusal};
 use synod_vm::Status;
 use synod_vm::tracer::Accessed;
 
@@ -12,7 +13,6 @@ use super::transaction::AccessAnswer;
 use super::{with_geth_state_wording, with_prefix};
 use crate::rpc::backend::{Backend, Traced, Trial};
 use crate::rpc::context::{Answer, Call};
-use crate::rpc::types::{AccessView, BlockReference, ErrorCode, HaltKind, Refusal};
 
 /// The maximum number of times that `eth_createAccessList` executes a call while waiting for the list to
 /// stabilise. Several executions can be needed, because applying a list changes the gas costs, which may

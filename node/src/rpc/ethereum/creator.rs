@@ -2,6 +2,7 @@
 
 use alloy_primitives::Address;
 use serde::Serialize;
+use synod_api::types::{BlockReference, ErrorCode, Refusal};
 use synod_types::{Height, TransactionId};
 use synod_vm::Status;
 use synod_vm::tracer::{CallEnd, CallStart, Tracer};
@@ -9,7 +10,6 @@ use synod_vm::tracer::{CallEnd, CallStart, Tracer};
 use super::with_geth_state_wording;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
-use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 #[derive(Serialize)]
 struct Creation {

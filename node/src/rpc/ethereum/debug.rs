@@ -6,6 +6,7 @@ use std::cell::Cell;
 use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use synod_api::types::{BlockReference, ErrorCode, Refusal};
 use synod_types::TransactionId;
 use synod_vm::Execution;
 use synod_vm::tracer::{Accessed, StepOptions, StepTracer, Tracer};
@@ -19,7 +20,6 @@ use super::request::Unsigned;
 use super::{struct_logs, with_geth_state_wording, with_geth_wording};
 use crate::rpc::backend::{Backend, Traced};
 use crate::rpc::context::{Answer, Call, RAISE_RESPONSE_LIMIT, json};
-use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// The maximum number of instructions in a trace. `STEPS_BYTES` limits the size of their records.
 pub(super) const STEPS: usize = 100_000;

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use synod_api::types::{BlockReference, ErrorCode, Event, EventKind, LogsFilter, Refusal};
 use synod_ledger::logs::{FoundLog, LogFilter, matching};
 use synod_types::BlockHash;
 
@@ -13,7 +14,6 @@ use super::blocks::block_with_receipts;
 use super::receipt::LogAnswer;
 use crate::rpc::backend::Backend;
 use crate::rpc::log_cache::LogCache;
-use crate::rpc::types::{BlockReference, ErrorCode, Event, EventKind, LogsFilter, Refusal};
 
 /// The logs of recent blocks, so that each block's receipts are read only once for all subscribers.
 #[derive(Debug, Default)]

@@ -2,6 +2,7 @@
 
 use alloy_primitives::{U64, U128};
 use serde::Serialize;
+use synod_api::types::{BlockReference, ErrorCode, Refusal};
 use synod_ledger::SharedReceipts;
 use synod_types::{Block, Height, Receipt};
 
@@ -10,7 +11,6 @@ use super::none_if_not_found;
 use super::reference::Reference;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
-use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// The maximum number of blocks in an `eth_feeHistory` response. The limit is low because an old block is read
 /// in full.

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use alloy_primitives::B256;
 use serde::Serialize;
 use serde_json::value::RawValue;
+use synod_api::types::{Cursor, ErrorCode, Event, EventKind, Refusal};
 use synod_types::TransactionId;
 use tokio::sync::broadcast::{self, error::TryRecvError};
 
@@ -27,7 +28,6 @@ use crate::rpc::context::{Answer, Call, json, json_within};
 use crate::rpc::contracts::filter_bytes;
 use crate::rpc::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
 use crate::rpc::server::random_id;
-use crate::rpc::types::{Cursor, ErrorCode, Event, EventKind, Refusal};
 use crate::serving::client::Client;
 
 /// The time after which a filter that its client has not polled is removed.

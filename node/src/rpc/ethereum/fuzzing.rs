@@ -2,6 +2,7 @@
 
 use jsonrpsee::types::Params;
 use serde_json::value::RawValue;
+use synod_api::types::{FeesView, Refusal};
 use synod_types::B256;
 use synod_types::ethereum::EthereumRequest;
 
@@ -10,7 +11,6 @@ use super::reference::Reference;
 use super::request::{Filter, Unsigned};
 use super::typed_data::signing_hash;
 use crate::rpc::arguments::{Arguments, Parameter};
-use crate::rpc::types::{FeesView, Refusal};
 
 const EXPECTED: &[Parameter] = &[Parameter::new("parameter", "valid"); 4];
 

@@ -12,6 +12,7 @@
 
 use std::time::{Duration, Instant};
 
+use synod_api::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
 use synod_ledger::logs::{LogFilter, each_matching};
 use synod_types::{BlockHash, Height};
 
@@ -22,7 +23,6 @@ use super::with_prefix;
 use crate::rpc::backend::{Backend, pruned_block_error};
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, json_within, response_too_large_error};
-use crate::rpc::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
 
 /// The maximum number of logs in a response that covers several blocks. `MOST_BYTES` roughly limits their total
 /// size before hex encoding doubles it.

@@ -51,12 +51,12 @@ mod typed_data;
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 use jsonrpsee::types::ErrorObjectOwned;
+use synod_api::types::{ErrorCode, Refusal};
 
 use super::backend::Backend;
 use super::context::Context;
 use super::limits::RpcLimits;
 use super::methods::Method;
-use super::types::{ErrorCode, Refusal};
 use super::{failed_calls, log_cache};
 use events::RecentEvents;
 use filters::Filters;

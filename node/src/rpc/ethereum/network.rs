@@ -3,11 +3,11 @@
 
 use alloy_primitives::{U64, hex, keccak256};
 use serde::Serialize;
+use synod_api::types::StatusView;
 use synod_types::Height;
 
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
-use crate::rpc::types::StatusView;
 
 pub(super) async fn chain_id<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&U64::from(call.into_context()?.backend.chain().id)))

@@ -6,9 +6,8 @@ use std::collections::BTreeMap;
 use alloy_primitives::{Address, B256, Bytes, U64, U256};
 use serde::Deserialize;
 use serde_json::Value;
+use synod_api::types::{ErrorCode, Refusal};
 use synod_ledger::overrides::{AccountOverride, BlockOverride, Overrides};
-
-use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The state overrides of a simulated call, keyed by account address.
 pub(super) type StateObject = BTreeMap<Address, AccountObject>;

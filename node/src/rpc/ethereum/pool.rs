@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use alloy_primitives::{Address, U64};
 use serde::Serialize;
+use synod_api::types::{ErrorCode, Refusal};
 use synod_types::VerifiedTransaction;
 use synod_types::address::format_address;
 
 use super::transaction::{Style, TransactionAnswer};
 use crate::rpc::backend::{Backend, Pending};
 use crate::rpc::context::{Answer, Call};
-use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The maximum number of transactions in a `txpool_*` response. `MOST_BYTES` limits their total size before
 /// hex encoding doubles it.

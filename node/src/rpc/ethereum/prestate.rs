@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use alloy_primitives::{Address, B256, Bytes, U256};
 use serde::{Deserialize, Serialize};
+use synod_api::types::{ErrorCode, Refusal};
 use synod_vm::tracer::{Accessed, AccessedAccount};
 use synod_vm::{AccountDiff, Execution};
 
 use crate::rpc::context::{Answer, json};
-use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The maximum total size of the bytecode in one trace, so that its hex form fits in a response. It must
 /// stay below the amount of code that the VM reports ([`AccessedAccount::code`]), or a trace could lack code.

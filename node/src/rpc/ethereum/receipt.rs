@@ -2,12 +2,12 @@
 
 use alloy_primitives::{Address, B256, Bloom, Bytes, U64, U128};
 use serde::{Serialize, Serializer};
+use synod_api::types::LogItem;
 use synod_ledger::logs::FoundLog;
 use synod_types::receipt::logs_bloom;
 use synod_types::{Block, BlockHash, Height, Log, Receipt, TransactionId};
 
 use super::transaction::Style;
-use crate::rpc::types::LogItem;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -214,7 +214,7 @@ fn receipt_object(
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::mempool::fixture::{CHAIN, Terms, signed};
+    use synod_pool::fixture::{CHAIN, Terms, signed};
     use synod_types::{Commitment, Gas, Header};
 
     const STYLE: Style = Style { chain: CHAIN, native_as_type_2: false };

@@ -15,10 +15,10 @@
 use alloy_primitives::{B256, U64};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
+use synod_api::types::BlockReference;
 use synod_types::{BlockHash, Height};
 
 use crate::rpc::backend::Backend;
-use crate::rpc::types::BlockReference;
 
 /// A reference to a block of the chain or to the pending block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

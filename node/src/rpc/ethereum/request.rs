@@ -4,6 +4,7 @@ use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use synod_api::types::{AccessView, BlockReference, CallRequest, ErrorCode, FeesView, LogsFilter, Refusal};
 use synod_ledger::overrides::Overrides;
 use synod_types::ethereum::{Authorization, EthereumError, EthereumKind, EthereumRequest};
 use synod_types::transaction::{AccessListItem, TransactionError};
@@ -14,7 +15,6 @@ use super::submit::decoding_error;
 use super::with_geth_wording;
 use crate::rpc::backend::{Backend, Trial};
 use crate::rpc::contracts::check_filter_limits;
-use crate::rpc::types::{AccessView, BlockReference, CallRequest, ErrorCode, FeesView, LogsFilter, Refusal};
 
 /// The call object of `eth_call` or `eth_sendTransaction`: an unsigned transaction whose fields are all
 /// optional.

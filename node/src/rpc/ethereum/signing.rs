@@ -14,6 +14,7 @@ use std::time::Duration;
 use alloy_primitives::{Address, B256, Bytes, eip191_hash_message, hex};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
+use synod_api::types::{BlockReference, ErrorCode, Refusal};
 use synod_types::ethereum::{EthereumKey, EthereumRequest, EthereumSignature};
 use synod_types::{Gas, TransactionId};
 use tokio::sync::Mutex;
@@ -26,7 +27,6 @@ use super::typed_data;
 use crate::rpc::backend::{Backend, Trial};
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Context, Steps, json};
-use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// How long `eth_sendTransaction` waits for the transaction to reach a block before it returns the hash
 /// anyway. Under proof of work, it does not wait.

@@ -3,6 +3,7 @@
 
 use alloy_primitives::{Bytes, U64};
 use serde::{Deserialize, Serialize};
+use synod_api::types::{ErrorCode, Refusal, revert_reason};
 use synod_ledger::logs::{FoundLog, LogPlace};
 use synod_ledger::simulated_blocks::{Plan, PlannedBlock, PlannedCall, SimulatedBlock};
 use synod_types::{BlockHash, Height, Log, TransactionId, UnixMillis};
@@ -18,7 +19,6 @@ use super::transaction::{Inclusion, TransactionAnswer};
 use super::with_geth_state_wording;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
-use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
 
 /// The error code that the `eth_simulateV1` specification assigns to a call that halted.
 const HALTED: i32 = -32015;

@@ -5,11 +5,11 @@
 
 use alloy_primitives::B256;
 use serde::Serialize;
+use synod_api::types::{ErrorCode, Refusal};
 
 use super::network::client_name;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
-use crate::rpc::types::{ErrorCode, Refusal};
 
 /// Returns the error for an unknown RPC method, in geth's wording so that Ethereum tools recognise it.
 ///

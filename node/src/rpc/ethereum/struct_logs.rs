@@ -6,10 +6,9 @@ use std::collections::BTreeMap;
 use alloy_primitives::{Address, B256, U256, hex};
 use serde::Serialize;
 use serde_json::value::RawValue;
+use synod_api::types::{ErrorCode, Refusal};
 use synod_vm::tracer::StepRecord;
 use synod_vm::{Execution, Status};
-
-use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The maximum size of a trace's JSON, which must fit in a 16 MiB response.
 const BYTES: usize = 15 * 1024 * 1024;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alloy_primitives::U64;
+use synod_api::types::{ErrorCode, Refusal, SubmitOutcome};
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::ethereum::{EthereumError, EthereumTransaction};
 use synod_types::transaction::TransactionError;
@@ -17,7 +18,6 @@ use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Steps, json, json_within};
 use crate::rpc::submissions::Preparation;
-use crate::rpc::types::{ErrorCode, Refusal, SubmitOutcome};
 
 /// The default timeout of `eth_sendRawTransactionSync`. Callers may request up to `LONGEST_WAIT`.
 pub(super) const USUAL_WAIT: Duration = Duration::from_secs(20);

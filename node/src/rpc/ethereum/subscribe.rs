@@ -9,6 +9,7 @@ use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::{PendingSubscriptionSink, RpcModule};
 use jsonrpsee::types::{Extensions, Params};
 use serde::{Deserialize, Serialize};
+use synod_api::types::{BlockReference, Cursor, ErrorCode, Event, EventKind, LogsFilter, Refusal};
 use synod_types::TransactionId;
 use tokio::sync::broadcast::{self, error::RecvError};
 
@@ -24,7 +25,6 @@ use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
 use crate::rpc::context::Context;
 use crate::rpc::contracts::filter_bytes;
 use crate::rpc::subscriber::{Steps, Subscriber};
-use crate::rpc::types::{BlockReference, Cursor, ErrorCode, Event, EventKind, LogsFilter, Refusal};
 
 /// The maximum number of one block's logs that are buffered for a subscriber at a time.
 const PART: usize = 4_000;

@@ -10,8 +10,7 @@ use alloy_primitives::{B256, keccak256};
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-
-use crate::rpc::types::{ErrorCode, Refusal};
+use synod_api::types::{ErrorCode, Refusal};
 
 /// The maximum size of the typed data's JSON, in bytes.
 pub(super) const MOST_BYTES: usize = 128 * 1024;

@@ -11,13 +11,13 @@ use std::sync::{Arc, Weak};
 
 use hyper::StatusCode;
 use jsonrpsee::server::{HttpRequest, HttpResponse};
+use synod_api::types::{ErrorCode, Refusal};
 
 use super::{Connection, Shared, socket};
 use crate::rpc::calls::Calls;
 use crate::rpc::requests::{error_response, rate_limit_error};
 use crate::rpc::stream::Outbox;
 use crate::rpc::tokens::Pass;
-use crate::rpc::types::{ErrorCode, Refusal};
 use crate::serving::budget::Budget;
 use crate::serving::slots::Slot;
 

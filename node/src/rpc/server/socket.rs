@@ -17,6 +17,7 @@ use jsonrpsee::types::Id;
 use serde_json::value::RawValue;
 use soketto::connection::Error;
 use soketto::{Incoming, Receiver, Sender};
+use synod_api::types::{ErrorCode, Refusal};
 use tokio::io::BufStream;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -28,7 +29,6 @@ use crate::rpc::calls::Calls;
 use crate::rpc::requests::error_response;
 use crate::rpc::start_order::StartOrder;
 use crate::rpc::tokens::Pass;
-use crate::rpc::types::{ErrorCode, Refusal};
 use crate::rpc::{json_shape, message};
 use crate::serving::budget::Claim;
 

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use serde_json::json;
+use synod_api::types::ErrorCode;
 
 use super::client::{Http, Socket, refusal, request};
 use super::mock::Mock;
 use super::{serve, serve_limited, serve_with};
 use crate::rpc::limits::Rate;
-use crate::rpc::types::ErrorCode;
 use crate::testing::{until, with_deadline};
 
 fn scale() -> usize {

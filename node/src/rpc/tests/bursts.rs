@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use synod_api::types::ErrorCode;
 use synod_types::Address;
 
 use super::client::{Http, Socket, refusal, request};
 use super::mock::Mock;
 use super::{serve, serve_limited, serve_with};
 use crate::rpc::limits::Rate;
-use crate::rpc::types::ErrorCode;
 
 /// Calls with the ids 0, 1, 2 and so on.
 fn numbered_calls(count: usize, method: &str, params: &Value) -> Vec<Value> {

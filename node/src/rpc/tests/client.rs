@@ -4,10 +4,10 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use synod_api::types::Refusal;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
 
-use crate::rpc::types::Refusal;
 use crate::testing::with_deadline;
 
 /// An HTTP connection.

@@ -2,6 +2,8 @@
 //! errors.
 
 use serde_json::{Value, json};
+use synod_api::types::ErrorCode;
+use synod_pool::fixture::CHAIN;
 use synod_types::TransactionId;
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::{Address, Bytes, Gas, U256};
@@ -9,8 +11,6 @@ use synod_types::{Address, Bytes, Gas, U256};
 use super::client::{Http, Socket, refusal};
 use super::mock::{Mock, outcome};
 use super::{serve, serve_with};
-use crate::mempool::fixture::CHAIN;
-use crate::rpc::types::ErrorCode;
 use crate::rpc::{Parameter, ethereum};
 
 const WHO: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";

@@ -10,12 +10,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use synod_ledger::hostile::{Memory, inputs, seed};
+use synod_hostile::{Memory, inputs, seed};
+use synod_pool::fixture::{Terms, signed};
 use synod_types::hostile::Mutator;
 
 use super::client::{Http, Socket, assert_is_json, request};
 use super::serve_limited;
-use crate::mempool::fixture::{Terms, signed};
 use crate::rpc::limits::Rate;
 use crate::testing::DEADLINE;
 use synod_hostile::victim_process::{self, VictimProcess};

@@ -1,14 +1,14 @@
 //! Calls every method over a real connection, and checks its results and errors.
 
 use serde_json::{Value, json};
+use synod_api::types::*;
+use synod_pool::fixture::{Terms, signed};
 use synod_types::address::format_address;
 use synod_types::{Address, B256, TransactionId};
 
 use super::client::{Http, Socket, refusal};
 use super::mock::Mock;
 use super::{serve, serve_limited, serve_with};
-use crate::mempool::fixture::{Terms, signed};
-use crate::rpc::types::*;
 use crate::rpc::{Parameter, methods};
 use crate::testing::until;
 

@@ -6,10 +6,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
 
 use serde_json::json;
-use synod_ledger::SharedReceipts;
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
+use synod_api::types::*;
+use synod_ledger::SharedReceipts;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
+use synod_pool::fixture::{Accounts, CHAIN, GENESIS, NOW, pool};
+use synod_pool::{AccountState, Insertion, Origin, Pool, PoolLimits};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
     Address, B256, Block, BlockHash, Bloom, Bytes, Commitment, Epoch, Gas, Header, Height, Log, Position,
@@ -19,11 +22,8 @@ use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
-use crate::mempool::fixture::{Accounts, CHAIN, GENESIS, NOW, pool};
-use crate::mempool::{AccountState, Insertion, Origin, Pool, PoolLimits};
 use crate::rpc::backend::lowest_stored_height;
 use crate::rpc::changes::{BlockTree, steps};
-use crate::rpc::types::*;
 use crate::rpc::{
     Backend, Boundary, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial,
 };
@@ -406,7 +406,7 @@ impl Backend for Mock {
 
     fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
         let pool = self.pool.lock().unwrap();
-        let listed = |entry: crate::mempool::Listed<'_>| PoolEntry {
+        let listed = |entry: synod_pool::Listed<'_>| PoolEntry {
             id: entry.transaction.id(),
             sender: entry.transaction.sender(),
             nonce: entry.transaction.body().nonce,

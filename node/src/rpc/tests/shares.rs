@@ -2,12 +2,12 @@
 //! limit.
 
 use serde_json::json;
+use synod_api::types::ErrorCode;
 use synod_types::Address;
 
 use super::client::{Http, Socket, refusal, request};
 use super::mock::Mock;
 use super::{serve_limited, serve_with};
-use crate::rpc::types::ErrorCode;
 use crate::testing::until;
 
 #[tokio::test]

@@ -1,12 +1,12 @@
 //! Tests that slow calls do not delay fast calls.
 
 use serde_json::json;
+use synod_api::types::ErrorCode;
 use synod_types::B256;
 
 use super::client::{Http, refusal};
 use super::mock::Mock;
 use super::serve_with;
-use crate::rpc::types::ErrorCode;
 
 const WHO: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
 

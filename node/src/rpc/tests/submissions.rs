@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use alloy_primitives::hex::encode_prefixed;
 use serde_json::{Value, json};
+use synod_api::types::{ErrorCode, Refusal};
+use synod_pool::fixture::CHAIN;
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest, EthereumTransaction};
 use synod_types::{Address, Gas, Transaction, U256};
 
 use super::client::{Http, Socket, refusal, request};
 use super::mock::Mock;
 use super::{serve, serve_limited};
-use crate::mempool::fixture::CHAIN;
 use crate::rpc::large_messages::LARGE_BYTES;
 use crate::rpc::submissions::{Preparation, RecoveryPool};
-use crate::rpc::types::{ErrorCode, Refusal};
 use crate::serving::client::Client;
 use crate::testing::{DEADLINE, until};
 

@@ -1,13 +1,13 @@
 //! Tests subscriptions, including reorganisations and resuming from a cursor.
 
 use serde_json::{Value, json};
+use synod_api::types::{ErrorCode, Event, EventKind};
 use synod_types::address::format_address;
 use synod_types::{Address, BlockHash};
 
 use super::client::{Http, Socket, refusal};
 use super::mock::{Mock, outcome};
 use super::{serve, serve_limited, serve_with};
-use crate::rpc::types::{ErrorCode, Event, EventKind};
 use crate::testing::until;
 
 async fn subscribe(socket: &mut Socket, params: Value) -> Value {

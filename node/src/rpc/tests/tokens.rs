@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use hyper::header::{AUTHORIZATION, HeaderMap};
 use serde_json::json;
+use synod_api::types::ErrorCode;
 
 use super::client::{Http, Reply, Socket, refusal, request};
 use super::mock::Mock;
 use super::serve_with;
 use crate::rpc::limits::{Rate, TrustedProxies};
 use crate::rpc::tokens::{DefaultTokensFile, Pass, Tokens, TokensFile};
-use crate::rpc::types::ErrorCode;
 use crate::rpc::{RpcConfig, RpcServer};
 
 struct Guarded {

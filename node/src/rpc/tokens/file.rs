@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use alloy_primitives::hex;
 use synod_api::token::PREFIX;
+use synod_files::read::{self, FileError};
 use synod_types::B256;
 use synod_types::hash::sha256;
 use zeroize::Zeroizing;
 
-use crate::files::{self, FileError};
 use crate::serving::authorization::constant_time_eq;
 
 /// The maximum size of the tokens file, which is enough for about 3,000 tokens.
@@ -39,13 +39,13 @@ impl TokensFile {
         if path.metadata().is_ok_and(|found| !found.is_file()) {
             return Err(FileError::Content { path: path.to_owned(), problem: "not a file".to_owned() });
         }
-        files::read_text(path, LIMIT).map(Self::parse)
+        read::read_text(path, LIMIT).map(Self::parse)
     }
 
     fn parse(text: String) -> Self {
         let mut callers = Vec::new();
         let mut faults = Vec::new();
-        for (number, line) in files::entries(&text) {
+        for (number, line) in read::entries(&text) {
             match parse_caller_line(&line) {
                 Some(caller) => callers.push(caller),
                 None => faults.push(number),
@@ -95,7 +95,7 @@ impl TokensFile {
 
     /// Revokes all tokens of the caller `name`. Comments and all other lines are kept.
     pub fn withdraw(&mut self, name: &str) {
-        let is_other = |line: &&str| files::plain(line).split_whitespace().next() != Some(name);
+        let is_other = |line: &&str| read::plain(line).split_whitespace().next() != Some(name);
         *self = Self::parse(self.text.lines().filter(is_other).flat_map(|line| [line, "\n"]).collect());
     }
 

@@ -20,7 +20,7 @@ use synod_consensus_core::pbft::{self, Pbft, View};
 use synod_consensus_core::zab::messages::{Basis, Entry, State};
 use synod_consensus_core::zab::{self, Point, Zab, ZabEpoch, Zxid};
 use synod_consensus_core::{Peer, Protocol};
-use synod_ledger::hostile::Decoder;
+use synod_hostile::Decoder;
 use synod_types::codec::{decode, encode};
 use synod_types::{B256, BlockHash, Epoch, Height, Position, SecretKey, Slot};
 

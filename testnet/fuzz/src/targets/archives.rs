@@ -1,10 +1,10 @@
 //! Fuzzes chain archives and state snapshots.
 
 use synod_hostile::Decoder;
-use synod_ledger::disk::SimDisk;
 use synod_ledger::execution::Proposal;
 use synod_ledger::snapshot::{self, ChunkName, Intake, Manifest, Snapshots};
 use synod_ledger::{Ledger, MemoryHistory, Options, testing};
+use synod_log::disk::SimDisk;
 use synod_node::archive::{ArchiveCheck, check_archive};
 use synod_node::driver::fuzzing::{ARCHIVE_BLOCK, ARCHIVE_CERTIFICATE, archive_entry, archive_header};
 use synod_types::genesis::Ordering;

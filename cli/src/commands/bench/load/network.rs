@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use synod_api::codes;
+use synod_network::ports::block;
 use synod_node::config::{Size, Span};
-use synod_node::ports::block;
 use synod_testnet::folder::{Endpoint, Folder};
 use synod_testnet::network::Testnet;
 use synod_testnet::plan::{Options, Plan};

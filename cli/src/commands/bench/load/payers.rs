@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::{AccountView, FeesView, StatusView};
-use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
 use synod_types::address::{address_of, format_address};
 use synod_types::amount::SYN;
 use synod_types::hash::sha256;
+use synod_types::test_accounts::{DEV_ACCOUNTS, dev_key};
 use synod_types::{
     Address, B256, Bytes, Gas, NativeTransaction, SecretKey, Transaction, TransactionId, U256,
 };

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde_json::json;
 use synod_api::codes;
-use synod_ledger::log::bench::Percentiles;
+use synod_log::bench::Percentiles;
 use synod_types::TransactionId;
 
 use super::super::Micros;

@@ -11,7 +11,7 @@ use synod_api::codes;
 use synod_client::proof_file::payment::{Expected, ProvenPayment};
 use synod_client::proof_file::trust::{TrustBasis, TrustError, Weakest};
 use synod_client::proof_file::{LENGTH_LIMIT, ProofError, ProofFile, ProofSubject, invalid_proof_failure};
-use synod_node::files;
+use synod_files::read;
 use synod_types::address::format_address;
 use synod_types::{BlockHash, UnixMillis};
 
@@ -91,7 +91,7 @@ fn parse_hash(text: &str) -> Result<BlockHash, String> {
 
 impl Verify {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let text = files::read_input(&self.file, LENGTH_LIMIT)?;
+        let text = read::read_input(&self.file, LENGTH_LIMIT)?;
         let proof = ProofFile::parse(&text).map_err(|error| match error {
             ProofError::Malformed(problem) => {
                 Failure::usage(codes::MALFORMED, format!("{} is not a proof: {problem}", self.file.display()))

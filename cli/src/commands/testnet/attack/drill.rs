@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use synod_api::codes;
 use synod_node::attack::Attack;
-use synod_testnet::accounts::DEV_ACCOUNTS;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_testnet::soak::leads;
+use synod_types::test_accounts::DEV_ACCOUNTS;
 
 use super::payments::{Paid, send_payments_for};
 use super::witness::{Observations, Witness};

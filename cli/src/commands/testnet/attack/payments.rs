@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::StatusView;
-use synod_testnet::accounts::dev_key;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::load::transfer;
 use synod_types::address::address_of;
+use synod_types::test_accounts::dev_key;
 use synod_types::{SecretKey, Transaction, TransactionId};
 
 use super::client;

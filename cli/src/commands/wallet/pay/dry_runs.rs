@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::codes;
 use synod_api::types::{AccountView, BlockReference, CallRequest, ErrorCode};
-use synod_node::mempool::Rejection;
+use synod_pool::Rejection;
 use synod_types::rules::Who;
 use synod_types::{Address, ForkName, Gas, Height};
 use synod_vm::fork::Fork;

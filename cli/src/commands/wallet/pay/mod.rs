@@ -18,7 +18,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use synod_api::types::AccountView;
-use synod_node::keyfile::AccountKey;
+use synod_files::keyfile::AccountKey;
 use synod_types::Address;
 use synod_types::hash::sha256;
 

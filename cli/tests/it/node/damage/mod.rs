@@ -18,7 +18,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use synod_ledger::disk::Choices;
+use synod_log::disk::Choices;
 
 use self::networks::{Process, TIP, copy, older_copy_path, remove, status};
 use crate::chain::long_history::{call, text};

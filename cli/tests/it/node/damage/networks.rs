@@ -8,11 +8,11 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 use synod_consensus_core::pow::Rules;
-use synod_ledger::disk::RealDisk;
 use synod_ledger::execution::{Proposal, genesis_block};
-use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};
-use synod_ledger::log::{LogOptions, Salt};
 use synod_ledger::{Ledger, LoggedHistory, Options, testing};
+use synod_log::blocks::{BlockLog, OpenedBlocks};
+use synod_log::disk::RealDisk;
+use synod_log::{LogOptions, Salt};
 use synod_types::{Genesis, Height, UnixMillis};
 
 use crate::chain::long_history::call;

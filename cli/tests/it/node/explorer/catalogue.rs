@@ -4,7 +4,7 @@
 use alloy_json_abi::JsonAbi;
 use alloy_primitives::keccak256;
 use serde_json::{Value, json};
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 use synod_vm::bench::assembler::assemble;
 
 use super::fixture::{Fixture, store_selector_assembly};

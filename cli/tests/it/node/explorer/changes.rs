@@ -21,7 +21,7 @@ fn no_open_view_keeps_what_a_restore_has_erased() {
     browser.click("nav a", "Send");
     browser.click("form.form button", "Send");
     browser.until_text("✓ block 2");
-    let (_, dev0) = &synod_testnet::accounts::dev_accounts()[0];
+    let (_, dev0) = &synod_types::test_accounts::dev_accounts()[0];
     let short_id = abbreviate_hex(&creation);
     // Each view, with what it shows before and after the restore.
     let views = [
@@ -134,7 +134,7 @@ fn a_balance_is_proven_before_and_after_the_first_block_and_the_printed_command_
     let Fixture { browser: Some(mut browser), net } = Fixture::new() else { return };
     let downloads = tempfile::tempdir().unwrap();
     browser.allow_downloads(downloads.path());
-    let (_, dev1) = &synod_testnet::accounts::dev_accounts()[1];
+    let (_, dev1) = &synod_types::test_accounts::dev_accounts()[1];
     browser.evaluate(&format!("void (location.hash = '#/account/{dev1}')"));
     for height in [0, 1] {
         browser.click("button", "Prove the balance");

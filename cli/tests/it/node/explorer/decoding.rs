@@ -2,7 +2,7 @@
 
 use alloy_primitives::keccak256;
 use serde_json::{Value, json};
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use super::fixture::{Fixture, abbreviate_hex, store_selector_assembly};
 

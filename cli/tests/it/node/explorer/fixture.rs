@@ -2,7 +2,7 @@
 
 use alloy_json_abi::JsonAbi;
 use serde_json::{Value, json};
-use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::test_accounts::WELL_KNOWN;
 use synod_vm::bench::assembler::assemble;
 
 use crate::support::browser::Browser;

@@ -15,7 +15,7 @@ mod tree;
 use std::process::Output;
 
 use serde_json::{Value, json};
-use synod_testnet::accounts;
+use synod_types::test_accounts;
 
 use crate::support::browser::Browser;
 use crate::support::deadline::poll;
@@ -34,9 +34,9 @@ pub(crate) fn web_address(net: &Net, node: usize) -> String {
 fn the_explorers_account_list_matches_the_funded_test_accounts() {
     let script = include_str!("../../../../../node/src/web/page/accounts.js");
     let listed: Vec<&str> = script.split('"').filter(|text| text.starts_with("0x")).collect();
-    let dev = accounts::dev_accounts().into_iter().map(|(_, address)| address);
+    let dev = test_accounts::dev_accounts().into_iter().map(|(_, address)| address);
     let funded: Vec<String> =
-        dev.chain(accounts::WELL_KNOWN).map(|address| address.to_checksum(None)).collect();
+        dev.chain(test_accounts::WELL_KNOWN).map(|address| address.to_checksum(None)).collect();
     assert_eq!(listed, funded);
 }
 

@@ -13,7 +13,7 @@ const SHOWS_SUCCESS: &str = "document.querySelector('main').innerText.includes('
 
 /// The number of transactions that `dev0` has sent, including pending ones.
 fn sent_by_dev0(net: &Net) -> u64 {
-    let (_, address) = &synod_testnet::accounts::dev_accounts()[0];
+    let (_, address) = &synod_types::test_accounts::dev_accounts()[0];
     let account = call_rpc(&net.rpc(0), "synod_account", json!([address])).unwrap();
     account["pending_nonce"].to_string().trim_matches('"').parse().unwrap()
 }

@@ -11,9 +11,9 @@ use std::sync::Mutex;
 use synod_api::types::ErrorCode;
 use synod_node::attack::Attack;
 use synod_node::config::KEYS;
-use synod_node::mempool::PoolLimits;
 use synod_node::rpc::methods::Method;
 use synod_node::rpc::{self, Form, Parameter, RpcLimits};
+use synod_pool::PoolLimits;
 use synod_sim::Timing;
 use synod_sim::committee::models::cells;
 

@@ -13,14 +13,14 @@
 //! also fails during a hash split, and between two epochs.
 
 use synod_api::codes;
+use synod_api::diagnosis::{HASH_SPLIT, ISOLATED};
+use synod_api::types::{CommitteeView, Concern, MemberView, NoVote};
 use synod_consensus_core::committee::MemberIndex;
 use synod_types::Height;
 
 use super::NodeBackend;
-use crate::diagnosis::{HASH_SPLIT, ISOLATED};
 use crate::driver::committee::behind::is_far_behind;
 use crate::driver::committee::roll_call::{Presence, Presences};
-use crate::rpc::types::{CommitteeView, Concern, MemberView, NoVote};
 use crate::web::{Probe, ReadyView};
 
 impl NodeBackend {

@@ -29,6 +29,7 @@ use crossbeam_channel::{Receiver, Sender, bounded, select};
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::snapshot::{SnapshotError, Snapshots};
 use synod_ledger::{AppendError, Floor};
+use synod_network::{Demerit, Network, PeerName};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::{Block, BlockHash, Header, Height};
@@ -50,7 +51,6 @@ use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::floor;
 use crate::driver::storage::moved_log::plan_move;
-use crate::network::{Demerit, Network, PeerName};
 
 /// The delay before retrying a request with all peers.
 const PAUSE: Duration = Duration::from_millis(300);

@@ -2,11 +2,11 @@
 
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
+use synod_network::{Demerit, Network, PeerName, Subject};
 use synod_types::{Height, codec};
 use tokio::runtime::Handle;
 
 use crate::driver::stop::StopHandle;
-use crate::network::{Demerit, Network, PeerName, Subject};
 
 /// The maximum number of headers in one response.
 pub(super) const HEADERS: u32 = 20_000;

@@ -6,6 +6,7 @@ use std::thread::JoinHandle;
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, select};
 use synod_ledger::snapshot::{Manifest, Snapshots};
+use synod_network::{PeerName, Reply};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Block, Height, codec};
 
@@ -13,7 +14,6 @@ use super::queries::{HEADERS, SnapshotOffer, SyncRequest, SyncResponse};
 use crate::driver::chain::SharedChain;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
-use crate::network::{PeerName, Reply};
 
 /// The maximum number of blocks in one response.
 const BLOCKS: u32 = 512;

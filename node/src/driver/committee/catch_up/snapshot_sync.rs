@@ -18,13 +18,13 @@
 use std::collections::BTreeSet;
 
 use alloy_primitives::Bytes;
-use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{ChunkError, Intake, Manifest, SnapshotError, Snapshots};
+use synod_log::disk::Disk;
+use synod_network::PeerName;
 use synod_types::{B256, Genesis, Height, codec};
 
 use super::queries::{ANSWER_LIMIT, SnapshotOffer, SyncRequest, SyncResponse};
 use crate::driver::committee::proofs::snapshot::SnapshotProof;
-use crate::network::PeerName;
 
 /// The maximum number of times that a chunk is requested from each peer.
 const ROUNDS: usize = 3;
@@ -227,10 +227,10 @@ mod tests {
     use synod_consensus_core::committee::{
         Attestation, Attested, Certificate, Committee, EpochRecord, Signatures, Signer,
     };
-    use synod_ledger::disk::SimDisk;
     use synod_ledger::execution::Proposal;
     use synod_ledger::snapshot::{ChunkName, make};
     use synod_ledger::{Ledger, MemoryHistory, Options};
+    use synod_log::disk::SimDisk;
     use synod_types::genesis::Member;
     use synod_types::hash::sha256;
     use synod_types::{Address, BlockHash, Commitment, Header, SecretKey, U256, UnixMillis};

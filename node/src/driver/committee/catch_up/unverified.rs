@@ -6,9 +6,8 @@
 
 use std::collections::VecDeque;
 
+use synod_network::PeerName;
 use synod_types::{Block, BlockHash, Height};
-
-use crate::network::PeerName;
 
 /// The peer that has sent a block which contradicts a certificate.
 #[derive(Debug, PartialEq, Eq)]

@@ -7,11 +7,11 @@
 use synod_ledger::Executed;
 use synod_ledger::execution::Rules;
 use synod_ledger::execution::lists::Register;
+use synod_network::{AdmissionPolicy, Allowlist, KeyProof, PeerName};
 use synod_types::committee::EpochRecord;
 
 use crate::driver::chain::SharedChain;
 use crate::driver::committee::seat::keys::OwnKeys;
-use crate::network::{AdmissionPolicy, Allowlist, KeyProof, PeerName};
 
 /// Returns the peer allowlist for the epoch of `record`, or `None` if the network is open. `rules` and
 /// `block` must belong to that epoch.

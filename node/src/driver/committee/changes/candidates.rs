@@ -3,6 +3,8 @@
 
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
+use synod_api::types::CandidateView;
+use synod_network::{KeyProof, Network, PeerName, Reply, RequestError};
 use synod_types::{B256, Height, PublicKey, SecretKey, codec};
 use tokio::runtime::Handle;
 
@@ -10,8 +12,6 @@ use crate::blocking::ThreadLimit;
 use crate::driver::committee::queries::{MembershipRequest, TIMEOUT, ask};
 use crate::driver::committee::seat::copies::waiting_members;
 use crate::driver::committee::seat::{OwnSeat, SeatOffer};
-use crate::network::{KeyProof, Network, PeerName, Reply, RequestError};
-use crate::rpc::types::CandidateView;
 
 /// The domain separation tag for proofs of key possession.
 const TAG: &[u8] = b"synod/candidate/v1";

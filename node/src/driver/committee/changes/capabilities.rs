@@ -2,14 +2,14 @@
 //! supports, the followers connected to it, and whether its RPC requires access tokens.
 
 use serde::{Deserialize, Serialize};
+use synod_api::types::FollowerView;
+use synod_network::{Network, PeerInfo, PeerName, RequestError};
 use synod_types::Genesis;
 use synod_types::rules::{Amendment, NodeId, Settings};
 
 use crate::config::RpcConfig;
 use crate::driver::committee::epoch::SharedEpoch;
 use crate::driver::committee::queries::{MembershipRequest, ask};
-use crate::network::{Network, PeerInfo, PeerName, RequestError};
-use crate::rpc::types::FollowerView;
 
 /// The maximum length of each list in a validator's report: the chain rules that it supports, and the
 /// non-voting nodes connected to it.

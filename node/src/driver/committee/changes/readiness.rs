@@ -10,8 +10,12 @@ use std::time::Duration;
 
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
+use synod_api::types::{
+    CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal,
+};
 use synod_consensus_core::agreement::proves;
 use synod_consensus_core::committee::{MemberIndex, Stand};
+use synod_network::{Demerit, Network, PeerName, RequestError, Subject};
 use synod_types::genesis::Ordering;
 use synod_types::{PublicKey, codec};
 use tokio::sync::Semaphore;
@@ -25,10 +29,6 @@ use crate::driver::committee::epoch::{EpochHistory, EpochState, SharedEpoch, Sto
 use crate::driver::committee::proofs::evidence::{EvidenceFolder, MisbehaviourProof, SHARED_PROOFS_LIMIT};
 use crate::driver::committee::reads::own_status;
 use crate::driver::committee::seat::OwnSeat;
-use crate::network::{Demerit, Network, PeerName, RequestError, Subject};
-use crate::rpc::types::{
-    CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal,
-};
 
 /// The body of the request that asks a validator whether it is ready for a committee change. The request has
 /// no parameters, so the body is a constant.

@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
+use synod_files::read;
+use synod_network::LearntPeer;
 use synod_types::committee::{EpochRecord, MEMBERS_LIMIT};
 use synod_types::{B256, PublicKey, codec};
 
 use super::statement::{ConnectedMembers, Contact, SignedContact};
 use super::{ContactVerifier, OwnContact};
-use crate::files;
-use crate::network::LearntPeer;
 
 /// The name of the file in the data directory that stores the members' contact records.
 const FILE: &str = "members.json";
@@ -235,7 +235,7 @@ fn read(path: &Path) -> Vec<Known> {
     if !path.exists() {
         return Vec::new();
     }
-    files::read_json::<Vec<Known>>(path, FILE_LIMIT).unwrap_or_else(|error| {
+    read::read_json::<Vec<Known>>(path, FILE_LIMIT).unwrap_or_else(|error| {
         tracing::warn!(%error, "the stored addresses of members are damaged: the node learns them again from \
                                 peers");
         Vec::new()

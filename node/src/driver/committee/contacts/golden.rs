@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 use synod_consensus_core::committee::MemberIndex;
+use synod_network::PeerName;
 use synod_types::{Epoch, SecretKey};
 
 use super::statement::ConnectedMembers;
@@ -10,7 +11,6 @@ use super::{Contacts, OwnContact};
 use crate::driver::committee::fixture::Four;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::golden::Samples;
-use crate::network::PeerName;
 
 #[test]
 fn contact_messages_keep_their_encoding() {

@@ -26,6 +26,7 @@ mod task;
 mod tests;
 
 use synod_consensus_core::committee::MemberIndex;
+use synod_network::{Endpoint, Network, PeerName};
 use synod_types::B256;
 use synod_types::committee::EpochRecord;
 
@@ -36,7 +37,6 @@ use super::epoch::EpochState;
 use super::seat::copies::waiting_members::WaitingMembers;
 use super::seat::keys::OwnKeys;
 use crate::config::P2pConfig;
-use crate::network::{Endpoint, Network, PeerName};
 use crate::port_mapping::NatStatus;
 
 /// The keys, peer ID and addresses from which this node builds its own contact record.

@@ -2,10 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::MemberIndex;
+use synod_network::{Endpoint, PeerName};
 use synod_types::signature::{self, Signature};
 use synod_types::{B256, Epoch, PublicKey, SecretKey, codec};
-
-use crate::network::{Endpoint, PeerName};
 
 /// The domain separation tag for signatures on contact records.
 const TAG: &[u8] = b"synod/contact/v1";

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
+use synod_network::{Demerit, LearntPeer, Network, PeerName, RequestError, Subject};
 use tokio::task::JoinSet;
 
 use super::{Contacts, connected_members};
@@ -16,7 +17,6 @@ use crate::driver::committee::epoch::SharedEpoch;
 use crate::driver::committee::seat::OwnSeat;
 use crate::driver::committee::seat::copies::waiting_members::WaitingMembers;
 use crate::driver::stop::StopHandle;
-use crate::network::{Demerit, LearntPeer, Network, PeerName, RequestError, Subject};
 
 /// The interval between rounds of contact requests to peers.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use synod_consensus_core::committee::MemberIndex;
+use synod_network::PeerName;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, Epoch, PublicKey, SecretKey};
 
@@ -12,7 +13,6 @@ use super::statement::{ConnectedMembers, Contact, SignedContact};
 use super::{Contacts, OwnContact};
 use crate::driver::committee::fixture::Four;
 use crate::driver::committee::seat::keys::OwnKeys;
-use crate::network::PeerName;
 
 const GENESIS: B256 = B256::repeat_byte(1);
 const NOBODY: ConnectedMembers = ConnectedMembers::none(Epoch(0));

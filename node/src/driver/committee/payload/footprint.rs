@@ -45,13 +45,13 @@ pub fn footprint_of(payload: &Payload) -> Footprint {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_pool::fixture::{CHAIN, GENESIS, NOW, Terms, address, verified};
     use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
     use synod_types::transaction::AccessListItem;
     use synod_types::{Address, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256};
 
     use super::super::payload_of;
     use super::*;
-    use crate::mempool::fixture::{CHAIN, GENESIS, NOW, Terms, address, verified};
 
     const FEES: Address = Address::repeat_byte(0xfe);
 

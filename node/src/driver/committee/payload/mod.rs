@@ -6,12 +6,11 @@ pub(super) mod footprint;
 
 use synod_consensus_core::committee::Payload;
 use synod_ledger::execution::Proposal;
+use synod_pool::{BlockCapacity, Verdicts};
 use synod_types::codec::{self, DecodeError};
 use synod_types::genesis::Limits;
 use synod_types::transaction::{Chain, TransactionError};
 use synod_types::{Address, Payload as Decoded, Transaction, UnixMillis, VerifiedTransaction};
-
-use crate::mempool::{BlockCapacity, Verdicts};
 
 /// The bytes reserved for a payload's fixed fields: a timestamp, two addresses and the transaction count.
 const FRAME: usize = 64;
@@ -150,8 +149,9 @@ struct BorrowedPayload<'a> {
 
 #[cfg(test)]
 mod tests {
+    use synod_pool::fixture::{Terms, verified};
+
     use super::*;
-    use crate::mempool::fixture::{Terms, verified};
 
     #[test]
     fn a_built_payload_has_the_canonical_encoding() {

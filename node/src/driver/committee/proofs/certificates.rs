@@ -16,9 +16,9 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use synod_consensus_core::committee::{Certificate, MemberIndex};
-use synod_ledger::disk::{Disk, DiskError, DiskFile};
-use synod_ledger::log::sealed::SealedSegments;
-use synod_ledger::log::{
+use synod_log::disk::{Disk, DiskError, DiskFile};
+use synod_log::sealed::SealedSegments;
+use synod_log::{
     FrameLog, FrameNumber, LogError, LogOptions, Opened, Salt, create, open_from, restore_marker,
 };
 use synod_types::hash::sha256;
@@ -415,8 +415,8 @@ pub(crate) fn open_certificates(
 mod tests {
     use super::*;
     use crate::driver::committee::fixture::Four;
-    use synod_ledger::disk::SimDisk;
-    use synod_ledger::log::Salt;
+    use synod_log::Salt;
+    use synod_log::disk::SimDisk;
     use synod_types::{B256, BlockHash};
 
     fn options() -> LogOptions {

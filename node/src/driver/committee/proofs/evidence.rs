@@ -15,13 +15,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
+use synod_api::types::{ContradictionView, DivergenceView, EvidenceView};
 use synod_consensus_core::committee::{Committee, Evidence};
 use synod_files::listing;
 use synod_types::{Epoch, Height, Position, PublicKey, codec};
 
 use crate::blocking::Polled;
 use crate::driver::clock::Clock;
-use crate::rpc::types::{ContradictionView, DivergenceView, EvidenceView};
 
 /// The maximum number of evidence files stored per member and epoch.
 const OF_ONE_MEMBER: usize = 16;

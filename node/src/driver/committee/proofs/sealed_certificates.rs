@@ -2,9 +2,9 @@
 //! one row per certificate, sorted by height.
 
 use synod_consensus_core::committee::Certificate;
-use synod_ledger::disk::Disk;
-use synod_ledger::log::sealed::{Contents, Frame, Row, SealedSegments, Summary, Tables};
-use synod_ledger::log::{LogError, LogOptions};
+use synod_log::disk::Disk;
+use synod_log::sealed::{Contents, Frame, Row, SealedSegments, Summary, Tables};
+use synod_log::{LogError, LogOptions};
 use synod_types::{Height, codec};
 
 pub(crate) fn open_sealed<D: Disk>(disk: D, options: LogOptions) -> Result<SealedSegments<D>, LogError> {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use synod_ledger::disk::DiskError;
+use synod_log::disk::DiskError;
 use synod_types::address::address_of;
 use synod_types::committee::Member;
 use synod_types::{Address, B256, Epoch, PublicKey};

@@ -10,6 +10,8 @@ use std::path::Path;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use synod_api::types::NoVote;
+use synod_files::read::{self, FileError};
 use synod_types::hash::sha256;
 use synod_types::{Address, B256};
 
@@ -19,8 +21,6 @@ use super::rule::{JournalBinding, JournalNotes};
 use super::vote_journal::{JournalHeader, StoredJournal, VOTES};
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::rename_durably;
-use crate::files::{self, FileError};
-use crate::rpc::types::NoVote;
 
 /// The directory to which a vote journal is moved when it must never be used again.
 pub(super) const OUTDATED: &str = "votes.outdated";
@@ -119,7 +119,7 @@ fn read_genesis(votes: &Path) -> Option<B256> {
 }
 
 pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, NoVote> {
-    match files::read_text(path, NOTE_LIMIT) {
+    match read::read_text(path, NOTE_LIMIT) {
         Ok(text) => serde_json::from_str(&text).map(Some).map_err(|_| NoVote::Missing),
         Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => Ok(None),
         Err(_) => Err(NoVote::Missing),

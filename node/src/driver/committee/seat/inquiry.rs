@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender};
 use synod_consensus_core::committee::Certificate;
+use synod_network::{Network, PeerName, RequestError};
 use synod_types::{Height, Position};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -20,7 +21,6 @@ use crate::blocking;
 use crate::driver::committee::epoch::SharedEpoch;
 use crate::driver::committee::queries::request_latest_signatures;
 use crate::driver::stop::StopHandle;
-use crate::network::{Network, PeerName, RequestError};
 
 /// The longest time that a validator delays voting at startup while it asks peers for its own latest
 /// signatures. These would reveal that its data was restored from an outdated backup.

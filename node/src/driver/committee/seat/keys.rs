@@ -11,6 +11,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use synod_files::password::Password;
+use synod_network::Network;
 use synod_types::address::address_of;
 use synod_types::committee::EpochRecord;
 use synod_types::{Address, Epoch, PublicKey, SecretKey};
@@ -19,8 +21,7 @@ use super::inject_write_fault;
 use crate::driver::error::NodeError;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::rename_durably;
-use crate::identity::{KeyPaths, Password, ValidatorFile, ValidatorFiles};
-use crate::network::Network;
+use crate::identity::{KeyPaths, ValidatorFile, ValidatorFiles};
 
 /// The interval at which the node checks for a new replacement key.
 const PAUSE: Duration = Duration::from_millis(250);

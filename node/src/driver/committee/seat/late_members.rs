@@ -9,8 +9,9 @@ use std::collections::BTreeSet;
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use synod_network::PeerName;
+
 use super::lock;
-use crate::network::PeerName;
 
 /// The maximum total time for which consensus is paused over the life of the process. It pauses when a
 /// validator connects late and has not yet responded to this node's check for a restored backup.

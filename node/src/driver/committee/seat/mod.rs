@@ -35,6 +35,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
+use synod_api::types::NoVote;
 use synod_consensus_core::agreement::Record;
 use synod_consensus_core::committee::{Certificate, Committee, History, Signer};
 use synod_types::address::address_of;
@@ -52,7 +53,6 @@ use self::rule::{
 };
 use self::vote_journal::{JournalHeader, StoredJournal, VOTES, VoteJournal};
 use crate::driver::error::NodeError;
-use crate::rpc::types::NoVote;
 
 /// This node's right to vote: its validator keys and the state of its vote journal. Clones share their state.
 #[derive(Clone, Default)]

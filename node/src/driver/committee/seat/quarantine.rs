@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use synod_files::write::sync_folder;
-use synod_ledger::disk::DiskError;
+use synod_log::disk::DiskError;
 
 use super::vote_journal::VOTES;
 use crate::driver::error::NodeError;

@@ -58,13 +58,13 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use synod_api::types::NoVote;
 use synod_types::address::address_of;
 use synod_types::committee::Member;
 use synod_types::{Address, B256, Epoch, Height};
 
 use super::is_mutant;
 use super::vote_journal::JournalHeader;
-use crate::rpc::types::NoVote;
 
 /// A member's voting identity: its validator key and its incarnation, which increases with each rejoin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

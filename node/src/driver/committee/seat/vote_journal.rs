@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::agreement::Record;
 use synod_consensus_core::{Frame, FrameNumber, Journal};
-use synod_ledger::log::{LogOptions, Salt};
+use synod_log::{LogOptions, Salt};
 use synod_types::Epoch;
 
 use super::inject_write_fault;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus_core::agreement::proves;
+use synod_network::Network;
 use synod_types::B256;
 use tokio::task::JoinSet;
 
@@ -17,7 +18,6 @@ use crate::driver::committee::changes::readiness;
 use crate::driver::committee::epoch::{EpochHistory as _, SharedEpoch, StoredEpochs};
 use crate::driver::committee::proofs::evidence::{EvidenceFolder, MisbehaviourProof};
 use crate::driver::stop::StopHandle;
-use crate::network::Network;
 
 /// The interval between evidence requests to each peer.
 const PAUSE: Duration = Duration::from_secs(5);

@@ -26,6 +26,9 @@ use serde::{Deserialize, Serialize};
 use synod_consensus_core::agreement::{Agreement, Fault, MESSAGE_LIMIT, Message};
 use synod_consensus_core::committee::{Certificate, MemberIndex, Outcome};
 use synod_consensus_core::{Input, Peer, Protocol};
+use synod_network::{
+    Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Reply, Subject, Topic, Verdict,
+};
 use synod_types::{Epoch, Height, codec};
 
 use self::reply_thread::PeerEvent;
@@ -46,9 +49,6 @@ use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
 use crate::driver::stall::{self, Activity};
 use crate::driver::stop::StopHandle;
-use crate::network::{
-    Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Reply, Subject, Topic, Verdict,
-};
 
 /// The maximum size of a direct message between nodes, in bytes.
 pub(super) const WIRE_LIMIT: usize = MESSAGE_LIMIT + 1024;

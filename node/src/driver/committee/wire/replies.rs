@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use synod_consensus_core::committee::Certificate;
+use synod_network::PeerName;
 use synod_types::{Epoch, Height};
 
 use crate::driver::committee::epoch::EarlierEpochs;
-use crate::network::PeerName;
 
 /// The minimum interval between certificates sent to the same lagging peer.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(250);

@@ -10,13 +10,13 @@ use std::time::Instant;
 use crossbeam_channel::Receiver;
 use synod_consensus_core::agreement::Message;
 use synod_consensus_core::committee::Certificate;
+use synod_network::{Class, Network, PeerName};
 use synod_types::{Epoch, Height};
 
 use super::replies::{CatchUpReply, CatchUpResponder, OwnView};
 use super::{DirectMessage, send};
 use crate::driver::committee::epoch::{EarlierEpochs, EpochHistory, SharedEpoch, StoredEpochs};
 use crate::driver::stall::{self, Activity};
-use crate::network::{Class, Network, PeerName};
 
 /// The capacity of the thread's queue.
 pub(in crate::driver) const PEER_EVENTS: usize = 1_024;

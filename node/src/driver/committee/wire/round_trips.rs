@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use synod_consensus_core::Input;
 use synod_consensus_core::committee::{Measurements, Outcome, Reach};
+use synod_network::{LinkInfo, PeerName};
 use synod_types::genesis::Ordering;
 
 use super::CommitteeWriter;
@@ -19,7 +20,6 @@ use crate::driver::committee::members::MemberClaims;
 use crate::driver::committee::seat::vote_journal::SyncTimes;
 use crate::driver::intake::{DemandReport, ProposerRoute};
 use crate::driver::stop::StopHandle;
-use crate::network::{LinkInfo, PeerName};
 
 /// The interval at which new latency measurements are passed to the consensus protocol.
 const TICK: Duration = Duration::from_millis(250);

@@ -31,6 +31,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
+use synod_network::{Class, Network, PeerName, RequestError};
 use tokio::task::{AbortHandle, JoinSet};
 
 use self::messages::{IdPage, PIECE_BYTES};
@@ -40,7 +41,6 @@ use self::step::{RequestedIds, SyncStep, SyncStepResult};
 use super::batches::BATCH_BYTES;
 use super::{EncodeBatch, Intake};
 use crate::driver::stop::StopHandle;
-use crate::network::{Class, Network, PeerName, RequestError};
 
 /// The number of peers that are queried concurrently, not counting slow steps.
 const TURNS: usize = 3;

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use synod_network::{PeerInfo, PeerName, RequestError};
+
 use super::messages::IdPage;
 use super::step::SyncStepResult;
-use crate::network::{PeerInfo, PeerName, RequestError};
 
 /// The delay before polling a peer again after it had no new transactions that could be admitted.
 pub(super) const PAUSE: Duration = Duration::from_secs(1);

@@ -1,11 +1,11 @@
 //! Selects the pending transactions that this node lists or sends to a peer.
 
 use alloy_primitives::Bytes;
+use synod_network::REQUEST_LIMIT;
+use synod_pool::{Listed, Pool};
 use synod_types::{TransactionId, UnixMillis, codec};
 
 use super::messages::{ASKED, IdPage, LISTED, MempoolRequest, PIECE_BYTES, TransactionPiece};
-use crate::mempool::{Listed, Pool};
-use crate::network::REQUEST_LIMIT;
 
 /// The size of a page while this node has a long download. On a slow link, full pages for several peers would delay
 /// this node's own request for so long that its receiver seems silent, and a second peer then sends the same piece.

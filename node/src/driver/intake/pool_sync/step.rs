@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
+use synod_network::{Demerit, Network, PeerName, RequestError, Subject};
 use synod_types::{TransactionId, codec};
 
 use super::messages::{ANSWER_LIMIT, ASKED, IdPage, LISTED, MempoolRequest, TransactionPiece};
 use crate::driver::intake::Intake;
-use crate::network::{Demerit, Network, PeerName, RequestError, Subject};
 
 /// How long a node waits for missing transactions to arrive by gossip before it fetches them.
 const GOSSIP_WAIT: Duration = Duration::from_millis(400);

@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 use alloy_primitives::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use synod_pool::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
+use synod_pool::{Origin, Pool, PoolLimits};
 use synod_types::{Transaction, UnixMillis, codec};
 
 use super::messages::{ANSWER_LIMIT, ASKED, IdPage, LISTED, MempoolRequest, PIECE_BYTES, TransactionPiece};
 use super::schedule::{LONGEST_ROUND, PAUSE, PeerSync, ROUND, finish_step};
 use super::serving::{GRACE_MS, LISTED_WHILE_DOWNLOADING, answer, list};
 use super::step::{RequestedIds, SyncStepResult};
-use crate::mempool::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
-use crate::mempool::{Origin, Pool, PoolLimits};
 
 const LATER: UnixMillis = UnixMillis(NOW.0 + GRACE_MS);
 

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use alloy_primitives::{Address, U64};
 use serde::Deserialize;
+use synod_api::types::{ErrorCode, Refusal};
 
 use crate::rpc::ethereum::reference::Reference;
-use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The parameter of `trace_filter`. As in anvil, an unknown field is an error, because ignoring a misspelt
 /// `fromAddress` or `toAddress` would match every trace.

@@ -7,6 +7,7 @@
 //! the result, and a transaction with many unrelated calls cannot make its block untraceable.
 
 use alloy_primitives::{Address, U256};
+use synod_api::types::Refusal;
 use synod_vm::Status;
 use synod_vm::fork::{Fork, ForkName};
 use synod_vm::tracer::{CallEnd, CallStart, Tracer};
@@ -14,7 +15,6 @@ use synod_vm::tracer::{CallEnd, CallStart, Tracer};
 use super::filter::TraceFilter;
 use super::flat_trace::{FlatTrace, sender};
 use super::json_list::too_many_traces;
-use crate::rpc::types::Refusal;
 
 /// A lower bound for the JSON of a trace, without its data and its `traceAddress`.
 const MIN_TRACE_BYTES: usize = 200;

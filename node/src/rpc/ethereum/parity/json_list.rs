@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 use serde_json::value::RawValue;
+use synod_api::types::Refusal;
 
 use crate::rpc::context::{json_within, response_too_large_error};
-use crate::rpc::types::Refusal;
 
 /// A JSON array of already serialised items.
 #[derive(Serialize)]

@@ -30,6 +30,7 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::{Address, B256, Bytes};
 use serde::{Deserialize, Serialize};
+use synod_api::types::{BlockReference, ErrorCode, Refusal};
 use synod_types::{Block, Height, TransactionId};
 use synod_vm::Execution;
 
@@ -43,7 +44,6 @@ use super::{logs, none_if_not_found, with_geth_state_wording};
 use crate::rpc::backend::{Backend, Traced};
 use crate::rpc::changes::chain_changed_error;
 use crate::rpc::context::{Answer, Call};
-use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// The maximum number of blocks in the range of `trace_filter`.
 pub(super) const FILTER_BLOCKS: u64 = 1_000;

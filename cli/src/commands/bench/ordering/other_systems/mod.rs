@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_ledger::log::bench::Percentiles;
+use synod_log::bench::Percentiles;
 
 use super::{LANES, OrderingResult, PAYLOAD, Window};
 use crate::chart;

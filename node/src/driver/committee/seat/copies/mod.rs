@@ -20,6 +20,7 @@ pub(in crate::driver) mod waiting_members;
 
 use std::sync::atomic::Ordering;
 
+use synod_api::types::NoVote;
 use synod_consensus_core::Journal;
 use synod_consensus_core::committee::Committee;
 use synod_types::address::address_of;
@@ -33,7 +34,6 @@ use super::imported::highest_voted_height;
 use super::vote_journal::StoredJournal;
 use super::{OwnSeat, SeatState, is_mutant, lock};
 use crate::driver::error::NodeError;
-use crate::rpc::types::NoVote;
 
 /// A vote journal that is a copy, and is not known to be current.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
+use synod_network::{Network, PeerName, RequestError, Subject};
 use synod_types::PublicKey;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -16,7 +17,6 @@ use tokio::time::timeout;
 use crate::driver::committee::epoch::{EpochState, SharedEpoch};
 use crate::driver::committee::queries::TIMEOUT;
 use crate::driver::committee::seat::lock;
-use crate::network::{Network, PeerName, RequestError, Subject};
 
 /// The pause between two rounds of requests.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use synod_api::types::{NoVote, Remedy};
 use synod_consensus_core::agreement::Record;
 use synod_consensus_core::committee::{
     Attestation, Attested, Certificate, Committee, History, Member, Signatures, Signer,
@@ -30,7 +31,6 @@ use crate::driver::committee::seat::{OpenedSeat, OwnSeat, SeatOffer};
 use crate::driver::error::NodeError;
 use crate::driver::ordering::RecordJournal;
 use crate::identity::{self, KeyPaths, VALIDATOR_KEY_FILE};
-use crate::rpc::types::{NoVote, Remedy};
 
 pub(crate) struct Machine {
     folder: TempDir,

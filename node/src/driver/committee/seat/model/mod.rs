@@ -23,6 +23,7 @@ mod restored_committees;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
+use synod_api::types::{NoVote, Remedy};
 use synod_consensus_core::Random;
 use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, FaultModel, Member};
 use synod_types::committee::{CommitteeChange, SignedChange};
@@ -31,7 +32,6 @@ use synod_types::{B256, Epoch, Height, PublicKey, SecretKey};
 use self::machine::{Backup, CarryOver, Restore};
 pub(super) use self::machine::{Machine, attestation};
 use crate::driver::error::NodeError;
-use crate::rpc::types::{NoVote, Remedy};
 
 pub(super) const GENESIS: B256 = B256::repeat_byte(1);
 const NAME: &str = "ours";
