@@ -1,8 +1,8 @@
 //! Prints the `console.log` messages of contracts. No proof covers them, so each is marked as unverified.
 
 use synod_api::types::{ConsoleMessage, ConsoleOutput, TraceView};
+use synod_client::failure::Outcome;
 
-use crate::failure::Outcome;
 use crate::output::{Output, count, escape_line};
 
 /// The maximum number of messages that are printed as text.

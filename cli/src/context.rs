@@ -9,8 +9,15 @@ use synod_api::client::{Credentials, Url};
 use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::Check;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::{B256, Genesis};
+use synod_wallet::home::Home;
+use synod_wallet::home::network::{Network, Pin, Pinned, proven_folder, root_of_trust};
+use synod_wallet::keys::keystore::Keystore;
+use synod_wallet::names::Names;
+use synod_wallet::payments::alerts;
 use synod_wallet::session::fetch_verified_genesis;
+use synod_wallet::session::query_budget::QueryBudget;
 pub(crate) use synod_wallet::session::{Session, has_committee};
 
 use crate::client::access::Access;
@@ -18,14 +25,7 @@ use crate::client::checks::Checking;
 use crate::client::local_node::{LocalNode, switch_network_command};
 use crate::client::locate::{Endpoints, Located, locate, locate_all, read_testnet_endpoints};
 use crate::client::{CallError, Node};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::home::Home;
 use crate::output::Output;
-use crate::wallet::keystore::Keystore;
-use crate::wallet::names::Names;
-use crate::wallet::network::{Network, Pin, Pinned, proven_folder, root_of_trust};
-use crate::wallet::payments::alerts;
-use crate::wallet::query_budget::QueryBudget;
 
 /// The timeout for a node's status response, after which the next node is tried.
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -26,7 +26,7 @@ pub(crate) fn describe_finality(depth: u64, settled: bool, has_committee: bool) 
 
 /// Formats `time` relative to the local clock, such as `5 min ago`.
 pub(crate) fn ago(time: UnixMillis) -> String {
-    let now = crate::date::now().seconds();
+    let now = synod_wallet::text::date::now().seconds();
     match now.checked_sub(time.seconds()) {
         None => format!("{} s in the future", time.seconds() - now),
         Some(seconds @ 0..120) => format!("{seconds} s ago"),

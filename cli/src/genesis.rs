@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
+use synod_client::failure::{Failure, Outcome};
 use synod_node::home::{HomeError, read_genesis_file};
 use synod_types::Genesis;
-
-use crate::failure::{Failure, Outcome};
 
 /// Reads the genesis document at `path`.
 ///

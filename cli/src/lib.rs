@@ -48,16 +48,14 @@ use std::sync::LazyLock;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use synod_api::codes;
-use synod_client::failure;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::driver::panic_message;
-use synod_wallet::text::{date, suggest};
-use synod_wallet::{contracts as contract, home, tables as table};
+use synod_wallet::home::Home;
 
 use crate::client::access::Access;
 use crate::client::checks::Checking;
 use crate::client::local_node::{self, LocalNode};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::Output;
 use crate::wallet::terminal::DiscardInputGuard;
 
@@ -172,7 +170,7 @@ pub fn run() -> ExitCode {
         rpc.extend(LocalNode::of_wallet().and_then(LocalNode::running_url));
     }
     let context = Context::new(Output::new(synod.options.json), rpc, access, synod.options.checking);
-    if let Some(warning) = home::Home::tilde_directory_warning() {
+    if let Some(warning) = Home::tilde_directory_warning() {
         context.output.warning(warning);
     }
     let may_change_names =

@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::KeyFileError;
 use synod_files::read::FileError;
 use synod_network::PeerName;
@@ -13,10 +14,9 @@ use synod_node::home::{self, HomeError};
 use synod_node::identity::{IdentityError, KeyPaths};
 use synod_node::run::RunError;
 use synod_types::Genesis;
+use synod_wallet::home::Home;
 
 use crate::client::local_node::LocalNode;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::home::Home;
 use crate::output::shell_quote;
 use crate::setup::lost_key::{new_key_advice, wrong_password_hint};
 use crate::wallet::password::Password;

@@ -11,11 +11,11 @@ use synod_api::codes;
 use synod_api::diagnosis::{ISOLATED, LOW_WORK, WarningChange, WarningTracker, with_data_directory};
 use synod_api::types::{Concern, NatView, ReorganisationView, StatusView, TransactionStatus};
 use synod_types::{BlockHash, UnixMillis};
+use synod_wallet::home::Home;
 use synod_wallet::payments::dropped::{DroppedPayment, find_and_record};
 
 use crate::client::Node;
 use crate::client::local_node::LocalNode;
-use crate::home::Home;
 use crate::node_flags::with_node_flags;
 use crate::output::escape_line;
 use crate::reachability::{lost_port_warning, nat_advice};

@@ -11,11 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_client::observer::{self, Observer};
 use synod_files::escape::{escape_json, escape_multiline};
 pub(crate) use synod_wallet::text::{count, escape_and_quote, escape_and_truncate, escape_line, shell_quote};
 
-use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::progress::Progress;
 use crate::wrap;
@@ -210,7 +210,7 @@ fn write_line_or_exit(to: &mut impl Write, text: &str) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
         Err(error) => {
             write_stderr_line(&format!("error: cannot write the output: {error}"));
-            std::process::exit(crate::failure::Exit::Failed as i32);
+            std::process::exit(synod_client::failure::Exit::Failed as i32);
         }
     }
 }

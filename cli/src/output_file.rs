@@ -9,12 +9,12 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_text;
 use synod_files::write::replace_shared_with;
 use synod_node::archive::archive_network;
 use synod_node::identity;
 
-use crate::failure::{Failure, Outcome};
 use crate::ownership::copy_owner;
 
 /// The size of the largest file that can be an earlier output of a command.

@@ -14,9 +14,9 @@ use std::path::Path;
 
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, openat, readlinkat, statat};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::identity::NODE_KEY_FILE;
 
-use crate::failure::{Failure, Outcome};
 use crate::output::shell_quote;
 
 const ROOT: u32 = 0;

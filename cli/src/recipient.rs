@@ -3,11 +3,10 @@
 //! for other reasons.
 
 use clap::Args;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::Address;
-
-use crate::failure::{Failure, Outcome};
-use crate::wallet::payments::record::Call;
-use crate::wallet::recipients::{require_safe_call, require_safe_recipient};
+use synod_wallet::payments::recipients::{require_safe_call, require_safe_recipient};
+use synod_wallet::payments::record::Call;
 
 // The flag of the commands that choose who receives money.
 #[derive(Debug, Clone, Copy, Default, Args)]

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::amount::format_syn;
 use synod_types::rules::{NodeId, Settings};
 use synod_types::{Address, Genesis, U256};
 
-use crate::failure::{Failure, Outcome};
 use crate::output::{escape_line, shell_quote};
 
 /// The gas needed by the largest transaction that changes the committee or the chain rules.

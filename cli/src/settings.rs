@@ -4,15 +4,15 @@ use std::net::SocketAddr;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_network::PeerAddress;
 use synod_node::config::{LogFormat, Settings, parse_threads};
 use synod_types::{Address, test_accounts};
+use synod_wallet::names::{Names, address_in};
 
 use crate::choice::{Choice, one_of};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::recipient::RecipientFlag;
-use crate::wallet::names::{Names, address_in};
 
 /// The flags that override a node's configuration.
 #[derive(Debug, Clone, Args)]

@@ -3,10 +3,9 @@
 use std::path::Path;
 
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure};
 use synod_node::config::Config;
 use synod_testnet::error::TestnetError;
-
-use crate::failure::{Exit, Failure};
 
 /// Converts a test network error into a CLI failure with a stable code and, where possible, a hint.
 pub(crate) fn to_failure(error: TestnetError) -> Failure {

@@ -4,9 +4,8 @@ use std::path::Path;
 
 use rustix::fs::{Access, access};
 use synod_api::codes;
-
-use crate::failure::Failure;
-use crate::home::Home;
+use synod_client::failure::Failure;
+use synod_wallet::home::Home;
 
 /// Adds a hint to an error about a file in the home directory, if that directory is not writable.
 pub(crate) fn with_hint(failure: Failure) -> Failure {

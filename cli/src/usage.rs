@@ -8,9 +8,9 @@ use clap::error::ErrorKind;
 use clap::{ArgMatches, Command, Parser};
 use synod_api::codes;
 use synod_api::token::redacted;
+use synod_client::failure::{Exit, Failure};
 
 use crate::amount;
-use crate::failure::{Exit, Failure};
 use crate::help::{self, tips};
 use crate::output::{Output, wrap_for_terminal};
 use crate::wallet::terminal::DiscardInputGuard;

@@ -16,11 +16,10 @@ use std::sync::OnceLock;
 use clap::Args;
 use synod_api::client::{Credentials, Roots, Url};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_client::node::denial::unencrypted_token_failure;
 use synod_files::read;
 use zeroize::Zeroizing;
-
-use crate::failure::{Failure, Outcome};
 
 /// The maximum size of an RPC token file, in bytes.
 const TOKENS_LIMIT: usize = 64 * 1024;

@@ -6,8 +6,8 @@
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use synod_client::Check;
+use synod_client::failure::Outcome;
 
-use crate::failure::Outcome;
 use crate::node_flags::with_node_flags;
 
 // The flags of every command that proves its result. `Checking` reads them.

@@ -7,10 +7,9 @@
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use synod_client::failure::Exit;
 use synod_client::node::INTERRUPTED;
 use synod_node::signals::{self, StopRequest};
-
-use crate::failure::Exit;
 
 static ARMED: Once = Once::new();
 

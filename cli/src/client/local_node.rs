@@ -8,15 +8,15 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use synod_api::client::Url;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read;
 use synod_node::home;
 use synod_types::B256;
+use synod_wallet::home::network::Pin;
+use synod_wallet::home::{Home, create_private_directory};
 
 use super::locate::{START_ANY_NODE, START_TESTNET};
-use crate::failure::{Failure, Outcome};
-use crate::home::{Home, create_private_directory};
 use crate::output::shell_quote;
-use crate::wallet::network::Pin;
 
 const FILE_LIMIT: usize = 16 * 1024;
 

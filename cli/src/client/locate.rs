@@ -5,10 +5,10 @@
 //! nodes as fallbacks.
 
 use serde::Deserialize;
+use synod_client::failure::{Failure, Outcome};
+use synod_wallet::home::Home;
 
 use super::access::Access;
-use crate::failure::{Failure, Outcome};
-use crate::home::Home;
 use synod_api::client::Url;
 use synod_api::codes;
 pub(crate) use synod_client::node::Located;

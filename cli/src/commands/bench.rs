@@ -22,13 +22,13 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::listing;
 use synod_ledger::bench::{self, ApplyLoad};
 use synod_log::bench::{LogLoad, Percentiles};
 use synod_log::disk::RealDisk;
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// Measure how fast synod is on this machine
 #[derive(Debug, Subcommand)]

@@ -2,9 +2,9 @@
 
 use clap::{Args, Command};
 use clap_complete::Shell;
+use synod_client::failure::Outcome;
 
 use crate::context::Context;
-use crate::failure::Outcome;
 
 /// Print the completion script for a shell
 #[derive(Debug, Args)]

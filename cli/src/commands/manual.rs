@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Command};
 use serde::Serialize;
+use synod_client::failure::{Failure, Outcome};
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// Write a manual page for each command
 #[derive(Debug, Args)]

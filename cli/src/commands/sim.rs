@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::read;
 use synod_sim::committee::{figures, twins};
 use synod_sim::{Fault, Options, RangeReport, Report, Subject, Timing};
@@ -25,7 +26,6 @@ use synod_sim::{Fault, Options, RangeReport, Report, Subject, Timing};
 use self::cpu_clock::Clock;
 use crate::choice::{Choice, one_of, word_of};
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
 /// The maximum size of a `--report` file, in bytes. It is enough for a report with a million invariant

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use clap::Subcommand;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::listing;
 use synod_types::ForkName;
 use synod_vm::Vm;
@@ -16,7 +17,6 @@ use synod_vm::state_test::{Summary, run_fork};
 
 use crate::choice::fork_parser;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 
 /// The maximum number of test files collected from a directory tree.
 const MOST_FILES: usize = 200_000;

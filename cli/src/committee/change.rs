@@ -7,6 +7,7 @@ use clap::Args;
 use synod_api::codes;
 use synod_api::types::{CommitteeView, ErrorCode, RulesView};
 use synod_client::check::{Check, Checked, epoch_record, missing_proof_failure};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::password::Password;
 use synod_node::identity::{self, KeyPaths};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange};
@@ -14,7 +15,6 @@ use synod_types::{Address, B256, PublicKey, SecretKey};
 
 use crate::client::CallError;
 use crate::context::{Context, Session};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::members::too_many_members_problem;
 use crate::output::{escape_and_quote, escape_line, quote_if_ambiguous};
 use crate::wallet::password::PasswordSource;

@@ -7,15 +7,15 @@
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::committee::{
     Approval, COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, MEMBERS_LIMIT, SignedChange,
 };
 use synod_types::{Epoch, Height};
+use synod_wallet::tokens::effect::applied_committee_change;
 
 use super::change::CurrentCommittee;
 use crate::client::Node;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::effect::applied_committee_change;
 
 /// The outcome of a signed committee change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::read;
 use synod_types::committee::{CHANGE_LIMIT, CommitteeChange, Member, SignedChange};
 
@@ -16,7 +17,6 @@ use super::amend::consequences::Amended;
 use super::change::{CurrentCommittee, bad_change_failure, ordering_of};
 use super::change_status::{failure_unless_pending, is_for_other_network};
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::{quote_if_ambiguous, shell_quote};
 use crate::output_file::save;

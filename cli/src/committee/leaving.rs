@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use synod_api::codes;
 use synod_api::types::{ListedNodeView, MemberView};
+use synod_client::failure::{Failure, Outcome};
 use synod_types::PublicKey;
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange};
 use synod_types::rules::{Amendment, NodeId, Terms};
@@ -16,7 +17,6 @@ use synod_types::rules::{Amendment, NodeId, Terms};
 use super::amend::descriptions;
 use super::change::CurrentCommittee;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::{escape_line, shell_quote};
 
 /// The time allowed for a running node to load and announce its next key.

@@ -8,18 +8,18 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{FileError, read_bytes};
 use synod_files::write::{Existing, write_private};
 use synod_types::committee::SignedChange;
 use synod_types::hash::sha256;
 use synod_types::rules::Amendment;
 use synod_wallet::home::create_private_directory;
+use synod_wallet::payments::store::Store;
 
 use super::change::CurrentCommittee;
 use super::change_status::{failure_if_possibly_applied, reports_change_applied};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
-use crate::wallet::payments::store::Store;
 
 /// The maximum size of a recorded mint, in bytes. No transaction can contain a larger change.
 const LENGTH_LIMIT: usize = 256 * 1024;

@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::committee::{CommitteeChange, SignedChange};
 
 use super::change::{self, Approvers, CurrentCommittee};
 use super::submission::SubmissionOptions;
 use super::{file, ready};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output_file::is_key_or_archive;
 
 /// The flags shared by all commands that create a committee change.

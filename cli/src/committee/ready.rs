@@ -16,6 +16,7 @@ use clap::Args;
 use synod_api::codes;
 use synod_api::diagnosis::unreachable_quorum_error;
 use synod_api::types::{CandidateView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::driver::{MemberMemory, member_memory};
 use synod_node::identity::KeyPaths;
 use synod_types::address::address_of;
@@ -27,7 +28,6 @@ use super::amend::consequences::{Amended, review};
 use super::change::{CurrentCommittee, folder_of_node, ordering_of};
 use crate::client::CallError;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, escape_line, shell_quote};
 
 /// The number of blocks by which a validator may lag and still count as up to date. Some tolerance is needed,

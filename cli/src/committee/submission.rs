@@ -7,6 +7,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::CommitteeView;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::{Check, Checked};
 use synod_ledger::execution::committee::CHANGE_GAS;
 use synod_types::committee::{
@@ -14,22 +15,21 @@ use synod_types::committee::{
 };
 use synod_types::genesis::Ordering;
 use synod_types::{Bytes, Epoch, U256};
+use synod_wallet::contracts::reason::Reason;
+use synod_wallet::names::{Account, Signer};
+use synod_wallet::payments::engine::Wait;
+use synod_wallet::payments::record::PaymentKey;
 
 use super::amend::consequences::Amended;
 use super::change::CurrentCommittee;
 use super::change_status::{failure_if_possibly_applied, failure_unless_pending};
 use super::mints::{SentMint, contains_mint};
 use crate::context::Context;
-use crate::contract::reason::Reason;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::members::connections::lasting_disconnection_warnings;
 use crate::output::quote_if_ambiguous;
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
 use crate::wallet::fees::TRANSFER_GAS;
-use crate::wallet::names::{Account, Signer};
-use crate::wallet::payments::engine::Wait;
-use crate::wallet::payments::record::PaymentKey;
 
 /// The grace period in which members may connect to a new member before a warning is printed.
 const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(10);

@@ -5,9 +5,9 @@ use alloy_primitives::{Address, B256, address};
 use serde::Serialize;
 use serde_json::Value;
 use synod_types::genesis::CREATE2_DEPLOYER;
+use synod_wallet::contracts::{brief, call, show};
 
 use super::{AbiSource, Callee, Decoder};
-use crate::contract::{brief, call, show};
 
 /// The factories whose input is a salt and init code, and not a function call: the CREATE2 deployer, and Safe's
 /// singleton factory.

@@ -7,9 +7,9 @@ use serde_json::Value;
 use synod_api::types::LogView;
 use synod_types::address::format_address;
 use synod_types::{B256, Bytes};
+use synod_wallet::contracts::{event, show};
 
 use super::{AbiSource, Callee, Decoder, Emitter};
-use crate::contract::{event, show};
 
 /// A contract event, decoded for display where possible.
 #[derive(Debug, Clone, PartialEq, Serialize)]

@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 use alloy_json_abi::JsonAbi;
 use synod_api::catalogue::{Catalogue, ContractView};
 use synod_api::types::{BlockReference, ErrorCode};
+use synod_wallet::contracts::catalogue_file;
 
 use super::callee::Callee;
 use crate::client::{CallError, Node};
 use crate::context::Context;
-use crate::contract::catalogue_file;
 
 /// The maximum number of lookups that query the node. One transaction can call thousands of addresses.
 const MAX_QUERIES: usize = 400;

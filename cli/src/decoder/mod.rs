@@ -20,6 +20,9 @@ use synod_api::catalogue::{Catalogue, standard_abi};
 use synod_api::types::{BlockReference, precompile_name, text};
 use synod_types::address::format_address;
 use synod_types::{Address, Height};
+use synod_wallet::contracts::reason::{self, Reason};
+use synod_wallet::contracts::show::Titles;
+use synod_wallet::names::directory::Directory;
 
 pub(crate) use self::call::DecodedCall;
 pub(crate) use self::callee::{Callee, Emitter};
@@ -29,10 +32,7 @@ use self::lookups::{AbiSource, CatalogueLookups};
 pub(crate) use self::upgrades::UpgradeTracker;
 use crate::client::Node;
 use crate::context::Context;
-use crate::contract::reason::{self, Reason};
-use crate::contract::show::Titles;
 use crate::output::escape_line;
-use crate::wallet::names::directory::Directory;
 
 /// Decodes with all ABIs that are available to one command.
 pub(crate) struct Decoder<'a> {

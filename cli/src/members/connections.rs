@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use synod_api::types::{CommitteeView, MemberView, NoVote};
+use synod_client::failure::Outcome;
 
-use crate::failure::Outcome;
 use crate::output::escape_line;
 
 /// The polling interval while waiting for members to connect to each other.

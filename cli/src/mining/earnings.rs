@@ -7,9 +7,9 @@ use serde::Serialize;
 use synod_api::diagnosis::duration;
 use synod_api::types::{HistoryKind, HistoryKinds};
 use synod_types::{Address, B256, U256};
+use synod_wallet::payments::draft::Wei;
 
 use crate::client::Node;
-use crate::wallet::draft::Wei;
 
 /// The number of recent account history entries that are scanned for mining rewards.
 const ITEMS: u32 = 1_000;

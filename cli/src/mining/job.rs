@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use synod_api::codes;
 use synod_api::types::TemplateView;
+use synod_client::failure::{Failure, Outcome};
 use synod_consensus_core::pow::Target;
 use synod_miner::{Job, JobId, NONCES};
 use synod_types::Header;
 use synod_types::hash::sha256;
-
-use crate::failure::{Failure, Outcome};
 
 /// The number of extra-nonce values reserved for each mining job. Each value gives a new block header with
 /// 2^32 nonces to try, so no machine exhausts the range.

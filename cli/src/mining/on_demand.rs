@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use synod_api::codes;
 use synod_api::types::SolveOutcome;
+use synod_client::failure::{Failure, Outcome};
 use synod_miner::{Job, JobId, Kernel, MOST_THREADS, Miner, Report, Settings, Share, Solution};
 use synod_types::address::address_of;
 use synod_types::test_accounts::{DEV_ACCOUNTS, dev_key};
@@ -14,7 +15,6 @@ use synod_types::{Address, Block, Header, codec};
 
 use super::job;
 use crate::client::{CallError, Node, interrupt, is_transient};
-use crate::failure::{Failure, Outcome};
 
 /// The interval between checks for Ctrl-C, and between requests to a node that is not ready.
 const POLL: Duration = Duration::from_millis(100);

@@ -7,27 +7,26 @@
 use alloy_json_abi::JsonAbi;
 use synod_api::codes;
 use synod_api::types::{BlockReference, CallRequest, CallView, HaltKind, TransactionStatus};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_pool::Rejection;
 use synod_types::{Address, ForkName, Gas, TransactionId, U256};
 use synod_vm::fork::Fork;
+use synod_wallet::contracts::reason::Reason;
+use synod_wallet::home::network::Network;
+use synod_wallet::names::Account;
+use synod_wallet::names::book::Book;
+use synod_wallet::names::directory::Directory;
+use synod_wallet::payments::draft::Unsigned;
+use synod_wallet::tokens::Token;
+use synod_wallet::tokens::asset::{self, Transfer};
+use synod_wallet::tokens::effect::{Effect, predict_from_simulation};
 
 use super::payment::Payment;
 use crate::client::local_refusal_failure;
 use crate::console;
 use crate::context::{Context, Session};
-use crate::contract::reason::Reason;
 use crate::decoder::{Callee, Decoder};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::asset;
-use crate::wallet::asset::Transfer;
-use crate::wallet::draft::Unsigned;
-use crate::wallet::effect::{Effect, predict_from_simulation};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
-use crate::wallet::names::Account;
-use crate::wallet::names::book::Book;
-use crate::wallet::names::directory::Directory;
-use crate::wallet::network::Network;
-use crate::wallet::tokens::Token;
 
 /// The node session and options used to simulate a transaction.
 pub(crate) struct DryRun<'a> {

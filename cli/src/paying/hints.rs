@@ -6,14 +6,14 @@
 //!
 //! The tests in `cli/tests/it/wallet/advice` run the hints as they are printed.
 
+use synod_client::failure::Failure;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Address, TransactionId, U256};
+use synod_wallet::payments::error::{PaymentError, Remedy};
+use synod_wallet::tables::format_row_ranges;
 
-use crate::failure::Failure;
 use crate::output::{count, shell_quote};
-use crate::table::format_row_ranges;
-use crate::wallet::payments::error::{PaymentError, Remedy};
 
 pub(crate) const CONTINUE_LIST: &str = "run the same command again to continue (no row is paid twice)";
 pub(crate) const LIST_UNRESOLVED: &str = "`synod wallet payments` lists what is still unresolved";

@@ -7,26 +7,26 @@
 use clap::Args;
 use synod_api::codes;
 use synod_api::types::AccountView;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::{Check, Checked};
 use synod_types::amount::{SYN, format_syn};
 use synod_types::test_accounts::dev_accounts;
 use synod_types::{Address, Bytes, Gas, U256};
+use synod_wallet::names::{Account, Signer};
+use synod_wallet::payments::draft::{Draft, Unsigned};
+use synod_wallet::payments::engine::{Request, RequestKind, Settings, filler_recipient};
+use synod_wallet::payments::list::runs;
+use synod_wallet::payments::payer::Payer;
+use synod_wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting, Status};
+use synod_wallet::session::maturity::Maturity;
+use synod_wallet::text::date;
 
 use super::hints::Rerun;
 use super::payment::{Payment, Sent, WaitOptions};
 use crate::client::interrupt;
 use crate::context::{Context, Session};
-use crate::date;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::draft::{Draft, Unsigned};
 use crate::wallet::fees::{FeeOptions, Fees, fetch_suggested_fees, random_salt};
-use crate::wallet::list::runs;
-use crate::wallet::maturity::Maturity;
-use crate::wallet::names::{Account, Signer};
 use crate::wallet::password::PasswordSource;
-use crate::wallet::payments::engine::{Request, RequestKind, Settings, filler_recipient};
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting, Status};
 
 // The flag of the commands that take an idempotency key.
 #[derive(Debug, Clone, Default, Args)]

@@ -9,31 +9,31 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{TransactionStatus, TransactionStatusView};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::proof_file::payment::require_successful_receipt;
 use synod_client::{Check, Checked};
 use synod_files::keyfile::AccountKey;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Address, TransactionId, U256, UnixMillis};
+use synod_wallet::names::Signer;
+use synod_wallet::payments::draft::Wei;
+use synod_wallet::payments::engine::{Request, RequestKind, Settings, Signed, Wait};
+use synod_wallet::payments::payer::{DEFAULT_TIMEOUT, Payer};
+use synod_wallet::payments::record::{self, Call, PaymentKey};
+use synod_wallet::text::date;
+use synod_wallet::tokens::asset::Transfer;
+use synod_wallet::tokens::effect::Effect;
+use synod_wallet::tokens::{Token, TokenAmount};
 
 use super::hints::Rerun;
 use crate::client::checks::{CheckFlags, verification_note};
 use crate::client::interrupt;
 use crate::context::{Context, Session};
-use crate::date;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::formats::describe_depth;
 use crate::node_flags::with_node_flags;
 use crate::recipient::RecipientFlag;
-use crate::wallet::asset::Transfer;
-use crate::wallet::draft::Wei;
-use crate::wallet::effect::Effect;
-use crate::wallet::names::Signer;
 use crate::wallet::password::PasswordSource;
-use crate::wallet::payments::engine::{Request, RequestKind, Settings, Signed, Wait};
-use crate::wallet::payments::payer::{DEFAULT_TIMEOUT, Payer};
-use crate::wallet::payments::record::{self, Call, PaymentKey};
-use crate::wallet::tokens::{Token, TokenAmount};
 
 /// The flags that control how long a command waits for its transaction.
 #[derive(Debug, Clone, Args)]

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_consensus_core::pow::{Rules, Target};
 use synod_types::Genesis;
 use synod_types::genesis::Ordering;
 
-use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 
 pub(crate) fn read_genesis_to_join(path: &Path) -> Outcome<Genesis> {

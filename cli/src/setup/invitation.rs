@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::read;
 use synod_network::{FetchError, Invitation, NetworkKey, PeerName, PeerProblem, RequestError, Scope};
 use synod_node::home::GENESIS_LIMIT;
 use synod_types::{Genesis, Height};
+use synod_wallet::keys::keystore::random_secret;
 
 use super::checks::read_genesis_to_join;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::keystore::random_secret;
 
 /// Reads the invitation's genesis from `file`, or downloads it from a peer if no file is given. A download
 /// also returns the chain height that the peer reports.

@@ -8,18 +8,18 @@
 use std::path::{Path, PathBuf};
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, write_private};
 use synod_network::PeerName;
 use synod_node::driver::{begin_seat, journal_fits_genesis};
 use synod_node::home::GENESIS_FILE;
 use synod_node::identity::{self, NODE_KEY_FILE, VALIDATOR_KEY_FILE};
 use synod_types::{Genesis, PublicKey, SecretKey};
+use synod_wallet::home::create_private_directory;
+use synod_wallet::keys::keystore::{random_secret, seal};
 use zeroize::Zeroizing;
 
 use super::nodes::{CONFIG_FILE, write_failure};
-use crate::failure::{Failure, Outcome};
-use crate::home::create_private_directory;
-use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::{Password, PasswordSource};
 
 /// The name of the directory that holds a member's vote journal.

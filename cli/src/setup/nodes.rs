@@ -6,19 +6,19 @@ use std::str::FromStr;
 
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, write_private, write_public};
 use synod_network::{Endpoint, PeerAddress};
 use synod_node::config::{Config, Settings};
 use synod_node::home::GENESIS_FILE;
 use synod_types::{Genesis, PublicKey};
+use synod_wallet::home::create_private_directory;
+use synod_wallet::names::{Name, NameError};
 
 use super::keys::{KEY_FILES, NodeKeys};
 use crate::client::local_address::local_url;
-use crate::failure::{Failure, Outcome};
-use crate::home::create_private_directory;
 use crate::output::shell_quote;
 use crate::settings::{SettingsOptions, parse_new_name};
-use crate::wallet::names::{Name, NameError};
 use crate::wallet::password::{Password, PasswordSource};
 
 /// The default port for peer-to-peer connections.

@@ -4,13 +4,12 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read;
 use synod_node::home::GENESIS_LIMIT;
 use synod_node::inspect::CertifiedState;
 use synod_types::rules::Who;
 use synod_types::{B256, Genesis, Height};
-
-use crate::failure::{Failure, Outcome};
 
 const VERSION: u32 = 1;
 

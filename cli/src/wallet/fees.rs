@@ -2,9 +2,8 @@
 
 use clap::Args;
 use synod_api::types::FeesView;
+use synod_client::failure::Outcome;
 pub(crate) use synod_wallet::payments::fees::*;
-
-use crate::failure::Outcome;
 
 /// The fee flags shared by all paying commands.
 #[derive(Debug, Clone, Default, Args)]

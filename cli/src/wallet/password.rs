@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{self, FileError};
 use zeroize::Zeroizing;
 
-use crate::failure::{Failure, Outcome};
 use crate::output::Output;
 
 /// The maximum size of a password file, in bytes.

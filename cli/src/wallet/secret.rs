@@ -4,17 +4,17 @@
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::{AccountKey, KeyFile, KeyFileError};
 use synod_files::read::{self, HexError};
 use synod_types::address::format_address;
 use synod_types::ethereum::EthereumKey;
 use synod_types::{Address, SecretKey};
+use synod_wallet::keys::mnemonic::{Kind, Words, WordsError};
+use synod_wallet::keys::v3::{self, KeystoreError};
 use zeroize::Zeroizing;
 
-use super::mnemonic::{Kind, Words, WordsError};
 use super::terminal::Next;
-use super::v3::{self, KeystoreError};
-use crate::failure::{Failure, Outcome};
 
 /// The length of a seed or private key, in hex digits.
 const SEED_DIGITS: usize = 64;

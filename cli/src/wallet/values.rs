@@ -3,11 +3,10 @@
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use synod_types::TransactionId;
-
-use super::mnemonic::Kind;
-use super::names::trim_pasted;
-use super::payments::engine::Wait;
-use crate::table::Mark;
+use synod_wallet::keys::mnemonic::Kind;
+use synod_wallet::names::trim_pasted;
+use synod_wallet::payments::engine::Wait;
+use synod_wallet::tables::Mark;
 
 pub(crate) fn wait_parser() -> impl TypedValueParser<Value = Wait> {
     one_of([Wait::Submitted, Wait::Included, Wait::Final], |wait| match wait {

@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::failure::{Failure, Outcome};
 use synod_log::bench::Percentiles;
 use synod_node::attack::Attack;
 use synod_testnet::process;
@@ -25,7 +26,6 @@ use super::load::step::{check_nodes_agree, fetch_tip_height, sleep_until};
 use super::{Figures, Micros, Scratch};
 use crate::choice::attack_parser as kinds;
 use crate::choice::one_of;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 use crate::testnet_errors::to_failure;
 

@@ -10,6 +10,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_log::bench::Percentiles;
 use synod_types::ethereum::EthereumKey;
 use synod_types::genesis::Ordering;
@@ -24,7 +25,6 @@ use super::load::network::Network;
 use super::load::payers::{Terms, fetch_nonce, fund};
 use super::load::step::{TIMEOUT, sleep_until};
 use super::{DiskSync, Figures, Micros, Scratch};
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 /// The number of connections that submit transactions in parallel.

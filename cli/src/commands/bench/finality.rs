@@ -12,6 +12,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::failure::{Failure, Outcome};
 use synod_log::bench::Percentiles;
 use synod_types::U256;
 use synod_types::address::address_of;
@@ -24,7 +25,6 @@ use super::load::network::{Network, check_not_interrupted};
 use super::load::payers::Terms;
 use super::{DiskSync, Figures, Micros, Scratch};
 use crate::choice::committee_ordering_parser;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 /// The timeout for one transfer to become final.

@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_api::client::Url;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::listing;
 use synod_ledger::bench::Token;
 use synod_network::ports::unused;
@@ -26,7 +27,6 @@ use synod_testnet::process::{peak_memory, resident_memory};
 use super::{Figures, Scratch};
 use crate::client::Node;
 use crate::client::locate::Located;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 const TIMEOUT: Duration = Duration::from_secs(600);

@@ -12,6 +12,7 @@ use serde_json::json;
 use synod_api::client::Url;
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::config::{CommitteeConfig, Span};
 use synod_types::genesis::Ordering;
 
@@ -21,7 +22,6 @@ use super::load::payers::{Payers, Terms};
 use super::load::step::{Step, StepResult, check_nodes_agree, fetch_tip_height};
 use super::{DiskSync, Figures, Micros, Scratch};
 use crate::choice::committee_ordering_parser;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 const SENDERS: u32 = 500;

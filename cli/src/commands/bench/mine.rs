@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_log::bench::Percentiles;
 use synod_miner::{Job, JobId, Kernel, Miner, NONCES, Settings, Share, measure};
 use synod_types::U256;
 
 use super::{Figures, Micros};
-use crate::failure::{Failure, Outcome};
 
 /// How long the miner hashes before each cancellation, when the benchmark measures how quickly mining stops.
 const BETWEEN_STOPS: Duration = Duration::from_millis(5);

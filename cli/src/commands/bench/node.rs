@@ -15,6 +15,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, SolveOutcome, TemplateView};
+use synod_client::failure::{Failure, Outcome};
 use synod_consensus_core::pow::Target;
 use synod_log::bench::Percentiles;
 use synod_miner::{Kernel, NONCES, Puzzle, measure};
@@ -27,7 +28,6 @@ use synod_types::{Address, B256, U256, UnixMillis};
 use super::{Figures, Micros, Scratch};
 use crate::client::Node;
 use crate::client::locate::Located;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 use synod_api::client::Url;
 

@@ -21,6 +21,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_log::bench::Percentiles;
 use synod_node::config::Config;
 use synod_node::rpc::ordered::OrderedView;
@@ -33,7 +34,6 @@ use super::load::network::check_not_interrupted;
 use super::load::step::{Cpu, own_cpu_time, sleep_until};
 use super::{DiskSync, Figures, Micros, Scratch};
 use crate::choice::committee_ordering_parser;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 use synod_api::client::Url;
 

@@ -17,6 +17,7 @@ use serde::Serialize;
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::config::Size;
 use synod_testnet::plan::MOST_NODES;
 use synod_types::TransactionId;
@@ -32,7 +33,6 @@ use super::load::step::{Step, StepResult};
 use super::load::storage_work;
 use super::{DiskSync, Figures, Scratch};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 /// The number of connections to each node.

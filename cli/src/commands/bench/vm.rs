@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::listing;
 use synod_vm::bench::{
     Program, cold_code, contract_programs, geometric_mean, measure, measure_interpreted, precompiles,
@@ -17,7 +18,6 @@ use synod_vm::bench::{
 };
 
 use super::Figures;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 /// The command that builds Synod with revm and runs the comparison.

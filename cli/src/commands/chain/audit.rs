@@ -10,6 +10,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::{Bytes, Height, Position, PublicKey, codec};
 
 use self::compare::{
@@ -17,7 +18,6 @@ use self::compare::{
 };
 use self::source::Source;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, escape_line};
 
 /// The maximum number of attempts, if nodes keep pruning the blocks that the audit reads.

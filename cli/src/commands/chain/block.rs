@@ -5,6 +5,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView};
+use synod_client::failure::Outcome;
 use synod_client::{Check, Checked};
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
@@ -13,7 +14,6 @@ use synod_types::{Position, U256};
 use super::status::block_age;
 use crate::client::checks::{CheckFlags, finality_or_not_checked, verification_note};
 use crate::context::{Context, Reading, has_committee};
-use crate::failure::Outcome;
 use crate::formats::describe_finality;
 
 /// The maximum number of transactions listed in the text output. The JSON output lists all of them.

@@ -5,11 +5,11 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{BlockReference, CertificateView};
+use synod_client::failure::Outcome;
 use synod_types::Height;
 
 use super::validators::safety_assumption;
 use crate::context::Context;
-use crate::failure::Outcome;
 
 /// Show the committee certificate that proves a block is final
 ///

@@ -18,15 +18,15 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{AccountView, BlockView, Cursor};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::{Address, B256, Height};
+use synod_wallet::payments::draft::Wei;
 
 use self::compared_node::{CompareError, ComparedNode};
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, row};
-use crate::wallet::draft::Wei;
 
 /// The maximum number of accounts that are compared between the two nodes.
 const ACCOUNTS_LOOKED_AT: usize = 1_000;

@@ -6,13 +6,13 @@ use std::fmt;
 use clap::Args;
 use serde::{Serialize, Serializer};
 use synod_api::types::{ContradictionView, DivergenceView, EvidenceView};
+use synod_client::failure::Outcome;
 use synod_consensus_core::committee::{Evidence as Statements, SignedStatement};
 use synod_consensus_core::statement::{Described, describe};
 use synod_consensus_core::views::evidence::STATEMENT_LIMIT;
 use synod_types::codec;
 
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::output::{count, escape_line};
 
 /// The maximum number of fields shown when two statements are compared. A view-change message can have

@@ -18,9 +18,9 @@ mod verify;
 mod watch;
 
 use clap::Subcommand;
+use synod_client::failure::Outcome;
 
 use crate::context::Context;
-use crate::failure::Outcome;
 
 /// The subcommands of `synod chain`.
 #[derive(Debug, Subcommand)]

@@ -9,10 +9,10 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{CommitteeView, MemberView, PeerView};
+use synod_client::failure::Outcome;
 
 use super::connections::{Connections, describe_clock_offset};
 use crate::context::{Context, RespondingNode, has_committee};
-use crate::failure::Outcome;
 use crate::members::connections::{disconnection_warnings, running_members};
 use crate::output::{count, escape_line};
 

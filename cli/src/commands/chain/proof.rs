@@ -8,12 +8,12 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::types::ProofView;
 use synod_client::check::proofs;
+use synod_client::failure::Outcome;
 use synod_client::proof_file::ProofFile;
 use synod_types::address::format_address;
 use synod_types::{BlockHash, Bytes, Height, TransactionId};
 
 use crate::context::{Context, Session};
-use crate::failure::Outcome;
 use crate::output::shell_quote;
 use crate::output_file::OutputKind;
 use crate::wallet::values::parse_id;

@@ -5,13 +5,13 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{BlockReference, RulesView};
+use synod_client::failure::Outcome;
 use synod_types::Height;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::rules::Role;
 
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::output::escape_line;
 use crate::rules::format_value;
 

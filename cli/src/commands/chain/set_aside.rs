@@ -9,12 +9,12 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_api::diagnosis::duration;
 use synod_api::types::ReorganisationView;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::driver::{FutureBlocks, NodeError, SetAsideError};
 use synod_node::home::HomeError;
 
 use super::stored::resolve_data_directory;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_quote};
 use crate::ownership::write_and_restore_owner;
 

@@ -6,15 +6,15 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::StatusView;
+use synod_client::failure::Outcome;
 use synod_types::amount::format_gwei;
 use synod_types::{U256, UnixMillis};
+use synod_wallet::home::network::Network;
 
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::formats::{ago, hash_rate};
 use crate::output::{count, escape_line, row};
 use crate::reachability;
-use crate::wallet::network::Network;
 
 /// Show the status of the node's chain, peers, mempool and miner
 #[derive(Debug, Args)]

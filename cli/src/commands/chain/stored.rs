@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::archive::{
     ArchiveCheck, Exported, Imported, Selection, archive_network, check_archive, export_chain, import_chain,
 };
@@ -16,7 +17,6 @@ use synod_node::inspect::{FolderCheck, check_folder};
 use synod_types::Height;
 
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, row, shell_quote};
 use crate::ownership::write_and_restore_owner;
 use crate::progress::Progress;

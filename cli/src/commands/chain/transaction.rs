@@ -10,21 +10,21 @@ use clap::Args;
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::{StatusView, TransactionStatus, TransactionStatusView};
+use synod_client::failure::{Failure, Outcome};
 use synod_client::{Check, Checked};
 use synod_types::TransactionId;
+use synod_wallet::home::network::Network;
+use synod_wallet::names::Names;
+use synod_wallet::names::directory::Directory;
+use synod_wallet::payments::alerts::replacement;
+use synod_wallet::payments::store::Store;
 
 use self::report::Reporter;
 use crate::client::Node;
 use crate::client::checks::CheckFlags;
 use crate::context::{Context, Reading, has_committee};
 use crate::decoder::Decoder;
-use crate::failure::{Failure, Outcome};
 use crate::formats::describe_finality;
-use crate::wallet::names::Names;
-use crate::wallet::names::directory::Directory;
-use crate::wallet::network::Network;
-use crate::wallet::payments::alerts::replacement;
-use crate::wallet::payments::store::Store;
 use crate::wallet::values::parse_id;
 
 /// Show a transaction, its state and its result

@@ -5,12 +5,12 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{CommitteeView, NoVote};
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
 use synod_types::committee::fault_model;
 use synod_types::genesis::Ordering;
 
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::output::{count, escape_line};
 
 /// Show the committee (validator set) that orders this network's transactions

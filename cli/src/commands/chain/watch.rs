@@ -26,6 +26,7 @@ use std::time::Duration;
 use clap::Args;
 use synod_api::codes;
 use synod_api::types::{BlockReference, Cursor, StatusView};
+use synod_client::failure::{Failure, Outcome};
 use synod_types::Height;
 
 use self::block::BlockReader;
@@ -39,7 +40,6 @@ use crate::client::checks::CheckFlags;
 use crate::client::{CallError, interrupt};
 use crate::closed_stdout::exit_when_stdout_closes;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The number of consecutive polls after which a failure or a lagging node is reported. Both are brief during a

@@ -5,14 +5,14 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
+use synod_wallet::contracts::artifact::Artifact;
+use synod_wallet::names::Name;
+use synod_wallet::names::book::Entry;
 
 use super::{ContractSession, load_abi};
 use crate::context::Context;
-use crate::contract::artifact::Artifact;
-use crate::failure::{Failure, Outcome};
-use crate::wallet::names::Name;
-use crate::wallet::names::book::Entry;
 
 /// Save a name and interface (ABI) for a deployed contract
 #[derive(Debug, Args)]

@@ -7,16 +7,16 @@ use serde::Serialize;
 use serde_json::Value;
 use synod_api::codes;
 use synod_api::types::{CallRequest, CallView, ConsoleOutput};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
+use synod_wallet::contracts::interface::format_functions;
+use synod_wallet::contracts::show;
 
 use super::{ContractSession, EncodedCall, ResolvedContract, Target, proxy};
 use crate::console;
 use crate::context::Context;
-use crate::contract::interface::format_functions;
-use crate::contract::show;
 use crate::decoder::Decoder;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::{no_code_failure, runs_code};
 
 /// Call a contract function without sending a transaction
@@ -92,7 +92,7 @@ impl CallCommand {
         if view.output.is_empty() {
             require_code(&found, &contracts)?;
         }
-        if asked.call.as_ref().is_some_and(crate::contract::interface::Call::changes_state) {
+        if asked.call.as_ref().is_some_and(synod_wallet::contracts::interface::Call::changes_state) {
             context
                 .output
                 .note("nothing was sent; this is the result that `synod contract send` would have now");

@@ -5,23 +5,23 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::Address;
 use synod_types::address::format_address;
+use synod_wallet::contracts::artifact::Artifact;
+use synod_wallet::contracts::interface::encode_creation;
+use synod_wallet::contracts::library::Library;
+use synod_wallet::names::book::{Book, Entry};
+use synod_wallet::names::{Account, Name};
+use synod_wallet::payments::payer::Payer;
+use synod_wallet::payments::record::Status;
 
 use super::ContractSession;
 use super::transact::{Effects, Transact, TransactOptions};
 use crate::context::Context;
-use crate::contract::artifact::Artifact;
-use crate::contract::interface::encode_creation;
-use crate::contract::library::Library;
-use crate::failure::{Failure, Outcome};
 use crate::output::escape_and_truncate;
 use crate::paying::payment::Paid;
 use crate::recipient::RecipientFlag;
-use crate::wallet::names::book::{Book, Entry};
-use crate::wallet::names::{Account, Name};
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::record::Status;
 
 /// Deploy a contract
 ///

@@ -11,15 +11,15 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, LogsRequest, StatusView};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::{Address, B256, Height};
+use synod_wallet::contracts::event::selectors;
 
 use super::{ContractSession, ResolvedContract, Target, proxy};
 use crate::client::{CallError, interrupt};
 use crate::closed_stdout::exit_when_stdout_closes;
 use crate::context::{Context, Session};
-use crate::contract::event::selectors;
 use crate::decoder::{Decoder, EventLine, UpgradeTracker};
-use crate::failure::{Exit, Failure, Outcome};
 
 /// The interval at which `--follow` polls the node for new events.
 const LOOK_EVERY: Duration = Duration::from_millis(500);

@@ -11,14 +11,14 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::catalogue::CatalogueEntry;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::write::Existing;
+use synod_wallet::contracts::build_folder::BuildFolder;
+use synod_wallet::contracts::catalogue_file;
+use synod_wallet::home::create_private_directory;
 
 use crate::context::Context;
-use crate::contract::build_folder::BuildFolder;
-use crate::contract::catalogue_file;
 use crate::decoder::own_catalogue;
-use crate::failure::{Failure, Outcome};
-use crate::home::create_private_directory;
 use crate::output::{count, escape_line, row};
 
 /// The maximum number of new contracts that are printed by name. `--json` lists all.

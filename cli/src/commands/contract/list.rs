@@ -4,12 +4,12 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
 
 use super::ContractSession;
 use crate::context::Context;
 use crate::decoder::own_catalogue;
-use crate::failure::Outcome;
 use crate::output::count;
 
 /// List the contracts saved in this wallet
@@ -35,7 +35,7 @@ struct Line {
 impl List {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::open(context)?;
-        let line = |entry: &crate::wallet::names::book::Entry| Line {
+        let line = |entry: &synod_wallet::names::book::Entry| Line {
             name: entry.name.to_string(),
             address: format_address(&entry.address),
             transaction: entry.transaction.clone(),

@@ -19,18 +19,18 @@ use clap::{Args, Subcommand};
 use synod_api::catalogue::{CodeLayer, ContractView};
 use synod_api::codes;
 use synod_api::types::BlockReference;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::{Address, Bytes, Height};
+use synod_wallet::contracts::artifact::Artifact;
+use synod_wallet::contracts::declaration::Declaration;
+use synod_wallet::contracts::interface::Call;
+use synod_wallet::names::Account;
+use synod_wallet::names::book::Book;
+use synod_wallet::names::directory::Directory;
 
 use crate::context::{Context, Session};
-use crate::contract::artifact::Artifact;
-use crate::contract::declaration::Declaration;
-use crate::contract::interface::Call;
 use crate::decoder::{Decoder, own_catalogue};
-use crate::failure::{Failure, Outcome};
 use crate::output::escape_line;
-use crate::wallet::names::Account;
-use crate::wallet::names::book::Book;
-use crate::wallet::names::directory::Directory;
 
 /// The subcommands of `synod contract`.
 #[derive(Debug, Subcommand)]

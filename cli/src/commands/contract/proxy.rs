@@ -3,11 +3,11 @@
 use alloy_json_abi::Function;
 use synod_api::codes;
 use synod_api::types::BlockReference;
+use synod_client::failure::Failure;
 
 use super::{ContractSession, ResolvedContract};
 use crate::context::Context;
 use crate::decoder::own_catalogue;
-use crate::failure::Failure;
 use crate::output::shell_quote;
 
 /// Extends the hint of a failure about an unknown function or event, if the contract may be such a proxy. Importing

@@ -5,11 +5,11 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
 
 use super::ContractSession;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::escape_and_quote;
 
 /// Remove a contract's name and ABI from this wallet; the contract stays on the chain

@@ -5,17 +5,17 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::Outcome;
 use synod_types::U256;
+use synod_wallet::contracts::interface::{Call, format_functions};
+use synod_wallet::names::Account;
+use synod_wallet::tokens::Token;
 
 use super::transact::{Effects, Transact, TransactOptions};
 use super::{ContractSession, Target};
 use crate::context::Context;
-use crate::contract::interface::{Call, format_functions};
-use crate::failure::Outcome;
 use crate::paying::payment::Paid;
 use crate::recipient::RecipientFlag;
-use crate::wallet::names::Account;
-use crate::wallet::tokens::Token;
 
 /// The signatures of the ERC-20 functions whose last argument is a token amount.
 const TOKEN_FUNCTIONS: [&str; 3] =

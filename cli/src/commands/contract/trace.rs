@@ -6,15 +6,15 @@ use alloy_json_abi::JsonAbi;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{CONSOLE_ADDRESS, TraceStep, TraceView, TracedCall};
+use synod_client::failure::Outcome;
 use synod_types::TransactionId;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
+use synod_wallet::contracts::reason::Reason;
 
 use super::{ContractSession, load_abi};
 use crate::context::Context;
-use crate::contract::reason::Reason;
 use crate::decoder::{Callee, CodeMatch, DecodedCall, Decoder, Emitter, EventLine};
-use crate::failure::Outcome;
 use crate::output::{count, escape_line};
 use crate::wallet::values::parse_id;
 

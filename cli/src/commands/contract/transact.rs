@@ -11,22 +11,22 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{CallRequest, ConsoleMessage, TransactionStatusView};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
+use synod_wallet::contracts::reason::Reason;
+use synod_wallet::names::{Account, Signer};
+use synod_wallet::payments::draft::format_syn_and_wei;
 
 use super::ContractSession;
 use crate::console;
 use crate::context::Context;
-use crate::contract::reason::Reason;
 use crate::decoder::{Callee, Emitter, EventLine};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::escape_line;
 use crate::paying::dry_run::DryRun;
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
 use crate::recipient::RecipientFlag;
-use crate::wallet::draft::format_syn_and_wei;
-use crate::wallet::names::{Account, Signer};
 
 /// The flags shared by `contract send` and `contract deploy`.
 #[derive(Debug, Args)]

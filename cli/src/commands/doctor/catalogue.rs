@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use synod_api::diagnosis::{Answer, Witness};
+use synod_wallet::contracts::catalogue_file;
 
 use crate::client::Node;
 use crate::context::{Context, RespondingNode};
-use crate::contract::catalogue_file;
 
 /// The timeout for a node's response. The request makes the node read the file if it has changed.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -6,12 +6,12 @@ use std::time::Duration;
 use synod_api::codes;
 use synod_api::diagnosis::{self, Answer, CommitteeFacts, Witness};
 use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, NoVote, StatusView};
+use synod_client::failure::{Failure, Outcome};
 use synod_types::committee::{Quorums, fault_model};
 use synod_types::genesis::Ordering;
 
 use super::{HealthyReport, check_synced_and_ready, concern_failure, data_directories, now_seconds};
 use crate::context::{Context, RespondingNode};
-use crate::failure::{Failure, Outcome};
 use crate::members::connections::lasting_disconnection_warnings;
 use crate::output::{escape_line, shell_quote};
 

@@ -4,11 +4,11 @@
 use synod_api::codes;
 use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, duration, terminal_warnings};
 use synod_api::types::{BlockReference, Concern, MiningView, StatusView};
+use synod_client::failure::{Failure, Outcome};
 use synod_types::{Height, U256};
 
 use super::{HealthyReport, check_synced_and_ready, diagnosis_failure};
 use crate::context::RespondingNode;
-use crate::failure::{Failure, Outcome};
 use crate::notices::{describe_dropped_payment, dropped_payments};
 use crate::output::count;
 use crate::reachability::{ASK_FOR_BLOCKS, left_behind_warning};

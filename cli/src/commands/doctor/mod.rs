@@ -27,11 +27,11 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_api::diagnosis::{Answer, HASH_SPLIT, Witness, not_listed, of_network, of_wall_clock};
 use synod_api::types::{Concern, StatusView};
+use synod_client::failure::{Exit, Failure, Outcome};
 
 use self::final_blocks::FinalBlocks;
 use self::survey::Survey;
 use crate::context::{Context, RespondingNode, has_committee};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::notices::insert_local_data_directory;
 use crate::output::escape_line;

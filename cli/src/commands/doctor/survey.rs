@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use synod_api::codes;
 use synod_api::diagnosis::{Answer, Witness, of_network};
 use synod_api::types::StatusView;
+use synod_client::failure::Outcome;
 
 use super::now_seconds;
 use crate::client::locate::{Located, read_testnet_endpoints};
 use crate::client::{CallError, Node};
 use crate::context::{Context, RespondingNode};
-use crate::failure::Outcome;
 
 /// The timeout for a node's status request. Without it, `synod doctor` would hang on a suspended node, which
 /// accepts connections but never responds.

@@ -9,15 +9,15 @@ use std::str::FromStr;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_consensus_core::fast_paxos;
 use synod_types::PublicKey;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
+use synod_wallet::names::{Name, NameError};
 
 use crate::choice::ordering_parser;
-use crate::failure::{Failure, Outcome};
 use crate::members::{parse_key, too_many_members_problem};
-use crate::wallet::names::{Name, NameError};
 
 /// The `synod init` flags that select the consensus protocol and the first committee.
 #[derive(Debug, Args)]

@@ -2,11 +2,11 @@
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::rules::{Consortium, NodeId, Role, Setting, Settings, Who};
 use synod_types::{ForkName, Genesis};
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::rules::{parse_node_name, parse_peer, parse_setting_value};
 use crate::settings::resolve_recipient;

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::genesis::{CREATE2_DEPLOYER, Contract};
 use synod_types::rules::{Setting, Settings};
 use synod_types::{Address, ForkName, Genesis};
 
 use crate::choice::fork_parser;
-use crate::failure::{Failure, Outcome};
 use crate::rules::parse_setting_value;
 
 /// The `synod init` flags that configure the EVM.

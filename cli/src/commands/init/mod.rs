@@ -25,12 +25,14 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_network::{Endpoint, Invitation};
 use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
 use synod_types::rules::Consortium;
 use synod_types::{Address, B256, ForkName, Genesis, U256};
+use synod_wallet::payments::draft::Wei;
 
 use self::committee::CommitteeOptions;
 use self::consortium::RuleOptions;
@@ -38,7 +40,6 @@ use self::machine::MachineOptions;
 use self::network::NetworkOptions;
 use crate::client::local_node::{self, LocalNode};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::{count, escape_line, shell_quote};
 use crate::ownership::write_and_restore_owner;
 use crate::review::{AccountKind, Review, check_native_payer};
@@ -47,7 +48,6 @@ use crate::setup::checks::{read_genesis_to_join, reject_mining_flags_on_committe
 use crate::setup::nodes::{MadeNode, NodeAddress, Nodes};
 use crate::setup::state::StateFile;
 use crate::setup::{allow_command, invitation};
-use crate::wallet::draft::Wei;
 use crate::wallet::password::PasswordSource;
 
 /// Create a production network, or a node that joins one

@@ -13,18 +13,18 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::Args;
 use synod_api::codes;
 use synod_api::diagnosis::duration;
+use synod_client::failure::{Failure, Outcome};
 use synod_consensus_core::pow::Target;
 use synod_miner::{Kernel, measure};
 use synod_types::amount::parse_amount;
 use synod_types::genesis::{CHAIN_ID_LIMIT, Fees, Genesis, Limits, Member, Ordering, ProofOfWork};
 use synod_types::{B256, ForkName, U256, UnixMillis};
+use synod_wallet::keys::keystore::random;
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::formats::hash_rate;
 use crate::setup::allocation::Allocation;
 use crate::setup::checks::reject_mining_flags_on_committee;
-use crate::wallet::keystore::random;
 
 /// The duration of the hash rate benchmark that determines the initial difficulty.
 const CALIBRATION: Duration = Duration::from_millis(500);
@@ -54,7 +54,7 @@ pub(super) struct NetworkOptions {
     pub(super) alloc_file: Option<PathBuf>,
     /// Decimal separator in the --alloc-file table, if it cannot be detected from the amounts
     #[arg(long, value_parser = crate::wallet::values::decimal_mark_parser(), ignore_case = true, value_name = "MARK", requires = "alloc_file")]
-    decimal: Option<crate::table::Mark>,
+    decimal: Option<synod_wallet::tables::Mark>,
     /// Target interval between blocks, in seconds [default: 30]
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::whole_seconds_parser::<u32>(1..=86_400))]
     spacing: Option<u32>,

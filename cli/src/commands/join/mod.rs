@@ -17,24 +17,24 @@ use std::sync::mpsc::sync_channel;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_network::{Endpoint, Invitation, listen};
 use synod_node::config::{Config, save_peers};
 use synod_node::driver::NodeError;
 use synod_node::home::{self, GENESIS_FILE, HomeError};
 use synod_types::Genesis;
+use synod_wallet::home::network::{Network, Pin};
+use synod_wallet::keys::keystore::random_secret;
 
 use self::report::Joined;
 use crate::client::local_address::local_url;
 use crate::client::local_node;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::node_start;
 use crate::ownership::write_and_restore_owner;
 use crate::settings::SettingsOptions;
 use crate::setup::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
 use crate::setup::{checks, invitation};
-use crate::wallet::keystore::random_secret;
-use crate::wallet::network::{Network, Pin};
 use crate::wallet::password::{Password, PasswordSource};
 
 /// The number of consecutive ports to try when looking for a free port, starting at the default.

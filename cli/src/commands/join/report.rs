@@ -14,6 +14,7 @@ use synod_node::config::Config;
 use synod_types::address::format_address;
 use synod_types::genesis::Ordering;
 use synod_types::{Address, B256, Genesis, Height};
+use synod_wallet::payments::draft::Wei;
 use synod_wallet::text::progress_bar;
 
 use crate::client::Node;
@@ -23,7 +24,6 @@ use crate::notices::{Notice, Notices, insert_data_directory};
 use crate::output::{Output, count, shell_quote};
 use crate::reachability::{ASK_FOR_BLOCKS, left_behind_warning, lowest_peer_height};
 use crate::setup::{allow_command, nodes::CONFIG_FILE};
-use crate::wallet::draft::Wei;
 
 /// The number of genesis balances listed in the network summary.
 const BALANCES: usize = 3;

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use synod_api::codes;
 use synod_api::types::{BlockReference, BlockView, ErrorCode, StatusView, TemplateView};
+use synod_client::failure::{Exit, Failure};
 use synod_miner::Report;
 use synod_types::{Address, B256, Height, U256};
 
 use crate::client::{CallError, Node};
-use crate::failure::{Exit, Failure};
 use crate::mining::earnings::Earnings;
 
 /// The delay before retrying after every node has failed to provide a block template.

@@ -8,21 +8,21 @@ use std::time::{Duration, Instant};
 use synod_api::codes;
 use synod_api::diagnosis::of_starved_miner;
 use synod_api::types::{Concern, ErrorCode, SolveOutcome, StatusView, TemplateView};
+use synod_client::failure::{Failure, Outcome};
 use synod_consensus_core::pow::Target;
 use synod_miner::{HashRate, JobId, Miner, Report, Snapshot, Solution, StarvationMeter};
 use synod_types::address::format_address;
 use synod_types::{Address, U256, UnixMillis};
+use synod_wallet::payments::draft::Wei;
 
 use super::follow::Event;
 use super::report::{self, Found, Mined, MiningProgress, NodeChanged, Stale};
 use crate::client::{CallError, Node, interrupt, is_transient};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::mining::earnings::Earnings;
 use crate::mining::job::{self, EXTRA_NONCES};
 use crate::notices::{Notices, insert_local_data_directory};
 use crate::progress::Progress;
-use crate::wallet::draft::Wei;
 
 /// The interval between updates of the displayed hash rate.
 const TICK: Duration = Duration::from_millis(500);

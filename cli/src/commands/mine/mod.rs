@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_miner::{Kernel, Miner, Settings, Share};
 use synod_node::config::{MINING_PRIORITY_VARIABLE, MiningPriority};
 use synod_types::B256;
@@ -28,7 +29,6 @@ use self::main_loop::MiningLoop;
 use self::report::Started;
 use crate::client::{Node, interrupt};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::mining::earnings::Earnings;
 use crate::recipient::RecipientFlag;
 use crate::testnet_errors::reset_hint;

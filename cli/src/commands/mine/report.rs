@@ -4,13 +4,13 @@
 use std::fmt::{self, Display, Formatter};
 
 use serde::Serialize;
+use synod_wallet::payments::draft::Wei;
 
 use crate::context::Context;
 use crate::formats::hash_rate;
 use crate::mining::earnings::Earnings;
 use crate::output::{count, escape_line};
 use crate::progress::Progress;
-use crate::wallet::draft::Wei;
 
 /// Prints an event, either as one line of JSON or as text above the progress line.
 pub(super) fn print_event<T: Serialize + Display>(context: &Context, progress: Option<&Progress>, event: &T) {

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::config::Config;
 use synod_node::driver::{
     DirectoryIdentity, confirm_journal_identity, has_vote_journal, unconfirmed_journal_identity,
@@ -15,7 +16,6 @@ use synod_node::driver::{
 use synod_node::home;
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::node_start::failure;
 use crate::output::shell_quote;
 use crate::ownership::write_and_restore_owner;

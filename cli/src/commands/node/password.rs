@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::{KeyFile, KeyFileError};
 use synod_files::password::Password;
 use synod_files::write::{Existing, sync_folder, write_private};
@@ -19,13 +20,12 @@ use synod_files::{listing, read};
 use synod_node::home;
 use synod_node::identity::{self, KeyPaths};
 use synod_types::SecretKey;
+use synod_wallet::keys::keystore::seal;
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::ownership::copy_owner;
 use crate::setup::lost_key::wrong_password_hint;
-use crate::wallet::keystore::seal;
 use crate::wallet::password::PasswordChange;
 
 /// The maximum size of a key file, in bytes. Real key files are far smaller.

@@ -4,11 +4,11 @@ use std::path::Path;
 
 use rustix::fs::{Access, access};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::config::Config;
 use synod_node::home::GENESIS_FILE;
 use synod_node::identity::KeyPaths;
 
-use crate::failure::{Failure, Outcome};
 use crate::output_file::is_key_or_archive;
 
 /// Fails if `--log-file` names a key, an archive, or a file that the node reads. Log lines would ruin such a file, and

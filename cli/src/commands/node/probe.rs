@@ -13,6 +13,7 @@ use std::path::Path;
 use clap::ValueEnum;
 use synod_api::client::{Credentials, RequestTimeout, Url, http};
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::config::Config;
 use synod_node::home;
 use synod_node::web::{INSTANCE_HEADER, Probe, WITHHELD_REASON};
@@ -20,7 +21,6 @@ use synod_testnet::process::ANSWER;
 
 use crate::client::local_address::{local_url, reachable_address};
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::escape_line;
 
 /// The values of `--probe`.

@@ -12,6 +12,7 @@ use serde::Serialize;
 use synod_api::client::{HttpError, RequestTimeout, Url, encode_request, http};
 use synod_api::codes;
 use synod_api::token::PREFIX;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{FileError, read_text};
 use synod_files::write::{Existing, replace_shared_with, write_private};
 use synod_node::config::Config;
@@ -20,7 +21,6 @@ use synod_node::rpc::tokens::{self, DefaultTokensFile, TokensFile};
 
 use crate::client::local_address::{local_url, reachable_address};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::shell_quote;
 use crate::ownership::copy_owner;
 

@@ -6,13 +6,13 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_consensus_core::Random;
 use synod_sim::choices::Choices;
 use synod_sim::generals::{Army, COMMANDER, General, Message, Order, oral, signed};
 
 use super::violation_failure;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// The maximum number of messages that `synod sim generals` prints. Arguments that would lead to more
 /// messages are rejected.

@@ -6,12 +6,12 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_sim::Timing;
 use synod_sim::committee::models::{Cell, ENTRIES, Found, Verdict, cells};
 
 use super::{SeedReport, violation_failure};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::count;
 
 /// Show which protocols are safe and live, by timing assumption and number of faulty members

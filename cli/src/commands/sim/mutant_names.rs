@@ -2,10 +2,10 @@
 //! that the rule is not needed.
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_sim::HAS_MUTANTS;
 
 use super::no_mutants_failure;
-use crate::failure::{Failure, Outcome};
 use crate::output::escape_and_truncate;
 
 /// The names in all `mutant!` calls, one per line. A test in `cli/tests/it/sim/mutants.rs` generates the file.

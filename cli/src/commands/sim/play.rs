@@ -12,12 +12,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_sim::scene::{PUZZLES, Puzzle, SCENES};
 
 use self::catalogue::{Catalogue, parse_puzzle};
 use super::show::{Script, read_script_file};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::escape_and_truncate;
 
 /// Attack the real consensus code by hand in a browser, and solve puzzles

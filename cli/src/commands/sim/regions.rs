@@ -6,13 +6,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_sim::Subject;
 use synod_sim::committee::regions::{Load, Measured, REGIONS, measure};
 
 use super::violation_failure;
 use crate::chart::{self, ChartLabels};
 use crate::context::Context;
-use crate::failure::Outcome;
 
 /// The protocols in which every validator can propose. Their speed depends on how often concurrent payments
 /// conflict, so they are measured at several conflict rates.

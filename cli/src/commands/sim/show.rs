@@ -11,13 +11,13 @@ use std::path::Path;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read;
 use synod_sim::scene::{self, PUZZLES, Refusal, SCENES, Story};
 
 pub(super) use self::pictures::Pictures;
 use super::{mutant_names, violation_failure, with_mutant};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::escape_and_truncate;
 
 /// The maximum size, in bytes, of a scene, a puzzle or a solution.

@@ -5,6 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_sim::mutants::{MUTANTS, Mutant, MutantOutcome, hunt};
 use synod_sim::{Options, Subject, committee};
 use synod_testnet::simulation::mutants as whole_nodes;
@@ -12,7 +13,6 @@ use synod_testnet::simulation::mutants as whole_nodes;
 use super::cpu_clock::Clock;
 use super::{simulate, violation_failure};
 use crate::context::Context;
-use crate::failure::Outcome;
 
 /// The CPU time within which the simulator must detect each mutant (deliberately injected bug). It is 1% of
 /// the 30 CPU-minutes that a regular search for bugs takes.

@@ -11,26 +11,26 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{AccountView, StatusView, TransactionStatus};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 use synod_types::U256;
 use synod_types::address::address_of;
 use synod_types::amount::SYN;
 use synod_types::test_accounts::{DEV_ACCOUNTS, dev_key};
+use synod_wallet::home::locks;
+use synod_wallet::payments::draft::Unsigned;
+use synod_wallet::payments::engine::Signed;
+use synod_wallet::payments::record::Call;
+use synod_wallet::payments::signing;
+use synod_wallet::payments::store::Store;
+use synod_wallet::text::progress_bar;
 
 use super::payer::select_dev_account;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::mining::on_demand;
 use crate::output::{count, escape_line};
-use crate::wallet::draft::Unsigned;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
-use crate::wallet::locks;
-use crate::wallet::payments::engine::Signed;
-use crate::wallet::payments::record::Call;
-use crate::wallet::payments::signing;
-use crate::wallet::payments::store::Store;
-use crate::wallet::text::progress_bar;
 
 /// The maximum number of blocks that one command may request.
 const MOST: u64 = 100_000;

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use rustix::process::{WaitOptions, wait};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 
@@ -14,7 +15,6 @@ use super::watchdog::Watchdog;
 use super::{logs, to_failure};
 use crate::client::interrupt;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// How long `synod testnet up --foreground` keeps running after all nodes have stopped. The delay lets the
 /// command survive a restart or reset of the network.

@@ -6,22 +6,22 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::CallRequest;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::amount::{SYN, parse_amount};
 use synod_types::test_accounts::{DEV_ACCOUNTS, dev_accounts};
 use synod_types::{Bytes, U256};
+use synod_wallet::names::Account;
+use synod_wallet::names::book::Book;
+use synod_wallet::payments::draft::Wei;
+use synod_wallet::payments::record::{Call, Reporting};
+use synod_wallet::payments::store::Store;
 
 use super::payer::select_dev_account;
 use crate::context::{Context, Session};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::{DryRun, runs_code};
 use crate::paying::intent::{Intent, SendOptions};
 use crate::paying::payment::{Paid, Payment, WaitOptions};
-use crate::wallet::draft::Wei;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
-use crate::wallet::names::Account;
-use crate::wallet::names::book::Book;
-use crate::wallet::payments::record::{Call, Reporting};
-use crate::wallet::payments::store::Store;
 
 /// Send test coins to an account
 ///

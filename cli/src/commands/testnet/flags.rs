@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use synod_api::codes;
 use synod_api::shell::shell_quote;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::config::{CommitteeConfig, Span};
 use synod_testnet::folder::Endpoints;
 use synod_testnet::plan::{ImportedAccounts, Options};
@@ -13,13 +14,12 @@ use synod_types::ForkName;
 use synod_types::committee::{Quorums, fault_model, usual_members};
 use synod_types::genesis::{CHAIN_ID_LIMIT, DEFAULT_CODE_BYTES, Ordering};
 use synod_types::rules::Consortium;
+use synod_wallet::tables::Mark;
 
 use crate::choice::{fork_parser, ordering_parser};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::rules::parse_code_bytes;
 use crate::setup::allocation::Allocation;
-use crate::table::Mark;
 use crate::testnet_errors::reset_hint;
 use crate::wallet::values::decimal_mark_parser;
 

@@ -4,13 +4,13 @@ use std::io::Write;
 use std::path::Path;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::gateway;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 use synod_testnet::plan::Options;
 
 use super::to_failure;
-use crate::failure::{Failure, Outcome};
 
 /// Rejects what conflicts with test controls. Either side may be an option that the network already has.
 pub(super) fn check_options(testnet: &Testnet, options: &Options) -> Outcome<()> {

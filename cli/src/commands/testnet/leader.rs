@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
@@ -13,7 +14,6 @@ use super::nodes::{TIMEOUT, query_all_statuses};
 use super::to_failure;
 use crate::client::CallError;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// The word that stands for the current leader wherever a command takes a node.
 pub(super) const LEADER: &str = "leader";

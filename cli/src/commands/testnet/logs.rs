@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::Testnet;
 use synod_testnet::process::{last_lines, log_file};
@@ -21,7 +22,6 @@ use super::to_failure;
 use crate::client::interrupt;
 use crate::closed_stdout;
 use crate::context::Context;
-use crate::failure::Outcome;
 
 /// How often to check the files for new lines.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(100);

@@ -43,12 +43,12 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use synod_api::client::Url;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 
 use crate::client::CallError;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::testnet_errors::to_failure;
 
 /// Run a local network of real nodes

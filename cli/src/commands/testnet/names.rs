@@ -9,10 +9,10 @@ use synod_files::write::{Existing, write_private};
 use synod_node::web::NAMES_FILE;
 use synod_testnet::folder::read_endpoints;
 use synod_types::address::format_address;
+use synod_wallet::home::network::Network;
+use synod_wallet::names::book::Book;
 
 use crate::context::Context;
-use crate::wallet::names::book::Book;
-use crate::wallet::network::Network;
 
 /// Updates `testnet/names.json` if the home directory has a test network. Errors are ignored, because the
 /// explorer also works without names.

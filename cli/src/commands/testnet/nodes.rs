@@ -7,6 +7,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::home::is_locked;
 use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::{NodeStatus, Testnet};
@@ -20,7 +21,6 @@ use crate::client::locate::Located;
 use crate::client::{CallError, Node};
 use crate::committee::amend::add_local_node_to_allowlist;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::{count, escape_line};
 
 /// How long a `synod testnet` command waits for a node to respond to a status request. The timeout is

@@ -2,11 +2,11 @@
 
 use synod_api::codes;
 use synod_api::types::AccountView;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::rules::Who;
 use synod_types::test_accounts::dev_accounts;
 
 use crate::context::Session;
-use crate::failure::{Exit, Failure, Outcome};
 
 /// Selects a funded test account (`dev0` to `dev9`) to pay from, and returns its number. The candidates in
 /// `numbers` are tried in order, until one satisfies `fits` and is permitted by the chain's rules to send.

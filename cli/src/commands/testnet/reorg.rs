@@ -12,6 +12,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView, StatusView, TransactionStatus, text};
+use synod_client::failure::{Failure, Outcome};
 use synod_node::rival::RivalBranch;
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::Endpoint;
@@ -19,15 +20,14 @@ use synod_testnet::network::Testnet;
 use synod_testnet::process;
 use synod_testnet::rival::RivalNode;
 use synod_types::{B256, BlockHash, Height, TransactionId, UnixMillis};
+use synod_wallet::text::progress_bar;
 
 use super::nodes::{self, query_all_statuses, rpc_location};
 use crate::client::{Node, interrupt};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::mining::on_demand;
 use crate::output::{count, row};
 use crate::testnet_errors::{reset_hint, to_failure};
-use crate::wallet::text::progress_bar;
 
 /// The maximum depth. Nodes can report the events of this many blocks as removed.
 const MAX_DEPTH: u64 = 1_000;

@@ -6,6 +6,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_network::listen;
 use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::network::Testnet;
@@ -14,7 +15,6 @@ use synod_testnet::{gateway_process, ports, process};
 
 use super::flags::Flags;
 use super::to_failure;
-use crate::failure::{Failure, Outcome};
 
 /// A port flag whose port the network does not use.
 pub(super) struct Mismatch {

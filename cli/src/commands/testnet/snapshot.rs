@@ -7,11 +7,15 @@ use std::sync::atomic::Ordering;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::read_endpoints;
 use synod_testnet::network::Testnet;
 use synod_testnet::snapshots::{Scope, Snapshot as Saved};
 use synod_types::UnixMillis;
+use synod_wallet::home::network::{Network, proven_folder};
+use synod_wallet::names::book::Book;
+use synod_wallet::payments::store::Store;
 
 use super::fault::run_and_report_ended_faults;
 use super::nodes::Done;
@@ -19,12 +23,8 @@ use super::to_failure;
 use super::up::report_moved_ports;
 use crate::client::interrupt;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::formats::ago;
 use crate::output::count;
-use crate::wallet::names::book::Book;
-use crate::wallet::network::{Network, proven_folder};
-use crate::wallet::payments::store::Store;
 
 /// Save a snapshot of all nodes, or list the snapshots
 ///

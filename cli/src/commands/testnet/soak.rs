@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_testnet::network::Testnet;
 use synod_testnet::soak::{CommitteeReport, SoakOptions, SoakReport, soak};
 
 use super::to_failure;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
 /// Kill nodes under load, and check that nothing is lost

@@ -7,15 +7,15 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::network::Testnet;
 use synod_testnet::process::{TIMEOUT, running_pid};
 use synod_types::UnixMillis;
+use synod_wallet::text::date;
 
 use super::nodes::responding_statuses;
 use super::to_failure;
 use crate::context::Context;
-use crate::date;
-use crate::failure::{Failure, Outcome};
 
 /// Move the time of all nodes forward, or show it
 ///

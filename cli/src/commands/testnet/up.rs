@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_miner::{Kernel, measure};
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoints, Folder};
@@ -14,6 +15,7 @@ use synod_testnet::plan::{Options, Plan};
 use synod_testnet::ports::Moved;
 use synod_testnet::process::{LISTEN_VARIABLES, NODE_VARIABLES};
 use synod_types::genesis::DEFAULT_CODE_BYTES;
+use synod_wallet::home::network::Pin;
 
 use super::container::ContainerFlags;
 use super::flags::Flags;
@@ -23,10 +25,8 @@ use super::summary::{Ready, Renewed};
 use super::to_failure;
 use crate::client::local_node::switch_network_command;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::testnet_errors::reset_hint;
-use crate::wallet::network::Pin;
 
 /// The duration of the hash rate measurement that determines a new network's initial difficulty.
 const CALIBRATION: Duration = Duration::from_millis(200);

@@ -10,10 +10,10 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::network::Testnet;
 
 use super::to_failure;
-use crate::failure::{Failure, Outcome};
 
 /// The command's handle to its watchdog process. Dropping the handle stops the network.
 pub(super) struct Watchdog {

@@ -3,6 +3,7 @@
 
 use clap::{Args, Subcommand};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::U256;
 use synod_types::amount::parse_amount;
 use synod_types::rules::{NodeId, Role, Setting};
@@ -10,7 +11,6 @@ use synod_types::rules::{NodeId, Role, Setting};
 use crate::committee::amend::Request;
 use crate::committee::options::ChangeOptions;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::paying::intent::Reference;
 use crate::recipient::RecipientFlag;
 use crate::rules::{RULES, parse_node_name, parse_peer, parse_setting};

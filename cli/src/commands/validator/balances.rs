@@ -11,20 +11,20 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, write_public};
 use synod_node::inspect::{BalancesError, CertifiedBalances, certified_balances};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::test_accounts::is_public;
 use synod_types::{Address, B256, Height, U256};
+use synod_wallet::payments::draft::Wei;
 
 use crate::committee::change::folder_of_node;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_quote};
 use crate::ownership::write_and_restore_owner;
 use crate::settings::resolve_recipient;
-use crate::wallet::draft::Wei;
 
 /// The hint shown when the account balances cannot be read from the directory that the user named.
 const FOLDER: &str = "pass the data directory of a stopped member or follower; `synod testnet stop NODE` stops a \

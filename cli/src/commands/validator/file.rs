@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use synod_client::failure::{Exit, Outcome};
 use synod_types::codec;
 use synod_types::hash::sha256;
 
@@ -11,7 +12,6 @@ use crate::committee::file::{describe_difference, parse, read, write};
 use crate::committee::ready::{self, Force};
 use crate::committee::submission::SubmissionOptions;
 use crate::context::Context;
-use crate::failure::{Exit, Outcome};
 
 /// Add a member's approval to a committee change file
 #[derive(Debug, Args)]

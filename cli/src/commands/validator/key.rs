@@ -9,10 +9,10 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::PublicKey;
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::shell_quote;
 use crate::ownership::write_and_restore_owner;
 use crate::setup::keys::{KEY_FILES, NodeKeys};

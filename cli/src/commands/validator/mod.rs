@@ -23,6 +23,7 @@ mod replace;
 mod state;
 
 use clap::{Args, Subcommand};
+use synod_client::failure::Outcome;
 use synod_types::PublicKey;
 
 use self::rejoin::Rejoin;
@@ -31,7 +32,6 @@ use crate::committee::leaving::LeavingNodes;
 use crate::committee::options::ChangeOptions;
 use crate::committee::ready;
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::members::parse_key;
 
 /// Change the committee's members, keys and consensus protocol, and the chain's rules and allowlists

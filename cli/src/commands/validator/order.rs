@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::committee::Member;
 use synod_types::genesis::Ordering;
 
@@ -14,7 +15,6 @@ use crate::committee::leaving::LeavingNodes;
 use crate::committee::options::ChangeOptions;
 use crate::committee::ready;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::members::parse_key;
 use crate::output::escape_line;
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::driver::{RejoinError, is_lying, prepare_rejoin};
 use synod_node::identity::KeyPaths;
 use synod_node::lean_genesis;
@@ -12,7 +13,6 @@ use synod_node::lean_genesis;
 use crate::committee::change::{self, CurrentCommittee};
 use crate::committee::options::ChangeOptions;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{escape_line, shell_quote};
 use crate::ownership::write_and_restore_owner;
 

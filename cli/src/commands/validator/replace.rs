@@ -10,23 +10,23 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, write_private};
 use synod_node::config::Config;
 use synod_node::driver::{create_journal_for_new_key, has_vote_journal, note_next_key};
 use synod_node::home::read_genesis;
 use synod_node::identity::{self, KeyPaths};
 use synod_types::{Epoch, PublicKey, SecretKey};
+use synod_wallet::keys::keystore::{random_secret, seal};
 
 use crate::committee::change::{self, CurrentCommittee};
 use crate::committee::leaving::LeavingNodes;
 use crate::committee::options::ChangeOptions;
 use crate::committee::ready;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::members::parse_key;
 use crate::output::{escape_line, shell_quote};
 use crate::ownership::write_and_restore_owner;
-use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::PasswordSource;
 
 /// Replace a member's lost or leaked key

@@ -7,18 +7,18 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, write_public};
 use synod_node::inspect::certified_state;
 use synod_types::amount::format_syn;
 use synod_types::{B256, Height};
+use synod_wallet::payments::draft::Wei;
 
 use super::balances::{resolve_data_directory, unreadable_state_failure};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_quote};
 use crate::ownership::write_and_restore_owner;
 use crate::setup::state::StateFile;
-use crate::wallet::draft::Wei;
 
 /// Export the complete latest state and rules, to start a new network with them
 ///

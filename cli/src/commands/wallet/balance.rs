@@ -5,23 +5,23 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{AccountView, BlockReference};
+use synod_client::failure::{Failure, Outcome};
 use synod_client::{Check, Checked};
 use synod_types::U256;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
+use synod_wallet::home::network::Network;
+use synod_wallet::keys::keystore::Sorted;
+use synod_wallet::names::Account;
+use synod_wallet::payments::draft::Wei;
+use synod_wallet::session::maturity::Maturity;
+use synod_wallet::tokens::{Holdings, Token, TokenAmount};
 
 use crate::amount::decimal;
 use crate::client::checks::{CheckFlags, verification_note};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::count;
-use crate::wallet::draft::Wei;
-use crate::wallet::keystore::Sorted;
-use crate::wallet::maturity::Maturity;
-use crate::wallet::names::Account;
-use crate::wallet::network::Network;
-use crate::wallet::tokens::{Holdings, Token, TokenAmount};
 
 /// The maximum number of token addresses listed under an account's balance, for tokens that the user has not
 /// saved under a name.

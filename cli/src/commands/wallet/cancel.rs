@@ -9,8 +9,14 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::TransactionId;
 use synod_types::address::format_address;
+use synod_wallet::payments::engine::{Settings, filler_recipient};
+use synod_wallet::payments::list::runs::parse_name;
+use synod_wallet::payments::payer::Payer;
+use synod_wallet::payments::record::{PaymentRef, is_same_name};
+use synod_wallet::payments::store::Store;
 
 use super::payment_id::PaymentId;
 use super::payments::Row;
@@ -19,17 +25,11 @@ use super::runs::payer_of_run;
 use super::source::Source;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
-use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::count;
 use crate::paying::hints::{LIST_UNRESOLVED, Rerun, failure_with_hint};
 use crate::paying::payment::{Payment, unlock_key};
 use crate::wallet::fees::{TRANSFER_GAS, fetch_suggested_fees, random_salt};
-use crate::wallet::list::runs::parse_name;
-use crate::wallet::payments::engine::{Settings, filler_recipient};
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::record::{PaymentRef, is_same_name};
-use crate::wallet::payments::store::Store;
 
 /// Cancel a payment, or the unpaid rows of a run
 ///

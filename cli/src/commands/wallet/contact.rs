@@ -6,17 +6,16 @@ use std::fmt;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::Address;
 use synod_types::address::format_address;
+use synod_wallet::names::labels::Labels;
+use synod_wallet::names::{Account, Name, Names, contacts, trim_pasted};
+use synod_wallet::text::suggest;
 
 use super::new::parse_unused_name;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::{escape_and_quote, escape_line};
-use crate::suggest;
-use crate::wallet::contacts;
-use crate::wallet::labels::Labels;
-use crate::wallet::names::{Account, Name, Names, trim_pasted};
 
 /// Manage names for other people's addresses
 ///

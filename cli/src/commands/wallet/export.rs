@@ -5,11 +5,11 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
+use synod_wallet::names::{Names, Signer};
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
-use crate::wallet::names::{Names, Signer};
 use crate::wallet::password::PasswordSource;
 
 /// Print an account's secret seed or encrypted key file

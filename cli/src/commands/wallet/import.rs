@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 use synod_files::read;
 use synod_types::address::format_address;
+use synod_wallet::keys::mnemonic::Kind;
 use zeroize::Zeroizing;
 
 use super::new::{set_label, validate_new_account};
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::mnemonic::Kind;
 use crate::wallet::password::PasswordSource;
 use crate::wallet::secret::{Choice, Secret, keystore_failure, parse_secret, prompt_if_incomplete};
 use crate::wallet::terminal::{DiscardInputGuard, NoEchoTerminal, Typed, is_terminal};

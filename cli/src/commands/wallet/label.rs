@@ -4,13 +4,13 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
+use synod_wallet::names::labels::Labels;
+use synod_wallet::names::{Account, Names};
 
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::output::escape_line;
-use crate::wallet::labels::Labels;
-use crate::wallet::names::{Account, Names};
 
 /// Set the label of an account or any address; an empty label removes it
 #[derive(Debug, Args)]

@@ -4,13 +4,13 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
+use synod_wallet::keys::keystore::{Sorted, StoredKey};
+use synod_wallet::names::labels::Labels;
 
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::output::escape_line;
-use crate::wallet::keystore::{Sorted, StoredKey};
-use crate::wallet::labels::Labels;
 
 /// List the accounts in this wallet
 #[derive(Debug, Args)]

@@ -29,9 +29,9 @@ mod submit;
 mod sweep;
 
 use clap::Subcommand;
+use synod_client::failure::Outcome;
 
 use crate::context::Context;
-use crate::failure::Outcome;
 
 /// The subcommands of `synod wallet`.
 #[derive(Debug, Subcommand)]

@@ -5,17 +5,17 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::B256;
+use synod_wallet::home::network::{Network, Pin, root_of_trust};
+use synod_wallet::payments::payer::Payer;
+use synod_wallet::payments::store::Store;
 
 use super::source::Source;
 use crate::client::checks::Checking;
 use crate::client::local_node::LocalNode;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
-use crate::wallet::network::{Network, Pin, root_of_trust};
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::store::Store;
 
 /// Show or change the network that this wallet signs for
 ///

@@ -5,17 +5,16 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
+use synod_wallet::keys::keystore::{StoredKey, random_secret};
+use synod_wallet::keys::mnemonic::{Kind, Words};
+use synod_wallet::names::labels::Labels;
+use synod_wallet::names::{Name, NameError, Names, contacts};
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::escape_and_quote;
-use crate::wallet::contacts;
-use crate::wallet::keystore::{StoredKey, random_secret};
-use crate::wallet::labels::Labels;
-use crate::wallet::mnemonic::{Kind, Words};
-use crate::wallet::names::{Name, NameError, Names};
 use crate::wallet::password::PasswordSource;
 
 /// Create a new account

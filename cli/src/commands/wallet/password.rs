@@ -4,12 +4,12 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
+use synod_wallet::names::Names;
 
 use super::remove::stored_key;
 use crate::context::Context;
-use crate::failure::Outcome;
-use crate::wallet::names::Names;
 use crate::wallet::password::PasswordChange;
 
 /// Change the password of an account

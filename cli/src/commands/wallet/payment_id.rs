@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::TransactionId;
 use synod_wallet::UnresolvedPayment;
+use synod_wallet::names::trim_pasted;
+use synod_wallet::payments::store::Store;
 
 use crate::context::{Context, Session};
-use crate::failure::{Failure, Outcome};
 use crate::paying::hints::LIST_UNRESOLVED;
-use crate::wallet::names::trim_pasted;
-use crate::wallet::payments::store::Store;
 use crate::wallet::values::parse_id;
 
 /// The fewest hex digits of a prefix. With fewer, a typing error could select another payment.

@@ -13,19 +13,19 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
 use synod_types::{Address, Height, UnixMillis};
+use synod_wallet::payments::salvaged::EqualTransaction;
+use synod_wallet::payments::unresolved::Circumstance;
+use synod_wallet::text::date;
+use synod_wallet::tokens::asset::Assets;
 use synod_wallet::{PaymentState, UnresolvedPayment};
 
 use super::source::{Source, with_node_or_journals};
 use crate::context::Context;
-use crate::date;
-use crate::failure::Outcome;
 use crate::node_flags::with_node_flags;
 use crate::output::{quote_if_ambiguous, shell_quote};
-use crate::wallet::asset::Assets;
-use crate::wallet::payments::salvaged::EqualTransaction;
-use crate::wallet::payments::unresolved::Circumstance;
 
 /// List payments that are pending, are still owed, or need your decision
 ///

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use clap::Args;
+use synod_client::failure::{Failure, Outcome};
+use synod_wallet::home::network::{Network, Pin, proven_folder};
+use synod_wallet::payments::payer::Payer;
 use synod_wallet::session::demand_no_lag;
 
 use super::payments::{Listing, Row};
 use super::source::Source;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::paying::hints::failure_with_hint;
-use crate::wallet::network::{Network, Pin, proven_folder};
-use crate::wallet::payments::payer::Payer;
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 

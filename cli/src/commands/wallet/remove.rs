@@ -6,16 +6,16 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::BlockReference;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::Address;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
+use synod_wallet::keys::keystore::StoredKey;
+use synod_wallet::names::{Names, Signer};
+use synod_wallet::tokens::{Holdings, Token};
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_quote};
-use crate::wallet::keystore::StoredKey;
-use crate::wallet::names::{Names, Signer};
-use crate::wallet::tokens::{Holdings, Token};
 
 /// Remove an account from this wallet
 ///

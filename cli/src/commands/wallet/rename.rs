@@ -4,14 +4,13 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
+use synod_wallet::names::{Account, Names, contacts};
 
 use super::new::parse_unused_name;
 use super::remove::stored_key;
 use crate::context::Context;
-use crate::failure::Outcome;
-use crate::wallet::contacts;
-use crate::wallet::names::{Account, Names};
 
 /// Rename an account or a contact
 ///

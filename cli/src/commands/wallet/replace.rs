@@ -6,25 +6,25 @@
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, Gas, TransactionId};
+use synod_wallet::payments::draft::{Unsigned, Wei};
+use synod_wallet::payments::engine::{Settings, Signed, filler_recipient};
+use synod_wallet::payments::error::PaymentError;
+use synod_wallet::payments::payer::Payer;
+use synod_wallet::payments::record::{Attempt, Call, Slot, Status};
+use synod_wallet::payments::signing;
+use synod_wallet::payments::store::Store;
 
 use super::payment_id::PaymentId;
 use super::source::Source;
 use crate::context::{Context, Session};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::raise_gas_limit_if_needed;
 use crate::paying::hints::{LIST_UNRESOLVED, Rerun, failure_with_hint};
 use crate::paying::payment::{Framing, Payment, Sent, WaitOptions, unlock_key};
-use crate::wallet::draft::{Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, fetch_suggested_fees, random_salt};
 use crate::wallet::password::PasswordSource;
-use crate::wallet::payments::engine::{Settings, Signed, filler_recipient};
-use crate::wallet::payments::error::PaymentError;
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::record::{Attempt, Call, Slot, Status};
-use crate::wallet::payments::signing;
-use crate::wallet::payments::store::Store;
 
 /// Raise the fee of a pending payment
 ///

@@ -8,21 +8,21 @@ use std::fmt;
 
 use clap::{ArgGroup, Args};
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_types::TransactionId;
 use synod_wallet::Decision;
+use synod_wallet::payments::list::runs::parse_name;
+use synod_wallet::payments::payer::Payer;
+use synod_wallet::payments::record::PaymentRef;
+use synod_wallet::payments::store::Store;
+use synod_wallet::payments::unresolved::not_found_error;
 
 use super::payment_id::PaymentId;
 use super::runs::payer_of_run;
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::node_flags::with_node_flags;
 use crate::output::{count, quote_if_ambiguous};
 use crate::paying::hints::failure_with_hint;
-use crate::wallet::list::runs::parse_name;
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::record::PaymentRef;
-use crate::wallet::payments::store::Store;
-use crate::wallet::payments::unresolved::not_found_error;
 
 /// Record whether an ambiguous payment was made
 ///

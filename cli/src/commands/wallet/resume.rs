@@ -2,20 +2,20 @@
 
 use clap::Args;
 use synod_api::types::CallRequest;
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
+use synod_wallet::names::book::{Book, Entry};
+use synod_wallet::payments::record::Call;
+use synod_wallet::payments::store::Store;
+use synod_wallet::payments::unresolved::not_found_error;
 
 use super::payment_id::PaymentId;
 use super::source::Source;
 use super::sweep::Sweep;
 use crate::context::Context;
-use crate::failure::Outcome;
 use crate::paying::dry_run::{payment_gas_limit, token_transfer_gas_limit};
 use crate::paying::hints::Rerun;
 use crate::paying::intent::{Intent, SendOptions};
-use crate::wallet::names::book::{Book, Entry};
-use crate::wallet::payments::record::Call;
-use crate::wallet::payments::store::Store;
-use crate::wallet::payments::unresolved::not_found_error;
 
 /// Finish a payment that `wallet payments` lists
 ///

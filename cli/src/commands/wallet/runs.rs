@@ -6,19 +6,19 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
 use synod_types::{Address, UnixMillis};
+use synod_wallet::payments::journal::Journal;
+use synod_wallet::payments::record::{Inclusion, PaymentRef, is_same_name};
+use synod_wallet::payments::store::{RunSummary, Store};
+use synod_wallet::text::date;
+use synod_wallet::tokens::asset::{Assets, Sums, Total};
 
 use super::source::{Source, with_node_or_journals};
 use crate::context::{Context, Session};
-use crate::date;
-use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::{count, escape_and_quote, escape_and_truncate, quote_if_ambiguous};
-use crate::wallet::asset::{Assets, Sums, Total};
-use crate::wallet::payments::journal::Journal;
-use crate::wallet::payments::record::{Inclusion, PaymentRef, is_same_name};
-use crate::wallet::payments::store::{RunSummary, Store};
 
 /// List the runs of `wallet pay`, or show the rows of one run
 ///

@@ -5,13 +5,13 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
+use synod_wallet::payments::payer::{Payer, Salvaged};
 
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::count;
 use crate::paying::hints::failure_with_hint;
-use crate::wallet::payments::payer::{Payer, Salvaged};
 
 /// Repair a payment journal that is damaged, missing, or restored from a backup
 ///

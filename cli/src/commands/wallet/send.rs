@@ -11,25 +11,25 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{AccountView, BlockReference, TransactionStatusView};
 use synod_client::Check;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
+use synod_wallet::names::{Account, Signer};
+use synod_wallet::payments::draft::{Wei, format_syn_and_wei};
+use synod_wallet::payments::recipients::Recipients;
+use synod_wallet::payments::record::Purpose;
+use synod_wallet::payments::store::Store;
+use synod_wallet::tokens::Token;
+use synod_wallet::tokens::asset::Transfer;
 
 use super::sweep::Sweep;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::{
     call_request_for_transfer, inexact_delivery_warning, payment_gas_limit, token_transfer_gas_limit,
 };
 use crate::paying::intent::{Intent, Reference, SendOptions};
 use crate::paying::payment::{Paid, Payment, Sent, require_success};
 use crate::recipient::RecipientFlag;
-use crate::wallet::asset::Transfer;
-use crate::wallet::draft::{Wei, format_syn_and_wei};
-use crate::wallet::names::{Account, Signer};
-use crate::wallet::payments::record::Purpose;
-use crate::wallet::payments::store::Store;
-use crate::wallet::recipients::Recipients;
-use crate::wallet::tokens::Token;
 
 /// Send SYN or tokens to an account
 ///

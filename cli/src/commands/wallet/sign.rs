@@ -6,27 +6,27 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
+use synod_wallet::home::network::{Network, Pin};
+use synod_wallet::names::Names;
+use synod_wallet::payments::draft::{Draft, Unsigned, Wei};
+use synod_wallet::payments::recipients::Recipients;
+use synod_wallet::payments::record::Call;
+use synod_wallet::payments::signing;
 
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::node_flags::with_node_flags;
 use crate::output::shell_quote;
 use crate::paying::dry_run::require_gas_limit_for_contract;
 use crate::paying::payment::unlock_key;
 use crate::recipient::RecipientFlag;
-use crate::wallet::draft::{Draft, Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
-use crate::wallet::names::Names;
-use crate::wallet::network::{Network, Pin};
 use crate::wallet::password::PasswordSource;
-use crate::wallet::payments::record::Call;
-use crate::wallet::payments::signing;
-use crate::wallet::recipients::Recipients;
 
 /// Sign a payment offline
 ///

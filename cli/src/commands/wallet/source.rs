@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use synod_client::failure::{Exit, Outcome};
 use synod_types::Address;
+use synod_wallet::home::Home;
+use synod_wallet::home::network::{Network, Pin};
+use synod_wallet::names::{Account, Names};
+use synod_wallet::payments::payer::Payer;
+use synod_wallet::payments::store::Store;
+use synod_wallet::tokens::Token;
+use synod_wallet::tokens::asset::{Assets, Transfer};
 
 use crate::context::{Context, Session};
-use crate::failure::{Exit, Outcome};
-use crate::home::Home;
 use crate::paying::hints::step_before_rerun;
-use crate::wallet::asset::{Assets, Transfer};
-use crate::wallet::names::{Account, Names};
-use crate::wallet::network::{Network, Pin};
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::store::Store;
-use crate::wallet::tokens::Token;
 
 #[derive(Clone, Copy)]
 pub(super) enum Source<'a> {

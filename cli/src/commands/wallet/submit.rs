@@ -4,18 +4,18 @@ use std::path::Path;
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::read;
 use synod_types::Transaction;
 use synod_types::address::format_address;
+use synod_wallet::payments::draft::{Draft, Unsigned};
+use synod_wallet::payments::engine::{Settings, Signed};
+use synod_wallet::payments::signing;
 
 use crate::context::{Context, Session};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::require_successful_simulation;
 use crate::paying::hints::Rerun;
 use crate::paying::payment::{Framing, Payment, Sent, WaitOptions};
-use crate::wallet::draft::{Draft, Unsigned};
-use crate::wallet::payments::engine::{Settings, Signed};
-use crate::wallet::payments::signing;
 
 /// The maximum input size, in bytes. A transaction has at most 128 KiB, which doubles in hex and doubles
 /// again in UTF-16.

@@ -1,16 +1,16 @@
 //! Sends an account's whole balance, for `synod wallet send all` and for the resumption of such a payment.
 
 use synod_client::Checked;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
+use synod_wallet::names::{Account, Signer};
+use synod_wallet::payments::draft::format_syn_and_wei;
+use synod_wallet::payments::record::Purpose;
 
-use crate::failure::{Failure, Outcome};
 use crate::paying::intent::{Intent, SendOptions, insufficient_funds_failure};
 use crate::paying::payment::{Payment, Sent};
-use crate::wallet::draft::format_syn_and_wei;
 use crate::wallet::fees::{TRANSFER_GAS, fetch_suggested_fees, random_salt};
-use crate::wallet::names::{Account, Signer};
-use crate::wallet::payments::record::Purpose;
 
 /// A payment of the whole spendable balance minus the fee.
 pub(super) struct Sweep<'a> {

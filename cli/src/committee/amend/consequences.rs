@@ -9,19 +9,19 @@
 
 use synod_api::codes;
 use synod_api::types::{FollowerView, MemberAnswer, ReadinessView, ReadyMemberView, RulesView};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_ledger::execution::amend::Constitution;
 use synod_ledger::execution::lists::Register;
 use synod_types::Height;
 use synod_types::amount::format_syn;
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange};
 use synod_types::rules::{Amendment, Role, RuleError, Setting, Who};
+use synod_wallet::names::Signer;
 
 use crate::committee::change::CurrentCommittee;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, escape_line};
 use crate::review::{Review, fee_for_largest_change};
-use crate::wallet::names::Signer;
 
 /// The chain's rules before and after a proposed set of amendments.
 pub(in crate::committee) struct Amended {

@@ -8,6 +8,7 @@ pub(super) mod descriptions;
 
 use synod_api::codes;
 use synod_api::types::RulesView;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::committee::CHANGE_LIMIT;
 use synod_types::rules::{Amendment, NodeId, Role, Setting, Terms, Who};
 use synod_types::{Address, U256};
@@ -15,7 +16,6 @@ use synod_types::{Address, U256};
 use super::change::{CurrentCommittee, expand_node_number};
 use super::options::ChangeOptions;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::escape_line;
 use crate::recipient::RecipientFlag;
 use crate::rules::parse_peer;

@@ -10,10 +10,9 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::genesis::Contract;
 use synod_types::{Address, B256, U256};
-
-use crate::failure::{Failure, Outcome};
 
 /// The accounts read from a geth or Besu genesis.
 #[derive(Debug, Default, PartialEq, Eq)]

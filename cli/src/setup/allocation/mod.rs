@@ -9,16 +9,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{self, plain};
 use synod_types::amount::parse_amount;
 use synod_types::genesis::Contract;
 use synod_types::{Address, U256};
+use synod_wallet::tables::{Mark, format_row_ranges};
 
 use crate::amount::ambiguity_warning;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::settings::resolve_recipient;
-use crate::table::{Mark, format_row_ranges};
 
 /// The maximum size of an allocation file, in bytes. This is enough for two million accounts.
 const FILE_LIMIT: usize = 128 * 1024 * 1024;
@@ -84,7 +84,7 @@ impl<'a> Allocation<'a> {
     /// # Errors
     /// Fails if the file cannot be read or has an invalid entry, which the error identifies.
     pub(crate) fn add_file(&mut self, path: &Path, decimal: Option<Mark>) -> Outcome<()> {
-        let text = crate::table::read_text(path, FILE_LIMIT)?;
+        let text = synod_wallet::tables::read_text(path, FILE_LIMIT)?;
         if ethereum_genesis::is_json(&text) {
             let accounts = ethereum_genesis::read(&text)
                 .map_err(|failure| failure.with_location(&path.display().to_string()))?;

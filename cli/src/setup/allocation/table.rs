@@ -5,15 +5,15 @@ use std::collections::btree_map::Entry;
 use std::path::Path;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::read;
 use synod_types::address::format_address;
 use synod_types::{Address, U256};
+use synod_wallet::tables::{Mark, Reader, Table};
 
 use crate::amount::Units;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::settings::resolve_recipient;
-use crate::table::{Mark, Reader, Table};
 
 /// The maximum number of accounts in an allocation table.
 const MOST_ROWS: usize = 2_000_000;

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+use synod_client::failure::Outcome;
 use synod_types::{Address, SecretKey, TransactionId, U256};
 
 use super::connection::Connection;
@@ -13,7 +14,6 @@ use super::lane;
 use super::network::check_not_interrupted;
 use super::payers::{Terms, load_item};
 use super::step::{Block, TIMEOUT, fetch_tip_height};
-use crate::failure::Outcome;
 use synod_api::client::Url;
 
 /// The interval between checks for a new final block.

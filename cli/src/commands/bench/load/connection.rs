@@ -6,8 +6,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use synod_api::client::{self, HttpError, RequestTimeout, Url};
 use synod_api::codes;
-
-use crate::failure::{Exit, Failure, Outcome};
+use synod_client::failure::{Exit, Failure, Outcome};
 
 /// The timeout for an RPC response.
 const TIMEOUT: Duration = Duration::from_secs(30);

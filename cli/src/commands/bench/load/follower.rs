@@ -9,8 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use synod_api::client::{self, RequestTimeout, Url, WebSocket};
 use synod_api::codes;
-
-use crate::failure::{Exit, Failure, Outcome};
+use synod_client::failure::{Exit, Failure, Outcome};
 
 /// The timeout for setting up the subscription.
 const TIMEOUT: Duration = Duration::from_secs(30);

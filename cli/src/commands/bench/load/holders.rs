@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use alloy_primitives::hex;
+use synod_client::failure::Outcome;
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest, EthereumTransaction};
 use synod_types::hash::sha256;
 use synod_types::{Address, B256, Bytes, Gas, Transaction, TransactionId, U256};
@@ -13,7 +14,6 @@ use super::lane::{self, Item};
 use super::network::Network;
 use super::payers::{Terms, fetch_nonce, fund, pause_for_funding, random_salt, schedule_round_robin};
 use super::step::TIMEOUT;
-use crate::failure::Outcome;
 
 /// The RPC method used to submit the transfers.
 pub(crate) const SEND: &str = "eth_sendRawTransaction";

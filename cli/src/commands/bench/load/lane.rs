@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use synod_api::codes;
 use synod_api::types::ErrorCode;
+use synod_client::failure::{Failure, Outcome};
 
 use super::connection::Connection;
 use super::network::check_not_interrupted;
-use crate::failure::{Failure, Outcome};
 use crate::output::escape_line;
 
 /// The maximum number of calls in one JSON-RPC batch (see rule RPC-1 in `docs/internals/rules.md`).

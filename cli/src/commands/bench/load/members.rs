@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_node::rpc::ordered::OrderedView;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
@@ -18,7 +19,6 @@ use synod_types::genesis::Ordering;
 use super::connection::Connection;
 use super::network::{bench_testnet_options, check_not_interrupted};
 use crate::client::interrupt;
-use crate::failure::{Failure, Outcome};
 use synod_api::client::Url;
 
 /// The timeout for the member processes to start, catch up or exit.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_network::ports::block;
 use synod_node::config::{Size, Span};
 use synod_testnet::folder::{Endpoint, Folder};
@@ -17,7 +18,6 @@ use synod_types::genesis::Ordering;
 
 use super::recipients;
 use crate::client::interrupt;
-use crate::failure::{Failure, Outcome};
 use synod_api::client::Url;
 
 /// The nodes' RPC rate limit. The default limit would cap the load on a network with few members.

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::{AccountView, FeesView, StatusView};
+use synod_client::failure::{Failure, Outcome};
 use synod_types::address::{address_of, format_address};
 use synod_types::amount::SYN;
 use synod_types::hash::sha256;
@@ -17,7 +18,6 @@ use super::connection::Connection;
 use super::lane::{self, Item};
 use super::network::{Network, check_not_interrupted};
 use super::recipients;
-use crate::failure::{Failure, Outcome};
 
 /// The initial balance of each sending account, in SYN.
 const FUNDS_SYN: u128 = 10;

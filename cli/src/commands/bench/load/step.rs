@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde_json::json;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_log::bench::Percentiles;
 use synod_types::TransactionId;
 
@@ -17,7 +18,6 @@ use super::follower::Follower;
 use super::lane::{self, Item, Sent};
 use super::network::{Network, check_not_interrupted};
 use super::storage_work::{self, StorageWork};
-use crate::failure::{Failure, Outcome};
 
 /// How long the benchmark waits for transactions that are not final yet. The timeout starts when the last
 /// transaction was scheduled to be sent, and restarts with each block that contains one of the benchmark's

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde_json::json;
 use synod_api::types::{CacheView, StatusView};
+use synod_client::failure::Outcome;
 
 use super::connection::Connection;
 use super::network::{Network, check_not_interrupted};
-use crate::failure::Outcome;
 
 /// A large state's cost lies mostly in its checkpoints, so a period with fewer than this misjudges it.
 const STEADY_CHECKPOINTS: u64 = 3;

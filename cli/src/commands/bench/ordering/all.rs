@@ -8,13 +8,13 @@
 use std::fmt::Write as _;
 
 use serde::Serialize;
+use synod_client::failure::Outcome;
 use synod_types::genesis::Ordering;
 
 use super::other_systems::{OtherSystemResult, format_comparison};
 use super::{Load, OrderingBench, OrderingResult, PAYLOAD, StepResult};
 use crate::chart::{self, ChartLabels};
 use crate::commands::bench::{DiskSync, Figures, Scratch};
-use crate::failure::Outcome;
 use crate::progress::Progress;
 
 /// The explanation, shown to the user, of why the table has no row for proof of work.

@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 
 use super::{Lane, LeaderConnection, Window, count_payloads_in_logs, send_closed_loop};
 use crate::commands::bench::load::connection::Connection;
 use crate::commands::bench::load::members::Members;
 use crate::commands::bench::load::step::sleep_until;
-use crate::failure::{Failure, Outcome};
 
 /// The number of client connections during the failover test. Each has one request in flight.
 const LANES: u32 = 16;

@@ -7,13 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_consensus_core::committee::{
     Attestation, Attested, Committee, EpochRecord, Evidence, Member, MemberIndex, Succession,
 };
 use synod_types::{BlockHash, Epoch, Height, Position};
 
 use super::source::Source;
-use crate::failure::{Exit, Failure, Outcome};
 
 /// The maximum number of certified blocks that the audit compares for each node.
 const PLACES: usize = 16;

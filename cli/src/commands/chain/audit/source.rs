@@ -4,6 +4,7 @@ use std::path::Path;
 
 use synod_api::codes;
 use synod_api::types::{BlockReference, ErrorCode, StatusView};
+use synod_client::failure::{Failure, Outcome};
 use synod_consensus_core::committee::{Certificate, Succession};
 use synod_node::home::GENESIS_FILE;
 use synod_node::inspect::StoredChain;
@@ -12,7 +13,6 @@ use synod_types::{Address, B256, BlockHash, Genesis, Height};
 use crate::client::locate::locate_named;
 use crate::client::{CallError, Node};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// A running node or data directory that takes part in an audit.
 pub(super) struct Source {

@@ -6,12 +6,12 @@ use synod_api::codes;
 use synod_api::types::{
     AccountView, BlockReference, BlockTransactions, BlockView, Cursor, ErrorCode, StatusView,
 };
+use synod_client::failure::{Failure, Outcome};
 use synod_types::{Address, BlockHash, Height};
 
 use crate::client::locate::locate_named;
 use crate::client::{CallError, Node};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// The number of recent blocks on each node that are scanned for accounts to compare.
 const BLOCKS_LOOKED_AT: u64 = 32;

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::Value;
 use synod_api::types::{TraceEffects, TraceView, TracedCall, TransactionStatusView, text};
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::{Address, Bytes};
@@ -13,7 +14,6 @@ use synod_types::{Address, Bytes};
 use super::token_events::{MAX_SHOWN, is_token_event, write_omitted};
 use crate::console;
 use crate::decoder::{Callee, DecodedCall, Decoder, Emitter, EventLine};
-use crate::failure::Outcome;
 use crate::output::{escape_line, row};
 
 /// The part of `synod chain tx` that describes the work of contracts.

@@ -4,12 +4,12 @@ use std::fmt;
 
 use serde::Serialize;
 use synod_api::types::{TraceView, TransactionStatusView, text};
+use synod_client::failure::Outcome;
 use synod_types::Address;
 use synod_types::address::format_address;
+use synod_wallet::contracts::reason::Reason;
 
-use crate::contract::reason::Reason;
 use crate::decoder::{Callee, Decoder};
-use crate::failure::Outcome;
 use crate::output::row;
 
 /// The maximum number of characters of revert data to print: `0x` followed by 1 KiB in hex. A receipt holds

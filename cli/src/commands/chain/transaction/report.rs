@@ -5,10 +5,14 @@ use std::fmt;
 use serde::Serialize;
 use synod_api::types::{TraceView, TransactionStatus, TransactionStatusView};
 use synod_client::Check;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::test_accounts::dev_accounts;
 use synod_types::{Address, Height, U256};
+use synod_wallet::home::Home;
+use synod_wallet::names::Names;
+use synod_wallet::text::date;
 
 use super::activity::ContractActivity;
 use super::cause::Explanation;
@@ -16,14 +20,10 @@ use super::delegations::Delegations;
 use super::token_events::TokenEvents;
 use crate::client::Node;
 use crate::client::checks::{finality_or_not_checked, verification_note};
-use crate::date;
 use crate::decoder::{Callee, CodeMatch, Decoder};
-use crate::failure::{Failure, Outcome};
 use crate::formats::describe_finality;
-use crate::home::Home;
 use crate::output::row;
 use crate::wallet::fees::TRANSFER_GAS;
-use crate::wallet::names::Names;
 
 /// A transaction's report: the node's response, its verification result, and any failure reason.
 #[derive(Debug, Serialize)]

@@ -8,13 +8,13 @@ use alloy_primitives::b256;
 use synod_api::types::LogView;
 use synod_types::address::format_address;
 use synod_types::{Address, B256, U256};
+use synod_wallet::home::Home;
+use synod_wallet::names::Names;
+use synod_wallet::tokens::effect::TRANSFER;
+use synod_wallet::tokens::{Token, known_decimals};
 
 use crate::client::Node;
-use crate::home::Home;
 use crate::output::{count, row};
-use crate::wallet::effect::TRANSFER;
-use crate::wallet::names::Names;
-use crate::wallet::tokens::{Token, known_decimals};
 
 /// The first topic of `Approval(address,address,uint256)`.
 const APPROVAL: B256 = b256!("8c5be1e5ebec7d5bd14f71427d1e84f3dd0314c0f7b2291e5b200ac8c7c3b925");

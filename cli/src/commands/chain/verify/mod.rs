@@ -8,21 +8,21 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_client::proof_file::payment::{Expected, ProvenPayment};
 use synod_client::proof_file::trust::{TrustBasis, TrustError, Weakest};
 use synod_client::proof_file::{LENGTH_LIMIT, ProofError, ProofFile, ProofSubject, invalid_proof_failure};
 use synod_files::read;
 use synod_types::address::format_address;
 use synod_types::{BlockHash, UnixMillis};
+use synod_wallet::names::{Names, address_in};
+use synod_wallet::payments::draft::{Wei, format_syn_and_wei};
+use synod_wallet::text::date;
 
 use self::payment::{parse_expected_amount, write_payment};
 use crate::context::Context;
-use crate::date;
-use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::count;
-use crate::wallet::draft::{Wei, format_syn_and_wei};
-use crate::wallet::names::{Names, address_in};
 
 /// Verify the proof of a balance or a payment offline
 ///

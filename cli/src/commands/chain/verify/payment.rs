@@ -4,16 +4,16 @@ use std::fmt;
 
 use synod_api::codes;
 use synod_client::TokenTransfer;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::proof_file::payment::{ProvenPayment, describe_recipient};
 use synod_types::address::format_address;
 use synod_types::amount::parse_amount;
 use synod_types::{Address, U256};
+use synod_wallet::payments::draft::{Wei, format_syn_and_wei};
+use synod_wallet::tokens::known_decimals;
 
 use crate::amount::Units;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::draft::{Wei, format_syn_and_wei};
-use crate::wallet::tokens::known_decimals;
 
 /// The largest supported number of token decimals. 10^77 is the largest power of ten that fits in a `U256`.
 const MOST_DECIMALS: usize = 77;

@@ -8,8 +8,12 @@ use synod_api::types::{
     BlockReference, BlockTransactions, BlockView, Cursor, ErrorCode, FailedCallsPage, StatusView,
 };
 use synod_client::Checked;
+use synod_client::failure::Outcome;
 use synod_files::version::FileVersion;
 use synod_types::{Address, Height, TransactionId};
+use synod_wallet::home::Home;
+use synod_wallet::names::Names;
+use synod_wallet::names::directory::Directory;
 
 use super::connection::Connection;
 use super::failed_calls::FailedCall;
@@ -21,10 +25,6 @@ use crate::client::{CallError, Node};
 use crate::commands::chain::transaction::report::{self, Report, Reporter};
 use crate::context::Context;
 use crate::decoder::{Decoder, own_catalogue};
-use crate::failure::Outcome;
-use crate::home::Home;
-use crate::wallet::names::Names;
-use crate::wallet::names::directory::Directory;
 
 /// The number of transactions that share one request, one proof and one decoder.
 const GROUP: usize = 20;

@@ -3,14 +3,14 @@
 use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::Check;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::{B256, Height};
+use synod_wallet::home::network::Network;
+use synod_wallet::names::Names;
 
 use crate::client::locate::read_testnet_endpoints;
 use crate::client::{CallError, Node};
 use crate::context::{Context, Reading, has_committee};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::names::Names;
-use crate::wallet::network::Network;
 
 pub(super) struct Connection {
     pub(super) node: Node,

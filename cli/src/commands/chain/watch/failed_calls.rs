@@ -11,8 +11,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_api::types::{FailedCallView, FailedCallsPage};
+use synod_client::failure::Outcome;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
+use synod_wallet::contracts::reason::Reason;
+use synod_wallet::names::Names;
 
 use super::POLL_INTERVAL;
 use super::connection::Connection;
@@ -21,11 +24,8 @@ use crate::client::{CallError, Node};
 use crate::commands::chain::transaction::report::named;
 use crate::console;
 use crate::context::Context;
-use crate::contract::reason::Reason;
 use crate::decoder::{Callee, DecodedCall, Decoder};
-use crate::failure::Outcome;
 use crate::output::{escape_line, row};
-use crate::wallet::names::Names;
 
 /// The number of pages that may wait to be printed. Beyond it, the nodes count what they cannot keep.
 const MAX_WAITING_PAGES: usize = 16;

@@ -3,12 +3,12 @@
 use synod_api::types::{
     FailedCallView, LogView, TraceView, TracedCall, TransactionStatusView, TransactionView,
 };
+use synod_client::failure::Outcome;
 use synod_types::{Address, Transaction};
+use synod_wallet::names::Names;
 
 use super::pace::Relevance;
-use crate::failure::Outcome;
 use crate::wallet::fees::TRANSFER_GAS;
-use crate::wallet::names::Names;
 
 const SELECTOR_BYTES: usize = 4;
 

@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{Cursor, ErrorCode, StatusView, TransactionView, text};
+use synod_client::failure::Failure;
 use synod_types::{Address, BlockHash, Height, TransactionId, U256};
 
 use super::pace::MAX_BURST;
 use crate::client::{CallError, Node};
-use crate::failure::Failure;
 
 const MAX_BLOCKS: usize = 10_000;
 const MAX_TRANSACTIONS: usize = 200 * MAX_BURST;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use synod_api::types::text;
+use synod_client::failure::Failure;
 use synod_types::address::format_address;
 use synod_types::{Address, B256, Height};
 
@@ -12,7 +13,6 @@ use super::dropped::Reorganisation;
 use super::failed_calls::FailedCall;
 use super::pace::Relevance;
 use crate::commands::chain::transaction::report::Report;
-use crate::failure::Failure;
 use crate::output::{Output, count, escape_line};
 
 /// How long an empty payment is held back, to see whether another one follows.

@@ -4,11 +4,11 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
+use synod_client::failure::Outcome;
 use synod_sim::scene::{self, PUZZLES, Puzzle, SCENES};
 
 use crate::commands::sim::show::{script_failure, warn_about_expectations};
 use crate::context::Context;
-use crate::failure::Outcome;
 
 /// The subject under which a file from the command line is listed.
 const OWN_SUBJECT: &str = "your file";

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_sim::scene::Puzzle;
 
 use super::marking::Mark;
 use crate::commands::sim::show::read_script_file;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output::escape_line;
 
 /// The maximum number of characters in the explanation of a row, which may quote a student's line.

@@ -5,11 +5,11 @@ use std::path::Path;
 
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_sim::scene::{GamePosition, Puzzle, Refusal, Verdict};
 
 use crate::commands::sim::show::{read_script_file, script_failure, with_possible_moves};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// Marks the moves in a file, or else the puzzle's own solution and companion scene.
 ///

@@ -11,11 +11,11 @@ use std::time::Duration;
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use tokio::sync::Semaphore;
 
 use super::catalogue::Catalogue;
 use super::routes::Playground;
-use crate::failure::{Failure, Outcome};
 
 /// The port is fixed if possible, so that a link to a game also works on another student's machine.
 const DEFAULT_PORT: u16 = 8700;

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_sim::Report;
 use synod_sim::scene::Story;
 
 use super::{diagram, player};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 use crate::output_file::OutputKind;
 
 const DIAGRAM_FILE: OutputKind = OutputKind {

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::attack::Attack;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
@@ -18,7 +19,6 @@ use super::payments::{Paid, send_payments_for};
 use super::witness::{Observations, Witness};
 use super::{begin_attack, client, end_attack, guard, is_voting, to_failure};
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
 /// The timeout for a node to catch up, or to resume voting.

@@ -2,6 +2,7 @@
 
 use synod_api::codes;
 use synod_api::types::CommitteeView;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::attack::Attack;
 use synod_node::driver::is_lying;
 use synod_node::home;
@@ -12,7 +13,6 @@ use synod_types::committee::fault_model;
 use synod_types::genesis::Ordering;
 
 use super::{client, to_failure};
-use crate::failure::{Exit, Failure, Outcome};
 
 /// Checks that a node may be made Byzantine, and returns the committee. `force` allows an attack that exceeds
 /// the committee's fault tolerance, but never one outside a local test network.

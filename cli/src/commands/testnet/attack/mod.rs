@@ -19,6 +19,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::attack::Attack;
 use synod_node::driver::has_lied;
 use synod_testnet::folder::Endpoint;
@@ -31,7 +32,6 @@ use super::to_failure;
 use crate::choice::attack_parser;
 use crate::client::interrupt;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 
 /// The default duration of each attack with `--all`.
 const EACH: Duration = Duration::from_secs(5);

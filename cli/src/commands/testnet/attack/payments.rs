@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::folder::Endpoint;
 use synod_testnet::load::transfer;
 use synod_types::address::address_of;
@@ -17,7 +18,6 @@ use synod_types::{SecretKey, Transaction, TransactionId};
 
 use super::client;
 use crate::client::{CallError, Node};
-use crate::failure::{Failure, Outcome};
 
 /// The numbers of the dev accounts that send the payments: `dev4` to `dev7`.
 const PAYERS: std::ops::Range<u8> = 4..8;

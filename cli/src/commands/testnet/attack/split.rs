@@ -14,6 +14,7 @@ use std::fmt;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, CertificateView};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_node::driver::void_votes;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
@@ -23,7 +24,6 @@ use super::super::snapshot::{interruptible_scope, wallet_paths};
 use super::payments::pay_once;
 use super::{client, guard, is_voting, to_failure};
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
 /// Saves a snapshot of the test network, makes Byzantine validators finalise two conflicting blocks, and

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::Serialize;
 use synod_api::client::{RequestTimeout, http};
 use synod_api::types::EvidenceView;
+use synod_client::failure::Outcome;
 use synod_node::attack::Attack;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
@@ -15,7 +16,6 @@ use synod_types::B256;
 
 use super::{client, to_failure};
 use crate::client::Node;
-use crate::failure::Outcome;
 use crate::output::count;
 
 /// The metric that counts provably wrong messages from peers.

@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 
 use clap::Subcommand;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoint, Folder, read_endpoints};
 use synod_testnet::network::Testnet;
@@ -37,7 +38,6 @@ use self::topology::Topology;
 use super::leader::{LEADER, leader_number};
 use super::to_failure;
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
 
 /// Inject faults into links and nodes, for a fixed time or until healed
 ///

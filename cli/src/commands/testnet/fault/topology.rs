@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_testnet::plan::Link;
 
 use super::{LEADER, no_proxy_failure};
 use crate::duration;
-use crate::failure::{Failure, Outcome};
 
 /// The nodes and links of the test network into which faults can be injected.
 #[derive(Debug)]

@@ -1,15 +1,15 @@
 //! Formats an account's history as human-readable text, with one line per entry.
 
 use synod_api::types::{HistoryItem, HistoryKind, PoolEntry};
+use synod_client::failure::Outcome;
 use synod_types::amount::format_syn;
 use synod_types::{Address, U256};
+use synod_wallet::statements::book::Book;
+use synod_wallet::text::date;
 
 use crate::amount::decimal;
-use crate::date;
-use crate::failure::Outcome;
 use crate::formats::describe_depth;
 use crate::output::{escape_and_quote, escape_and_truncate, escape_line};
-use crate::wallet::statements::book::Book;
 
 /// The width of the date column, including the time zone. `NUMBER` is the width of the amount column.
 const WHEN: usize = 20;

@@ -16,19 +16,19 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{HistoryItem, HistoryKinds, HistoryPage, PoolEntry};
+use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
 use synod_types::{Address, Height};
+use synod_wallet::session::pages::{PAGE, Pages};
+use synod_wallet::statements;
+use synod_wallet::statements::book::Book;
+use synod_wallet::tables::Mark;
+use synod_wallet::text::date::{self, Period};
+use synod_wallet::tokens::asset::Asset;
 
 use crate::client::Node;
 use crate::context::Context;
-use crate::date::{self, Period};
-use crate::failure::{Failure, Outcome};
 use crate::output::shell_quote;
-use crate::table::Mark;
-use crate::wallet::asset::Asset;
-use crate::wallet::pages::{PAGE, Pages};
-use crate::wallet::statements;
-use crate::wallet::statements::book::Book;
 
 /// List an account's payments, newest first, or export a CSV statement
 ///

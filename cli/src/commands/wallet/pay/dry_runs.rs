@@ -5,25 +5,25 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::codes;
 use synod_api::types::{AccountView, BlockReference, CallRequest, ErrorCode};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_pool::Rejection;
 use synod_types::rules::Who;
 use synod_types::{Address, ForkName, Gas, Height};
 use synod_vm::fork::Fork;
+use synod_wallet::names::Account;
+use synod_wallet::names::directory::Directory;
+use synod_wallet::payments::draft::expiry_unsupported_error;
+use synod_wallet::payments::list::{Entry, List};
+use synod_wallet::tables::{Faults, format_row_ranges};
+use synod_wallet::text::progress_bar;
+use synod_wallet::tokens::Token;
 
 use super::Paying;
 use crate::client::batch::BATCH;
 use crate::client::{CallError, local_refusal_failure};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::{
     call_request_for_transfer, inexact_delivery_warning, payment_gas_limit, token_transfer_gas_limit,
 };
-use crate::table::{Faults, format_row_ranges};
-use crate::wallet::draft::expiry_unsupported_error;
-use crate::wallet::list::{Entry, List};
-use crate::wallet::names::Account;
-use crate::wallet::names::directory::Directory;
-use crate::wallet::text::progress_bar;
-use crate::wallet::tokens::Token;
 
 impl Paying<'_> {
     /// Simulates the unpaid rows of a payment list to set their gas limits, and adds each row that would fail

@@ -6,19 +6,18 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::AccountView;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::Address;
 use synod_types::address::format_address;
+use synod_wallet::payments::list::matching::{pending_twins, twins};
+use synod_wallet::payments::list::{Entry, List, RunPayment};
+use synod_wallet::payments::recipients::Recipients;
+use synod_wallet::payments::record::{Obligation, Status};
+use synod_wallet::tables::format_row_ranges;
 
 use super::Paying;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, quote_if_ambiguous, shell_quote};
 use crate::paying::hints::Rerun;
-use crate::table::format_row_ranges;
-use crate::wallet::list::RunPayment;
-use crate::wallet::list::matching::{pending_twins, twins};
-use crate::wallet::list::{Entry, List};
-use crate::wallet::payments::record::{Obligation, Status};
-use crate::wallet::recipients::Recipients;
 
 /// The maximum number of earlier payment batches (runs) that one message lists by name.
 const NAMED_RUNS: usize = 3;

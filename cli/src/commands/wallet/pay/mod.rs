@@ -18,33 +18,32 @@ use std::path::PathBuf;
 
 use clap::Args;
 use synod_api::types::AccountView;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 use synod_types::Address;
 use synod_types::hash::sha256;
+use synod_wallet::home::locks::{self, Claim};
+use synod_wallet::names::Signer;
+use synod_wallet::payments::engine::{Settings, Wait, filler_recipient};
+use synod_wallet::payments::error::PaymentError;
+use synod_wallet::payments::list::runs::{self, Scope};
+use synod_wallet::payments::list::{Entry, List};
+use synod_wallet::payments::record::{Origin, Status};
+use synod_wallet::tables::{self, Faults, Mark, Reader, Row, Table, Tokens};
+use synod_wallet::tokens::Token;
+use synod_wallet::tokens::asset::{Asset, Assets, Transfer};
 
 use self::results::Results;
 use self::results_file::ResultsFile;
 use self::summary::Summary;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
-use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, escape_and_quote};
 use crate::paying::hints::{CONTINUE_LIST, Rerun, continue_list_hint, failure_with_hint, step_before_rerun};
 use crate::paying::intent::{SendOptions, require_funds};
 use crate::paying::payment::{Payment, unlock_key};
 use crate::recipient::RecipientFlag;
-use crate::table::{self, Faults, Mark, Reader, Row, Table, Tokens};
-use crate::wallet::asset::Transfer;
-use crate::wallet::asset::{Asset, Assets};
 use crate::wallet::fees::{Fees, TRANSFER_GAS, fetch_suggested_fees, random_salt};
-use crate::wallet::list::runs::{self, Scope};
-use crate::wallet::list::{Entry, List};
-use crate::wallet::locks::{self, Claim};
-use crate::wallet::names::Signer;
-use crate::wallet::payments::engine::{Settings, Wait, filler_recipient};
-use crate::wallet::payments::error::PaymentError;
-use crate::wallet::payments::record::{Origin, Status};
-use crate::wallet::tokens::Token;
 
 /// The maximum number of rows in a payment list.
 const MOST_ROWS: usize = 1_000_000;
@@ -113,7 +112,7 @@ struct Paying<'a> {
 
 impl Pay {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let text = table::read_text(&self.file, FILE_LIMIT)?;
+        let text = tables::read_text(&self.file, FILE_LIMIT)?;
         let out =
             self.out.as_deref().map(|path| ResultsFile::at_checked_path(path, &self.file)).transpose()?;
         let session = context.session()?;

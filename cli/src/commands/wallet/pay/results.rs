@@ -10,25 +10,24 @@ use std::fmt;
 use serde::Serialize;
 use synod_api::codes;
 use synod_client::Check;
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_types::Epoch;
 use synod_types::address::format_address;
+use synod_wallet::payments::draft::Wei;
+use synod_wallet::payments::error::PaymentError;
+use synod_wallet::payments::list::{Entry, List};
+use synod_wallet::payments::record::{Inclusion, Status};
+use synod_wallet::tables::format_row_ranges;
+use synod_wallet::tokens::TokenAmount;
+use synod_wallet::tokens::asset::{Total, Transfer, sum_by_asset};
 
 use super::Paying;
 use super::earlier_payments::{Skipped, format_row_numbers};
 use super::summary::Summary;
 use crate::client::checks::verification_note;
-use crate::failure::{Exit, Failure, Outcome};
 use crate::formats::describe_finality;
 use crate::output::{count, shell_quote};
 use crate::paying::hints::{Rerun, finish_salvage_advice, step_before_rerun};
-use crate::table::format_row_ranges;
-use crate::wallet::asset::Transfer;
-use crate::wallet::asset::{Total, sum_by_asset};
-use crate::wallet::draft::Wei;
-use crate::wallet::list::{Entry, List};
-use crate::wallet::payments::error::PaymentError;
-use crate::wallet::payments::record::{Inclusion, Status};
-use crate::wallet::tokens::TokenAmount;
 
 /// One row of a payment list and its result, as shown in the JSON output.
 #[derive(Debug, Serialize)]

@@ -5,16 +5,16 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
+use synod_wallet::payments::list::{Entry, List};
+use synod_wallet::payments::record::Inclusion;
+use synod_wallet::tables::Mark;
+use synod_wallet::tables::write::{Cell, add_bom_if_needed, format_csv_row};
 
 use super::Paying;
-use crate::failure::{Failure, Outcome};
-use crate::table::Mark;
-use crate::table::write::{Cell, add_bom_if_needed, format_csv_row};
-use crate::wallet::list::{Entry, List};
-use crate::wallet::payments::record::Inclusion;
 
 /// The column titles of the `--out` results file, in the groups that releases have appended. A file that lacks the
 /// last groups is also recognised as a results file.

@@ -6,22 +6,22 @@ use std::fmt::{self, Write};
 use serde::Serialize;
 use synod_api::types::{AccountView, BlockReference};
 use synod_client::Check;
+use synod_client::failure::{Failure, Outcome};
 use synod_types::U256;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
+use synod_wallet::names::Account;
+use synod_wallet::payments::draft::Wei;
+use synod_wallet::payments::list::{Entry, List};
+use synod_wallet::payments::record::Status;
+use synod_wallet::tables::format_row_ranges;
+use synod_wallet::tokens::asset::{Sums, sum_by_asset};
 
 use super::Paying;
 use super::earlier_payments::{duplicates_in_other_runs, format_row_numbers, format_runs_that_paid};
 use super::results::Overview;
-use crate::failure::{Failure, Outcome};
 use crate::output::{count, escape_and_quote, escape_and_truncate, quote_if_ambiguous};
 use crate::paying::intent::insufficient_funds_failure;
-use crate::table::format_row_ranges;
-use crate::wallet::asset::{Sums, sum_by_asset};
-use crate::wallet::draft::Wei;
-use crate::wallet::list::{Entry, List};
-use crate::wallet::names::Account;
-use crate::wallet::payments::record::Status;
 
 /// The maximum number of rows shown in full in each section of the summary.
 const SHOWN: usize = 20;

@@ -5,13 +5,13 @@ use std::time::Instant;
 
 use alloy_primitives::bytes::Bytes;
 use h2::client::{self, SendRequest};
+use synod_client::failure::Outcome;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::{TIMEOUT, Window, WriteStats, system_failure, written_value};
 use crate::commands::bench::load::network::check_not_interrupted;
-use crate::failure::Outcome;
 
 /// The flow-control window: how many bytes may arrive before they are read.
 const WINDOW_BYTES: u32 = 1 << 20;

@@ -17,12 +17,12 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
+use synod_client::failure::{Failure, Outcome};
 use synod_log::bench::Percentiles;
 
 use super::{LANES, OrderingResult, PAYLOAD, Window};
 use crate::chart;
 use crate::commands::bench::Micros;
-use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 /// The timeout for a response from etcd or ZooKeeper.

@@ -9,10 +9,11 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Instant;
 
+use synod_client::failure::Outcome;
+
 use super::{TIMEOUT, Window, WriteStats, system_failure, written_value};
 use crate::commands::bench::load::network::check_not_interrupted;
 use crate::commands::bench::load::step::sleep_until;
-use crate::failure::Outcome;
 
 /// The ZooKeeper opcode that creates a znode.
 const CREATE: i32 = 1;
