@@ -57,7 +57,8 @@ pub(super) fn register(
 impl Context {
     fn respond(&self, method: &Method, params: &Params<'_>) -> Answer {
         let node = &self.node;
-        let mut arguments = Arguments::parse(params, method.parameters)?;
+        // A method that needs the chain is refused whatever its parameters are.
+        let mut arguments = Arguments::parse(params, method.parameters);
         let response = match method.name {
             "rpc.discover" => json(&discover::openrpc()),
             "synod_status" => json(&node.status()),
@@ -71,7 +72,7 @@ impl Context {
             "net_peerCount" => json(&U64::from(node.peers().len())),
             "net_version" => json(&node.genesis().chain_id.to_string()),
             "web3_clientVersion" => json(&client_name(&node.status())),
-            "web3_sha3" => json(&keccak256(arguments.bytes()?)),
+            "web3_sha3" => json(&keccak256(arguments.as_mut().map_err(|refusal| refusal.clone())?.bytes()?)),
             _ => {
                 return Err(Refusal::new(
                     ErrorCode::NotReady,
@@ -80,7 +81,7 @@ impl Context {
                 .hint("use another node, or wait: `synod doctor` shows this node's progress"));
             }
         };
-        arguments.ensure_no_more()?;
+        arguments?.ensure_no_more()?;
         Ok(response)
     }
 

@@ -334,8 +334,6 @@ fn adopt_proven_status(
     if let (Some(reported), Some(receipt)) = (&mut view.receipt, &proven.value.receipt) {
         reported.reason.clone_from(&receipt.reason);
     }
-    // Nodes of the first release do not report the block time.
-    view.block_time = view.block_time.or(proven.value.block_time);
     view.depth = view.depth.max(Some(1));
     let TransactionStatusView { depth, work_on_top, tip_height, .. } = *view;
     compare_with_proven(

@@ -8,7 +8,6 @@ use synod_api::types::{BlockReference, CertificateView};
 use synod_client::failure::Outcome;
 use synod_types::Height;
 
-use super::validators::safety_assumption;
 use crate::context::Context;
 
 /// Show the committee certificate that proves a block is final
@@ -42,16 +41,7 @@ impl Certificate {
         let at = self.height.map(|height| BlockReference::Height(Height(height)));
         let node = context.node_of_wallet_network()?.node;
         let view = node.certificate(at)?;
-        let assumes = match &view.weakest {
-            Some(weakest) => Some(weakest.assumes.clone()),
-            // Nodes of the first release do not report the assumption. They could not change their ordering,
-            // so derive it from the current one.
-            None => {
-                let present = node.validators()?;
-                let is_present = present.epoch == view.position.epoch.0;
-                if is_present { safety_assumption(&present.ordering).map(ToOwned::to_owned) } else { None }
-            }
-        };
+        let assumes = view.weakest.as_ref().map(|weakest| weakest.assumes.clone());
         let asked = self.height.unwrap_or(view.height.0);
         context.output.result(&CertificateReport { view, assumes, asked });
         Ok(())

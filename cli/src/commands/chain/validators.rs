@@ -32,7 +32,7 @@ impl Validators {
 
 /// Returns the assumption about validator behaviour that the consensus protocol named `ordering` needs for
 /// safety. Returns `None` if the protocol tolerates Byzantine validators.
-pub(super) fn safety_assumption(ordering: &str) -> Option<&'static str> {
+fn safety_assumption(ordering: &str) -> Option<&'static str> {
     Ordering::from_name(ordering).and_then(fault_model)?.assumption()
 }
 

@@ -32,13 +32,11 @@ pub(super) fn select_dev_account(
         if !fits(&session.node.account(*address)?) {
             continue;
         }
-        // A node of an earlier release cannot report chain rules, and lets every account send.
-        match session.node.rules(Some(*address), None) {
-            Ok(rules) if rules.settings.senders == Who::Listed && rules.accounts.is_empty() => {
-                unlisted.get_or_insert(number)
-            }
-            _ => return Ok(number),
-        };
+        let rules = session.node.rules(Some(*address), None)?;
+        if rules.settings.senders != Who::Listed || !rules.accounts.is_empty() {
+            return Ok(number);
+        }
+        unlisted.get_or_insert(number);
     }
     if let Some(number) = unlisted {
         let message = "only listed accounts may send here, and none of dev0 to dev9 that could pay is listed";

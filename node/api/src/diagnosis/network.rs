@@ -171,7 +171,8 @@ fn diagnose_other_genesis(
             join_names(foreign),
             first.name
         );
-        let hint = "compare their genesis.json, and give each node an exact copy of the founder's";
+        let hint = "compare their genesis.json, and give each node an exact copy of the founder's; if the files are \
+                    equal, upgrade the older node";
         Concern::new(codes::OTHER_GENESIS, false, sentence, hint)
     })
 }

@@ -2,7 +2,7 @@
 //!
 //! An open connection proves nothing, because a host can vanish without closing its sockets. A member
 //! therefore counts only if it responds to a request that was sent after the caller arrived. The requests are
-//! those of linearisable reads and committee changes, so members of older releases respond too.
+//! those of linearisable reads and committee changes.
 //!
 //! Probes need no token. Concurrent callers therefore share a round of requests, and rounds are rate-limited.
 
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus_core::committee::MemberIndex;
-use synod_network::{Network, RequestError, Subject};
+use synod_network::{Network, Subject};
 use synod_types::{Epoch, Height};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
@@ -105,12 +105,8 @@ async fn query(network: &Network, current: &EpochState, member: MemberIndex) -> 
     if !stand.votes || stand.epoch != current.epoch() {
         return Some(Presence::NotVoting);
     }
-    match seats {
-        // The height in `stand` includes certified blocks that a syncing member has not fetched yet.
-        Ok(seats) => Some(Presence::Voting(seats.height())),
-        Err(RequestError::Unsupported) => Some(Presence::Voting(stand.height)),
-        Err(_) => None,
-    }
+    // The height in `stand` includes certified blocks that a syncing member has not fetched yet.
+    Some(Presence::Voting(seats.ok()?.height()))
 }
 
 #[cfg(test)]

@@ -63,7 +63,9 @@ impl Paying<'_> {
             return Err(expiry_unsupported_error());
         }
         let rules = match self.payment.session.node.rules(Some(account.address), None) {
-            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => return Ok(()),
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
+                return Err(self.payment.session.node.old_release_failure());
+            }
             rules => rules?,
         };
         let settings = &rules.settings;

@@ -27,7 +27,7 @@
 //! lack of funds; duplicated requests; lost mempools; replacements by an outside tool; failed and expired
 //! transactions; reorganisations; rollbacks; and lost or restored journals. Timeouts are unlimited. The walks must detect every mutant.
 //!
-//! | search | by default | with `--ignored` |
+//! | search | in `.ci/system` | in `.ci/long` |
 //! |---|---|---|
 //! | walks of up to 12 commands and 8 faults | 1,000 for each kind of network | 30,000 |
 //! | such walks with references and runs only | 1,000 for each kind of network | 30,000 |
