@@ -119,8 +119,7 @@ impl Verifier {
     }
 
     /// Verifies a block's transactions and waits for the results. Cached transactions are not verified again.
-    /// The calling thread verifies the first chunk of native transactions itself, so most blocks need no thread
-    /// hand-off.
+    /// The calling thread verifies the first chunk itself, so most blocks need no thread hand-off.
     pub fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
         let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
         let unknown =
@@ -128,29 +127,16 @@ impl Verifier {
         if unknown.is_empty() {
             return verdicts;
         }
-        let (own_count, chunk_length) = self.divide(&unknown);
-        let (first, rest) = unknown.split_at(own_count);
-        let pending: Vec<_> = rest.chunks(chunk_length).map(|chunk| self.queue_for_workers(chunk)).collect();
+        let chunks =
+            self.threads.len().clamp(unknown.len().div_ceil(LARGEST_CHUNK), unknown.len().div_ceil(CHUNK));
+        let (first, rest) = unknown.split_at(unknown.len().div_ceil(chunks));
+        let pending: Vec<_> = rest.chunks(first.len()).map(|chunk| self.queue_for_workers(chunk)).collect();
         self.shared.verify_using_cache(first.iter().copied(), &mut verdicts, &mut self.new_rng());
         let later = pending.into_iter().flat_map(|receiver| receiver.recv().expect("each job replies"));
         for ((at, _), verdict) in rest.iter().zip(later) {
             verdicts[*at] = verdict;
         }
         verdicts
-    }
-
-    /// Returns how many of a block's unverified transactions the calling thread takes, and how many each job gets.
-    fn divide(&self, unknown: &[Placed<'_>]) -> (usize, usize) {
-        let threads = self.threads.len();
-        let needs_recovery = |(_, transaction): &&Placed<'_>| matches!(transaction, Transaction::Ethereum(_));
-        // Recovering keys is slow, and no faster in large batches, so all threads share it. Behind a backlog of
-        // gossip, however, the block would wait longer than the calling thread needs for it.
-        if unknown.iter().filter(needs_recovery).count() > FEW && self.jobs().len() <= threads {
-            return (0, unknown.len().div_ceil(threads).clamp(FEW, LARGEST_CHUNK));
-        }
-        let chunks = threads.clamp(unknown.len().div_ceil(LARGEST_CHUNK), unknown.len().div_ceil(CHUNK));
-        let chunk_length = unknown.len().div_ceil(chunks);
-        (chunk_length, chunk_length)
     }
 
     /// Queues a batch for one of the pool's threads, and returns the channel that receives its results.
@@ -352,8 +338,6 @@ impl Remembered {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
-
     use super::*;
     use crate::fixture::{CHAIN, Terms, signed};
 
@@ -382,39 +366,6 @@ mod tests {
         assert_eq!(verifier.verify(transactions.clone()), single);
         assert_eq!(verifier.verify(transactions), single, "remembered transactions get the same verdicts");
         assert_eq!(single.iter().filter(|verdict| verdict.is_err()).count(), 5);
-    }
-
-    fn ethereum_batch(count: u64) -> Vec<Transaction> {
-        let key = EthereumKey::from_bytes(&[1; 32]).unwrap();
-        let request = |nonce| EthereumRequest {
-            kind: EthereumKind::DynamicFee,
-            chain_id: Some(CHAIN.id),
-            nonce,
-            max_tip: 1,
-            max_fee: 1,
-            gas_limit: synod_types::Gas(21_000),
-            to: None,
-            value: Default::default(),
-            data: Default::default(),
-            access_list: Vec::new(),
-            authorizations: Vec::new(),
-        };
-        (0..count).map(|nonce| Transaction::Ethereum(request(nonce).sign(&key))).collect()
-    }
-
-    #[test]
-    fn the_pool_recovers_a_blocks_keys_but_the_caller_verifies_few_or_native_signatures() {
-        let chain = CHAIN.at_its_widest();
-        let verifier = Verifier::start(2, chain).unwrap();
-        let divide =
-            |transactions: &[Transaction]| verifier.divide(&Vec::from_iter(transactions.iter().enumerate()));
-        assert_eq!(divide(&batch(40)).0, 40);
-        assert_eq!(divide(&ethereum_batch(FEW as u64)).0, FEW);
-        let transactions = ethereum_batch(40);
-        assert_eq!(divide(&transactions), (0, 20));
-        let single: Verdicts =
-            transactions.iter().map(|transaction| transaction.clone().verify(&chain)).collect();
-        assert_eq!(verifier.verify(transactions), single);
     }
 
     #[test]
