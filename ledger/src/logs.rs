@@ -278,8 +278,9 @@ impl<H: BlockHistory> Reader<H> {
     fn indexed_receipts(&self, height: Height) -> Result<(Arc<Block>, SharedReceipts), LogsError> {
         let block = self.cached_block_at(height).map_err(|error| LogsError::History(error.to_string()))?;
         let block = block.ok_or(LogsError::NotIndexed(height))?;
-        let receipts = self.cached_receipts(&block)?.ok_or(LogsError::NotIndexed(height))?;
-        Ok((block, receipts))
+        // A scan reads each block once, so caching its receipts would only cost their hash and evict others.
+        let receipts = self.receipts(height)?.ok_or(LogsError::NotIndexed(height))?;
+        Ok((block, receipts.into()))
     }
 }
 
