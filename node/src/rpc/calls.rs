@@ -134,6 +134,10 @@ impl Calls {
             if submits {
                 group.extend(std::iter::from_fn(|| entries.next_if(is_submission)).take(TOGETHER - 1));
             }
+            // Only the threads for large messages may parse large parameters, so the batch gives up a reader thread.
+            if group.iter().any(has_large_parameters) {
+                tokio::task::yield_now().await;
+            }
             let mut calls = Vec::with_capacity(group.len());
             for entry in group {
                 let admission = if batch.admission.is_ok() {
@@ -342,6 +346,10 @@ impl IdProvider for HexIds {
 
 fn is_submission(entry: &Entry<'_>) -> bool {
     matches!(entry, Entry::Call(call) if SUBMISSION_METHODS.contains(&call.method.as_str()))
+}
+
+fn has_large_parameters(entry: &Entry<'_>) -> bool {
+    matches!(entry, Entry::Call(call) if call.params.is_some_and(|params| params.len() >= large_messages::LARGE_BYTES))
 }
 
 /// The state of one of a batch's concurrently running RPC calls: still pending, or finished with its
