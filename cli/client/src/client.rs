@@ -342,7 +342,7 @@ mod tests {
         let endpoint = Endpoint::new(&url).unwrap().with_token("s3cret").unwrap();
         assert!(Client::connect(&[endpoint], B256::ZERO).is_err(), "the server sends no response");
         let headers = server.join().unwrap();
-        assert!(headers.iter().any(|header| header == "Authorization: Bearer s3cret"), "{headers:?}");
+        assert!(headers.iter().any(|header| header == "authorization: Bearer s3cret"), "{headers:?}");
     }
 
     #[test]

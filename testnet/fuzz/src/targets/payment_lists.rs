@@ -94,7 +94,7 @@ fn samples(mark: Mark) -> Vec<Vec<u8>> {
         name: String::new(),
     };
     let written = table_of(&[row(None, 1_250_000_000_000_000_000), row(Some(GOLD), 7_500_000)], mark);
-    let utf16 = written.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let utf16 = format!("\u{feff}{written}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     let amount = if mark == Mark::Point { "1,234.50" } else { "1.234,50" };
     let others = [
         format!(
