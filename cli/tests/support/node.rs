@@ -12,12 +12,13 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use synod_api::types::{
     AccountView, BlockSummary, FeesView, HistoryItem, HistoryPage, MempoolSummary, PoolView, ReceiptView,
-    SolveOutcome, SolveView, StatusView, SubmitOutcome, SubmitView, TemplateView, TransactionStatus,
-    TransactionStatusView, TransactionView,
+    RulesView, SolveOutcome, SolveView, StatusView, SubmitOutcome, SubmitView, TemplateView,
+    TransactionStatus, TransactionStatusView, TransactionView,
 };
 use synod_types::address::parse_address;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::{Ordering, ProofOfWork};
+use synod_types::rules::Settings;
 use synod_types::transaction::Chain;
 use synod_types::{
     Address, B256, BlockHash, Bytes, Commitment, Gas, Genesis, Header, Height, Transaction, TransactionId,
@@ -338,6 +339,18 @@ fn answer(request: &Value, shared: &Shared) -> Answer {
             fork: Default::default(),
             transaction_gas: None,
             height: Height(state.height),
+        }),
+        "synod_rules" => serde_json::to_value(RulesView {
+            height: Height(state.height),
+            settings: Settings::of(genesis),
+            since: BTreeMap::new(),
+            nodes: Vec::new(),
+            accounts: Vec::new(),
+            listed_accounts: 0,
+            mintable: false,
+            issued: U256::ZERO,
+            burnt: U256::ZERO,
+            supply: genesis.supply(),
         }),
         "synod_history" => serde_json::to_value(HistoryPage {
             items: state.history(parse_address(&text(0)).unwrap()),
