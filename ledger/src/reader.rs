@@ -1,5 +1,6 @@
 //! Gives other threads read access to the ledger: blocks, receipts, and the state at every retained height.
 
+use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, RwLock};
 
@@ -287,6 +288,15 @@ impl<H: BlockHistory> Reader<H> {
     /// Returns the execution results of the block at `height`, if it is among the recent blocks in memory.
     pub fn recent_block_at(&self, height: Height) -> Option<Arc<Executed>> {
         self.recent.read().expect(UNPOISONED).at(height).cloned()
+    }
+
+    /// Returns the execution results of consecutive blocks of one chain, if all are in memory with their receipts.
+    pub fn recent_blocks_with_receipts(&self, heights: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>> {
+        self.with_recent(|recent| {
+            heights
+                .map(|height| recent.at(Height(height)).filter(|block| block.has_receipts()).cloned())
+                .collect()
+        })
     }
 
     /// Returns the execution results of all recent blocks in memory, newest first.

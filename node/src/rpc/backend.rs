@@ -16,6 +16,7 @@
 //! never contains a file path or a secret (RPC-6).
 
 use std::future::Future;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
@@ -26,10 +27,10 @@ use synod_api::types::{
     ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView, StorageView,
     SubmitView, TemplateView, TraceView, TransactionStatusView,
 };
-use synod_ledger::SharedReceipts;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::overrides::Overrides;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
+use synod_ledger::{Executed, SharedReceipts};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::ethereum::Authorization;
 use synod_types::transaction::Chain;
@@ -223,6 +224,9 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Returns the heights of the lowest and the highest block that this node has.
     fn heights(&self) -> (Height, Height);
+
+    /// Returns the blocks at these heights, if all are in memory with their receipts.
+    fn blocks_in_memory(&self, heights: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>>;
 
     /// Returns the network's height if this node knows that it is behind, and otherwise `None`.
     fn lags_behind(&self) -> Option<Height>;

@@ -148,6 +148,12 @@ async fn pay_as_metamask_does(tool: &Tool) {
     let above = json!([{ "to": to }, format!("{:#x}", number(&block["number"]) + 1), code]);
     until("the next block", async || tool.try_request("eth_call", above.clone()).await.is_ok()).await;
     assert_eq!(tool.request("eth_call", above).await, block["hash"], "contracts see the same hash");
+    // A recent block's number is served from memory, and its hash by a reader thread.
+    for (count, percentiles) in [("0x1", json!([0, 50, 100])), ("0x80", json!([20])), ("0x2", json!(null))] {
+        let by_number = tool.request("eth_feeHistory", json!([count, block["number"], percentiles])).await;
+        let by_hash = tool.request("eth_feeHistory", json!([count, block["hash"], percentiles])).await;
+        assert_eq!(by_number, by_hash);
+    }
 }
 
 /// At the genesis block the account had twice as much as now. Now it cannot pay for any transaction at this price.

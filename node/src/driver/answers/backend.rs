@@ -1,7 +1,7 @@
 //! Implements the RPC backend on top of the ledger's reader, the mempool, the network and the consensus
 //! status. The longer queries are in the modules beside this one.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use crossbeam_channel::Sender;
@@ -17,7 +17,7 @@ use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
-use synod_ledger::{AccountProof, SharedReceipts};
+use synod_ledger::{AccountProof, Executed, SharedReceipts};
 use synod_network::Network;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
@@ -145,6 +145,10 @@ impl Backend for NodeBackend {
 
     fn heights(&self) -> (Height, Height) {
         (lowest_stored_height(self.chain.history_base()), self.chain.reader().head().height())
+    }
+
+    fn blocks_in_memory(&self, heights: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>> {
+        self.chain.reader().recent_blocks_with_receipts(heights)
     }
 
     fn lags_behind(&self) -> Option<Height> {

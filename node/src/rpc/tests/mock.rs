@@ -1,6 +1,7 @@
 //! A mock backend with a tree of empty blocks, the real mempool, and a miner whose solutions always succeed.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
@@ -8,9 +9,9 @@ use std::thread::ThreadId;
 use serde_json::json;
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
 use synod_api::types::*;
-use synod_ledger::SharedReceipts;
 use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
+use synod_ledger::{Executed, SharedReceipts};
 use synod_pool::fixture::{Accounts, CHAIN, GENESIS, NOW, pool};
 use synod_pool::{AccountState, Insertion, Origin, Pool, PoolLimits};
 use synod_types::block::HEADER_LENGTH;
@@ -534,6 +535,10 @@ impl Backend for Mock {
     fn heights(&self) -> (Height, Height) {
         let status = self.status();
         (lowest_stored_height(status.base_height), status.head.height)
+    }
+
+    fn blocks_in_memory(&self, _: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>> {
+        None
     }
 
     fn lags_behind(&self) -> Option<Height> {
