@@ -17,6 +17,8 @@ use crate::output::{count, shell_quote};
 
 pub(crate) const CONTINUE_LIST: &str = "run the same command again to continue (no row is paid twice)";
 pub(crate) const LIST_UNRESOLVED: &str = "`synod wallet payments` lists what is still unresolved";
+/// The words with which the hints of `synod_client` ask for a repetition.
+const REPEAT_REQUEST: &str = "repeat the request";
 const EARLY_RETRY_RISK: &str = "at the risk of paying twice if a reorganisation drops that block";
 
 /// What happens if the user repeats a payment command after a timeout or Ctrl-C. This determines the advice
@@ -86,8 +88,7 @@ impl Rerun {
             (step, None, Some(id))
                 if matches!(self, Self::PaysAgain | Self::ResumesById(_) | Self::Bumps) =>
             {
-                let retry = format!("retry only with `synod wallet resume {id}`");
-                step.map_or_else(|| retry.clone(), |step| format!("{step}; but {retry}"))
+                retry_by_id_hint(step.as_deref(), id)
             }
             (Some(step), ..) => match *error.remedy {
                 Remedy::Resolve { .. } | Remedy::ResolveShared { .. } | Remedy::UseArchiveNode(_)
@@ -163,9 +164,22 @@ pub(crate) fn failure_with_hint(error: PaymentError) -> Failure {
     Rerun::Resumes.to_failure_with_hint(error)
 }
 
+/// Returns the hint for an owed payment that only `wallet resume` may retry, although `step` may ask for a repetition.
+fn retry_by_id_hint(step: Option<&str>, id: TransactionId) -> String {
+    let resume = format!("`synod wallet resume {id}`");
+    match step {
+        None => format!("retry only with {resume}"),
+        Some(step) if step.contains(REPEAT_REQUEST) => {
+            let step = step.replace(REPEAT_REQUEST, &format!("run {resume}"));
+            format!("{step}; retry in no other way")
+        }
+        Some(step) => format!("{step}; but retry only with {resume}"),
+    }
+}
+
 /// Returns the hint for a stopped list, which ends with its repetition unless `step` already asks for that.
 pub(crate) fn continue_list_hint(step: &str) -> String {
-    match step.split_once("repeat the request") {
+    match step.split_once(REPEAT_REQUEST) {
         Some((before, after)) => format!("{before}run the same command again{after} (no row is paid twice)"),
         None => format!("{step}; then {CONTINUE_LIST}"),
     }
