@@ -169,6 +169,8 @@ impl<'a> Payment<'a> {
         let mut payer =
             Payer::open(self.session, &self.context.wallet_directory()?, self.sender, &self.context.output)?;
         payer.set_timeout(self.options.timeout.map(Duration::from_secs));
+        // Otherwise Ctrl-C during a resubmission would end the command without the payment's id.
+        payer.before_submission = interrupt::start_catching_signals;
         let rerun = self.rerun;
         if rerun != Rerun::Cancels {
             payer.early_retry_advice = Some(Box::new(move |id| rerun.early_retry_advice_while_waiting(id)));

@@ -400,6 +400,40 @@ fn ctrl_c_prints_the_transaction_id_and_leaves_the_payment_pending() {
 }
 
 #[test]
+fn ctrl_c_during_a_resubmission_prints_the_transaction_id() {
+    let node = FakeNode::start();
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
+    let send = with_arguments(&SEND, &["--reference", "rent", "--wait", "submitted"]);
+    let id = id_of(&home.run(&send).json());
+    node.forget_pool();
+    for line in [send, vec!["wallet", "resume", "--json", &id]] {
+        node.set_submit_faults(&[SubmitFault::Hold]);
+        let child = home.start(&line);
+        node.wait_for_hold();
+        interrupt(&child);
+        let error = ran(child.output_in_time()).error(130);
+        node.release();
+        assert_eq!(id_of(&error["details"]), id, "{error}");
+    }
+}
+
+#[test]
+fn the_hint_for_a_rejected_second_payment_names_only_the_safe_retry() {
+    for code in ["fee_too_low", "pool_full", "insufficient_funds", "expired"] {
+        let node = FakeNode::start();
+        let home = Home::connected_to(&node);
+        node.set_submit_faults(&[SubmitFault::Refuse(code)]);
+        let error = home.run(&with_arguments(&SEND, &["--again"])).error(3);
+        let id = id_of(&home.unresolved()[0]);
+        let hint = error["hint"].as_str().unwrap();
+        assert!(hint.contains(&format!("`synod wallet resume {id}`")) && !hint.contains("repeat"), "{hint}");
+        home.run(&["wallet", "resume", "--json", &id]).json();
+        assert_eq!(node.payments(), [(0, PAID)]);
+    }
+}
+
+#[test]
 fn bump_and_cancel_replace_the_pending_transaction() {
     let node = FakeNode::start();
     node.set_instant_mining(false);

@@ -78,6 +78,8 @@ pub struct Payer<'a> {
     pub wanted_depth: u64,
     /// Returns the advice for a single payment that waits although it could be retried early. It is shown once.
     pub early_retry_advice: Option<Box<dyn FnOnce(TransactionId) -> String + 'a>>,
+    /// Runs before each submission, including that of a transaction which an earlier command has signed.
+    pub before_submission: fn(),
     catch_up_timeout: Duration,
     pub store: Store,
     engine: Engine,
@@ -160,6 +162,7 @@ impl<'a> Payer<'a> {
             expired_timeout: Duration::ZERO,
             wanted_depth: 1,
             early_retry_advice: None,
+            before_submission: || {},
             catch_up_timeout: CATCH_UP_TIMEOUT,
             store,
             engine: Engine::new(Settings::default(), Vec::new()),
@@ -553,6 +556,7 @@ impl<'a> Payer<'a> {
     }
 
     fn submit(&mut self, transactions: Vec<Bytes>) -> Outcome<Input> {
+        (self.before_submission)();
         let count = transactions.len();
         let is_list = self.is_list();
         let submit = move |node: &Node| match &transactions[..] {
