@@ -84,10 +84,13 @@ impl Rerun {
         let hint = match (step_before_rerun(&error), error.pending, error.owed) {
             (Some(step), Some(id), _) => format!("{step}; then {}", self.keep_waiting_advice(id)),
             (None, Some(id), _) => self.keep_waiting_advice(id),
+            // Another bump cannot pay twice, but it needs a pending transaction to replace.
+            (step, None, Some(id)) if self == Self::Bumps => {
+                let retry = format!("if the payment is no longer pending, run `synod wallet resume {id}`");
+                step.map_or_else(|| retry.clone(), |step| format!("{step}; {retry}"))
+            }
             // The same command would make another payment, or has an outdated id.
-            (step, None, Some(id))
-                if matches!(self, Self::PaysAgain | Self::ResumesById(_) | Self::Bumps) =>
-            {
+            (step, None, Some(id)) if matches!(self, Self::PaysAgain | Self::ResumesById(_)) => {
                 retry_by_id_hint(step.as_deref(), id)
             }
             (Some(step), ..) => match *error.remedy {

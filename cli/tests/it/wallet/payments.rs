@@ -434,6 +434,47 @@ fn the_hint_for_a_rejected_second_payment_names_only_the_safe_retry() {
 }
 
 #[test]
+fn the_hint_for_a_rejected_bump_allows_another_bump() {
+    let node = FakeNode::start();
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
+    let id = id_of(&home.run(&with_arguments(&SEND, &["--wait", "submitted"])).json());
+    let bump = ["wallet", "bump", "--json", &id, "--wait", "submitted"];
+    node.set_submit_faults(&[SubmitFault::Refuse("pool_full")]);
+    let error = home.run(&bump).error(3);
+    assert!(error["hint"].as_str().unwrap().starts_with("repeat the request"), "{error}");
+    home.run(&bump).json();
+    node.mine(0);
+    assert_eq!(node.payments(), [(0, PAID)]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_hint_for_a_full_disk_does_not_repeat_a_second_payment() {
+    use std::process::{Command, Stdio};
+
+    use rustix::process::{Pid, Resource, Rlimit, prlimit};
+
+    let node = FakeNode::start();
+    node.set_instant_mining(false);
+    let home = Home::connected_to(&node);
+    // The limit on file sizes stands in for a full disk. Without the trap, its signal would end the command.
+    let synod = home.command(&with_arguments(&SEND, &["--again"]));
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", r#"trap '' XFSZ; exec "$@""#, "sh"]).arg(synod.get_program()).args(synod.get_args());
+    shell.env_clear().envs(synod.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    let child = shell.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    node.wait_for_pool(1);
+    let no_space = Rlimit { current: Some(1), maximum: Some(1) };
+    prlimit(Some(Pid::from_child(&child)), Resource::Fsize, no_space).unwrap();
+    node.mine(0);
+    let error = ran(child.output_in_time()).error(1);
+    assert!(error["hint"].as_str().unwrap().contains("without --again"), "{error}");
+    assert_eq!(home.run(&SEND).json()["resumed"], true);
+    assert_eq!(node.submission_count(), 1);
+}
+
+#[test]
 fn bump_and_cancel_replace_the_pending_transaction() {
     let node = FakeNode::start();
     node.set_instant_mining(false);

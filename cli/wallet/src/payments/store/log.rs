@@ -211,7 +211,7 @@ impl JournalFile {
 
     fn failure(&self, error: &io::Error) -> Failure {
         Failure::file(&self.path, error)
-            .hint("run the same command again once the disk works; nothing is paid twice")
+            .hint("once the disk works, run the same command again, but without --again; nothing is then paid twice")
     }
 }
 
