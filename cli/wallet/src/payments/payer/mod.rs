@@ -78,7 +78,7 @@ pub struct Payer<'a> {
     pub wanted_depth: u64,
     /// Returns the advice for a single payment that waits although it could be retried early. It is shown once.
     pub early_retry_advice: Option<Box<dyn FnOnce(TransactionId) -> String + 'a>>,
-    /// Runs before each submission, including that of a transaction which an earlier command has signed.
+    /// Runs before each submission while the requested payment is pending, even if an earlier command has signed it.
     pub before_submission: fn(),
     catch_up_timeout: Duration,
     pub store: Store,
@@ -556,7 +556,10 @@ impl<'a> Payer<'a> {
     }
 
     fn submit(&mut self, transactions: Vec<Bytes>) -> Outcome<Input> {
-        (self.before_submission)();
+        // Other payments may be resubmitted before the user has confirmed the requested one.
+        if self.engine.payment(0).is_some_and(|key| self.journal().status(key) == Status::Pending) {
+            (self.before_submission)();
+        }
         let count = transactions.len();
         let is_list = self.is_list();
         let submit = move |node: &Node| match &transactions[..] {
