@@ -134,7 +134,7 @@ impl Members {
     /// Records that the nodes have restarted from a snapshot, in which the reader may lag.
     pub(super) fn note_restored(&self) -> Outcome<()> {
         self.has_failed_proposal.store(false, Ordering::Relaxed);
-        self.choose_reader(&self.current()?, 0).map(drop)
+        self.choose_reader(&self.current()?, self.reader.load(Ordering::Relaxed)).map(drop)
     }
 
     /// Sends an operation of the test controls to every node, and to the reader last. `argument` is told whether the

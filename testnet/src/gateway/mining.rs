@@ -25,6 +25,8 @@ const MAX_BLOCKS_PER_CALL: u64 = 100_000;
 const CLOCK_LEAD_SECONDS: u64 = 5;
 /// The gas limit of a transaction that names none, as on Hardhat Network.
 const DEFAULT_GAS: u64 = 30_000_000;
+/// The lowest gas limit of a contract call that follows held transactions, whose effects its estimate does not see.
+const GAS_BEHIND_HELD: u64 = 1_000_000;
 /// How often a transaction is proposed. A new leader, or a client of a node, may take its height with another block.
 const ATTEMPTS: usize = 3;
 
@@ -73,7 +75,10 @@ impl Miner<'_> {
         // The limits of a block's transactions add up, so only three with the highest limit would share a block.
         let estimate = self.simulate("eth_estimateGas", call, &head).and_then(|gas| decode_number(&gas));
         let estimate = estimate.map(|gas| self.pending.held.correct_estimate(call, gas));
-        Ok(estimate.map_or(highest, |gas| highest.min(gas * 2).max(gas)))
+        let has_data =
+            ["data", "input"].iter().any(|field| call[field].as_str().is_some_and(|data| data != "0x"));
+        let lowest = if has_data && !self.pending.held.is_empty() { GAS_BEHIND_HELD } else { 0 };
+        Ok(estimate.map_or(highest, |gas| (gas * 2).max(lowest).min(highest).max(gas)))
     }
 
     /// Accepts a signed transaction. With automine, the transaction is in a block when this returns.

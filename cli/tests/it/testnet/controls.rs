@@ -150,6 +150,21 @@ fn a_held_call_has_gas_for_a_contract_that_is_still_held() {
 }
 
 #[test]
+fn a_held_call_has_gas_for_the_effects_of_an_earlier_held_call() {
+    // One byte of data sets a flag. Other data writes three slots, but only if that flag is set.
+    const GATED: &str = "0x602680600b6000396000f336600114601f57600054600e57005b600160015560016002556001600355005b600160005500";
+    let chain = Controlled::up(&ONE_NODE);
+    let from = WELL_KNOWN[0];
+    chain.call("eth_sendTransaction", json!([{ "from": from, "data": GATED }]));
+    chain.call("evm_setAutomine", json!([false]));
+    for data in ["0x01", "0x0202"] {
+        chain.call("eth_sendTransaction", json!([{ "from": from, "to": from.create(0), "data": data }]));
+    }
+    chain.call("evm_mine", json!([]));
+    assert_eq!(number(&chain.call("eth_getStorageAt", json!([from.create(0), "0x3", "latest"]))), 1);
+}
+
+#[test]
 fn a_reset_keeps_the_running_network_if_the_gateways_new_port_is_taken() {
     let chain = Controlled::up(&ONE_NODE);
     chain.log_event();
