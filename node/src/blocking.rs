@@ -13,7 +13,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use synod_network::ticks;
 use tokio::sync::{Semaphore, watch};
@@ -38,8 +38,7 @@ pub(crate) async fn repeat(period: Duration, mut job: impl FnMut() -> ControlFlo
     let (_is_wanted, dropped) = sync_channel::<()>(1);
     run(move || {
         while job().is_continue() {
-            let pause = ticks::next(period).saturating_duration_since(Instant::now());
-            if dropped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+            if dropped.recv_timeout(ticks::until_next(period)) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
         }

@@ -98,7 +98,7 @@ pub fn exit_when_data_dir_disappears(folder: &Path) -> Result<(), RunError> {
     let folder = folder.to_owned();
     std::thread::Builder::new().name("folder".to_owned()).spawn(move || {
         while !home::is_gone(&folder, &lock) {
-            std::thread::sleep(FOLDER_PAUSE);
+            std::thread::sleep(synod_network::ticks::until_next(FOLDER_PAUSE));
         }
         tracing::error!("the node's data directory was deleted or moved: the process ends");
         logging::flush(LAST_LINES_AT_ONCE);

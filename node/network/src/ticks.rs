@@ -24,6 +24,11 @@ pub fn interval(period: Duration) -> Interval {
     interval
 }
 
+/// Returns the time until the next multiple of `period`, for a thread that waits outside the runtime.
+pub fn until_next(period: Duration) -> Duration {
+    next(period).saturating_duration_since(Instant::now())
+}
+
 /// Returns the next multiple of `period`.
 pub fn next(period: Duration) -> Instant {
     let origin = *ORIGIN;

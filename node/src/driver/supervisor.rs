@@ -66,7 +66,7 @@ impl Supervisor {
 
     fn run(mut self, stop: &StopHandle) -> Vec<String> {
         let mut panicked = Vec::new();
-        while stop.signal().recv_timeout(CHECK_INTERVAL).is_err_and(|error| error.is_timeout()) {
+        while stop.sleep(synod_network::ticks::until_next(CHECK_INTERVAL)) {
             let threads: Vec<_> = self.threads.iter().map(JoinHandle::thread).collect();
             self.stalls.sample(&threads, CHECK_INTERVAL);
             let Some(exit) = self.first_exited() else { continue };

@@ -114,7 +114,8 @@ impl DemandReport {
     pub(super) fn until_tick(&self) -> Duration {
         let due_at = self.last().due_at;
         let wait_ms = due_at.map(|at| at.0.saturating_sub(self.clock.wall().0));
-        wait_ms.map_or(FEE_CHECK, |wait_ms| FEE_CHECK.min(Duration::from_millis(wait_ms.max(1))))
+        let fee_check = synod_network::ticks::until_next(FEE_CHECK);
+        wait_ms.map_or(fee_check, |wait_ms| fee_check.min(Duration::from_millis(wait_ms.max(1))))
     }
 
     /// Notifies the consensus thread if the passage of time has made transactions proposable: either the base

@@ -121,7 +121,7 @@ impl Scrubber {
     fn run(mut self) {
         let chain = Arc::clone(&self.chain);
         let mut is_starting = true;
-        while self.stop.sleep(PAUSE) {
+        while self.stop.sleep(synod_network::ticks::until_next(PAUSE)) {
             // Filling the caches leaves many freed buffers behind, most of all after a restart inside the process.
             if is_starting && !chain.reader().cache_status().is_preloading {
                 is_starting = false;

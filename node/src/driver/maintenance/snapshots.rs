@@ -78,7 +78,7 @@ impl SnapshotMaker {
     pub(in crate::driver) fn run(mut self) {
         let chain = Arc::clone(&self.chain);
         let mut round = Instant::now();
-        while self.stop.sleep(PAUSE) {
+        while self.stop.sleep(synod_network::ticks::until_next(PAUSE)) {
             if round.elapsed() > ROUND_PAUSE {
                 round = Instant::now();
                 self.verified = BTreeSet::new();

@@ -164,7 +164,7 @@ impl OwnKeys {
     /// whenever the keys change.
     pub(in crate::driver) async fn poll_replacements(self, network: Network, stop: StopHandle) {
         let mut proven = Vec::new();
-        while tokio::time::timeout(PAUSE, stop.stopped()).await.is_err() {
+        while tokio::time::timeout(synod_network::ticks::until_next(PAUSE), stop.stopped()).await.is_err() {
             let keys = self.clone();
             // The task fails only while the runtime is shutting down.
             let _ = tokio::task::spawn_blocking(move || keys.reload_replacements()).await;

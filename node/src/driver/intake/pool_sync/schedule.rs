@@ -107,7 +107,9 @@ pub(super) fn finish_step(sync: &mut PeerSync, turn: Result<(SyncStepResult, IdP
         Ok((turn, listing)) => {
             sync.advance(&turn, now);
             if listing.entries.is_empty() {
-                sync.next = sync.next.max(now + (PAUSE_PER_POLL * duration).min(REST));
+                // An idle node then sends its polls together with its other periodic requests.
+                let tick = sync.next.min(synod_network::ticks::next(PAUSE));
+                sync.next = tick.max(now + (PAUSE_PER_POLL * duration).min(REST));
             }
             sync.unread = listing.remainder(&turn);
         }
