@@ -12,9 +12,13 @@ import { reading, valueTable } from "./values.js";
 
 /** How many blocks one `synod_logs` request may cover. */
 const BLOCKS_PER_REQUEST = 1000;
-/** How many block ranges are searched before the user must ask for more. */
-const MAX_RANGES = 10;
+/** How many blocks the first request covers. Later requests widen, so a busy contract costs few logs. */
+const FIRST_SPAN = 32;
+/** How many blocks are searched before the user must ask for more. */
+const BLOCKS_PER_SEARCH = 10 * BLOCKS_PER_REQUEST;
 const PAGE = 25;
+/** A range of several blocks with more logs than this is narrowed. */
+const LOGS_PER_RANGE = 4 * PAGE;
 /** After this many new events, a list starts again from the newest page. */
 const MAX_NEW_ROWS = 500;
 /** The delay before a rejected subscription is restarted. */
@@ -87,13 +91,12 @@ function growingList({ filter, describe, empty }, signal) {
   async function older() {
     // A node that started from a snapshot has no blocks up to its base height.
     const lowest = chain.status.base_height + 1;
-    for (let range = 0; range < MAX_RANGES && fetched.length < PAGE && nextHeight >= lowest; range += 1) {
-      const { logs, from } = await newestLogs(
-        filter,
-        Math.max(nextHeight - BLOCKS_PER_REQUEST + 1, lowest),
-        nextHeight,
-      );
+    const last = Math.max(nextHeight - BLOCKS_PER_SEARCH + 1, lowest);
+    let span = FIRST_SPAN;
+    while (fetched.length < PAGE && nextHeight >= last) {
+      const { logs, from } = await newestLogs(filter, Math.max(nextHeight - span + 1, last), nextHeight);
       fetched = fetched.concat(logs.reverse());
+      span = Math.min(4 * (nextHeight - from + 1), BLOCKS_PER_REQUEST);
       nextHeight = from - 1;
     }
     list.append(...(await Promise.all(fetched.slice(0, PAGE).map(row))));
@@ -134,10 +137,10 @@ function growingList({ filter, describe, empty }, signal) {
   return [list, note, more];
 }
 
-/** Fetches the logs of a block range. A range with more than one page of logs is narrowed to its newest blocks. */
+/** Fetches the logs of a block range. A range with many logs is narrowed to its newest blocks. */
 async function newestLogs(filter, from, to) {
   const request = { filter, from_height: from, to_height: to };
-  let page = await node.call("synod_logs", request);
+  let page = await node.call("synod_logs", from < to ? { ...request, limit: LOGS_PER_RANGE } : request);
   if (page.next_cursor !== null && from < to) return newestLogs(filter, Math.ceil((from + to) / 2), to);
   const logs = page.logs;
   while (page.next_cursor !== null) {
