@@ -81,6 +81,13 @@ impl Rerun {
         if let Some(hint) = self.standalone_hint(&error) {
             return error.failure.hint(hint);
         }
+        // The same command would pay twice if the journal has recorded this payment.
+        if let (Self::PaysAgain, Some(id)) = (self, error.unsaved) {
+            return error.failure.hint(format!(
+                "once the disk works, run `synod wallet resume {id}`; repeat this command only if the wallet does not \
+                 have that payment"
+            ));
+        }
         let hint = match (step_before_rerun(&error), error.pending, error.owed) {
             (Some(step), Some(id), _) => format!("{step}; then {}", self.keep_waiting_advice(id)),
             (None, Some(id), _) => self.keep_waiting_advice(id),

@@ -6,6 +6,7 @@ use std::process::{Child, Command};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 
 use super::Home;
@@ -43,6 +44,11 @@ impl Terminal {
             assert!(self.read(DEADLINE), "no {question:?} in {:?}", self.shown);
         }
         self.person.write_all(text.as_bytes()).unwrap();
+    }
+
+    /// Sends SIGTERM. Unlike SIGINT, that signal is not ignored when the tests run in a shell's background.
+    pub fn terminate(&self) {
+        kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
     }
 
     /// Waits for the end. Returns the exit code, and how many bytes are left for the shell.

@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 use synod_types::amount::SYN;
 
 use crate::support::deadline::{RunInTime, WaitInTime, until, with_kill_deadline};
+use crate::support::net::Net;
 use crate::support::node::{FakeNode, SubmitFault, genesis};
+use crate::support::terminal::Terminal;
 use crate::support::{Home, ran};
 
 pub(super) const SEND: [&str; 8] = ["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "12.5"];
@@ -419,6 +421,31 @@ fn ctrl_c_during_a_resubmission_prints_the_transaction_id() {
 }
 
 #[test]
+fn a_signal_ends_the_prompt_that_follows_the_resubmission_of_another_payment() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3"]);
+    let home = Home::new();
+    let alice = home.run(&["wallet", "new", "alice", "--json"]).json();
+    net.json(&["testnet", "faucet", alice["address"].as_str().unwrap()]);
+    net.until_same_tip(&[0, 1, 2]);
+    net.json(&["testnet", "stop", "1"]);
+    net.json(&["testnet", "stop", "2"]);
+    let (first_node, second_node) = (net.rpc(0), net.rpc(1));
+    let send = ["wallet", "send", "--json", "--from", "alice", "--to", "dev1", "--rpc", &first_node];
+    home.run(&with_arguments(&send, &["1", "--wait", "submitted"])).json();
+    let rejected = home.run(&with_arguments(&send, &["2", "--max-fee", "1wei", "--tip", "0wei"])).error(3);
+    let id = rejected["details"]["refused"].as_str().unwrap();
+
+    // The second node's mempool lacks the first payment.
+    net.json(&["testnet", "stop", "0"]);
+    net.json(&["testnet", "start", "1"]);
+    let mut resume = Terminal::run(&home, &["wallet", "resume", id, "--rpc", &second_node]);
+    resume.answer("Password of alice", "");
+    assert!(resume.shown.contains("submitted an earlier payment again"), "{}", resume.shown);
+    resume.terminate();
+    assert_eq!(resume.wait_for_exit().0, None, "{}", resume.shown);
+}
+
+#[test]
 fn the_hint_for_a_rejected_second_payment_names_only_the_safe_retry() {
     for code in ["fee_too_low", "pool_full", "insufficient_funds", "expired"] {
         let node = FakeNode::start();
@@ -469,8 +496,9 @@ fn the_hint_for_a_full_disk_does_not_repeat_a_second_payment() {
     prlimit(Some(Pid::from_child(&child)), Resource::Fsize, no_space).unwrap();
     node.mine(0);
     let error = ran(child.output_in_time()).error(1);
-    assert!(error["hint"].as_str().unwrap().contains("without --again"), "{error}");
-    assert_eq!(home.run(&SEND).json()["resumed"], true);
+    let id = id_of(&home.unresolved()[0]);
+    assert!(error["hint"].as_str().unwrap().contains(&format!("run `synod wallet resume {id}`")), "{error}");
+    assert_eq!(home.run(&["wallet", "resume", "--json", &id]).json()["status"], "included");
     assert_eq!(node.submission_count(), 1);
 }
 

@@ -29,6 +29,8 @@ pub struct PaymentError {
     pub pending: Option<TransactionId>,
     /// The id of the payment, if it was rejected and stays owed.
     pub owed: Option<TransactionId>,
+    /// The id of the payment, if the disk has failed. The journal may lack that payment, which then was never sent.
+    pub unsaved: Option<TransactionId>,
     /// The paying account, if transactions with unknown names have stopped the payment. The user can dismiss them.
     pub dismissible: Option<Address>,
 }
@@ -125,7 +127,14 @@ pub enum Remedy {
 
 impl PaymentError {
     pub(super) fn new(failure: Failure, remedy: Remedy) -> Self {
-        Self { failure, remedy: Box::new(remedy), pending: None, owed: None, dismissible: None }
+        Self {
+            failure,
+            remedy: Box::new(remedy),
+            pending: None,
+            owed: None,
+            unsaved: None,
+            dismissible: None,
+        }
     }
 
     /// Returns the error for a payment that was not made or whose outcome cannot be determined. Returns

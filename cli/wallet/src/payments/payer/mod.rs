@@ -78,7 +78,7 @@ pub struct Payer<'a> {
     pub wanted_depth: u64,
     /// Returns the advice for a single payment that waits although it could be retried early. It is shown once.
     pub early_retry_advice: Option<Box<dyn FnOnce(TransactionId) -> String + 'a>>,
-    /// Runs before each submission while the requested payment is pending, even if an earlier command has signed it.
+    /// Runs before each submission of a single requested payment, even if an earlier command has signed it.
     pub before_submission: fn(),
     catch_up_timeout: Duration,
     pub store: Store,
@@ -416,9 +416,10 @@ impl<'a> Payer<'a> {
             }
             Err(failure) => Err(match self.engine.payment(0) {
                 Some(_) if self.is_list() => failure.with_payment_in_flight().into(),
-                Some(key) if failure.code() != codes::FILE => {
-                    PaymentError::while_pending(failure, self.journal().id(key))
+                Some(key) if failure.code() == codes::FILE => {
+                    PaymentError { unsaved: Some(self.journal().id(key)), ..failure.into() }
                 }
+                Some(key) => PaymentError::while_pending(failure, self.journal().id(key)),
                 None if self.has_pending_equal_payment() => failure.with_payment_in_flight().into(),
                 _ => failure.into(),
             }),
@@ -557,7 +558,7 @@ impl<'a> Payer<'a> {
 
     fn submit(&mut self, transactions: Vec<Bytes>) -> Outcome<Input> {
         // Other payments may be resubmitted before the user has confirmed the requested one.
-        if self.engine.payment(0).is_some_and(|key| self.journal().status(key) == Status::Pending) {
+        if self.contains_requested_payment(&transactions) {
             (self.before_submission)();
         }
         let count = transactions.len();
@@ -595,6 +596,15 @@ impl<'a> Payer<'a> {
         let have_all_failed = errors.len() == self.peers.len();
         self.handle_errors(errors, have_all_failed)?;
         Ok(Input::Submitted(responses))
+    }
+
+    fn contains_requested_payment(&self, transactions: &[Bytes]) -> bool {
+        let Some(key) = self.engine.payment(0) else { return false };
+        let attempts = self.journal().slot_of(key).attempts.iter();
+        attempts
+            .filter(|attempt| attempt.payment == key.index)
+            .filter_map(|attempt| attempt.raw.as_ref())
+            .any(|raw| transactions.contains(raw))
     }
 
     /// Handles the errors from a request to all nodes. Fails only if the user pressed Ctrl-C, or if every

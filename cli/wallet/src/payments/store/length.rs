@@ -12,7 +12,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_bytes;
 use synod_files::write::{Existing, write_private};
 
-use super::log::{JournalFile, checked_json, checksum, damaged_journal_error};
+use super::log::{JournalFile, checked_json, checksum, damaged_journal_error, disk_error};
 
 const FILE_LIMIT: usize = 64;
 
@@ -44,7 +44,7 @@ impl SyncedLength {
     pub(super) fn record(&self, length: u64) -> Outcome<()> {
         self.file
             .write_all_at(format_length_line(length).as_bytes(), 0)
-            .map_err(|error| Failure::file(&self.path, &error))
+            .map_err(|error| disk_error(&self.path, &error))
     }
 }
 
@@ -80,7 +80,7 @@ pub(super) fn read(journal: &Path) -> ExpectedLength {
 pub(super) fn replace(journal: &Path, length: u64) -> Outcome<()> {
     let path = length_file_path(journal);
     write_private(&path, format_length_line(length).as_bytes(), Existing::Replace)
-        .map_err(|error| Failure::file(&path, &error))
+        .map_err(|error| disk_error(&path, &error))
 }
 
 /// Returns true if `tail` is empty, or could be the beginning of a record.

@@ -210,9 +210,13 @@ impl JournalFile {
     }
 
     fn failure(&self, error: &io::Error) -> Failure {
-        Failure::file(&self.path, error)
-            .hint("once the disk works, run the same command again, but without --again; nothing is then paid twice")
+        disk_error(&self.path, error)
     }
+}
+
+/// Builds the error for a journal's file that the disk fails to read or write.
+pub(super) fn disk_error(path: &Path, error: &io::Error) -> Failure {
+    Failure::file(path, error).hint("run the same command again once the disk works; nothing is paid twice")
 }
 
 /// Builds the error for a damaged payment journal.
