@@ -82,7 +82,7 @@ impl Rerun {
             return error.failure.hint(hint);
         }
         // The same command would pay twice if the journal has recorded this payment.
-        if let (Self::PaysAgain, Some(id)) = (self, error.unsaved) {
+        if let (Self::PaysAgain, Some(id)) = (self, &error.unsaved) {
             return error.failure.hint(format!(
                 "once the disk works, run `synod wallet resume {id}`; repeat this command only if the wallet does not \
                  have that payment"

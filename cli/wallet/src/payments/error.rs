@@ -30,7 +30,7 @@ pub struct PaymentError {
     /// The id of the payment, if it was rejected and stays owed.
     pub owed: Option<TransactionId>,
     /// The id of the payment, if the disk has failed. The journal may lack that payment, which then was never sent.
-    pub unsaved: Option<TransactionId>,
+    pub unsaved: Option<Box<TransactionId>>,
     /// The paying account, if transactions with unknown names have stopped the payment. The user can dismiss them.
     pub dismissible: Option<Address>,
 }

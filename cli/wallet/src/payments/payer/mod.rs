@@ -417,7 +417,7 @@ impl<'a> Payer<'a> {
             Err(failure) => Err(match self.engine.payment(0) {
                 Some(_) if self.is_list() => failure.with_payment_in_flight().into(),
                 Some(key) if failure.code() == codes::FILE => {
-                    PaymentError { unsaved: Some(self.journal().id(key)), ..failure.into() }
+                    PaymentError { unsaved: Some(Box::new(self.journal().id(key))), ..failure.into() }
                 }
                 Some(key) => PaymentError::while_pending(failure, self.journal().id(key)),
                 None if self.has_pending_equal_payment() => failure.with_payment_in_flight().into(),
