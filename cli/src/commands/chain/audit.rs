@@ -39,9 +39,12 @@ const ATTEMPTS: usize = 5;
     after_help = "Examples:\n  synod chain audit node0 node1 node2 node3\n  synod chain audit http://10.0.0.2:8545 /var/lib/synod"
 )]
 pub(crate) struct Audit {
-    /// Nodes to compare: local node names (node0, or just 0), http://HOST:PORT, or data directories
-    #[arg(required = true, num_args = 1..=64, value_name = "NODE")]
-    nodes: Vec<String>,
+    /// Node to audit: a local node name (node0, or just 0), http://HOST:PORT, or a data directory
+    #[arg(value_name = "NODE")]
+    first_node: String,
+    /// Nodes to compare with it, given in the same ways
+    #[arg(num_args = 1..=63, value_name = "OTHER_NODE")]
+    other_nodes: Vec<String>,
 }
 
 /// The output of `synod chain audit`.
@@ -108,7 +111,8 @@ impl Audit {
         let progress = context.output.progress("reading certificates");
         // A node always agrees with itself, which would look like a comparison.
         let mut named = BTreeSet::new();
-        let nodes = self.nodes.iter().filter(|node| named.insert(*node));
+        let nodes =
+            std::iter::once(&self.first_node).chain(&self.other_nodes).filter(|node| named.insert(*node));
         let mut sources: Vec<Source> =
             nodes.map(|node| Source::open(node, context)).collect::<Outcome<_>>()?;
         if let Some(other) = sources.iter().find(|source| source.genesis_hash() != sources[0].genesis_hash())
