@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs a Hardhat 2 test suite against `synod testnet up --test-controls`, on one node and on four PBFT members, and then
-# audits the chain. Needs Node.js with npm, and Python 3.
+# audits the chain. Needs Node.js 26 with npm, and Python 3.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 # shellcheck source=testnet/clients/versions.sh

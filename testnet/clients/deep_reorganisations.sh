@@ -1,5 +1,5 @@
 #!/bin/sh
-# viem clients follow events through `synod testnet reorg` at depths 1, 5 and 50. Needs Node.js with npm, and Python 3.
+# viem clients follow events through `synod testnet reorg` at depths 1, 5 and 50. Needs Node.js 26 with npm, and Python 3.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 # shellcheck source=testnet/clients/versions.sh

@@ -1,6 +1,6 @@
 #!/bin/sh
 # cast, forge, ethers and viem send from an account without money, on a network without fees and with listed senders.
-# Needs Node.js with npm, and Python 3.
+# Needs Node.js 26 with npm, and Python 3.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 # shellcheck source=testnet/clients/versions.sh

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Compares the trace_* methods with anvil's, and then indexes the same chain with Subsquid and ethereum-etl.
-# Needs Node.js with npm, and Python 3 with venv. The network must be new, so that its accounts match anvil's.
+# Needs Node.js 26 with npm, and Python 3 with venv. The network must be new, so that its accounts match anvil's.
 # ANVIL_PORT sets anvil's port (default 8600); network.sh describes the other options.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"

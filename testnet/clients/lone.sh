@@ -1,6 +1,6 @@
 #!/bin/sh
 # Times a lone payment until its receipt, on four nodes of this machine and on anvil, which has one node and no disk.
-# Needs Node.js with npm, and Python 3. ANVIL_PORT is anvil's port (23745).
+# Needs Node.js 26 with npm, and Python 3. ANVIL_PORT is anvil's port (23745).
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 # shellcheck source=testnet/clients/versions.sh

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Deploys one project with Foundry and with Hardhat, imports each build, and checks that the terminal, `chain watch`
-# and the explorer decode its transactions. Needs Node.js with npm, Python 3, and Chromium or Chrome on the PATH.
+# and the explorer decode its transactions. Needs Node.js 26 with npm, Python 3, and Chromium or Chrome on the PATH.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 # shellcheck source=testnet/clients/versions.sh
@@ -17,9 +17,7 @@ set -- --ordering paxos --nodes 1 --no-sync
 cd "$root/testnet/clients"
 cp -R projects/. suites/foundry.toml suites/hardhat.config.js suites/package.json suites/solc "$folder"
 cd "$folder"
-# Hardhat needs a newer Node.js than many systems have.
-npm install --loglevel error --no-audit --no-fund --prefix newer "$node_package"
-PATH="$folder/node_modules/.bin:$folder/newer/node_modules/.bin:$PATH"
+PATH="$folder/node_modules/.bin:$PATH"
 npm install --loglevel error --no-audit --no-fund "$playwright_package" forge-std@1.1.2 solady@0.1.26
 # Hardhat expects the layout of forge-std's repository, which the npm package lacks.
 mkdir node_modules/forge-std/src

@@ -1,5 +1,5 @@
 #!/bin/sh
-# An ethers listener across a reorganisation, among four miners on this machine. Needs Node.js with npm, and Python 3.
+# An ethers listener across a reorganisation, among four miners on this machine. Needs Node.js 26 with npm, and Python 3.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 # shellcheck source=testnet/clients/versions.sh

@@ -1,7 +1,7 @@
 #!/bin/sh
 # ethers, viem and web3.py, as their users install them, against four nodes on this machine: payments, a
 # contract, its events and errors, fees, blocks, traces, unlocked accounts, the fork Osaka.
-# Needs Node.js with npm, and Python 3 with venv.
+# Needs Node.js 26 with npm, and Python 3 with venv.
 # `--ordering pow` takes miners instead of a committee; network.sh has more.
 # The last check compares the responses with the schemas in SCHEMAS, a clone of github.com/ethereum/execution-apis.
 # The schemas do not cover native transactions, the pending block or pending transactions. For pending data, Synod returns

@@ -1,11 +1,9 @@
 #!/bin/sh
 # cast, forge and hardhat, as their users install them, against four nodes on this machine. They deploy and use
 # contracts that many people rely on: OpenZeppelin's ERC-20, ERC-721 and Governor, WETH9, Multicall3, Uniswap v2 and Safe.
-# Needs Node.js with npm, and Python 3. `--ordering pow` takes miners instead of a committee; network.sh has more.
+# Needs Node.js 26 with npm, and Python 3. `--ordering pow` takes miners instead of a committee; network.sh has more.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
-# shellcheck source=testnet/clients/versions.sh
-. "$root/testnet/clients/versions.sh"
 # shellcheck source=testnet/require.sh
 . "$root/testnet/require.sh"
 require node npm python3
@@ -14,9 +12,7 @@ set -- --native-as-type-2 "$@"
 
 cp -R "$root"/testnet/clients/suites/. "$folder"
 cd "$folder"
-# Hardhat and its parts need a newer Node.js than many systems have.
-npm install --loglevel error --no-audit --no-fund --prefix newer "$node_package"
-PATH="$folder/node_modules/.bin:$folder/newer/node_modules/.bin:$PATH"
+PATH="$folder/node_modules/.bin:$PATH"
 npm install --loglevel error --no-audit --no-fund
 # The first account that Hardhat and anvil fund; its key is public.
 me=0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266

@@ -34,7 +34,7 @@ pub struct TokenTransfer {
 pub fn recipient_in_call(data: &[u8]) -> Option<Address> {
     TRANSFER_FUNCTIONS.iter().find_map(|(selector, position)| {
         let arguments = data.strip_prefix(selector)?;
-        Some(Address::from_slice(&arguments.chunks_exact(32).nth(*position)?[12..]))
+        Some(Address::from_slice(&arguments.as_chunks::<32>().0.get(*position)?[12..]))
     })
 }
 

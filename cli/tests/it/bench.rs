@@ -9,20 +9,20 @@ use crate::support::Home;
 use crate::support::deadline::{WaitInTime, request_timeout, until};
 use crate::support::net::Net;
 
-/// The result of a bench whose figures are plausible. They come from a second or two, which one stall can fill, so the bench
-/// has three attempts. None of them may lose anything.
+/// Runs a bench until its measured period contains the progress that `has_progress` awaits, and returns that result. On a
+/// starved machine, one block can take longer than a short period, so each run doubles the period. No run may lose anything.
 #[track_caller]
-fn run_bench_until_plausible(home: &Home, line: &[&str], is_plausible: impl Fn(&Value) -> bool) -> Value {
+fn run_bench_until_progress(home: &Home, line: &[&str], has_progress: impl Fn(&Value) -> bool) -> Value {
     let mut text = String::new();
-    for _ in 0..3 {
-        let result = home.run(line).json();
+    for seconds in ["2", "4", "8", "16", "32"] {
+        let result = home.run(&[line, &["--for", seconds]].concat()).json();
         text = result.to_string();
         assert_eq!(text.matches(r#""lost":"#).count(), text.matches(r#""lost":0"#).count(), "{text}");
-        if is_plausible(&result) {
+        if has_progress(&result) {
             return result;
         }
     }
-    panic!("the figures are not plausible: {text}");
+    panic!("the bench has measured no progress: {text}");
 }
 
 fn each_step_commits(result: &Value) -> bool {
@@ -33,12 +33,15 @@ fn each_step_commits(result: &Value) -> bool {
 fn the_transfer_bench_finds_every_transfer_in_the_chain_once_and_removes_its_network() {
     let home = Home::new();
     let folder = home.folder().join("network");
-    let line =
-        ["bench", "transfers", "--rate", "300", "--for", "2", "--senders", "30", "--no-sync", "--json"];
+    let line = ["bench", "transfers", "--rate", "100", "--senders", "30", "--no-sync", "--json"];
     let line = [&line[..], &["--cache", "64MiB", "--folder", folder.to_str().unwrap()]].concat();
-    let result = run_bench_until_plausible(&home, &line, each_step_commits);
+    let result = run_bench_until_progress(&home, &line, each_step_commits);
     let step = &result["steps"][0];
-    assert_eq!((&step["sent"], &step["counted"]), (&760.into(), &760.into()), "with ten lone ones: {result}");
+    let seconds = result["seconds"].as_f64().unwrap();
+    let warm_up_seconds = (seconds / 4.0).min(2.0);
+    // Each second also has four lone transfers.
+    let sent = Some(104.0 * (warm_up_seconds + seconds));
+    assert_eq!((step["sent"].as_f64(), step["counted"].as_f64()), (sent, sent), "{result}");
     assert!(step["lone_after"]["p50"].as_u64() > Some(0), "{result}");
     assert!(result["limit_per_second"].as_f64() > Some(0.0), "{result}");
     assert_eq!((&step["twice"], &step["lost"]), (&0.into(), &0.into()), "{result}");
@@ -84,8 +87,8 @@ fn under_load_only_the_proposer_gets_transactions_before_their_block() {
 
 #[test]
 fn the_attack_bench_shows_a_silent_leader_replaced_after_a_timeout_with_no_transfer_lost() {
-    let line = ["bench", "attacks", "--only", "silent", "--in-flight", "12", "--for", "2", "--json"];
-    run_bench_until_plausible(&Home::new(), &line, |result| {
+    let line = ["bench", "attacks", "--only", "silent", "--in-flight", "12", "--json"];
+    run_bench_until_progress(&Home::new(), &line, |result| {
         let honest = &result["runs"][0];
         let silent = &result["runs"][1];
         assert!(honest["kind"] == "none" && honest["lost"] == 0 && silent["lost"] == 0, "{result}");
@@ -141,10 +144,10 @@ under_each_ordering!(the_ordering_bench_finds_every_payload_in_the_logs_of_a_quo
 fn the_ordering_bench_finds_every_payload_in_the_logs_of_a_quorum(protocol: &str) {
     let home = Home::new();
     let folder = home.folder().join("members");
-    let load = ["--rate", "500", "--in-flight", "7", "--for", "1", "--no-sync"];
+    let load = ["--rate", "500", "--in-flight", "7", "--no-sync"];
     let line = [&["bench", "ordering", "--json", "--protocol", protocol], &load[..]].concat();
     let line = [&line[..], &["--folder", folder.to_str().unwrap()]].concat();
-    let result = run_bench_until_plausible(&home, &line, each_step_commits);
+    let result = run_bench_until_progress(&home, &line, each_step_commits);
     let steps = result["steps"].as_array().unwrap();
     assert_eq!(steps.len(), 2, "{result}");
     for step in steps {
@@ -159,8 +162,8 @@ fn the_ordering_bench_finds_every_payload_in_the_logs_of_a_quorum(protocol: &str
 #[ignore = "long: .ci/long runs it"]
 fn the_ordering_bench_reports_all_protocols_in_one_table_and_one_svg() {
     let home = Home::new();
-    let load = ["bench", "ordering", "--all", "--in-flight", "1,8", "--for", "1", "--no-sync", "--json"];
-    let result = run_bench_until_plausible(&home, &[&load[..], &["--svg", "all.svg"]].concat(), |result| {
+    let load = ["bench", "ordering", "--all", "--in-flight", "1,8", "--no-sync", "--json"];
+    let result = run_bench_until_progress(&home, &[&load[..], &["--svg", "all.svg"]].concat(), |result| {
         let orderings = result["orderings"].as_array().unwrap();
         orderings.iter().flat_map(|ordering| ordering["steps"].as_array().unwrap()).all(has_plausible_costs)
     });
@@ -184,7 +187,7 @@ fn has_plausible_costs(step: &Value) -> bool {
     let cost = |name: &str| step["decision"][name].as_f64().unwrap_or_default();
     // A leader tells every other member at least once, and each of them answers.
     let reaches_all = cost("messages") >= 4.0 && cost("bytes") >= 1024.0;
-    // At each end of the measured second, a decision may be counted without its payload.
+    // At each end of the measured period, a decision may be counted without its payload.
     let payloads = step["committed_per_second"].as_f64().unwrap();
     reaches_all && cost("payloads") >= 0.9 * payloads / (payloads + 2.0) && cost("syncs") < 0.5
 }
@@ -206,7 +209,7 @@ fn killing_the_leader_pauses_commits_and_loses_no_final_payload(protocol: &str) 
         "--no-sync",
     ];
     let line = [&load[..], &["--json", "--protocol", protocol]].concat();
-    let result = run_bench_until_plausible(&home, &line, |result| {
+    let result = run_bench_until_progress(&home, &line, |result| {
         result["leader_killed"]["gap_ms"].as_f64() > Some(50.0)
     });
     assert_eq!(result["leader_killed"]["lost"], 0, "{result}");
@@ -323,7 +326,7 @@ fn the_bench_rejects_a_proof_of_work_network_and_gives_the_reason() {
 fn a_single_member_with_many_accounts_reports_its_rules_and_processor_time() {
     let home = Home::new();
     let line = "bench transfers --nodes 1 --accounts 2000 --rate 500 --for 1 --senders 40 --no-sync --json";
-    let result = run_bench_until_plausible(&home, &line.split(' ').collect::<Vec<_>>(), each_step_commits);
+    let result = run_bench_until_progress(&home, &line.split(' ').collect::<Vec<_>>(), each_step_commits);
     let step = &result["steps"][0];
     assert_eq!(result["nodes"], 1, "{result}");
     assert_eq!(step["sent"], step["counted"], "{result}");
@@ -404,7 +407,7 @@ fn the_latency_bench_refuses_settings_that_cannot_give_a_result() {
 fn a_non_voting_node_adds_no_fixed_wait_under_any_protocol() {
     for protocol in ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"] {
         let line = format!("bench latency --protocol {protocol} --rate 5 --round-trip 0 --for 2 --json");
-        run_bench_until_plausible(&Home::new(), &line.split(' ').collect::<Vec<_>>(), |table| {
+        run_bench_until_progress(&Home::new(), &line.split(' ').collect::<Vec<_>>(), |table| {
             let median_ms = |node: &str| table["rows"][0][node]["p50"].as_u64().unwrap() / 1_000;
             median_ms("non_voting") < median_ms("member") + 70
         });

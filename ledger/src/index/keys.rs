@@ -248,7 +248,7 @@ fn read_canonical_receipt(mut input: Input<'_>) -> Option<Receipt> {
     for _ in 0..u64::from_be_bytes(input.array()?) {
         receipt.logs.push(Log {
             address: input.array()?.into(),
-            topics: input.list(32)?.chunks_exact(32).map(B256::from_slice).collect(),
+            topics: input.list(32)?.as_chunks::<32>().0.iter().map(B256::from).collect(),
             data: Bytes::copy_from_slice(input.list(1)?),
         });
     }

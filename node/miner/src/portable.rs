@@ -48,8 +48,8 @@ pub(super) fn scan_scalar(
         second_chunk[12..16].copy_from_slice(&(nonce as u32).to_le_bytes());
         let mut first = puzzle.midstate;
         compress256(&mut first, &[second_chunk]);
-        for (bytes, word) in digest_chunk.chunks_exact_mut(4).zip(first) {
-            bytes.copy_from_slice(&word.to_be_bytes());
+        for (bytes, word) in digest_chunk.as_chunks_mut::<4>().0.iter_mut().zip(first) {
+            *bytes = word.to_be_bytes();
         }
         let mut second = INITIAL_STATE;
         compress256(&mut second, &[digest_chunk]);

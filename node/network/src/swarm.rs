@@ -5,6 +5,7 @@
 //! - Kademlia is omitted, because `discovery` needs quotas against eclipse attacks (P2P-11).
 //! - Ping is omitted, because the direct stream sends its own keep-alives, which test the path that consensus
 //!   uses.
+#![expect(unreachable_code, reason = "the derive macro `NetworkBehaviour` forwards events that cannot occur")]
 
 use super::backpressure::limit_unsent_data;
 use super::config::{NetworkConfig, TCP_CONNECT, Timeouts};

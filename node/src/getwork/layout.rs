@@ -69,7 +69,7 @@ fn padded(header: &[u8; HEADER_LENGTH]) -> [u8; DATA_LENGTH] {
 }
 
 fn reverse_words(bytes: &mut [u8]) {
-    for word in bytes.chunks_exact_mut(4) {
+    for word in bytes.as_chunks_mut::<4>().0 {
         word.reverse();
     }
 }
@@ -117,11 +117,10 @@ mod tests {
         // A miner reads the hex as little-endian words, and hashes them as SHA-256's words.
         let bytes = alloy_primitives::hex::decode(data(&genesis())).unwrap();
         let mut state = INITIAL_STATE;
-        for chunk in bytes.chunks_exact(64) {
+        for chunk in bytes.as_chunks::<64>().0 {
             let mut words = [0; 64];
-            for (word, reversed) in words.chunks_exact_mut(4).zip(chunk.chunks_exact(4)) {
-                let number = u32::from_le_bytes(reversed.try_into().unwrap());
-                word.copy_from_slice(&number.to_be_bytes());
+            for (word, reversed) in words.as_chunks_mut::<4>().0.iter_mut().zip(chunk.as_chunks::<4>().0) {
+                *word = u32::from_le_bytes(*reversed).to_be_bytes();
             }
             compress256(&mut state, &[words]);
         }

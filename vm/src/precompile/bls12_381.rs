@@ -177,11 +177,11 @@ fn decode_curve_point<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
 }
 
 fn coordinate<G: Group>(bytes: &[u8]) -> Result<G::BaseField, Halt> {
-    let elements: Option<Vec<Fq>> = bytes.chunks_exact(ELEMENT_BYTES).map(element).collect();
+    let elements: Option<Vec<Fq>> = bytes.as_chunks::<ELEMENT_BYTES>().0.iter().map(element).collect();
     elements.and_then(G::BaseField::from_base_prime_field_elems).ok_or(Halt::PrecompileFailed)
 }
 
-fn element(bytes: &[u8]) -> Option<Fq> {
+fn element(bytes: &[u8; ELEMENT_BYTES]) -> Option<Fq> {
     let digits = bytes.strip_prefix(&[0; PADDING_BYTES])?;
     let mut limbs = [0u64; 6];
     for (limb, chunk) in limbs.iter_mut().rev().zip(digits.as_chunks().0) {

@@ -47,7 +47,7 @@ pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
     }
     let mut left_points = Vec::new();
     let mut right_points = Vec::new();
-    for pair in input.chunks_exact(PAIR_BYTES) {
+    for pair in input.as_chunks::<PAIR_BYTES>().0 {
         let a = g1(&padded(pair, 0))?;
         let b = g2(&padded(pair, 64))?;
         // Infinity on either side contributes a factor of one.
@@ -65,8 +65,8 @@ pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
 /// Decodes a big-endian field element. Fails unless the value is below the modulus.
 fn decode_field_element(bytes: &[u8]) -> Result<Fq, Halt> {
     let mut limbs = [0u64; 4];
-    for (limb, chunk) in limbs.iter_mut().rev().zip(bytes.chunks_exact(8)) {
-        *limb = u64::from_be_bytes(*chunk.first_chunk().expect("chunks of eight"));
+    for (limb, chunk) in limbs.iter_mut().rev().zip(bytes.as_chunks::<8>().0) {
+        *limb = u64::from_be_bytes(*chunk);
     }
     Fq::from_bigint(BigInt(limbs)).ok_or(Halt::PrecompileFailed)
 }

@@ -74,8 +74,8 @@ fn versioned_hash(commitment: &[u8]) -> [u8; 32] {
 /// Decodes a big-endian scalar, or returns `None` unless it is below the group order.
 fn scalar(bytes: &[u8]) -> Option<Fr> {
     let mut limbs = [0u64; 4];
-    for (limb, chunk) in limbs.iter_mut().rev().zip(bytes.chunks_exact(8)) {
-        *limb = u64::from_be_bytes(*chunk.first_chunk()?);
+    for (limb, chunk) in limbs.iter_mut().rev().zip(bytes.as_chunks::<8>().0) {
+        *limb = u64::from_be_bytes(*chunk);
     }
     Fr::from_bigint(BigInt(limbs))
 }

@@ -8,7 +8,7 @@ use crate::halt::Halt;
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, BigInteger, Field, PrimeField};
 use ark_secp256r1::{Affine, Fq, Fr, Projective};
-use p256::EncodedPoint;
+use p256::Sec1Point;
 use p256::ecdsa::{Signature, VerifyingKey};
 
 const GAS: u64 = 6_900;
@@ -39,8 +39,8 @@ fn check(input: &[u8]) -> Option<()> {
 fn parse(input: &[u8]) -> Option<(VerifyingKey, Signature)> {
     let (signature, key) = input.get(32..)?.split_first_chunk::<64>()?;
     // The SEC 1 tag 4 marks an uncompressed point. This also rejects a key of the wrong length.
-    let point = EncodedPoint::from_bytes([&[4], key].concat()).ok()?;
-    Some((VerifyingKey::from_encoded_point(&point).ok()?, Signature::from_slice(signature).ok()?))
+    let point = Sec1Point::from_bytes([&[4], key].concat()).ok()?;
+    Some((VerifyingKey::from_sec1_point(&point).ok()?, Signature::from_slice(signature).ok()?))
 }
 
 /// Computes a·G + b·key with a single chain of doublings, two bits at a time (Shamir's trick).
@@ -77,10 +77,10 @@ mod tests {
         let random = (0..14).map(|seed| Fr::from_be_bytes_mod_order(&keccak256([seed])[..]));
         for secret in small.into_iter().chain(random) {
             let key = SigningKey::from_slice(&secret.into_bigint().to_bytes_be()).unwrap();
-            let point = key.verifying_key().to_encoded_point(false);
+            let point = key.verifying_key().to_sec1_point(false);
             for hash in [[0; 32], [0xff; 32], keccak256(point).0] {
                 let signature: Signature = key.sign_prehash(&hash).unwrap();
-                let valid = [&hash[..], &signature.to_vec(), &point.as_bytes()[1..]].concat();
+                let valid = [&hash[..], &signature.to_bytes(), &point.as_bytes()[1..]].concat();
                 assert!(check(&valid).is_some());
                 let cancelling =
                     (-Fr::from_be_bytes_mod_order(&valid[32..64]) * secret).into_bigint().to_bytes_be();

@@ -600,7 +600,7 @@ fn count_payloads_in_logs(
             if *slots[here].digest.get_or_insert(digest) != digest {
                 return Err(format!("slot {slot} differs"));
             }
-            for payload in content.chunks_exact(PAYLOAD) {
+            for payload in content.as_chunks::<PAYLOAD>().0 {
                 let (lane, number) = lane_and_number_of(payload).ok_or("a payload that was not sent")?;
                 let strange = || format!("payload {number} of lane {lane} was not sent");
                 let mark = seen.get_mut(lane).and_then(|lane| lane.get_mut(number)).ok_or_else(strange)?;

@@ -8,7 +8,7 @@ use synod_node::test_controls::SECRET_FILE;
 use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::deadline::request_timeout;
-use crate::support::net::{Net, testnet_up_arguments};
+use crate::support::net::{Net, logs, testnet_up_arguments};
 use crate::support::{call_rpc, port_flags};
 
 const ONE_NODE: [&str; 4] = ["--ordering", "paxos", "--nodes", "1"];
@@ -52,6 +52,28 @@ impl Controlled {
         self.call("eth_getBlockByNumber", json!(["latest", false]))
     }
 
+    /// Lists the blocks and the nodes' logs on a failure, because they show where an extra block came from.
+    #[track_caller]
+    fn assert_height(&self, expected: u64) {
+        let height = number(&self.latest()["number"]);
+        let describe = |height: u64| {
+            let block = self.call("eth_getBlockByNumber", json!([format!("{height:#x}"), false]));
+            format!(
+                "{height}: at {} by {}: {}\n",
+                number(&block["timestamp"]),
+                block["miner"],
+                block["transactions"]
+            )
+        };
+        assert_eq!(
+            height,
+            expected,
+            "\n{}{}",
+            (0..=height).map(describe).collect::<String>(),
+            logs(self.net.0.path())
+        );
+    }
+
     #[track_caller]
     fn log_event(&self) -> Value {
         self.call("eth_sendTransaction", json!([{ "from": WELL_KNOWN[0], "data": LOGGER }]))
@@ -65,6 +87,7 @@ fn number(hex: &Value) -> u64 {
 fn a_revert_restores_all_members_and_every_block_is_certified(ordering: &str) {
     let chain = Controlled::up(&["--ordering", ordering]);
     chain.log_event();
+    chain.assert_height(1);
     let saved = chain.latest();
     let id = chain.call("evm_snapshot", json!([]));
     chain.call("evm_increaseTime", json!([365 * DAY]));
@@ -79,7 +102,7 @@ fn a_revert_restores_all_members_and_every_block_is_certified(ordering: &str) {
     chain.call("hardhat_mine", json!(["0xa", "0x3c"]));
     assert_eq!(chain.call("eth_getTransactionReceipt", json!([undone])), Value::Null);
 
-    assert_eq!(number(&chain.latest()["number"]), 11);
+    chain.assert_height(11);
     for height in 2..=11 {
         let block = chain.call("eth_getBlockByNumber", json!([format!("{height:#x}"), false]));
         assert_eq!(number(&block["timestamp"]), pinned + 60 * (height - 2));

@@ -197,7 +197,7 @@ impl Stage for Registers {
                 continue;
             }
             if process.proposal.is_none() {
-                moves.extend([b'A', b'B'].map(|letter| Move::Submit { letter, to: vec![at], account: None }));
+                moves.extend(b"AB".map(|letter| Move::Submit { letter, to: vec![at], account: None }));
             } else if process.answers.len() < OPERATIONS {
                 moves.push(Move::Step(at));
             }

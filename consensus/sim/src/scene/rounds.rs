@@ -233,7 +233,7 @@ impl Stage for Rounds {
 
     fn moves(&mut self) -> Vec<Move> {
         if self.network.is_none() {
-            let inputs = |at| [b'A', b'B'].map(|letter| Move::Submit { letter, to: vec![at], account: None });
+            let inputs = |at| b"AB".map(|letter| Move::Submit { letter, to: vec![at], account: None });
             return (0..LIAR).filter(|at| self.inputs[*at].is_none()).flat_map(inputs).collect();
         }
         let ways = self.possible_outcomes().into_iter().map(|(_, sent)| faults_in(&sent));

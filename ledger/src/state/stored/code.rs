@@ -15,9 +15,8 @@ pub(super) fn entries(hash: &B256, code: &[u8]) -> Vec<(Vec<u8>, Vec<u8>)> {
     if code.len() <= VALUE_LIMIT {
         return vec![(key(hash, &[]), code.to_vec())];
     }
-    let full_parts = code.chunks_exact(VALUE_LIMIT);
-    let last_part = full_parts.remainder();
-    let parts = (0..=u8::MAX).zip(full_parts.chain([last_part]));
+    let (full_parts, last_part) = code.as_chunks::<VALUE_LIMIT>();
+    let parts = (0..=u8::MAX).zip(full_parts.iter().map(|part| part.as_slice()).chain([last_part]));
     let mut entries: Vec<_> = parts.map(|(number, part)| (key(hash, &[number]), part.to_vec())).collect();
     // Part 0 is written last, so an interrupted write leaves the code absent and not incomplete.
     entries.reverse();

@@ -5,7 +5,7 @@ use std::fmt;
 use alloy_primitives::{Address, B256, U256, keccak256};
 use secp256k1::constants::CURVE_ORDER;
 use secp256k1::ecdsa::{RecoverableSignature, RecoveryId};
-use secp256k1::{Message, PublicKey, SECP256K1, Scalar, SecretKey};
+use secp256k1::{Message, PublicKey, Scalar, SecretKey};
 use zeroize::Zeroizing;
 
 /// A secp256k1 secret key. It is wiped when dropped and never printed.
@@ -18,16 +18,16 @@ pub struct EthereumKey {
 impl EthereumKey {
     /// Creates a secret key from 32 bytes. Returns `None` if the value is 0, or is not below the curve order.
     pub fn from_bytes(bytes: &[u8; 32]) -> Option<Self> {
-        SecretKey::from_byte_array(*bytes).ok().map(Self::new)
+        SecretKey::from_secret_bytes(*bytes).ok().map(Self::new)
     }
 
     fn new(secret: SecretKey) -> Self {
-        Self { public: PublicKey::from_secret_key_global(&secret), secret }
+        Self { public: PublicKey::from_secret_key(&secret), secret }
     }
 
     /// Returns the secret key's bytes. Use this only to write key files.
     pub fn to_bytes(&self) -> Zeroizing<[u8; 32]> {
-        Zeroizing::new(self.secret.secret_bytes())
+        Zeroizing::new(self.secret.to_secret_bytes())
     }
 
     /// Returns the address of the account that this key controls.
@@ -48,7 +48,7 @@ impl EthereumKey {
 
     /// Signs a hash, producing a signature with a low `s` value (EIP-2).
     pub fn sign(&self, hash: &B256) -> EthereumSignature {
-        let signed = SECP256K1.sign_ecdsa_recoverable(Message::from_digest(hash.0), &self.secret);
+        let signed = RecoverableSignature::sign_ecdsa_recoverable(Message::from_digest(hash.0), &self.secret);
         let (recovery, bytes) = signed.serialize_compact();
         let r = B256::from_slice(&bytes[..32]);
         let s = B256::from_slice(&bytes[32..]);

@@ -56,8 +56,8 @@ mod tests {
     fn a_compression_built_from_these_functions_matches_the_sha2_crate() {
         let block: [u8; 64] = core::array::from_fn(|i| (i * 37 + 11) as u8);
         let mut words = [0u32; 64];
-        for (word, bytes) in words.iter_mut().zip(block.chunks_exact(4)) {
-            *word = u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
+        for (word, bytes) in words.iter_mut().zip(block.as_chunks::<4>().0) {
+            *word = u32::from_be_bytes(*bytes);
         }
         for i in 16..64 {
             words[i] = small_sigma1(words[i - 2])

@@ -56,7 +56,12 @@ impl Roots {
     }
 
     fn of(store: RootCertStore) -> Self {
-        let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        #[expect(
+            deprecated,
+            reason = "the post-quantum provider would add a second, large C library to every build"
+        )]
+        let provider = rustls::crypto::ring::default_provider();
+        let config = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions");
         Self(Arc::new(config.with_root_certificates(store).with_no_client_auth()))

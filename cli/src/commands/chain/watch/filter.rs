@@ -84,7 +84,8 @@ impl Filter {
     /// Returns true if ABI-encoded values include one of the subjects. The zero address would match every zero.
     fn matches_abi_words(&self, data: &[u8]) -> bool {
         let mut addresses = self.0.iter().map(|subject| subject.address).filter(|address| !address.is_zero());
-        addresses.any(|address| data.chunks_exact(32).any(|word| word == address.into_word().as_slice()))
+        let (words, _) = data.as_chunks::<32>();
+        addresses.any(|address| words.contains(&address.into_word().0))
     }
 
     fn matches_log(&self, log: &LogView) -> bool {
