@@ -196,18 +196,7 @@ under_each_ordering!(killing_the_leader_pauses_commits_and_loses_no_final_payloa
 
 fn killing_the_leader_pauses_commits_and_loses_no_final_payload(protocol: &str) {
     let home = Home::new();
-    let load = [
-        "bench",
-        "ordering",
-        "--kill-leader",
-        "--in-flight",
-        "1",
-        "--rate",
-        "100",
-        "--for",
-        "1",
-        "--no-sync",
-    ];
+    let load = ["bench", "ordering", "--kill-leader", "--in-flight", "1", "--rate", "100", "--no-sync"];
     let line = [&load[..], &["--json", "--protocol", protocol]].concat();
     let result = run_bench_until_progress(&home, &line, |result| {
         result["leader_killed"]["gap_ms"].as_f64() > Some(50.0)

@@ -127,7 +127,7 @@ mod tests {
         for (peer, lines, caller) in cases {
             let mut headers = HeaderMap::new();
             for line in lines {
-                headers.append("x-forwarded-for", line.parse().unwrap());
+                headers.append("x-forwarded-for", line.as_bytes().try_into().unwrap());
             }
             assert_eq!(
                 proxies.resolve_client_ip(peer.parse().unwrap(), &headers).to_string(),
