@@ -77,16 +77,19 @@ impl Rerun {
     }
 
     /// Converts the error of a single payment into a user-facing error with a hint.
-    pub(crate) fn to_failure_with_hint(self, error: PaymentError) -> Failure {
+    pub(crate) fn to_failure_with_hint(self, mut error: PaymentError) -> Failure {
         if let Some(hint) = self.standalone_hint(&error) {
             return error.failure.hint(hint);
         }
-        // The same command would pay twice if the journal has recorded this payment.
-        if let (Self::PaysAgain, Some(id)) = (self, &error.unsaved) {
-            return error.failure.hint(format!(
-                "once the disk works, run `synod wallet resume {id}`; repeat this command only if the wallet does not \
-                 have that payment"
-            ));
+        if let Some(id) = &error.unsaved {
+            error.failure = error.failure.details(serde_json::json!({ "id": id.to_string() }));
+            // The same command would pay twice if the journal has recorded this payment.
+            if self == Self::PaysAgain {
+                return error.failure.hint(format!(
+                    "once the disk works, run `synod wallet resume {id}`; repeat this command only if the wallet does \
+                     not have that payment"
+                ));
+            }
         }
         let hint = match (step_before_rerun(&error), error.pending, error.owed) {
             (Some(step), Some(id), _) => format!("{step}; then {}", self.keep_waiting_advice(id)),

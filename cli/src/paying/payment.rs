@@ -356,16 +356,22 @@ impl<'a> Payment<'a> {
     /// a new payment.
     ///
     /// # Errors
-    /// Fails if the output or the journal cannot be written. Repeating the command then resumes this payment.
+    /// Fails if the output or the journal cannot be written.
     pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &mut Sent<'_>, result: &T) -> Outcome<()> {
         let reported = match self.context.output.try_print_result(result) {
             Ok(true) => sent.payer.mark_reported_with_warnings(sent.key),
             // The exit code still reports this payment, but not the earlier ones that the lost warnings name. If
             // those were closed too, repeating their commands would pay them twice.
             Ok(false) => sent.mark_reported(),
-            Err(failure) => Err(failure),
+            Err(failure) => return Err(self.annotate_failure_after_submission(sent, failure)),
         };
-        reported.map_err(|failure| self.annotate_failure_after_submission(sent, failure))
+        // A failed write may still have stored the mark. The same command would then make a second payment.
+        reported.map_err(|failure| {
+            self.annotate_failure_after_submission(sent, failure).hint(format!(
+                "the payment was sent, so do not repeat this command; once the disk works, run `synod wallet resume {}`",
+                sent.id()
+            ))
+        })
     }
 
     /// Annotates an error that occurred after submission, so that the user knows that the payment was sent.

@@ -6,7 +6,7 @@
 //! Only the first line of a password file is used. Its encoding, byte order mark and line ending do not
 //! matter, but spaces are part of the password.
 
-use std::io::IsTerminal;
+use std::io::{ErrorKind, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -128,5 +128,8 @@ fn prompt(text: &str) -> Outcome<Password> {
     if !std::io::stdin().is_terminal() {
         return Err(nobody());
     }
-    rpassword::prompt_password(text).map(Password::new).map_err(|_| nobody())
+    rpassword::prompt_password(text).map(Password::new).map_err(|error| match error.kind() {
+        ErrorKind::UnexpectedEof => Failure::usage(codes::PASSWORD_NEEDED, "no password was entered"),
+        _ => nobody(),
+    })
 }

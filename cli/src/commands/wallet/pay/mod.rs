@@ -45,6 +45,8 @@ use crate::paying::payment::{Payment, unlock_key};
 use crate::recipient::RecipientFlag;
 use crate::wallet::fees::{Fees, TRANSFER_GAS, fetch_suggested_fees, random_salt};
 
+const LEAVE_OUT_AGAIN: &str = "every row was sent; once the disk works, repeat the command but leave out --again, so that no row is paid twice";
+
 /// The maximum number of rows in a payment list.
 const MOST_ROWS: usize = 1_000_000;
 /// The maximum size of a payment list, in bytes. This is enough for `MOST_ROWS` rows with notes, in UTF-16.
@@ -338,7 +340,11 @@ impl Paying<'_> {
         // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
         // every row again.
         if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
-            list.payer.store.finish_repeat_of_file(&self.command.file, &list.entries)?;
+            let finished = list.payer.store.finish_repeat_of_file(&self.command.file, &list.entries);
+            // A failed write may still have ended the repeat. The same command would then pay every row once more.
+            finished.map_err(|failure| {
+                if self.command.options.again { failure.hint(LEAVE_OUT_AGAIN) } else { failure }
+            })?;
         } else if verdict.is_ok() {
             // The user has chosen a named run instead of continuing the file's `--again`.
             list.payer.store.forget_repeating_file(&self.command.file)?;
