@@ -32,7 +32,7 @@ pub enum Operation {
 }
 
 /// Consecutive blocks for a member to propose. They replace the blocks of an earlier request.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GivenBlocks {
     /// The height of the first block. A height that another block has taken is skipped.

@@ -45,10 +45,18 @@ impl GivenQueue {
         transactions: Vec<VerifiedTransaction>,
         now: Time,
     ) {
+        let mut queue = self.lock();
         if blocks.standby && ordering == Ordering::EPaxos {
+            // Another member proposes now, so this member must not go on with the blocks of an earlier request.
+            *queue = None;
             return;
         }
-        *self.lock() =
+        // The gateway repeats a request whose connection has broken. If this member forgot its open proposals, it
+        // would propose their blocks a second time.
+        if queue.as_ref().is_some_and(|unfinished| unfinished.equals(&blocks, &transactions)) {
+            return;
+        }
+        *queue =
             Some(Unfinished { ordering, blocks, transactions, in_flight: Vec::new(), waiting_since: now });
     }
 
@@ -93,6 +101,11 @@ impl GivenQueue {
 }
 
 impl Unfinished {
+    fn equals(&self, blocks: &GivenBlocks, transactions: &[VerifiedTransaction]) -> bool {
+        let own_ids = self.transactions.iter().map(VerifiedTransaction::id);
+        self.blocks == *blocks && own_ids.eq(transactions.iter().map(VerifiedTransaction::id))
+    }
+
     /// Returns the height of the given block that this member may propose now, if any.
     fn height_to_propose(&self, head: Height, pickup: Pickup) -> Option<Height> {
         // Without a leader's order, concurrent payloads may be decided in any order, which would mix up their times.
@@ -113,6 +126,12 @@ mod tests {
     use super::*;
 
     fn queue_with_two_blocks(ordering: Ordering, standby: bool) -> GivenQueue {
+        let queue = GivenQueue::default();
+        give_two_blocks(&queue, ordering, standby);
+        queue
+    }
+
+    fn give_two_blocks(queue: &GivenQueue, ordering: Ordering, standby: bool) {
         let transactions = Vec::new();
         let blocks = GivenBlocks {
             height: Height(1),
@@ -122,9 +141,7 @@ mod tests {
             transactions,
             standby,
         };
-        let queue = GivenQueue::default();
         queue.replace(ordering, blocks, Vec::new(), Time(0));
-        queue
     }
 
     fn proposes(queue: &GivenQueue, pickup: Pickup) -> bool {
@@ -141,6 +158,21 @@ mod tests {
             queue.note_proposed(B256::ZERO);
             assert!(!proposes(&queue, pickup));
         }
+    }
+
+    #[test]
+    fn a_repeated_request_does_not_propose_an_open_block_again() {
+        let queue = queue_with_two_blocks(Ordering::EPaxos, false);
+        queue.note_proposed(B256::ZERO);
+        give_two_blocks(&queue, Ordering::EPaxos, false);
+        assert!(!proposes(&queue, Pickup::Soon));
+    }
+
+    #[test]
+    fn an_epaxos_member_that_becomes_a_standby_drops_its_blocks() {
+        let queue = queue_with_two_blocks(Ordering::EPaxos, false);
+        give_two_blocks(&queue, Ordering::EPaxos, true);
+        assert!(!proposes(&queue, Pickup::Soon));
     }
 
     #[test]
