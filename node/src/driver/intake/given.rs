@@ -103,7 +103,9 @@ impl GivenQueue {
 impl Unfinished {
     fn equals(&self, blocks: &GivenBlocks, transactions: &[VerifiedTransaction]) -> bool {
         let own_ids = self.transactions.iter().map(VerifiedTransaction::id);
-        self.blocks == *blocks && own_ids.eq(transactions.iter().map(VerifiedTransaction::id))
+        // The gateway also repeats a request when it chooses another reader, which changes only the roles.
+        let blocks = GivenBlocks { standby: self.blocks.standby, ..blocks.clone() };
+        self.blocks == blocks && own_ids.eq(transactions.iter().map(VerifiedTransaction::id))
     }
 
     /// Returns the height of the given block that this member may propose now, if any.
@@ -165,6 +167,14 @@ mod tests {
         let queue = queue_with_two_blocks(Ordering::EPaxos, false);
         queue.note_proposed(B256::ZERO);
         give_two_blocks(&queue, Ordering::EPaxos, false);
+        assert!(!proposes(&queue, Pickup::Soon));
+    }
+
+    #[test]
+    fn a_leader_remembers_its_open_block_when_the_gateway_chooses_another_reader() {
+        let queue = queue_with_two_blocks(Ordering::FastPaxos, true);
+        queue.note_proposed(B256::ZERO);
+        give_two_blocks(&queue, Ordering::FastPaxos, false);
         assert!(!proposes(&queue, Pickup::Soon));
     }
 
