@@ -13,6 +13,7 @@ import yaml
 from jsonschema import Draft201909Validator
 from jsonschema.exceptions import best_match
 from web3 import Web3
+from websockets.sync.client import connect
 
 # The first account that Hardhat and anvil fund; its key is public.
 KEY = "0xac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80"
@@ -32,7 +33,15 @@ tried, wrong = [], set()
 
 
 def ask(method, *parameters):
-    answer = web3.provider.make_request(method, parameters)
+    return check(method, parameters, web3.provider.make_request(method, parameters))
+
+
+def ask_on_socket(socket, method, *parameters):
+    socket.send(json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": parameters}))
+    return check(method, parameters, json.loads(socket.recv()))
+
+
+def check(method, parameters, answer):
     assert "result" in answer, (method, parameters, answer)
     if method in results:
         tried.append(method)
@@ -87,6 +96,11 @@ ask("eth_feeHistory", "0x3", "latest", [10, 90])
 assert ask("eth_getLogs", {"address": contract, "fromBlock": "0x0"}) and ask("eth_getFilterLogs", filters[0])
 for one in filters:
     assert ask("eth_getFilterChanges", one) and ask("eth_uninstallFilter", one)
+with connect(os.environ["RPC"].replace("http", "ws", 1), proxy=None) as socket:
+    # One random id in sixteen would begin with a zero, which the schema forbids.
+    for _ in range(100):
+        subscription = ask_on_socket(socket, "eth_subscribe", "logs", {"address": contract})
+        assert ask_on_socket(socket, "eth_unsubscribe", subscription)
 
 served = {method["name"] for method in ask("rpc.discover")["methods"] if method["name"].startswith("eth_")}
 wrong.update(f"{method} was not tried" for method in served & results.keys() - set(tried) - REFUSED)
