@@ -50,6 +50,13 @@ class Network:
     def start(self) -> None:
         for node in self.nodes:
             node.start()
+
+        def is_voting(node: Node) -> bool:
+            status = node.poll("synod_status")
+            return bool(status and status["facts"].get("votes") == "true")
+
+        # A member whose journal was copied to its image restarts once, when the other members have confirmed it.
+        until("all members vote", lambda: all(map(is_voting, self.nodes)))
         self.await_agreement()
 
     def cut(self, victims: Sequence[Machine], commit_metadata: bool, step: str = "the operation") -> None:
