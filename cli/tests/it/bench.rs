@@ -314,7 +314,7 @@ fn the_bench_rejects_a_proof_of_work_network_and_gives_the_reason() {
 #[ignore = "long: .ci/long runs it"]
 fn a_single_member_with_many_accounts_reports_its_rules_and_processor_time() {
     let home = Home::new();
-    let line = "bench transfers --nodes 1 --accounts 2000 --rate 500 --for 1 --senders 40 --no-sync --json";
+    let line = "bench transfers --nodes 1 --accounts 2000 --rate 500 --senders 40 --no-sync --json";
     let result = run_bench_until_progress(&home, &line.split(' ').collect::<Vec<_>>(), each_step_commits);
     let step = &result["steps"][0];
     assert_eq!(result["nodes"], 1, "{result}");
@@ -395,7 +395,7 @@ fn the_latency_bench_refuses_settings_that_cannot_give_a_result() {
 #[ignore = "long: .ci/long runs it"]
 fn a_non_voting_node_adds_no_fixed_wait_under_any_protocol() {
     for protocol in ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"] {
-        let line = format!("bench latency --protocol {protocol} --rate 5 --round-trip 0 --for 2 --json");
+        let line = format!("bench latency --protocol {protocol} --rate 5 --round-trip 0 --json");
         run_bench_until_progress(&Home::new(), &line.split(' ').collect::<Vec<_>>(), |table| {
             let median_ms = |node: &str| table["rows"][0][node]["p50"].as_u64().unwrap() / 1_000;
             median_ms("non_voting") < median_ms("member") + 70
