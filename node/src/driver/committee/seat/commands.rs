@@ -9,6 +9,7 @@ use synod_types::address::address_of;
 use synod_types::committee::Member;
 use synod_types::{Address, B256, Epoch, PublicKey};
 
+use super::copies::identity::unconfirmed_journal_identity;
 use super::files::{self, OUTDATED};
 use super::is_mutant;
 use super::rule::{JournalBinding, JournalMetadata, StartupBaseline, VotingFacts, VotingIdentity};
@@ -156,7 +157,9 @@ pub fn prepare_rejoin(
         if facts.may_sign(lost, epoch.max(journal.earliest_usable_epoch())).is_ok() {
             return Err(RejoinError::HasMemory);
         }
-        if journal.notes.binding == Some(wanted) {
+        // The node would not offer a copy before enough members have responded. Replacing the copy loses no vote,
+        // because its first epoch has not begun.
+        if journal.notes.binding == Some(wanted) && unconfirmed_journal_identity(folder).is_none() {
             return Ok(incarnation);
         }
     }

@@ -125,6 +125,24 @@ fn gen_3_peer_responses_are_checked_again_when_the_epoch_of_a_rejoin_begins() {
 }
 
 #[test]
+fn a_repeated_rejoin_replaces_its_unused_journal_if_that_was_moved() {
+    let (mut machine, key) = member();
+    let committee = committee_with(key, 0, 2);
+    let ours = &committee.record().members[2];
+    machine.lose_votes();
+    machine.rejoin(ours, &committee).unwrap();
+    machine.start(&committee, &[]).unwrap();
+    machine.move_directory();
+    machine.start(&committee, &[]).unwrap();
+    assert_eq!(machine.offered_incarnation(&key), None);
+
+    assert_eq!(machine.rejoin(ours, &committee).unwrap(), Some(1));
+    assert_eq!(machine.offered_incarnation(&key), Some(1));
+    machine.enter_epoch(&committee_with(key, 1, 3)).unwrap();
+    assert_eq!(machine.journal_vote_count(), Some(0));
+}
+
+#[test]
 fn rejoin_finds_the_key_that_release_3_put_aside() {
     let (mut machine, _) = member();
     let next = machine.next_key().unwrap();
