@@ -53,7 +53,10 @@ impl GivenQueue {
         }
         // The gateway repeats a request whose connection has broken. If this member forgot its open proposals, it
         // would propose their blocks a second time.
-        if queue.as_ref().is_some_and(|unfinished| unfinished.equals(&blocks, &transactions)) {
+        if let Some(unfinished) = &mut *queue
+            && unfinished.equals(&blocks, &transactions)
+        {
+            unfinished.ordering = ordering;
             return;
         }
         *queue =

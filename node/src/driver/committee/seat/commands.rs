@@ -9,7 +9,7 @@ use synod_types::address::address_of;
 use synod_types::committee::Member;
 use synod_types::{Address, B256, Epoch, PublicKey};
 
-use super::copies::identity::unconfirmed_journal_identity;
+use super::copies::identity::{confirm_journal_identity, unconfirmed_journal_identity};
 use super::files::{self, OUTDATED};
 use super::is_mutant;
 use super::rule::{JournalBinding, JournalMetadata, StartupBaseline, VotingFacts, VotingIdentity};
@@ -157,9 +157,14 @@ pub fn prepare_rejoin(
         if facts.may_sign(lost, epoch.max(journal.earliest_usable_epoch())).is_ok() {
             return Err(RejoinError::HasMemory);
         }
-        // The node would not offer a copy before enough members have responded. Replacing the copy loses no vote,
-        // because its first epoch has not begun.
-        if journal.notes.binding == Some(wanted) && unconfirmed_journal_identity(folder).is_none() {
+        if journal.notes.binding == Some(wanted) {
+            // The node would not offer a copy before enough members have responded. An unused copy is as good as a new
+            // journal. Replacing it could discard votes, because the node may begin the journal's first epoch meanwhile.
+            if header.epoch.is_none()
+                && let Some(identity) = unconfirmed_journal_identity(folder)
+            {
+                confirm_journal_identity(folder, &identity)?;
+            }
             return Ok(incarnation);
         }
     }

@@ -125,7 +125,7 @@ fn gen_3_peer_responses_are_checked_again_when_the_epoch_of_a_rejoin_begins() {
 }
 
 #[test]
-fn a_repeated_rejoin_replaces_its_unused_journal_if_that_was_moved() {
+fn a_repeated_rejoin_confirms_its_moved_journal_only_while_that_is_unused() {
     let (mut machine, key) = member();
     let committee = committee_with(key, 0, 2);
     let ours = &committee.record().members[2];
@@ -138,8 +138,17 @@ fn a_repeated_rejoin_replaces_its_unused_journal_if_that_was_moved() {
 
     assert_eq!(machine.rejoin(ours, &committee).unwrap(), Some(1));
     assert_eq!(machine.offered_incarnation(&key), Some(1));
-    machine.enter_epoch(&committee_with(key, 1, 3)).unwrap();
-    assert_eq!(machine.journal_vote_count(), Some(0));
+    let next = committee_with(key, 1, 3);
+    machine.enter_epoch(&next).unwrap();
+    machine.vote(&next, Height(11)).unwrap();
+
+    // The command has fetched its committee before the change.
+    machine.move_directory();
+    machine.rejoin(ours, &committee).unwrap();
+    assert!(machine.has_unconfirmed_copy());
+    machine.confirm_move().unwrap();
+    machine.start(&next, &[]).unwrap();
+    assert_eq!(machine.journal_vote_count(), Some(1));
 }
 
 #[test]
