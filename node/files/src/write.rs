@@ -59,7 +59,10 @@ pub fn replace_with(
     fill: impl FnOnce(&File) -> io::Result<()>,
 ) -> io::Result<File> {
     let beside = path.with_added_extension("new");
-    let draft = NamedTempFile::from_parts(File::create(&beside)?, TempPath::try_from_path(beside)?);
+    // An operator's command may run as root in a node's directory, so it must not follow a link with this name. If a
+    // leftover cannot be removed, the creation reports that.
+    let _ = std::fs::remove_file(&beside);
+    let draft = NamedTempFile::from_parts(File::create_new(&beside)?, TempPath::try_from_path(beside)?);
     fill_and_move_into_place(draft, path, Existing::Replace, durability, fill)
 }
 
@@ -162,6 +165,18 @@ mod tests {
             use std::os::unix::fs::PermissionsExt;
             assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
         }
+    }
+
+    #[test]
+    fn a_link_in_place_of_the_temporary_file_is_not_followed() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("note.json");
+        let other = folder.path().join("other");
+        std::fs::write(&other, "kept").unwrap();
+        std::os::unix::fs::symlink(&other, folder.path().join("note.json.new")).unwrap();
+        replace(&path, b"new").unwrap();
+        assert_eq!(std::fs::read(&other).unwrap(), b"kept");
+        assert_eq!(std::fs::read(&path).unwrap(), b"new");
     }
 
     #[test]
