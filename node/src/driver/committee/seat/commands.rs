@@ -161,6 +161,8 @@ pub fn prepare_rejoin(
             // The node would not offer a copy before enough members have responded. An unused copy is as good as a new
             // journal. Replacing it could discard votes, because the node may begin the journal's first epoch meanwhile.
             if header.epoch.is_none()
+                // Unlike a new journal, the copy would let this replacement key vote, and that key may have voted.
+                && journal.notes.next_key.is_none()
                 && let Some(identity) = unconfirmed_journal_identity(folder)
             {
                 confirm_journal_identity(folder, &identity)?;

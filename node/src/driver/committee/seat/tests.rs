@@ -152,6 +152,20 @@ fn a_repeated_rejoin_confirms_its_moved_journal_only_while_that_is_unused() {
 }
 
 #[test]
+fn gen_3_a_repeated_rejoin_does_not_confirm_a_copy_that_a_replacement_key_may_use() {
+    let (mut machine, key) = member();
+    let committee = committee_with(key, 0, 2);
+    let ours = &committee.record().members[2];
+    machine.lose_votes();
+    machine.rejoin(ours, &committee).unwrap();
+    machine.start(&committee, &[]).unwrap();
+    machine.next_key().unwrap();
+    machine.move_directory();
+    assert_eq!(machine.rejoin(ours, &committee).unwrap(), Some(1));
+    assert!(machine.has_unconfirmed_copy());
+}
+
+#[test]
 fn rejoin_finds_the_key_that_release_3_put_aside() {
     let (mut machine, _) = member();
     let next = machine.next_key().unwrap();

@@ -23,7 +23,7 @@ use crate::driver::committee::seat::copies::identity::{
     confirm_journal_identity, forget_journal_identity, unconfirmed_journal_identity,
 };
 use crate::driver::committee::seat::copies::rule::{MemberState, Response, Witnesses};
-use crate::driver::committee::seat::files::NETWORK_NOTE;
+use crate::driver::committee::seat::files::{NETWORK_NOTE, NEXT_NOTE};
 use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::VOTES;
@@ -181,6 +181,12 @@ impl Machine {
     /// Returns true if the node knows that its journal is a copy, or would notice that at its next start.
     pub(crate) fn has_unconfirmed_copy(&self) -> bool {
         unconfirmed_journal_identity(self.folder()).is_some()
+    }
+
+    /// Returns true if the journal is an unconfirmed copy that a replacement key may take over. Such a copy still waits
+    /// for the other members after a repeated rejoin.
+    pub(crate) fn has_copy_for_next_key(&self) -> bool {
+        self.has_unconfirmed_copy() && self.folder().join(VOTES).join(NEXT_NOTE).exists()
     }
 
     /// Simulates `synod node confirm-move`.

@@ -269,7 +269,8 @@ impl World {
                 };
                 self.file = Some(self.change(Some((ours.key, incarnation))));
                 // A node that lags may not advertise the member's current key yet.
-                if self.machine.is_running() && self.machine.key() == Some(ours.key) {
+                let is_current = self.machine.is_running() && self.machine.key() == Some(ours.key);
+                if is_current && !self.machine.has_copy_for_next_key() {
                     let is_ready = self.machine.offered_incarnation(&ours.key) == Some(incarnation);
                     ensure(is_ready, "the node has a new journal, and is not ready to rejoin")?;
                 }
