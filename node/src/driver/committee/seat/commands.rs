@@ -10,7 +10,7 @@ use synod_types::committee::Member;
 use synod_types::{Address, B256, Epoch, PublicKey};
 
 use super::copies::identity::{confirm_journal_identity, unconfirmed_journal_identity};
-use super::files::{self, OUTDATED};
+use super::files::{self, NEXT_NOTE, OUTDATED};
 use super::is_mutant;
 use super::rule::{JournalBinding, JournalMetadata, StartupBaseline, VotingFacts, VotingIdentity};
 use super::vote_journal::{StoredJournal, VOTES};
@@ -161,8 +161,8 @@ pub fn prepare_rejoin(
             // The node would not offer a copy before enough members have responded. An unused copy is as good as a new
             // journal. Replacing it could discard votes, because the node may begin the journal's first epoch meanwhile.
             if header.epoch.is_none()
-                // Unlike a new journal, the copy would let this replacement key vote, and that key may have voted.
-                && journal.notes.next_key.is_none()
+                // A replacement key may have voted since the copy was made. Its note may be unreadable only for now.
+                && matches!(votes.join(NEXT_NOTE).try_exists(), Ok(false))
                 && let Some(identity) = unconfirmed_journal_identity(folder)
             {
                 confirm_journal_identity(folder, &identity)?;

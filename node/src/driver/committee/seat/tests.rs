@@ -163,6 +163,10 @@ fn gen_3_a_repeated_rejoin_does_not_confirm_a_copy_that_a_replacement_key_may_us
     machine.move_directory();
     assert_eq!(machine.rejoin(ours, &committee).unwrap(), Some(1));
     assert!(machine.has_unconfirmed_copy());
+
+    fs::write(machine.folder().join(VOTES).join(NEXT_NOTE), "unreadable").unwrap();
+    assert_eq!(machine.rejoin(ours, &committee).unwrap(), Some(1));
+    assert!(machine.has_unconfirmed_copy());
 }
 
 #[test]
