@@ -5,7 +5,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 
-use alloy_primitives::{Address, Bytes, U256};
+use alloy_primitives::{Address, B256, Bytes, U256};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use synod_api::types::ErrorCode;
@@ -135,7 +135,7 @@ impl Gateway {
         let result = match request.method.as_str() {
             "web3_clientVersion" => CLIENT_VERSION.into(),
             "eth_sendTransaction" => self.send_unsigned(request)?,
-            "eth_sendRawTransaction" => self.send_signed(request, |sent| self.hash_or_failure(sent))?,
+            "eth_sendRawTransaction" => json!(self.send_signed(request)?),
             "eth_sendRawTransactionSync" => self.send_for_receipt(request)?,
             "eth_call" | "eth_estimateGas" => self.simulate(request)?,
             "eth_getTransactionByHash" => return Ok(self.held_transaction(request.param(0))),
@@ -263,9 +263,10 @@ impl Gateway {
         self.send(|miner| miner.sign(call.clone()), |sent| self.hash_or_failure(sent))
     }
 
-    fn send_signed<T>(&self, request: &Request, finish: impl Fn(Sent) -> Outcome<T>) -> Outcome<T> {
+    /// Returns the hash even if the transaction reverts, as every real node does. viem then awaits the failed receipt.
+    fn send_signed(&self, request: &Request) -> Outcome<B256> {
         let raw: Bytes = request.parse(0, "a signed transaction's bytes: 0x and hex digits")?;
-        self.send(|_| Ok(raw.clone()), finish)
+        self.send(|_| Ok(raw.clone()), |sent| Ok(sent.hash))
     }
 
     /// Returns the hash of a transaction. If the transaction was included and has failed, returns its error instead.
@@ -279,7 +280,7 @@ impl Gateway {
     }
 
     fn send_for_receipt(&self, request: &Request) -> Outcome {
-        let hash = self.send_signed(request, |sent| Ok(sent.hash))?;
+        let hash = self.send_signed(request)?;
         let _state = self.read();
         let receipt = self.members.call("eth_getTransactionReceipt", json!([hash]))?;
         if receipt.is_null() {

@@ -147,12 +147,12 @@ fn a_paused_node_does_not_stop_the_gateway() {
 }
 
 #[test]
-fn a_signed_transaction_that_reverts_is_included_and_returns_its_error() {
+fn a_signed_transaction_that_reverts_returns_its_hash_and_has_a_failed_receipt() {
     let chain = Controlled::up(&ONE_NODE);
     let call = json!([{ "from": WELL_KNOWN[0], "data": REVERTER, "gas": "0x186a0" }]);
     let raw = chain.call("eth_signTransaction", call);
-    let error = &chain.response("eth_sendRawTransaction", json!([raw]))["error"];
-    assert_eq!((&error["code"], &error["data"]), (&json!(3), &json!("0x2a")));
+    let hash = chain.call("eth_sendRawTransaction", json!([raw]));
+    assert_eq!(chain.call("eth_getTransactionReceipt", json!([hash]))["status"], "0x0");
     assert_eq!(number(&chain.latest()["number"]), 1);
 }
 
