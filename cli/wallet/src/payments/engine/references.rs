@@ -4,7 +4,7 @@
 //! A reference can have several live payments, if two machines have paid it without seeing each other. The most advanced
 //! one stands for the reference. The others are given up, so that this wallet never submits them again.
 
-use super::{Engine, Notice, Stop};
+use super::{Engine, Notice, RequestKind, Stop};
 use crate::payments::fetched::guess_purpose;
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
@@ -51,6 +51,12 @@ impl Engine {
     ) -> Result<Option<PaymentKey>, Stop> {
         let wanted = self.wanted_payment(journal, index).clone();
         let Some(reference) = wanted.reference().filter(|_| self.fetch.is_enabled) else { return Ok(None) };
+        // Only its own receipt takes a duplicate off the list, so the retry must not stand in for it.
+        if let RequestKind::Resume(id) = self.jobs[index].request.kind
+            && journal.find(id).is_some_and(|key| journal.is_duplicate(key))
+        {
+            return Ok(None);
+        }
         if !is_broken(Mutant::TagIsIgnored) {
             name_tagged_payments(journal, &wanted)?;
         }

@@ -254,6 +254,17 @@ fn the_invariants_hold_for_names_on_many_walks() {
     check_walks_with_names(30_000);
 }
 
+/// One home pays a reference, the other retries it early, and a reorganisation lets both transactions succeed.
+#[test]
+fn resuming_another_homes_duplicate_of_an_early_retry_takes_it_off_the_list() {
+    let scenario = Scenario { forms: NAMES.to_vec(), ..full_scenario(false) };
+    let (world, _) = scenario.random_path(550_946);
+    let journal = &world.homes[1];
+    let is_fetched_duplicate = |key| journal.is_duplicate(key) && journal.payment(key).is_fetched;
+    assert!(journal.unresolved().any(is_fetched_duplicate), "the seed no longer leads to such a duplicate");
+    assert_eq!(world.check_future(), None);
+}
+
 /// Few names make it likely that a name is repeated in the other home, or after the loss of a journal.
 fn check_walks_with_names(count: u64) {
     for seed in seeds(count) {
