@@ -91,11 +91,14 @@ impl World {
             }
             let is_released = *was_blocked && after.get(id) == Some(&false);
             let Some(key) = command.journal.find(*id) else { continue };
-            if !is_released
-                || !intention.is_row
-                || intention.has_succeeded
-                || command.payments().contains(&key)
-            {
+            // An outside tool's fee bump of the command's own payment has a record of its own.
+            let is_bumped = |own: &PaymentKey| {
+                own.nonce == key.nonce
+                    && !command.line.form.cancels()
+                    && self.user.owners.get(&command.journal.id(*own)) == Some(owner)
+            };
+            let is_requested = command.payments().iter().any(|own| *own == key || is_bumped(own));
+            if !is_released || !intention.is_row || intention.has_succeeded || is_requested {
                 continue;
             }
             if command.line.form.cancels() {

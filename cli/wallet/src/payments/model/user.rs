@@ -26,6 +26,8 @@ pub(super) struct Intention {
     pub(super) is_row: bool,
     /// True if the wallet has reported a success, and has not retracted it.
     pub(super) has_succeeded: bool,
+    /// The home that has last shown a receipt for the intention.
+    receipt_home: Option<usize>,
     pub(super) is_given_up: bool,
     /// The row that this row replaces by force. Both are the same debt.
     replaces: Option<usize>,
@@ -119,7 +121,10 @@ impl User {
             if let Notice::Dropped(key) | Notice::NotMade(key) = notice
                 && let Some(retracted) = self.intention_of_key(line.home, journal, *key)
             {
-                self.intentions[retracted].has_succeeded = false;
+                // The warning names this home's transaction, so it does not retract the other home's receipt.
+                let intention = &mut self.intentions[retracted];
+                let is_paid_elsewhere = intention.receipt_home.is_some_and(|home| home != line.home);
+                intention.has_succeeded &= is_paid_elsewhere && matches!(notice, Notice::NotMade(_));
             }
         }
     }
@@ -219,6 +224,7 @@ impl User {
         let Command { journal, line, .. } = command;
         let Some(paid) = self.intention_of_key(line.home, journal, key) else { return true };
         self.intentions[paid].has_succeeded = true;
+        self.intentions[paid].receipt_home = journal.status(key).is_paid().then_some(line.home);
         let requested_name = match line.form {
             Form::Reference(name, _) | Form::List(name, _) | Form::ForcedList(name, _) => name,
             _ => UNNAMED,
