@@ -6,6 +6,8 @@ mod cancelled_rows;
 mod contacts;
 mod early_retries;
 mod false_responses;
+#[cfg(target_os = "linux")]
+mod full_disk;
 mod keys;
 mod library_calls;
 mod list_columns;

@@ -23,7 +23,7 @@ pub(super) fn with_arguments<'a>(line: &[&'a str], more: &[&'a str]) -> Vec<&'a 
     [line, more].concat()
 }
 
-fn id_of(value: &Value) -> String {
+pub(super) fn id_of(value: &Value) -> String {
     value["id"].as_str().unwrap().to_owned()
 }
 
@@ -473,97 +473,6 @@ fn the_hint_for_a_rejected_bump_allows_another_bump() {
     home.run(&bump).json();
     node.mine(0);
     assert_eq!(node.payments(), [(0, PAID)]);
-}
-
-#[cfg(target_os = "linux")]
-#[test]
-fn the_hint_for_a_full_disk_does_not_repeat_a_second_payment() {
-    use std::process::{Command, Stdio};
-
-    use rustix::process::{Pid, Resource, Rlimit, prlimit};
-
-    let node = FakeNode::start();
-    node.set_instant_mining(false);
-    let home = Home::connected_to(&node);
-    // The limit on file sizes stands in for a full disk. Without the trap, its signal would end the command.
-    let synod = home.command(&with_arguments(&SEND, &["--again"]));
-    let mut shell = Command::new("/bin/sh");
-    shell.args(["-c", r#"trap '' XFSZ; exec "$@""#, "sh"]).arg(synod.get_program()).args(synod.get_args());
-    shell.env_clear().envs(synod.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    let child = shell.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    node.wait_for_pool(1);
-    let no_space = Rlimit { current: Some(1), maximum: Some(1) };
-    prlimit(Some(Pid::from_child(&child)), Resource::Fsize, no_space).unwrap();
-    node.mine(0);
-    let error = ran(child.output_in_time()).error(1);
-    let id = id_of(&home.unresolved()[0]);
-    assert!(error["hint"].as_str().unwrap().contains(&format!("run `synod wallet resume {id}`")), "{error}");
-    assert_eq!(error["details"]["id"], id);
-    assert_eq!(home.run(&["wallet", "resume", "--json", &id]).json()["status"], "included");
-    assert_eq!(node.submission_count(), 1);
-}
-
-/// Runs a command three times. In the third run, the disk fills up during the journal's last record. Returns its hint.
-#[cfg(target_os = "linux")]
-fn hint_after_a_failed_last_write(home: &Home, arguments: &[&str]) -> String {
-    use std::process::{Command, Stdio};
-
-    use rustix::process::{Pid, Resource, Rlimit, prlimit};
-
-    let [first_size, second_size] = [(); 2].map(|()| {
-        home.run(arguments).json();
-        journal_size(home.folder())
-    });
-    let synod = home.command(arguments);
-    let mut shell = Command::new("/bin/sh");
-    shell
-        .args(["-c", r#"trap '' XFSZ; read -r _; exec "$@""#, "sh"])
-        .arg(synod.get_program())
-        .args(synod.get_args());
-    shell.env_clear().envs(synod.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    let mut child =
-        shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    // The records of two runs differ by a few digits.
-    let limit = Some(2 * second_size - first_size - 20);
-    prlimit(Some(Pid::from_child(&child)), Resource::Fsize, Rlimit { current: limit, maximum: limit })
-        .unwrap();
-    drop(child.stdin.take());
-    let output = child.output_in_time();
-    assert!(!output.status.success() && !output.stdout.is_empty(), "{output:?}");
-    String::from_utf8(output.stderr).unwrap()
-}
-
-#[cfg(target_os = "linux")]
-fn journal_size(path: &std::path::Path) -> u64 {
-    match std::fs::read_dir(path) {
-        Ok(entries) => entries.map(|entry| journal_size(&entry.unwrap().path())).sum(),
-        Err(_) if path.extension().is_some_and(|ending| ending == "journal") => {
-            path.metadata().unwrap().len()
-        }
-        Err(_) => 0,
-    }
-}
-
-#[cfg(target_os = "linux")]
-#[test]
-fn the_hint_for_a_failed_write_after_the_receipt_does_not_repeat_the_payment() {
-    let node = FakeNode::start();
-    let hint = hint_after_a_failed_last_write(&Home::connected_to(&node), &SEND);
-    assert!(hint.contains("synod wallet resume") && !hint.contains("same command"), "{hint}");
-}
-
-#[cfg(target_os = "linux")]
-#[test]
-fn the_hint_for_a_failed_write_after_the_results_does_not_repeat_the_list() {
-    let node = FakeNode::start();
-    let home = Home::connected_to(&node);
-    let list = home.folder().join("list.csv");
-    std::fs::write(&list, "to,amount\ndev1,1\n").unwrap();
-    let pay = ["wallet", "pay", list.to_str().unwrap(), "--json", "--from", "dev0", "--again"];
-    let hint = hint_after_a_failed_last_write(&home, &pay);
-    assert!(hint.contains("leave out --again"), "{hint}");
-    home.run(&pay[..6]).json();
-    assert_eq!(node.submission_count(), 3);
 }
 
 #[test]
