@@ -54,7 +54,9 @@ def example_values(client: Client) -> dict[str, Any]:
     block_hash = node.status()["head"]["hash"]
     examples = {
         "address": client.address,
+        "ahead_ms": 0,
         "block": "latest",
+        "blocks": {"height": 1, "count": 1, "time": 0, "interval_ms": 1, "transactions": [], "standby": True},
         "call": {"from": client.address, "to": recipient},
         "count": 1,
         "data": "0x12",
@@ -71,6 +73,7 @@ def example_values(client: Client) -> dict[str, Any]:
         "nonce": 0,
         "nonces": [0],
         "reward_to": recipient,
+        "secret": "0x" + "00" * 32,
         "selector": "0xa9059cbb",
         "simulation": {"blockStateCalls": [{}]},
         "slot": "0x" + "00" * 32,
