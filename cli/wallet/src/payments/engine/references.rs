@@ -51,11 +51,12 @@ impl Engine {
     ) -> Result<Option<PaymentKey>, Stop> {
         let wanted = self.wanted_payment(journal, index).clone();
         let Some(reference) = wanted.reference().filter(|_| self.fetch.is_enabled) else { return Ok(None) };
-        // Only its own receipt takes a duplicate off the list, so the retry must not stand in for it.
+        // Only its own receipt takes a duplicate off the list, so the retry must not stand in for it. If no payment were
+        // returned, the command could go on with a debt that it chose before a reorganisation, and pay a third time.
         if let RequestKind::Resume(id) = self.jobs[index].request.kind
-            && journal.find(id).is_some_and(|key| journal.is_duplicate(key))
+            && let Some(duplicate) = journal.find(id).filter(|key| journal.is_duplicate(*key))
         {
-            return Ok(None);
+            return Ok(Some(duplicate));
         }
         if !is_broken(Mutant::TagIsIgnored) {
             name_tagged_payments(journal, &wanted)?;
