@@ -26,8 +26,8 @@ pub(super) struct Intention {
     pub(super) is_row: bool,
     /// True if the wallet has reported a success, and has not retracted it.
     pub(super) has_succeeded: bool,
-    /// The home that has last shown a receipt for the intention.
-    receipt_home: Option<usize>,
+    /// The home that has last shown a receipt for the intention, and the transaction of that receipt.
+    receipt: Option<(usize, TransactionId)>,
     pub(super) is_given_up: bool,
     /// The row that this row replaces by force. Both are the same debt.
     replaces: Option<usize>,
@@ -121,9 +121,12 @@ impl User {
             if let Notice::Dropped(key) | Notice::NotMade(key) = notice
                 && let Some(retracted) = self.intention_of_key(line.home, journal, *key)
             {
-                // The warning names this home's transaction, so it does not retract the other home's receipt.
+                // The warning names a transaction, so it does not retract the other home's receipt for a different one.
                 let intention = &mut self.intentions[retracted];
-                let is_paid_elsewhere = intention.receipt_home.is_some_and(|home| home != line.home);
+                let is_warned_of =
+                    |id| journal.slot_of(*key).attempts_of(key.index).any(|attempt| attempt.id == id);
+                let is_paid_elsewhere =
+                    intention.receipt.is_some_and(|(home, id)| home != line.home && !is_warned_of(id));
                 intention.has_succeeded &= is_paid_elsewhere && matches!(notice, Notice::NotMade(_));
             }
         }
@@ -224,7 +227,7 @@ impl User {
         let Command { journal, line, .. } = command;
         let Some(paid) = self.intention_of_key(line.home, journal, key) else { return true };
         self.intentions[paid].has_succeeded = true;
-        self.intentions[paid].receipt_home = journal.status(key).is_paid().then_some(line.home);
+        self.intentions[paid].receipt = journal.status(key).is_paid().then(|| (line.home, journal.id(key)));
         let requested_name = match line.form {
             Form::Reference(name, _) | Form::List(name, _) | Form::ForcedList(name, _) => name,
             _ => UNNAMED,
