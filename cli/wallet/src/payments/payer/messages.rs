@@ -102,8 +102,8 @@ impl Payer<'_> {
                         .note(&format_args!("submitted an earlier payment again: {}", journal.id(key)));
                 }
                 Notice::NotMade(key) => warn(format!(
-                    "an earlier payment was not made, because it expired or another transaction used its \
-                     nonce: {}",
+                    "the transaction of an earlier payment was not executed, because it expired or another \
+                     transaction used its nonce: {}",
                     journal.id(key)
                 )),
                 Notice::Filled => warn(
