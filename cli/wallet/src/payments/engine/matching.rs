@@ -85,13 +85,38 @@ impl Engine {
 
     /// Links rows to their owed early retries before the nodes are queried. The response may show that such a retry's
     /// first transaction has succeeded, and the row would then look like a new one.
-    fn attach_owed_early_retries(&mut self, journal: &Journal) {
+    fn attach_owed_early_retries(&mut self, journal: &mut Journal) {
         if !journal.has_open_family() || !self.jobs.iter().any(PaymentJob::is_row) {
             return;
         }
         self.match_owed_rows(journal);
+        self.attach_cancelled_early_retries(journal);
         for job in &mut self.jobs {
             job.debt.take_if(|debt| journal.record(*debt).early_retry.is_none());
+        }
+    }
+
+    /// Makes each cancelled early retry the debt of the row that repeats it. A new record for that row would be outside the
+    /// family until it is signed, and so would stay owed if a reorganisation revived the first transaction.
+    fn attach_cancelled_early_retries(&mut self, journal: &mut Journal) {
+        for key in journal.families().into_iter().flatten() {
+            let cancelled = journal.payment(key);
+            let Some(origin) = &cancelled.origin else { continue };
+            if !cancelled.is_cancelled_row() || !journal.status(key).allows_retry() {
+                continue;
+            }
+            let repeats_row = |job: &PaymentJob| {
+                let row = &job.request.payment;
+                let has_same_place = row.origin.as_ref().is_some_and(|own| own.row == origin.row);
+                row.is_in_run(&origin.run)
+                    && row.call == cancelled.call
+                    && (has_same_place || row.note == cancelled.note)
+            };
+            let mut unmatched = self.awaiting_nonce.iter().filter(|index| self.jobs[**index].debt.is_none());
+            if let Some(&index) = unmatched.find(|index| repeats_row(&self.jobs[**index])) {
+                self.jobs[index].debt = Some(PaymentRef::Signed(key));
+                journal.edit_payment(key, Payment::mark_owed);
+            }
         }
     }
 

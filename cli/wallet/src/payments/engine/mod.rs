@@ -321,6 +321,7 @@ impl Engine {
                 self.record_pending_from_elsewhere(journal, &pending, &observations);
                 self.match_requests(journal, signer.is_some())?;
                 self.has_observed = true;
+                self.check_reference_is_unpaid(journal)?;
                 if self.compare_resumed_payments(journal)? {
                     return Ok(Action::Observe(self.build_query(journal)));
                 }

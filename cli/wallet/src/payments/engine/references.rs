@@ -4,7 +4,7 @@
 //! A reference can have several live payments, if two machines have paid it without seeing each other. The most advanced
 //! one stands for the reference. The others are given up, so that this wallet never submits them again.
 
-use super::{Engine, Notice, RequestKind, Stop};
+use super::{Engine, Notice, PaymentJob, RequestKind, Stop};
 use crate::payments::fetched::guess_purpose;
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
@@ -51,12 +51,13 @@ impl Engine {
     ) -> Result<Option<PaymentKey>, Stop> {
         let wanted = self.wanted_payment(journal, index).clone();
         let Some(reference) = wanted.reference().filter(|_| self.fetch.is_enabled) else { return Ok(None) };
-        // Only its own receipt takes a duplicate off the list, so the retry must not stand in for it. If no payment were
-        // returned, the command could go on with a debt that it chose before a reorganisation, and pay a third time.
+        // Only its own receipt takes a duplicate off the list, so the retry must not stand in for it.
         if let RequestKind::Resume(id) = self.jobs[index].request.kind
             && let Some(duplicate) = journal.find(id).filter(|key| journal.is_duplicate(*key))
         {
-            return Ok(Some(duplicate));
+            // The duplicate is new if the command has already looked. Its old debt would be a third payment, and a
+            // receipt would close the duplicate before the user is warned of it.
+            return if self.has_observed { Err(Stop::NotOwed) } else { Ok(Some(duplicate)) };
         }
         if !is_broken(Mutant::TagIsIgnored) {
             name_tagged_payments(journal, &wanted)?;
@@ -75,7 +76,10 @@ impl Engine {
         let mut live: Vec<_> = journal.slots().flat_map(Slot::keys).filter(is_live).collect();
         let is_fetched = |record: &Payment| record.is_fetched && record.is_in_run(reference);
         let is_shared = live.len() > 1 || journal.slots().any(|slot| slot.payments.iter().any(is_fetched));
-        if live.is_empty() || !is_shared {
+        // After a rollback, a transaction can succeed although its failure was settled, and its retry is still owed.
+        let is_revived =
+            |key: &PaymentKey| journal.payment(*key).is_superseded && journal.status(*key).has_succeeded();
+        if live.is_empty() || !is_shared && !live.iter().any(is_revived) {
             return Ok(None);
         }
         live.sort_by_key(|key| {
@@ -93,9 +97,36 @@ impl Engine {
             journal.record(*payment).is_in_run(reference) && journal.is_wanted_and_retryable(*payment)
         };
         for debt in Vec::from_iter(journal.needing_attention().filter(is_debt)) {
-            journal.edit_record(debt, |owed| owed.is_superseded = true);
+            journal.edit_record(debt, |owed| match owed.early_retry {
+                // A family without a current record would miss the revival of its first transaction.
+                Some(_) => owed.give_up(),
+                None => owed.is_superseded = true,
+            });
         }
         Ok(Some(chosen))
+    }
+
+    /// Stops the command before it resubmits a lost payment whose reference another transaction has paid meanwhile.
+    /// [`Self::find_by_tag`] runs only until the request has a nonce, and an early retry's family does not include the
+    /// attempts that were given up for another machine's.
+    pub(super) fn check_reference_is_unpaid(&self, journal: &Journal) -> Result<(), Stop> {
+        let [job @ PaymentJob { payment: Some(key), .. }] = &self.jobs[..] else { return Ok(()) };
+        let Some(reference) = journal.payment(*key).reference() else { return Ok(()) };
+        let is_lost = journal.status(*key) == Status::Pending && key.nonce >= self.view.missing_from;
+        if job.is_signed() || !is_lost {
+            return Ok(());
+        }
+        let has_paid = |other: PaymentKey| {
+            let payment = journal.payment(other);
+            other.nonce != key.nonce
+                && payment.reference().is_some()
+                && payment.is_in_run(reference)
+                && journal.status(other).has_succeeded()
+        };
+        if journal.slots().flat_map(Slot::keys).any(has_paid) {
+            return Err(Stop::NotOwed);
+        }
+        Ok(())
     }
 
     /// Reopens the withdrawn payments of `reference` whose transactions a mempool holds. A tag is no salt, so another

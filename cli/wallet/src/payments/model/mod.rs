@@ -5,7 +5,7 @@
 //! - [`advice`]: the commands that the wallet's hints offer.
 //! - [`world`] defines the events and faults, and [`invariants`] what must hold.
 //! - [`search`] explores small scenarios exhaustively, and large ones with random walks.
-//! - [`revived_duplicate`] follows one sequence of events that is too long for the walks.
+//! - [`revivals`] follows sequences of events that are too long for the walks.
 //! - [`loading`] repeats the walks on a store that loads finished payments on demand, through [`records`].
 //!
 //! Two wallets share a key, under a committee or under proof of work. The commands are plain payments,
@@ -45,7 +45,7 @@ mod invariants;
 mod loading;
 mod network;
 mod records;
-mod revived_duplicate;
+mod revivals;
 mod search;
 mod user;
 mod world;
