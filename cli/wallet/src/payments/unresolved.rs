@@ -287,7 +287,11 @@ pub(super) fn describe(journal: &Journal, listed: PaymentRef) -> UnresolvedPayme
 }
 
 fn circumstance(journal: &Journal, key: PaymentKey) -> Option<Circumstance> {
-    if journal.is_duplicate(key) {
+    // If another machine's attempt has replaced the early retry and is still owed, the revived payment is the only one.
+    let has_one_success = |reference| {
+        journal.owes_reference(reference) && journal.successes_of_reference(reference).count() == 1
+    };
+    if journal.is_duplicate(key) && !journal.payment(key).reference().is_some_and(has_one_success) {
         return Some(Circumstance::Duplicate);
     }
     if journal.payment(key).may_be_revived()

@@ -105,15 +105,20 @@ impl Engine {
             if !cancelled.is_cancelled_row() || !journal.status(key).allows_retry() {
                 continue;
             }
-            let repeats_row = |job: &PaymentJob| {
-                let row = &job.request.payment;
-                let has_same_place = row.origin.as_ref().is_some_and(|own| own.row == origin.row);
-                row.is_in_run(&origin.run)
+            let is_in_any_run = self.settings.continues_other_lists && !cancelled.is_repeated;
+            let row_of = |index: usize| &self.jobs[index].request.payment;
+            let mut equal_rows = self.awaiting_nonce.iter().copied().filter(|index| {
+                let row = row_of(*index);
+                self.jobs[*index].debt.is_none()
                     && row.call == cancelled.call
-                    && (has_same_place || row.note == cancelled.note)
+                    && (is_in_any_run || row.is_in_run(&origin.run))
+            });
+            let with_same_note = equal_rows.clone().find(|index| row_of(*index).note == cancelled.note);
+            let is_in_same_place = |index: &usize| {
+                let row = row_of(*index);
+                row.is_in_run(&origin.run) && row.origin.as_ref().is_some_and(|own| own.row == origin.row)
             };
-            let mut unmatched = self.awaiting_nonce.iter().filter(|index| self.jobs[**index].debt.is_none());
-            if let Some(&index) = unmatched.find(|index| repeats_row(&self.jobs[**index])) {
+            if let Some(index) = with_same_note.or_else(|| equal_rows.find(is_in_same_place)) {
                 self.jobs[index].debt = Some(PaymentRef::Signed(key));
                 journal.edit_payment(key, Payment::mark_owed);
             }

@@ -303,6 +303,8 @@ pub enum Stop {
     NeedsTagKey,
     /// The pending `payment` was not submitted again, because the equal transaction `other` may have made it.
     MayBeMadeElsewhere { payment: PaymentKey, other: PaymentKey },
+    /// The pending `payment` was not submitted again, because `other` has paid its reference during the command.
+    PaidMeanwhile { payment: PaymentKey, other: PaymentKey },
 }
 
 /// Something that the user should know about a payment.

@@ -27,6 +27,25 @@ impl Journal {
         Some(self.account.tag_key?.tag(payment.reference()?))
     }
 
+    /// Returns the loaded records of `reference` that have succeeded, including superseded ones.
+    pub(in crate::payments) fn successes_of_reference(
+        &self,
+        reference: &str,
+    ) -> impl Iterator<Item = PaymentKey> {
+        self.slots().flat_map(Slot::keys).filter(move |key| {
+            let payment = self.payment(*key);
+            payment.reference().is_some() && payment.is_in_run(reference) && self.status(*key).has_succeeded()
+        })
+    }
+
+    /// Returns true if a record of `reference` is owed, and has not succeeded.
+    pub(in crate::payments) fn owes_reference(&self, reference: &str) -> bool {
+        self.needing_attention().any(|listed| {
+            let record = self.record(listed);
+            record.is_in_run(reference) && record.is_wanted() && !self.status_of(listed).has_succeeded()
+        })
+    }
+
     /// Returns true if `other` carries the tag of the reference of `key`, whose own transactions may have none. Without
     /// the key that derives tags, any tag of an unknown reference counts.
     pub(in crate::payments) fn carries_reference_of(&self, other: PaymentKey, key: PaymentKey) -> bool {
@@ -74,12 +93,17 @@ impl Engine {
                 && !payment.may_be_revived()
         };
         let mut live: Vec<_> = journal.slots().flat_map(Slot::keys).filter(is_live).collect();
+        // A reorganisation or a rollback can turn a superseded record into the reference's only success, while the
+        // record that has taken its place is still owed.
+        let successes = Vec::from_iter(journal.successes_of_reference(reference));
+        let is_revived =
+            !successes.is_empty() && successes.iter().all(|key| journal.payment(*key).is_superseded);
+        if is_revived && !live.contains(&successes[0]) {
+            live.push(successes[0]);
+        }
         let is_fetched = |record: &Payment| record.is_fetched && record.is_in_run(reference);
         let is_shared = live.len() > 1 || journal.slots().any(|slot| slot.payments.iter().any(is_fetched));
-        // After a rollback, a transaction can succeed although its failure was settled, and its retry is still owed.
-        let is_revived =
-            |key: &PaymentKey| journal.payment(*key).is_superseded && journal.status(*key).has_succeeded();
-        if live.is_empty() || !is_shared && !live.iter().any(is_revived) {
+        if live.is_empty() || !is_shared && !is_revived {
             return Ok(None);
         }
         live.sort_by_key(|key| {
@@ -89,7 +113,18 @@ impl Engine {
         if !journal.payment(chosen).is_duplicate_of(&wanted) {
             return Err(Stop::ReferenceTaken(PaymentRef::Signed(chosen)));
         }
-        journal.edit_payment(chosen, |payment| payment.is_superseded = false);
+        // The other records are closed below. If none stayed owed, a reorganisation that undid this success would leave
+        // the reference unpaid and unlisted.
+        let inherits_debt = successes.contains(&chosen) && journal.owes_reference(reference);
+        journal.edit_payment(chosen, |payment| {
+            if payment.may_be_revived() {
+                payment.ending = None;
+            }
+            payment.is_superseded = false;
+            if inherits_debt {
+                payment.mark_owed();
+            }
+        });
         for other in live {
             self.close_in_favour_of(journal, other, chosen);
         }
@@ -97,11 +132,7 @@ impl Engine {
             journal.record(*payment).is_in_run(reference) && journal.is_wanted_and_retryable(*payment)
         };
         for debt in Vec::from_iter(journal.needing_attention().filter(is_debt)) {
-            journal.edit_record(debt, |owed| match owed.early_retry {
-                // A family without a current record would miss the revival of its first transaction.
-                Some(_) => owed.give_up(),
-                None => owed.is_superseded = true,
-            });
+            journal.edit_record(debt, |owed| owed.is_superseded = true);
         }
         Ok(Some(chosen))
     }
@@ -116,17 +147,10 @@ impl Engine {
         if job.is_signed() || !is_lost {
             return Ok(());
         }
-        let has_paid = |other: PaymentKey| {
-            let payment = journal.payment(other);
-            other.nonce != key.nonce
-                && payment.reference().is_some()
-                && payment.is_in_run(reference)
-                && journal.status(other).has_succeeded()
-        };
-        if journal.slots().flat_map(Slot::keys).any(has_paid) {
-            return Err(Stop::NotOwed);
+        match journal.successes_of_reference(reference).find(|other| other.nonce != key.nonce) {
+            Some(other) => Err(Stop::PaidMeanwhile { payment: *key, other }),
+            None => Ok(()),
         }
-        Ok(())
     }
 
     /// Reopens the withdrawn payments of `reference` whose transactions a mempool holds. A tag is no salt, so another

@@ -1,9 +1,12 @@
 //! Tests that the wallet adds no payment to a success that a reorganisation has revived.
 
-use super::commands::{CommandLine, Form, listing};
+use synod_types::TransactionId;
+
+use super::commands::{CommandLine, Form, UNNAMED};
 use super::network::{ChainEvent, Delivery, Source, Transaction};
 use super::world::{Event, World};
 use crate::payments::engine::{Action, Input, Stop, Wait};
+use crate::payments::unresolved::{Circumstance, describe};
 
 const INVOICE: Form = Form::Reference("invoice-1", 1);
 const LIST: Form = Form::List("march", &[1]);
@@ -24,25 +27,55 @@ fn resume_stops_if_its_payment_becomes_a_duplicate_while_it_waits_for_a_nonce() 
     world.apply(Event::Retry);
     assert_eq!(observe(&mut world), Action::Finish(Err(Stop::NotOwed)));
 
-    let journal = &world.homes[0];
-    assert!(journal.is_duplicate(journal.find(first.id()).unwrap()));
-    assert!(listing(journal).iter().any(|(id, _)| *id == first.id()));
+    world.apply(Event::Report);
+    assert!(is_listed_as_duplicate(&mut world, first));
 }
 
 #[test]
 fn a_reference_finds_its_revived_first_attempt_after_another_home_has_taken_over() {
-    let mut world = World::new(false);
-    let first = submit_and_fail(&mut world, 0, INVOICE);
-    reject(&mut world, INVOICE);
-    let foreign = submit(&mut world, 1, INVOICE);
-    world.run_until(0, INVOICE, Wait::Submitted, Delivery::Honest);
+    let (mut world, first, foreign) = reference_taken_over_by_another_home();
     reorganise(&mut world, [ChainEvent::Execute(first)]);
     world.apply(Event::Chain(ChainEvent::Fail(foreign)));
 
+    assert!(!is_listed_as_duplicate(&mut world, first));
+
     begin(&mut world, 0, INVOICE, Wait::Submitted);
     assert_shows_receipt(&mut world, first);
-    let journal = &world.homes[0];
-    assert!(!journal.is_duplicate(journal.find(first.id()).unwrap()));
+}
+
+#[test]
+fn a_revived_first_attempt_is_a_duplicate_if_another_homes_attempt_has_succeeded_too() {
+    let (mut world, first, foreign) = reference_taken_over_by_another_home();
+    reorganise(&mut world, [ChainEvent::Execute(first)]);
+    world.apply(Event::Chain(ChainEvent::Execute(foreign)));
+    assert!(is_listed_as_duplicate(&mut world, first));
+}
+
+#[test]
+fn a_reference_stays_owed_if_its_revived_attempt_fails_again() {
+    let (mut world, first, foreign) = reference_taken_over_by_another_home();
+    reorganise(&mut world, [ChainEvent::Execute(first)]);
+    world.apply(Event::Chain(ChainEvent::Fail(foreign)));
+    begin(&mut world, 0, Form::Resume(foreign.id()), Wait::Submitted);
+    assert_shows_receipt(&mut world, first);
+    world.apply(Event::Report);
+
+    reorganise(&mut world, [first, foreign].map(ChainEvent::Fail));
+    world.network.execute_mempool();
+    update_journal(&mut world);
+    assert!(world.homes[0].owes_reference("invoice-1"));
+}
+
+#[test]
+fn a_reference_finds_its_revived_first_attempt_after_a_retry_of_another_homes_attempt() {
+    let (mut world, first, foreign) = reference_taken_over_by_another_home();
+    world.apply(Event::Chain(ChainEvent::Fail(foreign)));
+    submit(&mut world, 0, INVOICE);
+    reorganise(&mut world, [ChainEvent::Execute(first), ChainEvent::Fail(foreign)]);
+    world.apply(Event::Chain(ChainEvent::LoseMempool));
+
+    begin(&mut world, 0, INVOICE, Wait::Submitted);
+    assert_shows_receipt(&mut world, first);
 }
 
 #[test]
@@ -65,7 +98,12 @@ fn a_lost_retry_is_not_submitted_again_once_any_attempt_of_its_reference_has_suc
         }
         world.apply(Event::Chain(ChainEvent::LoseMempool));
         world.apply(Event::Retry);
-        assert_eq!(observe(&mut world), Action::Finish(Err(Stop::NotOwed)), "{is_own_attempt_revived}");
+        // The revived attempt is either in the retry's family, or outside it.
+        let action = observe(&mut world);
+        assert!(
+            matches!(action, Action::Finish(Err(Stop::NotOwed | Stop::PaidMeanwhile { .. }))),
+            "{action:?}"
+        );
         world.apply(Event::Report);
 
         begin(&mut world, 0, INVOICE, Wait::Submitted);
@@ -75,13 +113,15 @@ fn a_lost_retry_is_not_submitted_again_once_any_attempt_of_its_reference_has_suc
 
 #[test]
 fn a_cancelled_row_is_not_signed_again_if_its_first_attempt_is_revived_while_the_list_starts() {
-    let (mut world, first) = row_with_cancelled_retry();
-    begin(&mut world, 0, LIST, Wait::Submitted);
-    while world.command.as_ref().unwrap().request_count == 0 {
-        world.apply(Event::Observe(Source::Honest));
+    for list in [LIST, Form::List(UNNAMED, &[1])] {
+        let (mut world, first) = row_with_cancelled_retry();
+        begin(&mut world, 0, list, Wait::Submitted);
+        while world.command.as_ref().unwrap().request_count == 0 {
+            world.apply(Event::Observe(Source::Honest));
+        }
+        reorganise(&mut world, [ChainEvent::Execute(first)]);
+        assert_row_is_paid_once(world, first);
     }
-    reorganise(&mut world, [ChainEvent::Execute(first)]);
-    assert_row_is_paid_once(world, first);
 }
 
 #[test]
@@ -112,6 +152,17 @@ fn resume_finds_a_settled_failure_that_a_rollback_has_turned_into_a_success() {
     assert_shows_receipt(&mut world, first);
 }
 
+/// Returns a world in which the first home has replaced its rejected early retry with the second home's pending attempt.
+/// Also returns the failed first attempt, and the second home's attempt.
+fn reference_taken_over_by_another_home() -> (World, Transaction, Transaction) {
+    let mut world = World::new(false);
+    let first = submit_and_fail(&mut world, 0, INVOICE);
+    reject(&mut world, INVOICE);
+    let foreign = submit(&mut world, 1, INVOICE);
+    world.run_until(0, INVOICE, Wait::Submitted, Delivery::Honest);
+    (world, first, foreign)
+}
+
 /// Returns a world in which a row has failed in an unsettled block, and its early retry was rejected and cancelled.
 fn row_with_cancelled_retry() -> (World, Transaction) {
     let mut world = World::new(false);
@@ -131,6 +182,18 @@ fn assert_row_is_paid_once(mut world: World, paid: Transaction) {
     world.apply(Event::Report);
     let journal = &world.homes[0];
     assert!(!journal.needing_attention().any(|payment| journal.is_wanted_and_retryable(payment)));
+}
+
+fn is_listed_as_duplicate(world: &mut World, transaction: Transaction) -> bool {
+    update_journal(world);
+    let journal = &world.homes[0];
+    let listed = journal.needing_attention().find(|listed| journal.id_of(*listed) == transaction.id());
+    describe(journal, listed.unwrap()).circumstance == Some(Circumstance::Duplicate)
+}
+
+fn update_journal(world: &mut World) {
+    // Resolving no payment only updates the journal.
+    assert!(world.run_until(0, Form::Resolve(TransactionId::default()), Wait::Submitted, Delivery::Honest));
 }
 
 #[track_caller]

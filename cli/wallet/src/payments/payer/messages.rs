@@ -246,6 +246,17 @@ impl Payer<'_> {
                 height,
             ),
             Stop::JournalIncomplete => self.incomplete_journal_error(),
+            Stop::PaidMeanwhile { payment, other } => {
+                let id = self.journal().id(payment).to_string();
+                let other = self.journal().id(other).to_string();
+                let message = format!(
+                    "the transaction {other} has paid this reference meanwhile, so {id} was not submitted again"
+                );
+                Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
+                    .hint("repeat the request, which shows the receipt and pays nothing")
+                    .details(json!({"id": id, "others": [other]}))
+                    .into()
+            }
             Stop::MayBeMadeElsewhere { payment, other } => {
                 PaymentError::may_be_made_elsewhere(self.journal(), payment, other)
             }
