@@ -8,7 +8,7 @@ use synod_types::{Address, Height, TransactionId, U256, UnixMillis};
 use super::error::PaymentError;
 use super::journal::{Decision, Journal};
 use super::payer::Payer;
-use super::record::{Ending, Obligation, Payment, PaymentKey, PaymentRef, Status};
+use super::record::{Ending, Obligation, Payment, PaymentKey, PaymentRef, Slot, Status};
 use super::salvaged::{EqualTransaction, SalvagedPayments};
 use crate::text::escape_and_quote;
 
@@ -287,11 +287,7 @@ pub(super) fn describe(journal: &Journal, listed: PaymentRef) -> UnresolvedPayme
 }
 
 fn circumstance(journal: &Journal, key: PaymentKey) -> Option<Circumstance> {
-    // If another machine's attempt has replaced the early retry and is still owed, the revived payment is the only one.
-    let has_one_success = |reference| {
-        journal.owes_reference(reference) && journal.successes_of_reference(reference).count() == 1
-    };
-    if journal.is_duplicate(key) && !journal.payment(key).reference().is_some_and(has_one_success) {
+    if journal.is_duplicate(key) && !is_only_success(journal, key) {
         return Some(Circumstance::Duplicate);
     }
     if journal.payment(key).may_be_revived()
@@ -304,4 +300,17 @@ fn circumstance(journal: &Journal, key: PaymentKey) -> Option<Circumstance> {
     let is_waiting = matches!(journal.status(key), Status::Pending | Status::Failed(_));
     (is_unsettled && is_waiting && journal.payment(key).is_wanted())
         .then(|| Circumstance::Unsettled { may_retry_now: journal.allows_early_retry(key) })
+}
+
+/// Returns true if another machine's attempt has replaced the early retry of the revived payment `key`, and no other
+/// record of their reference has succeeded or is pending.
+fn is_only_success(journal: &Journal, key: PaymentKey) -> bool {
+    let Some(reference) = journal.payment(key).reference() else { return false };
+    let mut others = journal
+        .slots()
+        .flat_map(Slot::keys)
+        .filter(|other| *other != key && journal.payment(*other).is_in_run(reference));
+    // Without an owed record, the successful one may just not be loaded.
+    journal.owes_reference(reference)
+        && others.all(|other| matches!(journal.status(other), Status::Failed(_) | Status::Unpaid))
 }

@@ -99,27 +99,25 @@ impl Engine {
     /// Makes each cancelled early retry the debt of the row that repeats it. A new record for that row would be outside the
     /// family until it is signed, and so would stay owed if a reorganisation revived the first transaction.
     fn attach_cancelled_early_retries(&mut self, journal: &mut Journal) {
-        for key in journal.families().into_iter().flatten() {
+        let mut families = journal.families();
+        families.retain(|family| family.iter().any(|key| journal.is_open(*key)));
+        for key in families.into_iter().flatten() {
             let cancelled = journal.payment(key);
             let Some(origin) = &cancelled.origin else { continue };
             if !cancelled.is_cancelled_row() || !journal.status(key).allows_retry() {
                 continue;
             }
-            let is_in_any_run = self.settings.continues_other_lists && !cancelled.is_repeated;
             let row_of = |index: usize| &self.jobs[index].request.payment;
             let mut equal_rows = self.awaiting_nonce.iter().copied().filter(|index| {
                 let row = row_of(*index);
-                self.jobs[*index].debt.is_none()
-                    && row.call == cancelled.call
-                    && (is_in_any_run || row.is_in_run(&origin.run))
+                self.jobs[*index].debt.is_none() && row.call == cancelled.call && row.is_in_run(&origin.run)
             });
             let with_same_note = equal_rows.clone().find(|index| row_of(*index).note == cancelled.note);
-            let is_in_same_place = |index: &usize| {
-                let row = row_of(*index);
-                row.is_in_run(&origin.run) && row.origin.as_ref().is_some_and(|own| own.row == origin.row)
-            };
+            let is_in_same_place =
+                |index: &usize| row_of(*index).origin.as_ref().is_some_and(|own| own.row == origin.row);
             if let Some(index) = with_same_note.or_else(|| equal_rows.find(is_in_same_place)) {
                 self.jobs[index].debt = Some(PaymentRef::Signed(key));
+                self.jobs[index].repeats_cancelled_row = true;
                 journal.edit_payment(key, Payment::mark_owed);
             }
         }

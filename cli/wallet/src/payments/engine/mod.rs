@@ -97,6 +97,8 @@ struct PaymentJob {
     payment: Option<PaymentKey>,
     /// The owed payment without a live nonce, which the request's new payment will supersede.
     debt: Option<PaymentRef>,
+    /// True if `debt` was cancelled until this command. Like a new row, the request may then have a twin.
+    repeats_cancelled_row: bool,
     /// The earlier, unsuccessful payments for the same list row or idempotency key as this request.
     failed: Vec<PaymentKey>,
     /// True if the payment's transaction was signed by an earlier wallet command.
@@ -138,6 +140,7 @@ impl Engine {
             request,
             payment: None,
             debt: None,
+            repeats_cancelled_row: false,
             failed: Vec::new(),
             is_resumed: false,
             is_first_submission: false,

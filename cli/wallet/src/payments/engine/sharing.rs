@@ -255,7 +255,7 @@ impl Engine {
 
 fn may_have_twin(job: &PaymentJob, twin_reason: TwinReason) -> bool {
     if twin_reason != TwinReason::Salvaged {
-        return job.debt.is_none();
+        return job.debt.is_none() || job.repeats_cancelled_row;
     }
     // Even a recorded debt may have been paid in the part of the journal that is lost.
     job.request.kind != RequestKind::SendAgain

@@ -2,7 +2,7 @@
 
 use synod_types::TransactionId;
 
-use super::commands::{CommandLine, Form, UNNAMED};
+use super::commands::{CommandLine, Form};
 use super::network::{ChainEvent, Delivery, Source, Transaction};
 use super::world::{Event, World};
 use crate::payments::engine::{Action, Input, Stop, Wait};
@@ -44,9 +44,10 @@ fn a_reference_finds_its_revived_first_attempt_after_another_home_has_taken_over
 }
 
 #[test]
-fn a_revived_first_attempt_is_a_duplicate_if_another_homes_attempt_has_succeeded_too() {
+fn a_revived_first_attempt_is_a_duplicate_if_another_homes_attempt_is_pending_or_has_succeeded() {
     let (mut world, first, foreign) = reference_taken_over_by_another_home();
     reorganise(&mut world, [ChainEvent::Execute(first)]);
+    assert!(is_listed_as_duplicate(&mut world, first));
     world.apply(Event::Chain(ChainEvent::Execute(foreign)));
     assert!(is_listed_as_duplicate(&mut world, first));
 }
@@ -113,15 +114,22 @@ fn a_lost_retry_is_not_submitted_again_once_any_attempt_of_its_reference_has_suc
 
 #[test]
 fn a_cancelled_row_is_not_signed_again_if_its_first_attempt_is_revived_while_the_list_starts() {
-    for list in [LIST, Form::List(UNNAMED, &[1])] {
-        let (mut world, first) = row_with_cancelled_retry();
-        begin(&mut world, 0, list, Wait::Submitted);
-        while world.command.as_ref().unwrap().request_count == 0 {
-            world.apply(Event::Observe(Source::Honest));
-        }
-        reorganise(&mut world, [ChainEvent::Execute(first)]);
-        assert_row_is_paid_once(world, first);
+    let (mut world, first) = row_with_cancelled_retry();
+    begin(&mut world, 0, LIST, Wait::Submitted);
+    while world.command.as_ref().unwrap().request_count == 0 {
+        world.apply(Event::Observe(Source::Honest));
     }
+    reorganise(&mut world, [ChainEvent::Execute(first)]);
+    assert_row_is_paid_once(world, first);
+}
+
+#[test]
+fn a_forced_list_that_repeats_a_cancelled_retry_replaces_the_equal_row_of_another_run() {
+    let (mut world, _) = row_with_cancelled_retry();
+    reject(&mut world, Form::List("april", &[1]));
+    submit(&mut world, 0, Form::ForcedList("march", &[1]));
+    let journal = &world.homes[0];
+    assert!(journal.unpaid_in_run("april").into_iter().all(|row| !journal.record(row).is_wanted()));
 }
 
 #[test]
