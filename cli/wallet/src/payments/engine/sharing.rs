@@ -152,7 +152,7 @@ impl Engine {
             for index in requests {
                 let job = &self.jobs[*index];
                 let Some(candidates) = by_call.get_mut(&job.request.payment.call) else { continue };
-                if joined.contains(index) || !may_have_twin(job, twin_reason) {
+                if joined.contains(index) || !self.may_have_twin(job, twin_reason) {
                     continue;
                 }
                 while let Some(twin) = candidates
@@ -167,7 +167,7 @@ impl Engine {
                             own_places.insert((key.nonce, &journal.payment(key).call))
                         }
                         PaymentRef::Signed(key) if !journal.is_wanted_and_retryable(twin) => {
-                            own_nonces.insert(key.nonce)
+                            job.debt != Some(twin) && own_nonces.insert(key.nonce)
                         }
                         _ => taken.insert(twin),
                     };
@@ -251,14 +251,15 @@ impl Engine {
             .edit(twin.nonce, |slot| slot.add_shared_payment(payment, self.jobs[index].request.gas_limit));
         self.assign_payment(index, key, true);
     }
-}
 
-fn may_have_twin(job: &PaymentJob, twin_reason: TwinReason) -> bool {
-    if twin_reason != TwinReason::Salvaged {
-        return job.debt.is_none() || job.repeats_cancelled_row;
+    fn may_have_twin(&self, job: &PaymentJob, twin_reason: TwinReason) -> bool {
+        if twin_reason != TwinReason::Salvaged {
+            // In a later round, a forced row would give up a second twin.
+            return job.debt.is_none() || job.repeats_cancelled_row && !self.has_observed;
+        }
+        // Even a recorded debt may have been paid in the part of the journal that is lost.
+        job.request.kind != RequestKind::SendAgain
     }
-    // Even a recorded debt may have been paid in the part of the journal that is lost.
-    job.request.kind != RequestKind::SendAgain
 }
 
 /// Returns true if the user has declared that a salvaged `twin` is not the request's payment.
