@@ -48,6 +48,7 @@ struct Node {
 pub(super) struct Backup {
     files: BTreeMap<PathBuf, Vec<u8>>,
     reached: (Epoch, Height),
+    has_unconfirmed_copy: bool,
 }
 
 /// How much of a backup an operator restores.
@@ -150,7 +151,11 @@ impl Machine {
         let paths = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
         let read =
             |path: PathBuf| (path.strip_prefix(self.folder()).unwrap().to_owned(), fs::read(path).unwrap());
-        Backup { files: paths.map(read).collect(), reached: self.reached }
+        Backup {
+            files: paths.map(read).collect(),
+            reached: self.reached,
+            has_unconfirmed_copy: self.has_unconfirmed_copy(),
+        }
     }
 
     pub(super) fn restore(&mut self, backup: &Backup, how: Restore) {
@@ -168,7 +173,8 @@ impl Machine {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             synod_files::write::write_private(&path, bytes, synod_files::write::Existing::Replace).unwrap();
         }
-        if how == Restore::DiskImage {
+        // An image preserves the directory's identity. A journal that was waiting as a copy therefore still waits.
+        if how == Restore::DiskImage && !backup.has_unconfirmed_copy {
             forget_journal_identity(self.folder()).unwrap();
         }
     }
