@@ -196,6 +196,16 @@ fn the_invariants_hold_after_an_early_retry_is_resumed() {
     }
 }
 
+/// In this walk, a lagging node hides that a payment which the user has declared paid is dropped, and a plain command
+/// retries it.
+#[test]
+fn the_invariants_hold_after_a_declared_payment_has_failed_unseen() {
+    let scenario = Scenario { forms: PLAIN_AND_AGAIN.to_vec(), ..full_scenario(false) };
+    if let Some(found) = scenario.walk(498_579) {
+        panic!("{}", describe(&found));
+    }
+}
+
 /// Few commands make it likely that a payment is retried early, and that a reorganisation follows.
 #[test]
 #[ignore = "model checker: .ci/system runs it"]

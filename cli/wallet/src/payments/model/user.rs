@@ -96,6 +96,7 @@ impl User {
         self.note_early_retries(command, first_notice);
         self.note_resumed_early_retries(command, first_notice);
         self.note_retried_retractions(command);
+        self.note_retried_decisions(command);
         self.label_payments(command);
         if line.form.cancels() {
             for cancelled in self.cancelled_by(command) {
@@ -400,6 +401,31 @@ impl User {
                 && let Some(retracted) = self.plain.get(&(line.home, key))
             {
                 self.retried = vec![*retracted];
+            }
+        }
+    }
+
+    /// Notes that a plain command retries a payment that the user has declared paid, and that has failed since. The wallet
+    /// never showed its receipt, so the command stands for that payment, even if a lagging node has hidden the drop.
+    fn note_retried_decisions(&mut self, command: &Command) {
+        let Command { journal, line, .. } = command;
+        if !matches!(line.form, Form::Send(_) | Form::SendExpiring(_)) {
+            return;
+        }
+        for key in journal.slots().flat_map(Slot::keys) {
+            let payment = journal.payment(key);
+            let Some(&decided) = self.plain.get(&(line.home, key)) else { continue };
+            let has_no_retry_yet =
+                self.plain.values().filter(|intention| **intention == decided).count() == 1;
+            let intention = &mut self.intentions[decided];
+            let is_declared_paid = intention.has_succeeded && !intention.assigned.is_empty();
+            if is_declared_paid
+                && has_no_retry_yet
+                && payment.is_superseded
+                && payment.reporting == Reporting::Awaited
+            {
+                intention.has_succeeded = false;
+                self.retried = vec![decided];
             }
         }
     }
