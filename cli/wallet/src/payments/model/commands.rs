@@ -279,7 +279,10 @@ impl<R: Records> Command<R> {
         let slot = self.journal.loaded().slot_of(key);
         let cancels = self.line.form.cancels();
         let is_displaced = slot.current_attempt().is_some_and(|offer| offer.payment != key.index);
-        if slot.inclusion.is_some() || is_displaced && !cancels {
+        // The CLI refuses to bump a named payment that another transaction may have made.
+        let is_named = slot.payments[key.index].origin.is_some();
+        let has_rival = is_named && self.engine.rival_of(self.journal.loaded(), key).is_some();
+        if slot.inclusion.is_some() || (is_displaced || has_rival) && !cancels {
             return None;
         }
         let mut original = Key.sign(key.nonce, &slot.payments[key.index].call, &Fees::default());

@@ -49,7 +49,9 @@ impl World {
     pub(super) fn check(&self) -> Option<Violation> {
         let user = &self.user;
         for intention in 0..user.intentions.len() {
-            if self.unexcused_successes().filter(|id| user.is_signed_for(intention, *id)).count() > 1 {
+            let pays_intention =
+                |id: &TransactionId| user.is_signed_for(intention, *id) && !user.is_given_to_other_debt(*id);
+            if self.unexcused_successes().filter(pays_intention).count() > 1 {
                 return Some(Violation::DoublePayment);
             }
         }

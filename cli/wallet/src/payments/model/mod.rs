@@ -206,6 +206,17 @@ fn the_invariants_hold_after_a_declared_payment_has_failed_unseen() {
     }
 }
 
+/// In these walks, the user bumps a retry whose reference is paid, sees one home's transaction dropped after the other
+/// home's receipt, and repeats a replaced row after assigning its transaction to the replacement.
+#[test]
+fn the_invariants_hold_on_rare_walks_across_journals() {
+    for seed in [522_904, 507_082, 516_989] {
+        if let Some(found) = full_scenario(false).walk(seed) {
+            panic!("seed {seed}: {}", describe(&found));
+        }
+    }
+}
+
 /// Few commands make it likely that a payment is retried early, and that a reorganisation follows.
 #[test]
 #[ignore = "model checker: .ci/system runs it"]

@@ -128,7 +128,7 @@ impl User {
                     |id| journal.slot_of(*key).attempts_of(key.index).any(|attempt| attempt.id == id);
                 let is_paid_elsewhere =
                     intention.receipt.is_some_and(|(home, id)| home != line.home && !is_warned_of(id));
-                intention.has_succeeded &= is_paid_elsewhere && matches!(notice, Notice::NotMade(_));
+                intention.has_succeeded &= is_paid_elsewhere;
             }
         }
     }
@@ -320,6 +320,12 @@ impl User {
         let mut replaced =
             std::iter::successors(self.owners.get(&id).copied(), |later| self.intentions[*later].replaces);
         self.is_signed_for(intention, id) || replaced.any(|earlier| earlier == intention)
+    }
+
+    /// Returns true if the user has assigned `id` to a row that replaced its signer's, and now wants both rows paid.
+    pub(super) fn is_given_to_other_debt(&self, id: TransactionId) -> bool {
+        let mut intentions = self.intentions.iter().enumerate();
+        intentions.any(|(index, intention)| intention.assigned.contains(&id) && !self.is_same_debt(index, id))
     }
 
     pub(super) fn is_paid_by(&self, intention: usize, id: TransactionId) -> bool {
