@@ -49,9 +49,7 @@ impl World {
     pub(super) fn check(&self) -> Option<Violation> {
         let user = &self.user;
         for intention in 0..user.intentions.len() {
-            let pays_intention =
-                |id: &TransactionId| user.is_signed_for(intention, *id) && !user.is_given_to_other_debt(*id);
-            if self.unexcused_successes().filter(pays_intention).count() > 1 {
+            if self.unexcused_successes().filter(|id| user.counts_for(intention, *id)).count() > 1 {
                 return Some(Violation::DoublePayment);
             }
         }

@@ -322,10 +322,15 @@ impl User {
         self.is_signed_for(intention, id) || replaced.any(|earlier| earlier == intention)
     }
 
-    /// Returns true if the user has assigned `id` to a row that replaced its signer's, and now wants both rows paid.
-    pub(super) fn is_given_to_other_debt(&self, id: TransactionId) -> bool {
-        let mut intentions = self.intentions.iter().enumerate();
-        intentions.any(|(index, intention)| intention.assigned.contains(&id) && !self.is_same_debt(index, id))
+    /// Returns true if a success of `id` counts as a payment of `intention`. If the user has assigned `id` to a replacing
+    /// row, and now wants both rows paid, it counts only for that row.
+    pub(super) fn counts_for(&self, intention: usize, id: TransactionId) -> bool {
+        let is_assignee =
+            |index: &usize| self.intentions[*index].assigned.contains(&id) && !self.is_same_debt(*index, id);
+        match (0..self.intentions.len()).find(is_assignee) {
+            Some(assignee) => assignee == intention,
+            None => self.is_signed_for(intention, id),
+        }
     }
 
     pub(super) fn is_paid_by(&self, intention: usize, id: TransactionId) -> bool {
@@ -415,16 +420,15 @@ impl User {
     /// never showed its receipt, so the command stands for that payment, even if a lagging node has hidden the drop.
     fn note_retried_decisions(&mut self, command: &Command) {
         let Command { journal, line, .. } = command;
-        if !matches!(line.form, Form::Send(_) | Form::SendExpiring(_)) {
-            return;
-        }
-        for key in journal.slots().flat_map(Slot::keys) {
+        let (Form::Send(amount) | Form::SendExpiring(amount)) = line.form else { return };
+        for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.status(*key).allows_retry()) {
             let payment = journal.payment(key);
             let Some(&decided) = self.plain.get(&(line.home, key)) else { continue };
             let has_no_retry_yet =
                 self.plain.values().filter(|intention| **intention == decided).count() == 1;
             let intention = &mut self.intentions[decided];
-            let is_declared_paid = intention.has_succeeded && !intention.assigned.is_empty();
+            let is_declared_paid =
+                intention.amount == amount && intention.has_succeeded && !intention.assigned.is_empty();
             if is_declared_paid
                 && has_no_retry_yet
                 && payment.is_superseded
