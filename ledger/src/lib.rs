@@ -24,8 +24,7 @@
 //! - [`snapshot`] splits a whole state into verifiable chunks, for nodes that join later.
 //! - `index` and `store` keep the accounts in sled and historical data in tables. Both are derived from the
 //!   log.
-//! - [`mod@bench`] contains benchmarks, [`testing`] builds chains for tests, and [`synod_hostile`] supports
-//!   hostile-input tests.
+//! - [`mod@bench`] contains benchmarks, and [`testing`] builds chains for tests.
 
 pub mod account_history;
 pub mod bench;
