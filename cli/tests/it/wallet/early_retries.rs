@@ -81,6 +81,48 @@ fn a_corrected_list_does_not_wait_for_its_cancelled_rows() {
     assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
 }
 
+/// Cancels a run's pending row to person 0, has its early retry rejected, and cancels that too. Returns the first payment.
+fn cancel_early_retry(fixture: &WalletFixture) -> Value {
+    let march = fixture.write_list_command("march", &[0]);
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    let first = leave_pending(fixture, &march);
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.json("wallet cancel --run march");
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&format!("{march} --retry-now"), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.json("wallet cancel --run march");
+    first
+}
+
+#[test]
+fn another_list_waits_for_the_first_transaction_of_a_cancelled_retry() {
+    let fixture = WalletFixture::open(true);
+    let first = cancel_early_retry(&fixture);
+    fixture.write_list_command("edited", &[0, 1]);
+    let edited = "wallet pay edited.csv --from dev1";
+    for line in [&format!("{edited} --dry-run"), edited] {
+        let stopped = fixture.expect_error_code(line, "equal_payment");
+        assert_eq!(stopped["details"]["others"][0], first["id"]);
+        assert!(stopped["hint"].to_string().contains("is settled"), "{stopped}");
+    }
+    fixture.settle();
+    assert_eq!(fixture.json(edited)["paid"], 2);
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
+}
+
+#[test]
+fn a_run_continues_a_cancelled_retry_only_with_its_note_or_its_place() {
+    let fixture = WalletFixture::open(true);
+    cancel_early_retry(&fixture);
+    let rows = format!("to,amount,note\n{},1 wei,\n{},1 wei,moved\n", person(1), person(0));
+    std::fs::write(fixture.home.folder().join("moved.csv"), rows).unwrap();
+    let moved = "wallet pay moved.csv --from dev1 --run march";
+    fixture.expect_error_code(moved, "equal_payment");
+    assert_eq!(fixture.json(&fixture.write_list_command("march", &[0]))["paid"], 1);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+}
+
 #[test]
 fn a_plain_payment_that_was_reported_as_submitted_is_retried_and_not_repeated() {
     let fixture = WalletFixture::open(true);

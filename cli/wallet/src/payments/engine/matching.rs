@@ -28,7 +28,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Engine, Notice, PaymentJob, RequestKind, Stop};
+use super::{Engine, Notice, RequestKind, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Reporting, Slot, Status};
@@ -79,48 +79,7 @@ impl Engine {
                 _ => self.awaiting_nonce.push_back(index),
             }
         }
-        self.attach_owed_early_retries(journal);
-        Ok(())
-    }
-
-    /// Links rows to their owed early retries before the nodes are queried. The response may show that such a retry's
-    /// first transaction has succeeded, and the row would then look like a new one.
-    fn attach_owed_early_retries(&mut self, journal: &mut Journal) {
-        if !journal.has_open_family() || !self.jobs.iter().any(PaymentJob::is_row) {
-            return;
-        }
-        self.match_owed_rows(journal);
-        self.attach_cancelled_early_retries(journal);
-        for job in &mut self.jobs {
-            job.debt.take_if(|debt| journal.record(*debt).early_retry.is_none());
-        }
-    }
-
-    /// Makes each cancelled early retry the debt of the row that repeats it. A new record for that row would be outside the
-    /// family until it is signed, and so would stay owed if a reorganisation revived the first transaction.
-    fn attach_cancelled_early_retries(&mut self, journal: &mut Journal) {
-        let mut families = journal.families();
-        families.retain(|family| family.iter().any(|key| journal.is_open(*key)));
-        for key in families.into_iter().flatten() {
-            let cancelled = journal.payment(key);
-            let Some(origin) = &cancelled.origin else { continue };
-            if !cancelled.is_cancelled_row() || !journal.status(key).allows_retry() {
-                continue;
-            }
-            let row_of = |index: usize| &self.jobs[index].request.payment;
-            let mut equal_rows = self.awaiting_nonce.iter().copied().filter(|index| {
-                let row = row_of(*index);
-                self.jobs[*index].debt.is_none() && row.call == cancelled.call && row.is_in_run(&origin.run)
-            });
-            let with_same_note = equal_rows.clone().find(|index| row_of(*index).note == cancelled.note);
-            let is_in_same_place =
-                |index: &usize| row_of(*index).origin.as_ref().is_some_and(|own| own.row == origin.row);
-            if let Some(index) = with_same_note.or_else(|| equal_rows.find(is_in_same_place)) {
-                self.jobs[index].debt = Some(PaymentRef::Signed(key));
-                self.jobs[index].repeats_cancelled_row = true;
-                journal.edit_payment(key, Payment::mark_owed);
-            }
-        }
+        self.attach_early_retries(journal)
     }
 
     /// Searches the journal for earlier payments that the still unmatched requests should resume. A request

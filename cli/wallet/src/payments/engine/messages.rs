@@ -289,6 +289,8 @@ pub enum Stop {
     EqualsUnknown(PaymentKey),
     /// The request would revive a cancelled row, which this equal payment may have replaced.
     Replaced(PaymentKey),
+    /// A row equals a cancelled early retry that it does not continue. This earlier transaction can still succeed.
+    MayBeRevived(PaymentKey),
     /// The payment was given up, or continues under another id.
     NotOwed,
     /// Another command has cancelled the payment.

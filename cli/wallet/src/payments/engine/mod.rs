@@ -24,11 +24,12 @@
 //!     transactions. As an exception to rule 4, a transaction with a reference's tag is that reference's payment.
 //!
 //! A command begins with `receipts`, which compares the journal with the chain. In each round, `outcomes`
-//! records what the nodes report, and `fetching` adds what other machines have sent. `matching`, `references` and
-//! `sharing` find the payments that requests belong to. Then `planning` or `cancelling` signs, and `responses`
+//! records what the nodes report, and `fetching` adds what other machines have sent. `matching`, `families`, `references`
+//! and `sharing` find the payments that requests belong to. Then `planning` or `cancelling` signs, and `responses`
 //! handles the results of a submission.
 
 mod cancelling;
+mod families;
 mod fetching;
 mod matching;
 mod messages;

@@ -54,6 +54,7 @@ impl Engine {
             return Ok(Vec::new());
         }
         self.match_owed_rows(journal);
+        self.match_cancelled_early_retries(journal)?;
         let twins = self.find_usable_twins(journal, true)?.into_iter();
         let executed =
             twins.filter_map(|(index, twin, _)| Some((index, journal.status_of(twin).inclusion()?)));

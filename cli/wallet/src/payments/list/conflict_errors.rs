@@ -9,7 +9,7 @@ use crate::payments::error::{
     MOST_DESCRIBED_ROWS, PaymentError, Remedy, amount_and_recipient, describe_equal_payment,
 };
 use crate::payments::journal::Journal;
-use crate::payments::record::{PaymentRef, Status};
+use crate::payments::record::{PaymentKey, PaymentRef, Status};
 use crate::tables::format_row_ranges;
 use crate::text::{escape_and_quote, escape_and_truncate};
 
@@ -60,6 +60,28 @@ impl PaymentError {
         let notes = conflicts.iter().map(|conflict| journal.payment(conflict.other).note.as_str());
         details["earlier_notes"] = notes.collect();
         Self::new(failure(&reason, conflicts, describe).details(details), Remedy::RestoreNotes)
+    }
+
+    /// Builds the error for a list that would pay a cancelled row, whose `earlier` transaction can still succeed.
+    pub(crate) fn of_revivable_row(journal: &Journal, earlier: PaymentKey) -> Self {
+        let record = journal.payment(earlier);
+        let id = journal.id(earlier);
+        let message = format!(
+            "nothing was sent, because a row equals {} ({}), whose earlier transaction can still succeed: {id}",
+            describe_equal_payment(record),
+            amount_and_recipient(record)
+        );
+        let settled = match journal.slot_of(earlier).inclusion {
+            Some(inclusion) => format!("block {} is settled", inclusion.height),
+            None => format!("a settled block has used the account's nonce {}", earlier.nonce),
+        };
+        let hint = format!(
+            "wait until {settled}, or pay that row now from a file of its own, with its earlier note and its run's name"
+        );
+        Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
+            .hint(hint)
+            .details(json!({"others": [id.to_string()]}))
+            .into()
     }
 
     /// Builds the error for owed rows that may have been paid under another name. There must be at least one.

@@ -2,7 +2,7 @@
 
 use synod_types::TransactionId;
 
-use super::commands::{CommandLine, Form};
+use super::commands::{CommandLine, Form, UNNAMED};
 use super::network::{ChainEvent, Delivery, Source, Transaction};
 use super::world::{Event, World};
 use crate::payments::engine::{Action, Input, Stop, Wait};
@@ -121,6 +121,45 @@ fn a_cancelled_row_is_not_signed_again_if_its_first_attempt_is_revived_while_the
     }
     reorganise(&mut world, [ChainEvent::Execute(first)]);
     assert_row_is_paid_once(world, first);
+}
+
+#[test]
+fn another_list_does_not_pay_a_cancelled_retry_until_its_first_attempt_is_settled() {
+    let list = Form::List(UNNAMED, &[1]);
+    for is_revived in [true, false] {
+        let (mut world, first) = row_with_cancelled_retry();
+        begin(&mut world, 0, list, Wait::Submitted);
+        assert!(matches!(observe(&mut world), Action::Finish(Err(Stop::MayBeRevived(_)))));
+        world.apply(Event::Report);
+        assert!(world.homes[0].unpaid_in_run(UNNAMED).is_empty());
+
+        if is_revived {
+            reorganise(&mut world, [ChainEvent::Execute(first)]);
+            begin(&mut world, 0, list, Wait::Submitted);
+            assert_shows_receipt(&mut world, first);
+        } else {
+            world.apply(Event::Chain(ChainEvent::Settle));
+            submit(&mut world, 0, list);
+        }
+    }
+}
+
+#[test]
+fn another_list_does_not_pay_a_cancelled_retry_whose_first_attempt_has_returned_to_the_mempool() {
+    let (mut world, _) = row_with_cancelled_retry();
+    world.apply(Event::Chain(ChainEvent::Reorganise));
+    begin(&mut world, 0, Form::List(UNNAMED, &[1]), Wait::Submitted);
+    assert!(matches!(observe(&mut world), Action::Finish(Err(Stop::MayBeRevived(_)))));
+    world.apply(Event::Report);
+    submit(&mut world, 0, LIST);
+}
+
+#[test]
+fn a_cancelled_retry_does_not_stop_a_list_that_cannot_mean_its_row() {
+    for list in [Form::List("april", &[1]), Form::List(UNNAMED, &[2])] {
+        let (mut world, _) = row_with_cancelled_retry();
+        submit(&mut world, 0, list);
+    }
 }
 
 #[test]

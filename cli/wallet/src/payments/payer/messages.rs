@@ -224,6 +224,7 @@ impl Payer<'_> {
                     .details(json!({"others": [id.to_string()]}))
                     .into()
             }
+            Stop::MayBeRevived(key) => PaymentError::of_revivable_row(self.journal(), key),
             Stop::NotOwed => PaymentError::not_owed(),
             Stop::Cancelled(key) => {
                 let id = self.journal().id(key).to_string();
