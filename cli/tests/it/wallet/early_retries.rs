@@ -81,11 +81,11 @@ fn a_corrected_list_does_not_wait_for_its_cancelled_rows() {
     assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
 }
 
-/// Cancels a run's pending row to person 0, has its early retry rejected, and cancels that too. Returns the first payment.
-fn cancel_early_retry(fixture: &WalletFixture) -> Value {
-    let march = fixture.write_list_command("march", &[0]);
+/// Cancels the pending rows of the run `march`, which pay person 0, has their early retries rejected, and cancels those too.
+/// Returns the first payment.
+fn cancel_early_retries(fixture: &WalletFixture, march: &str) -> Value {
     fixture.set_proxy_mode(ProxyMode::Loses);
-    let first = leave_pending(fixture, &march);
+    let first = leave_pending(fixture, march);
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json("wallet cancel --run march");
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
@@ -98,7 +98,7 @@ fn cancel_early_retry(fixture: &WalletFixture) -> Value {
 #[test]
 fn another_list_waits_for_the_first_transaction_of_a_cancelled_retry() {
     let fixture = WalletFixture::open(true);
-    let first = cancel_early_retry(&fixture);
+    let first = cancel_early_retries(&fixture, &fixture.write_list_command("march", &[0]));
     fixture.write_list_command("edited", &[0, 1]);
     let edited = "wallet pay edited.csv --from dev1";
     for line in [&format!("{edited} --dry-run"), edited] {
@@ -112,14 +112,33 @@ fn another_list_waits_for_the_first_transaction_of_a_cancelled_retry() {
 }
 
 #[test]
-fn a_run_continues_a_cancelled_retry_only_with_its_note_or_its_place() {
+fn a_run_does_not_continue_a_cancelled_retry_whose_note_and_place_have_changed() {
     let fixture = WalletFixture::open(true);
-    cancel_early_retry(&fixture);
+    cancel_early_retries(&fixture, &fixture.write_list_command("march", &[0]));
     let rows = format!("to,amount,note\n{},1 wei,\n{},1 wei,moved\n", person(1), person(0));
     std::fs::write(fixture.home.folder().join("moved.csv"), rows).unwrap();
     let moved = "wallet pay moved.csv --from dev1 --run march";
-    fixture.expect_error_code(moved, "equal_payment");
+    assert!(fixture.expect_error_code(moved, "equal_payment").to_string().contains("can still succeed"));
     assert_eq!(fixture.json(&fixture.write_list_command("march", &[0]))["paid"], 1);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+}
+
+#[test]
+fn a_row_continues_the_cancelled_retry_with_its_note_rather_than_the_one_in_its_place() {
+    let fixture = WalletFixture::open(true);
+    let write_invoices = |notes: &[&str]| {
+        let rows: String = notes.iter().map(|note| format!("{},1 wei,{note}\n", person(0))).collect();
+        std::fs::write(fixture.home.folder().join("bills.csv"), format!("to,amount,note\n{rows}")).unwrap();
+        "wallet pay bills.csv --from dev1 --run march"
+    };
+    let march = write_invoices(&["first", "second"]);
+    cancel_early_retries(&fixture, march);
+    fixture.json(write_invoices(&["second"]));
+
+    // Only the retry of the deleted invoice is left to stop an equal row.
+    fixture.write_list_command("other", &[0, 0]);
+    let stopped = fixture.expect_error_code("wallet pay other.csv --from dev1", "equal_payment");
+    assert!(stopped.to_string().contains("the cancelled row 2 "), "{stopped}");
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 

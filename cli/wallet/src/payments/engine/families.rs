@@ -33,22 +33,33 @@ impl Engine {
         &mut self,
         journal: &Journal,
     ) -> Result<Vec<PaymentKey>, Stop> {
+        let is_cancelled = |key: &PaymentKey| {
+            journal.payment(*key).is_cancelled_row() && journal.status(*key).allows_retry()
+        };
+        let mut unmatched: Vec<_> = journal
+            .families()
+            .into_iter()
+            .filter(|family| family.iter().any(|key| journal.is_open(*key)))
+            .filter_map(|family| Some((family.iter().copied().find(is_cancelled)?, family)))
+            .collect();
         let mut matched = Vec::new();
-        let mut revivable = BTreeMap::new();
-        for family in journal.families() {
-            let is_cancelled = |key: &PaymentKey| {
-                journal.payment(*key).is_cancelled_row() && journal.status(*key).allows_retry()
-            };
-            let Some(key) = family.iter().copied().find(is_cancelled) else { continue };
-            if !family.iter().any(|key| journal.is_open(*key)) {
-                continue;
-            }
-            let cancelled = journal.payment(key);
-            if let Some(index) = self.find_repeating_row(cancelled) {
-                self.jobs[index].debt = Some(PaymentRef::Signed(key));
+        // The notes come first, because deleting a row moves the next one into its place.
+        for is_same_row in [has_same_note, has_same_place] {
+            unmatched.retain(|(key, _)| {
+                let Some(index) = self.find_repeating_row(journal.payment(*key), is_same_row) else {
+                    return true;
+                };
+                self.jobs[index].debt = Some(PaymentRef::Signed(*key));
                 self.jobs[index].repeats_cancelled_row = true;
-                matched.push(key);
-            } else if self.may_continue(cancelled)
+                matched.push(*key);
+                false
+            });
+        }
+
+        let mut revivable = BTreeMap::new();
+        for (key, family) in unmatched {
+            let cancelled = journal.payment(key);
+            if self.may_continue(cancelled)
                 && let Some(earlier) = family.into_iter().rfind(|key| may_still_succeed(journal, *key))
             {
                 revivable.insert(&cancelled.call, earlier);
@@ -63,40 +74,48 @@ impl Engine {
         }
     }
 
-    /// Returns the queued, equal row of the same run that has the note of `cancelled`, or else its place in the file.
-    fn find_repeating_row(&self, cancelled: &Payment) -> Option<usize> {
+    /// Returns a queued row without a debt that equals `cancelled`, is in its run, and satisfies `is_same_row`.
+    fn find_repeating_row(
+        &self,
+        cancelled: &Payment,
+        is_same_row: fn(&Payment, &Payment) -> bool,
+    ) -> Option<usize> {
         let origin = cancelled.origin.as_ref()?;
-        let row_of = |index: usize| &self.jobs[index].request.payment;
-        let mut equal_rows = self.awaiting_nonce.iter().copied().filter(|index| {
-            let row = row_of(*index);
-            self.jobs[*index].debt.is_none() && row.call == cancelled.call && row.is_in_run(&origin.run)
-        });
-        let with_same_note = equal_rows.clone().find(|index| row_of(*index).note == cancelled.note);
-        let is_in_same_place =
-            |index: &usize| row_of(*index).origin.as_ref().is_some_and(|own| own.row == origin.row);
-        with_same_note.or_else(|| equal_rows.find(is_in_same_place))
+        self.awaiting_nonce.iter().copied().find(|index| {
+            let job = &self.jobs[*index];
+            let row = &job.request.payment;
+            job.debt.is_none()
+                && row.call == cancelled.call
+                && row.is_in_run(&origin.run)
+                && is_same_row(row, cancelled)
+        })
     }
 
     /// Returns true if an equal row of the list may be the same debt as `row`.
     fn may_continue(&self, row: &Payment) -> bool {
-        row.origin.as_ref().is_some_and(|origin| {
-            self.jobs[0].request.payment.is_in_run(&origin.run)
-                || self.settings.continues_other_lists && !origin.is_single() && !row.is_repeated
-        })
+        let own = &self.jobs[0].request.payment;
+        row.origin.as_ref().is_some_and(|origin| own.is_in_run(&origin.run))
+            || self.settings.continues_other_lists && !row.is_repeated
     }
 }
 
-/// Returns true if a superseded record has reached the network, and no settled block has used its nonce. Its status
+fn has_same_note(row: &Payment, other: &Payment) -> bool {
+    row.note == other.note
+}
+
+fn has_same_place(row: &Payment, other: &Payment) -> bool {
+    row.origin.as_ref().zip(other.origin.as_ref()).is_some_and(|(own, other)| own.row == other.row)
+}
+
+/// Returns true if a superseded record may have reached the network, and no settled block has used its nonce. Its status
 /// does not tell, because such a record counts as unpaid.
 fn may_still_succeed(journal: &Journal, key: PaymentKey) -> bool {
     let record = journal.payment(key);
-    let slot = journal.slot_of(key);
-    // A transaction can be mined although it counts as rejected, for example behind a rejected row of its batch.
+    // A first transaction may have been mined although it counts as rejected, behind a rejected row of its batch.
     let is_first = record.early_retry.is_some_and(|retry| retry.first_nonce == key.nonce);
-    let is_mined =
-        slot.attempts_of(key.index).any(|attempt| slot.inclusion.is_some_and(|own| own.id == attempt.id));
-    let has_reached_network = is_first || is_mined || !slot.latest_attempt(key.index).is_rejected;
     record.may_be_revived()
-        && has_reached_network
-        && slot.inclusion.is_none_or(|inclusion| !inclusion.settled)
+        && match journal.slot_of(key).inclusion {
+            Some(inclusion) => !inclusion.settled,
+            None => is_first || !journal.latest_attempt(key).is_rejected,
+        }
 }

@@ -67,17 +67,20 @@ impl PaymentError {
         let record = journal.payment(earlier);
         let id = journal.id(earlier);
         let message = format!(
-            "nothing was sent, because a row equals {} ({}), whose earlier transaction can still succeed: {id}",
+            "nothing was sent, because a row equals the cancelled {} ({}), whose earlier transaction can still succeed: {id}",
             describe_equal_payment(record),
             amount_and_recipient(record)
         );
-        let settled = match journal.slot_of(earlier).inclusion {
-            Some(inclusion) => format!("block {} is settled", inclusion.height),
-            None => format!("a settled block has used the account's nonce {}", earlier.nonce),
+        let hint = match journal.slot_of(earlier).inclusion {
+            Some(inclusion) => {
+                format!("wait until block {} is settled, or delete that row from the file", inclusion.height)
+            }
+            None => format!(
+                "wait until a settled block has used the nonce {}, or delete that row from the file; if no node holds \
+                 that transaction, any other payment from this account uses its nonce",
+                earlier.nonce
+            ),
         };
-        let hint = format!(
-            "wait until {settled}, or pay that row now from a file of its own, with its earlier note and its run's name"
-        );
         Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
             .hint(hint)
             .details(json!({"others": [id.to_string()]}))

@@ -145,7 +145,7 @@ fn another_list_does_not_pay_a_cancelled_retry_until_its_first_attempt_is_settle
 }
 
 #[test]
-fn another_list_does_not_pay_a_cancelled_retry_whose_first_attempt_has_returned_to_the_mempool() {
+fn another_list_does_not_pay_a_cancelled_retry_whose_first_attempt_has_lost_its_block() {
     let (mut world, _) = row_with_cancelled_retry();
     world.apply(Event::Chain(ChainEvent::Reorganise));
     begin(&mut world, 0, Form::List(UNNAMED, &[1]), Wait::Submitted);
