@@ -534,8 +534,10 @@ impl Engine {
         for index in &self.awaiting_nonce {
             let job = &mut self.jobs[*index];
             let Payment { origin: Some(origin), call, .. } = &job.request.payment else { continue };
-            job.failed
-                .extend(failed.remove(&(origin.run.clone(), origin.row, call.clone())).unwrap_or_default());
+            let mut keys = failed.remove(&(origin.run.clone(), origin.row, call.clone())).unwrap_or_default();
+            // A row that continues one early retry must not close the family of another that stood in its place.
+            keys.retain(|key| job.debt.is_none() || !journal.payment(*key).is_cancelled_row());
+            job.failed.extend(keys);
         }
     }
 }

@@ -71,13 +71,12 @@ impl PaymentError {
             describe_equal_payment(record),
             amount_and_recipient(record)
         );
+        let meanwhile = "or leave out the row with that recipient and amount until then";
         let hint = match journal.slot_of(earlier).inclusion {
-            Some(inclusion) => {
-                format!("wait until block {} is settled, or delete that row from the file", inclusion.height)
-            }
+            Some(inclusion) => format!("wait until block {} is settled, {meanwhile}", inclusion.height),
             None => format!(
-                "wait until a settled block has used the nonce {}, or delete that row from the file; if no node holds \
-                 that transaction, any other payment from this account uses its nonce",
+                "wait until a settled block has used the nonce {}, {meanwhile}; if no node holds that transaction, any \
+                 other payment from this account uses its nonce",
                 earlier.nonce
             ),
         };
