@@ -123,23 +123,40 @@ fn a_run_does_not_continue_a_cancelled_retry_whose_note_and_place_have_changed()
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
-#[test]
-fn a_row_continues_the_cancelled_retry_with_its_note_rather_than_the_one_in_its_place() {
-    let fixture = WalletFixture::open(true);
-    let write_invoices = |notes: &[&str]| {
-        let rows: String = notes.iter().map(|note| format!("{},1 wei,{note}\n", person(0))).collect();
-        std::fs::write(fixture.home.folder().join("bills.csv"), format!("to,amount,note\n{rows}")).unwrap();
-        "wallet pay bills.csv --from dev1 --run march"
-    };
-    let march = write_invoices(&["first", "second"]);
-    cancel_early_retries(&fixture, march);
-    fixture.json(write_invoices(&["second"]));
+/// Writes a list of equal invoices to person 0, and returns the command that pays it in the run `march`.
+fn write_invoices(fixture: &WalletFixture, notes: &[&str]) -> &'static str {
+    let rows: String = notes.iter().map(|note| format!("{},1 wei,{note}\n", person(0))).collect();
+    std::fs::write(fixture.home.folder().join("bills.csv"), format!("to,amount,note\n{rows}")).unwrap();
+    "wallet pay bills.csv --from dev1 --run march"
+}
 
-    // Only the retry of the deleted invoice is left to stop an equal row.
+/// Pays only the second invoice, and checks that the cancelled retry of the first still stops an equal row.
+fn assert_second_invoice_leaves_first_retry_alone(fixture: &WalletFixture) {
+    fixture.json(write_invoices(fixture, &["second"]));
     fixture.write_list_command("other", &[0, 0]);
     let stopped = fixture.expect_error_code("wallet pay other.csv --from dev1", "equal_payment");
     assert!(stopped.to_string().contains("the cancelled row 2 "), "{stopped}");
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+}
+
+#[test]
+fn a_row_continues_the_cancelled_retry_with_its_note_rather_than_the_one_in_its_place() {
+    let fixture = WalletFixture::open(true);
+    cancel_early_retries(&fixture, write_invoices(&fixture, &["first", "second"]));
+    assert_second_invoice_leaves_first_retry_alone(&fixture);
+}
+
+#[test]
+fn an_owed_row_does_not_continue_the_cancelled_retry_in_its_place() {
+    let fixture = WalletFixture::open(true);
+    cancel_early_retries(&fixture, write_invoices(&fixture, &["first"]));
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(write_invoices(&fixture, &["first", "second"]), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    let listed = fixture.listed_payments();
+    let first = listed.iter().rfind(|payment| payment["row"] == 2).unwrap();
+    fixture.json(&format!("wallet cancel {} --release", id(first)));
+    assert_second_invoice_leaves_first_retry_alone(&fixture);
 }
 
 #[test]

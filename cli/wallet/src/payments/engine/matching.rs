@@ -87,6 +87,9 @@ impl Engine {
     pub(super) fn match_requests(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
         let Some(&index) = self.awaiting_nonce.front() else { return Ok(()) };
         if !self.has_observed {
+            if self.jobs[index].is_row() {
+                self.match_owed_rows(journal);
+            }
             self.find_failed_payments(journal);
         }
         match self.jobs[index].request.kind {
@@ -417,7 +420,6 @@ impl Engine {
 
     fn match_rows(&mut self, journal: &mut Journal) -> Result<(), Stop> {
         self.fetch.needs_comparison = false;
-        self.match_owed_rows(journal);
         self.share_nonces(journal, true)?;
         self.continue_cancelled_rows(journal);
         // Without these records, the rows after a rejected one would be neither paid nor listed.
@@ -535,7 +537,7 @@ impl Engine {
             let job = &mut self.jobs[*index];
             let Payment { origin: Some(origin), call, .. } = &job.request.payment else { continue };
             let mut keys = failed.remove(&(origin.run.clone(), origin.row, call.clone())).unwrap_or_default();
-            // A row that continues one early retry must not close the family of another that stood in its place.
+            // A row that has its own debt must not close the family of another row that stood in its place.
             keys.retain(|key| job.debt.is_none() || !journal.payment(*key).is_cancelled_row());
             job.failed.extend(keys);
         }
