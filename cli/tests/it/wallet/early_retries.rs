@@ -146,17 +146,31 @@ fn a_row_continues_the_cancelled_retry_with_its_note_rather_than_the_one_in_its_
     assert_second_invoice_leaves_first_retry_alone(&fixture);
 }
 
-#[test]
-fn an_owed_row_does_not_continue_the_cancelled_retry_in_its_place() {
-    let fixture = WalletFixture::open(true);
-    cancel_early_retries(&fixture, write_invoices(&fixture, &["first"]));
+/// Leaves the first invoice with a cancelled early retry, and the second one owed.
+fn cancel_first_invoice_and_owe_second(fixture: &WalletFixture) {
+    cancel_early_retries(fixture, write_invoices(fixture, &["first"]));
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(write_invoices(&fixture, &["first", "second"]), "insufficient_funds");
+    fixture.expect_error_code(write_invoices(fixture, &["first", "second"]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let listed = fixture.listed_payments();
     let first = listed.iter().rfind(|payment| payment["row"] == 2).unwrap();
     fixture.json(&format!("wallet cancel {} --release", id(first)));
+}
+
+#[test]
+fn an_owed_row_does_not_continue_the_cancelled_retry_in_its_place() {
+    let fixture = WalletFixture::open(true);
+    cancel_first_invoice_and_owe_second(&fixture);
     assert_second_invoice_leaves_first_retry_alone(&fixture);
+}
+
+#[test]
+fn a_row_continues_the_cancelled_retry_with_its_note_rather_than_an_equal_owed_row() {
+    let fixture = WalletFixture::open(true);
+    cancel_first_invoice_and_owe_second(&fixture);
+    fixture.json(write_invoices(&fixture, &["first"]));
+    assert!(fixture.listed_payments().iter().any(|payment| payment["row"] == 3));
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]

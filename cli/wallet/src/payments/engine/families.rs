@@ -46,14 +46,14 @@ impl Engine {
         // The notes come first, because deleting a row moves the next one into its place.
         for is_same_row in [has_same_note, has_same_place] {
             unmatched.retain(|(key, _)| {
-                let Some(index) = self.find_repeating_row(journal.payment(*key), is_same_row) else {
-                    return true;
-                };
+                let Some(index) = self.find_repeating_row(journal, *key, is_same_row) else { return true };
                 self.jobs[index].debt = Some(PaymentRef::Signed(*key));
                 self.jobs[index].repeats_cancelled_row = true;
                 matched.push(*key);
                 false
             });
+            // An owed record may have lost its row.
+            self.match_owed_rows(journal);
         }
 
         let mut revivable = BTreeMap::new();
@@ -74,17 +74,23 @@ impl Engine {
         }
     }
 
-    /// Returns a queued row without a debt that equals `cancelled`, is in its run, and satisfies `is_same_row`.
+    /// Returns a queued row that equals the cancelled retry `key`, is in its run, and satisfies `is_same_row`. A row with
+    /// the retry's note qualifies even if it was matched with an owed record that has another note.
     fn find_repeating_row(
         &self,
-        cancelled: &Payment,
+        journal: &Journal,
+        key: PaymentKey,
         is_same_row: fn(&Payment, &Payment) -> bool,
     ) -> Option<usize> {
+        let cancelled = journal.payment(key);
         let origin = cancelled.origin.as_ref()?;
         self.awaiting_nonce.iter().copied().find(|index| {
             let job = &self.jobs[*index];
             let row = &job.request.payment;
-            job.debt.is_none()
+            let is_available = job.debt.is_none_or(|debt| {
+                has_same_note(row, cancelled) && !has_same_note(row, journal.record(debt))
+            });
+            is_available
                 && row.call == cancelled.call
                 && row.is_in_run(&origin.run)
                 && is_same_row(row, cancelled)
