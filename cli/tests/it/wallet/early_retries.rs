@@ -88,11 +88,15 @@ fn cancel_early_retries(fixture: &WalletFixture, march: &str) -> Value {
     let first = leave_pending(fixture, march);
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json("wallet cancel --run march");
+    reject_and_cancel_early_retries(fixture, march);
+    first
+}
+
+fn reject_and_cancel_early_retries(fixture: &WalletFixture, march: &str) {
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     fixture.expect_error_code(&format!("{march} --retry-now"), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json("wallet cancel --run march");
-    first
 }
 
 #[test]
@@ -119,7 +123,8 @@ fn a_run_does_not_continue_a_cancelled_retry_whose_note_and_place_have_changed()
     std::fs::write(fixture.home.folder().join("moved.csv"), rows).unwrap();
     let moved = "wallet pay moved.csv --from dev1 --run march";
     assert!(fixture.expect_error_code(moved, "equal_payment").to_string().contains("can still succeed"));
-    assert_eq!(fixture.json(&fixture.write_list_command("march", &[0]))["paid"], 1);
+    let continued = fixture.run(&fixture.write_list_command("march", &[0]));
+    assert!(continued.code == 0 && continued.stderr.contains("would pay twice"), "{continued:?}");
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
@@ -270,6 +275,23 @@ fn following_the_revival_warning_cancels_the_retry() {
     fixture.settle();
     assert!(!fixture.run("wallet balance dev1").stderr.contains("wallet cancel"));
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+}
+
+#[test]
+fn the_revival_warning_offers_no_cancellation_of_a_rejected_and_cancelled_retry() {
+    let mut fixture = WalletFixture::open(true);
+    let march = fixture.write_list_command("march", &[0]);
+    fixture.back_up();
+    let first_bytes = raw_transaction(&fixture, &leave_pending(&fixture, &march));
+    fixture.run_unmined(&fixture.home, "wallet cancel --run march --wait submitted");
+    assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
+    reject_and_cancel_early_retries(&fixture, &march);
+    fixture.roll_back();
+    call_rpc(&fixture.rpc, "synod_submit", vec![first_bytes].into()).unwrap();
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+
+    let warning = fixture.run("wallet balance dev1").stderr;
+    assert!(warning.contains("has revived") && !warning.contains("wallet cancel"), "{warning}");
 }
 
 #[test]

@@ -111,7 +111,10 @@ pub fn revived_payment_warnings(node: &Node, wallet: &Path, network: &Network) -
                 )),
                 [(key, id)] if is_watched(&key) => {
                     let next_nonce = node.account(sender)?.nonce;
-                    let live = family.iter().rev().filter(|retry| **retry != key && retry.nonce >= next_nonce);
+                    // `wallet cancel` refuses a retry that has ended already.
+                    let live = family.iter().rev().filter(|retry| {
+                        **retry != key && retry.nonce >= next_nonce && !journal.status(**retry).allows_retry()
+                    });
                     let retries: Vec<_> = live.map(|retry| journal.id(*retry)).collect();
                     warnings.push(revived_message(&payment_title(journal, key), id, &retries));
                 }

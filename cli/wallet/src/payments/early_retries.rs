@@ -64,6 +64,12 @@ impl Journal {
         Some(current.map_or(found, PaymentRef::Signed))
     }
 
+    /// Returns true if `key` belongs to a family, and no settled block has used the nonce of that family's first record.
+    pub(super) fn has_unsettled_first_attempt(&self, key: PaymentKey) -> bool {
+        let first = self.payment(key).early_retry.and_then(|retry| self.slot(retry.first_nonce));
+        first.is_some_and(|slot| slot.inclusion.is_none_or(|inclusion| !inclusion.settled))
+    }
+
     pub(super) fn has_open_family(&self) -> bool {
         self.open_slots().flat_map(|slot| &slot.payments).any(|payment| payment.early_retry.is_some())
     }

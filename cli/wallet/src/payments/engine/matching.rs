@@ -140,8 +140,12 @@ impl Engine {
             payment.shares_nonce = matches!(debt, PaymentRef::Signed(key) if key.nonce == nonce);
             payment.ruled_out.clone_from(&owed.ruled_out);
             let is_early = !journal.status_of(debt).allows_retry();
-            if let (true, PaymentRef::Signed(key)) = (is_early, debt) {
-                self.notices.push(Notice::RetriedEarly(key));
+            if let PaymentRef::Signed(key) = debt {
+                if is_early {
+                    self.notices.push(Notice::RetriedEarly(key));
+                } else if journal.has_unsettled_first_attempt(key) {
+                    self.notices.push(Notice::ContinuesEarlyRetry(key));
+                }
             }
             if !(is_early && is_broken(Mutant::EarlyRetryIsSeparate)) {
                 if let PaymentRef::Signed(key) = debt {

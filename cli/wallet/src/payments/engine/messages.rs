@@ -318,6 +318,8 @@ pub enum Notice {
     SharesNonce(PaymentKey),
     /// The command retries this payment before the block that has ended it is settled.
     RetriedEarly(PaymentKey),
+    /// This early retry has ended, and gets another nonce while its first transaction can still be revived.
+    ContinuesEarlyRetry(PaymentKey),
     /// A forced row replaces this row of another run.
     Replaced(Origin),
     /// A plain request pays this row of a run.

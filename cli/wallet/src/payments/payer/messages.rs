@@ -53,7 +53,7 @@ impl Payer<'_> {
                     describe_equal_payment(journal.payment(key)),
                     journal.id(key)
                 )),
-                Notice::RetriedEarly(key) => retried.push(key),
+                Notice::RetriedEarly(key) | Notice::ContinuesEarlyRetry(key) => retried.push(key),
                 Notice::Replaced(origin) => replaced.push(origin),
                 Notice::PaysRow(origin) => warn(format!(
                     "this payment counts as {}, so the run will not pay that row again",
