@@ -13,7 +13,7 @@ use synod_wallet::payments::draft::{Unsigned, Wei};
 use synod_wallet::payments::engine::{Settings, Signed, filler_recipient};
 use synod_wallet::payments::error::PaymentError;
 use synod_wallet::payments::payer::Payer;
-use synod_wallet::payments::record::{Attempt, Call, Slot, Status};
+use synod_wallet::payments::record::{Attempt, Call, Obligation, Slot, Status};
 use synod_wallet::payments::signing;
 use synod_wallet::payments::store::Store;
 
@@ -96,7 +96,7 @@ impl Replacement {
         refuse_evicting_other_payment(&payer, id)?;
         let seen = fetch_suggested_fees(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
-        let current = transaction_to_outbid(session, &payer, content)?;
+        let current = transaction_to_outbid(session, &payer, id, content)?;
         if change == Change::Cancel || is_cancellation(&payer, &current) {
             payment.rerun = Rerun::Cancels;
             payment.framing = cancellation_framing(session, &payer, &original)?;
@@ -187,9 +187,13 @@ fn is_cancellation(payer: &Payer<'_>, transaction: &Unsigned) -> bool {
 
 /// Describes the empty transaction that replaces `original`, which may itself be a cancellation.
 fn cancellation_framing(session: &Session, payer: &Payer<'_>, original: &Signed) -> Outcome<Framing> {
-    let mut payments = payer.journal().slot(original.nonce).into_iter().flat_map(|slot| &slot.payments);
+    let payments = payer.journal().slot(original.nonce).into_iter().flat_map(|slot| &slot.payments);
     let cancelled = if original.call.is_empty() {
-        payments.rfind(|payment| !payment.is_filler()).map(|payment| &payment.call)
+        // Replacing a gap filler leaves the other payments of its nonce owed.
+        payments
+            .filter(|payment| !payment.is_wanted() || payment.call == original.call)
+            .rfind(|payment| !payment.is_filler())
+            .map(|payment| &payment.call)
     } else {
         Some(&original.call)
     };
@@ -219,17 +223,34 @@ fn refuse_evicting_other_payment(payer: &Payer<'_>, id: TransactionId) -> Outcom
         .hint("wait for that payment; once it is final, this one can no longer execute"))
 }
 
-/// Returns the transaction that the replacement must outbid: `given`, or a later fee bump or cancellation of it.
-fn transaction_to_outbid(session: &Session, payer: &Payer<'_>, given: Unsigned) -> Outcome<Unsigned> {
+/// Returns the content of a fee bump of the transaction `id`, with the fees that a replacement must outbid.
+///
+/// The content is `given`, or a later fee bump or cancellation of the same payment. The fees also cover the nonce's
+/// latest transaction if that belongs to another record, such as a gap filler.
+fn transaction_to_outbid(
+    session: &Session,
+    payer: &Payer<'_>,
+    id: TransactionId,
+    given: Unsigned,
+) -> Outcome<Unsigned> {
     let Some(slot) = payer.journal().slot(given.nonce) else { return Ok(given) };
     let accepted = slot.attempts.iter().rfind(|attempt| !attempt.is_rejected);
-    let Some(latest) =
-        slot.current_attempt().or(accepted).filter(|latest| latest.fees.max_fee >= given.max_fee)
-    else {
-        return Ok(given);
-    };
-    let (_, latest) = transaction_from_journal(session, given.sender, slot, latest)?;
-    Ok(if latest.call() == given.call() || latest.call().is_empty() { latest } else { given })
+    let Some(latest_attempt) = slot.current_attempt().or(accepted) else { return Ok(given) };
+    let (_, latest) = transaction_from_journal(session, given.sender, slot, latest_attempt)?;
+    let owner = slot.attempt_with_id(id).map(|attempt| attempt.payment);
+    // An equal payment of another name has another tag, which the bump must not take over.
+    let is_own_bump =
+        latest.call() == given.call() && owner.is_none_or(|owner| owner == latest_attempt.payment);
+    // Replacing a payment with an empty transaction gives it up. Without the second condition, a bump would
+    // cancel an owed payment whose nonce has a gap filler.
+    let is_own_cancellation = latest.call().is_empty()
+        && owner.is_some_and(|owner| slot.payments[owner].obligation == Obligation::GivenUp);
+
+    let max_fee = given.max_fee.max(latest.max_fee);
+    let max_tip = given.max_tip.max(latest.max_tip);
+    let is_continued = (is_own_bump || is_own_cancellation) && latest.max_fee >= given.max_fee;
+    let content = if is_continued { latest } else { given };
+    Ok(Unsigned { max_fee, max_tip, ..content })
 }
 
 /// Tells the user what became of a payment whose cancellation failed. For example, prints the payment's

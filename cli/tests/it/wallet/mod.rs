@@ -2,6 +2,7 @@
 
 mod advice;
 pub(crate) mod bookkeeping;
+mod bumps;
 mod cancelled_rows;
 mod contacts;
 mod early_retries;

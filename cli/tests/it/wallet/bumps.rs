@@ -1,0 +1,119 @@
+//! Tests `wallet bump` of a payment that shares its nonce with a gap filler, a cancellation or another payment.
+
+use std::sync::mpsc;
+
+use serde_json::{Value, json};
+use synod_api::types::{ErrorCode, Refusal};
+use synod_types::{Bytes, Transaction};
+
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
+use crate::support::{Home, call_rpc};
+
+fn id(payment: &Value) -> &str {
+    payment["id"].as_str().unwrap()
+}
+
+/// Runs a command until its transaction is submitted, and mines no block.
+fn submit(fixture: &WalletFixture, home: &Home, line: &str) -> Value {
+    fixture.run_unmined(home, &format!("{line} --wait submitted --json")).json()
+}
+
+/// Stops a list at its first row, and pays the second row by hand. The first row's nonce then gets a gap filler.
+/// Returns the first row.
+fn fill_nonce_of_rejected_row(fixture: &WalletFixture) -> Value {
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 1]), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    let row = fixture.listed_payments().remove(0);
+    let paid = submit(fixture, &fixture.home, &fixture.send_command(1));
+    assert!(paid["warnings"].to_string().contains("filled with empty transactions"), "{paid}");
+    row
+}
+
+/// Returns the mempool's transaction with nonce 0.
+fn first_pending(fixture: &WalletFixture) -> Value {
+    let mempool = call_rpc(&fixture.rpc, "synod_pool", json!([])).unwrap();
+    mempool["entries"].as_array().unwrap().iter().find(|entry| entry["nonce"] == 0).unwrap().clone()
+}
+
+#[test]
+fn a_bump_pays_an_owed_row_in_place_of_its_pending_gap_filler() {
+    let fixture = WalletFixture::open(true);
+    let row = fill_nonce_of_rejected_row(&fixture);
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&row)));
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
+    fixture.json(&fixture.write_list_command("march", &[0, 1]));
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
+}
+
+#[test]
+fn a_bump_pays_an_owed_row_whose_gap_filler_was_rolled_back() {
+    let mut fixture = WalletFixture::open(false);
+    fixture.back_up();
+    let row = fill_nonce_of_rejected_row(&fixture);
+    fixture.settle();
+    fixture.json(&fixture.send_command(2));
+    fixture.roll_back();
+    fixture.json("wallet reconcile");
+    fixture.json(&format!("wallet bump {}", id(&row)));
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+}
+
+#[test]
+fn a_bump_of_a_gap_filler_claims_no_cancellation() {
+    let fixture = WalletFixture::open(true);
+    let row = fill_nonce_of_rejected_row(&fixture);
+    let shown = fixture.run_replacement(&format!("wallet bump {}", id(&first_pending(&fixture))));
+    assert!(shown.stdout.starts_with("✓ an empty transaction with nonce 0"), "{shown:?}");
+    assert_eq!(fixture.listed_payments()[0]["id"], row["id"]);
+}
+
+#[test]
+fn a_bump_pays_a_payment_that_was_requested_again_after_its_cancellation() {
+    let fixture = WalletFixture::open(true);
+    let rent = fixture.send_command(0) + " --reference rent";
+    let payment = submit(&fixture, &fixture.home, &rent);
+    submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
+    assert_eq!(fixture.run_unmined(&fixture.home, &format!("{rent} --timeout 1")).code, 5);
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&payment)));
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+}
+
+#[test]
+fn a_bump_of_the_payment_of_another_machine_does_not_continue_an_own_cancellation() {
+    let fixture = WalletFixture::open(true);
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    let lost = submit(&fixture, &fixture.home, &fixture.send_command(0));
+    submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&lost)));
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    let other = submit(&fixture, &Home::new(), &fixture.send_command(1));
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&other)));
+    assert_eq!(fixture.balances_once_executed(), [0, 1, 0]);
+}
+
+#[test]
+fn a_bump_keeps_its_own_tag_if_an_equal_reference_shares_the_nonce() {
+    let fixture = WalletFixture::open(true);
+    let (keep, kept) = mpsc::channel();
+    fixture.proxy.respond_with(move |call| {
+        if call.method != "synod_submit" {
+            return call.forward();
+        }
+        keep.send(call.params[0].clone()).unwrap();
+        Err(Refusal::new(ErrorCode::InsufficientFunds, "no funds"))
+    });
+    fixture.expect_error_code(&(fixture.send_command(0) + " --reference first"), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    submit(&fixture, &fixture.home, &(fixture.send_command(0) + " --reference second"));
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    let first_bytes = kept.try_recv().unwrap();
+    let first = call_rpc(&fixture.rpc, "synod_submit", json!([first_bytes])).unwrap();
+
+    let bumped = submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&first)));
+    let lookup = call_rpc(&fixture.rpc, "synod_transaction", json!([id(&bumped)])).unwrap();
+    let tag = |raw: &Value| {
+        let bytes: Bytes = raw.as_str().unwrap().parse().unwrap();
+        Transaction::from_bytes(&bytes).unwrap().body().valid_until
+    };
+    assert_eq!(tag(&lookup["transaction"]["raw"]), tag(&first_bytes));
+}
