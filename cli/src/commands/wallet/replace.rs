@@ -97,6 +97,9 @@ impl Replacement {
         let seen = fetch_suggested_fees(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let current = transaction_to_outbid(session, &payer, id, content)?;
+        if change != Change::Cancel && !current.call().is_empty() {
+            refuse_reviving_payment(&payer, id, current.nonce)?;
+        }
         if change == Change::Cancel || is_cancellation(&payer, &current) {
             payment.rerun = Rerun::Cancels;
             payment.framing = cancellation_framing(session, &payer, &original)?;
@@ -223,6 +226,38 @@ fn refuse_evicting_other_payment(payer: &Payer<'_>, id: TransactionId) -> Outcom
         .hint("wait for that payment; once it is final, this one can no longer execute"))
 }
 
+/// Fails unless the payment `id` is the one that its nonce should execute. Otherwise a bump could undo a cancellation,
+/// or pay a name that another machine has paid meanwhile. `wallet resume` checks for both.
+fn refuse_reviving_payment(payer: &Payer<'_>, id: TransactionId, nonce: u64) -> Outcome<()> {
+    let journal = payer.journal();
+    let key = journal.find(id);
+    if key.is_some_and(|key| journal.payment(key).obligation == Obligation::GivenUp) {
+        let message = format!("{id} was given up, and a higher fee would pay it after all");
+        return Err(Failure::new(Exit::Refused, codes::NOT_OWED, message).hint(format!(
+            "to pay it, repeat its original command; `synod wallet cancel {id}` completes the cancellation"
+        )));
+    }
+    let resume = format!("`synod wallet resume {id}` finishes the payment, and pays it if it is still owed");
+    if let Some(slot) = journal.slot(nonce)
+        && let Some(empty) =
+            slot.current_attempt().filter(|offer| slot.payments[offer.payment].call.is_empty())
+    {
+        let message = format!("the empty transaction {} has taken the nonce of {id}", empty.id);
+        let bump_empty = format!("`synod wallet bump {}` raises the fee of the empty transaction", empty.id);
+        let hint = match key {
+            Some(key) if journal.payment(key).is_wanted() => format!("{resume}; {bump_empty}"),
+            Some(_) => bump_empty,
+            None => "raise the fee on the machine that has signed the payment".to_owned(),
+        };
+        return Err(Failure::failed(codes::NONCE_SHARED, message).hint(hint));
+    }
+    if key.is_some_and(|key| journal.payment(key).origin.is_some() && journal.status(key) == Status::Unpaid) {
+        let message = format!("{id} is not pending, so it has no fee to raise");
+        return Err(Failure::failed(codes::UNKNOWN_TRANSACTION, message).hint(resume));
+    }
+    Ok(())
+}
+
 /// Returns the content of a fee bump of the transaction `id`, with the fees that a replacement must outbid.
 ///
 /// The content is `given`, or a later fee bump or cancellation of the same payment. The fees also cover the nonce's
@@ -239,8 +274,9 @@ fn transaction_to_outbid(
     let (_, latest) = transaction_from_journal(session, given.sender, slot, latest_attempt)?;
     let owner = slot.attempt_with_id(id).map(|attempt| attempt.payment);
     // An equal payment of another name has another tag, which the bump must not take over.
-    let is_own_bump =
-        latest.call() == given.call() && owner.is_none_or(|owner| owner == latest_attempt.payment);
+    let is_own_bump = owner == Some(latest_attempt.payment)
+        && latest.call() == given.call()
+        && latest.max_fee >= given.max_fee;
     // Replacing a payment with an empty transaction gives it up. Without the second condition, a bump would
     // cancel an owed payment whose nonce has a gap filler.
     let is_own_cancellation = latest.call().is_empty()
@@ -248,8 +284,7 @@ fn transaction_to_outbid(
 
     let max_fee = given.max_fee.max(latest.max_fee);
     let max_tip = given.max_tip.max(latest.max_tip);
-    let is_continued = (is_own_bump || is_own_cancellation) && latest.max_fee >= given.max_fee;
-    let content = if is_continued { latest } else { given };
+    let content = if is_own_bump || is_own_cancellation { latest } else { given };
     Ok(Unsigned { max_fee, max_tip, ..content })
 }
 

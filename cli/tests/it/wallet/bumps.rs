@@ -3,8 +3,7 @@
 use std::sync::mpsc;
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
-use synod_types::{Bytes, Transaction};
+use synod_types::{B256, Bytes, Transaction};
 
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 use crate::support::{Home, call_rpc};
@@ -36,18 +35,28 @@ fn first_pending(fixture: &WalletFixture) -> Value {
     mempool["entries"].as_array().unwrap().iter().find(|entry| entry["nonce"] == 0).unwrap().clone()
 }
 
-#[test]
-fn a_bump_pays_an_owed_row_in_place_of_its_pending_gap_filler() {
-    let fixture = WalletFixture::open(true);
-    let row = fill_nonce_of_rejected_row(&fixture);
-    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&row)));
-    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
-    fixture.json(&fixture.write_list_command("march", &[0, 1]));
-    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
+/// Bumps a payment without mining, and returns the error, which must have this `code`.
+#[track_caller]
+fn refused_bump(fixture: &WalletFixture, payment: &Value, code: &str) -> Value {
+    let line = format!("wallet bump {} --wait submitted --json", id(payment));
+    let ended = fixture.run_unmined(&fixture.home, &line);
+    let error = serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take();
+    assert_eq!(error["code"], code);
+    error
 }
 
 #[test]
-fn a_bump_pays_an_owed_row_whose_gap_filler_was_rolled_back() {
+fn a_bump_does_not_cancel_an_owed_row_whose_gap_filler_is_pending() {
+    let fixture = WalletFixture::open(true);
+    let row = fill_nonce_of_rejected_row(&fixture);
+    let refused = refused_bump(&fixture, &row, "nonce_shared");
+    fixture.run_hinted_command(&refused, "resume");
+    fixture.settle();
+    assert_eq!(fixture.balances(), [1, 1, 0]);
+}
+
+#[test]
+fn a_bump_does_not_cancel_an_owed_row_whose_gap_filler_was_rolled_back() {
     let mut fixture = WalletFixture::open(false);
     fixture.back_up();
     let row = fill_nonce_of_rejected_row(&fixture);
@@ -55,8 +64,9 @@ fn a_bump_pays_an_owed_row_whose_gap_filler_was_rolled_back() {
     fixture.json(&fixture.send_command(2));
     fixture.roll_back();
     fixture.json("wallet reconcile");
-    fixture.json(&format!("wallet bump {}", id(&row)));
-    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+    let refused = refused_bump(&fixture, &row, "nonce_shared");
+    fixture.run_hinted_command(&refused, "resume");
+    assert_eq!(fixture.balances_once_executed()[0], 1);
 }
 
 #[test]
@@ -69,26 +79,69 @@ fn a_bump_of_a_gap_filler_claims_no_cancellation() {
 }
 
 #[test]
-fn a_bump_pays_a_payment_that_was_requested_again_after_its_cancellation() {
+fn a_bump_does_not_cancel_a_payment_that_was_requested_again_after_its_cancellation() {
     let fixture = WalletFixture::open(true);
     let rent = fixture.send_command(0) + " --reference rent";
     let payment = submit(&fixture, &fixture.home, &rent);
     submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
     assert_eq!(fixture.run_unmined(&fixture.home, &format!("{rent} --timeout 1")).code, 5);
-    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&payment)));
+    let refused = refused_bump(&fixture, &payment, "nonce_shared");
+    fixture.settle();
+    fixture.run_hinted_command(&refused, "resume");
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
-fn a_bump_of_the_payment_of_another_machine_does_not_continue_an_own_cancellation() {
+fn a_bump_does_not_cancel_the_payment_of_another_machine() {
     let fixture = WalletFixture::open(true);
     fixture.set_proxy_mode(ProxyMode::Loses);
     let lost = submit(&fixture, &fixture.home, &fixture.send_command(0));
     submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&lost)));
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let other = submit(&fixture, &Home::new(), &fixture.send_command(1));
-    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&other)));
+    refused_bump(&fixture, &other, "nonce_shared");
     assert_eq!(fixture.balances_once_executed(), [0, 1, 0]);
+}
+
+#[test]
+fn a_bump_revives_neither_an_unpaid_nor_a_cancelled_row() {
+    let fixture = WalletFixture::open(true);
+    let march = fixture.write_list_command("march", &[0]);
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&march, "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    let row = fixture.listed_payments().remove(0);
+    refused_bump(&fixture, &row, "unknown_transaction");
+    fixture.json(&format!("wallet cancel {}", id(&row)));
+    refused_bump(&fixture, &row, "not_owed");
+    assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
+}
+
+#[test]
+fn a_bump_of_a_rejected_bump_continues_a_cheaper_cancellation() {
+    let fixture = WalletFixture::open(true);
+    let payment = submit(&fixture, &fixture.home, &fixture.send_command(0));
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    let bump = format!("wallet bump {} --max-fee 50gwei --json", id(&payment));
+    let rejected = fixture.run_unmined(&fixture.home, &bump).error(3)["details"]["refused"].take();
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", rejected.as_str().unwrap()));
+    assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
+}
+
+#[test]
+fn a_bump_of_the_equal_reference_of_another_machine_leaves_an_own_reference_owed() {
+    let fixture = WalletFixture::open(true);
+    let own = fixture.send_command(0) + " --reference own";
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    submit(&fixture, &fixture.home, &own);
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    let other = submit(&fixture, &Home::new(), &(fixture.send_command(0) + " --reference other"));
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&other)));
+    fixture.settle();
+    fixture.json(&own);
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
@@ -100,11 +153,15 @@ fn a_bump_keeps_its_own_tag_if_an_equal_reference_shares_the_nonce() {
             return call.forward();
         }
         keep.send(call.params[0].clone()).unwrap();
-        Err(Refusal::new(ErrorCode::InsufficientFunds, "no funds"))
+        Ok(json!({"id": B256::ZERO, "outcome": "pending"}))
     });
-    fixture.expect_error_code(&(fixture.send_command(0) + " --reference first"), "insufficient_funds");
+    let first = fixture.send_command(0) + " --reference first";
+    submit(&fixture, &fixture.home, &first);
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&first, "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Loses);
-    submit(&fixture, &fixture.home, &(fixture.send_command(0) + " --reference second"));
+    let second = submit(&fixture, &fixture.home, &(fixture.send_command(0) + " --reference second"));
+    assert_eq!(second["nonce"], 0);
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let first_bytes = kept.try_recv().unwrap();
     let first = call_rpc(&fixture.rpc, "synod_submit", json!([first_bytes])).unwrap();

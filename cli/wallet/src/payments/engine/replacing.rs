@@ -101,7 +101,10 @@ pub(super) fn record_signed_transaction(
     let known =
         [Some(transaction), bumped].into_iter().flatten().find_map(|signed| slot.attempt_with_id(signed.id));
     let is_same_payment = |index: &usize| {
+        // Without the tags, one reference would succeed with the receipt of an equal one.
+        let tags = slot.tag_of(*index).zip(transaction.fees.tag());
         slot.payments[*index].call == transaction.call
+            && tags.is_none_or(|(recorded, own)| recorded == own)
             && matches!(slot.status(*index), Status::Pending | Status::Ambiguous(_))
     };
     let owner =
