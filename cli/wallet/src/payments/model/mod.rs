@@ -217,6 +217,17 @@ fn the_invariants_hold_on_rare_walks_across_journals() {
     }
 }
 
+/// In these walks, a plain command follows a success that only the other home has retracted, and a list follows the loss
+/// of the journal in which it has replaced another run.
+#[test]
+fn the_invariants_hold_if_a_journal_lacks_a_retraction_or_a_replacement() {
+    for seed in [741_902, 744_626, 740_734] {
+        if let Some(found) = full_scenario(false).walk(seed) {
+            panic!("seed {seed}: {}", describe(&found));
+        }
+    }
+}
+
 /// Few commands make it likely that a payment is retried early, and that a reorganisation follows.
 #[test]
 #[ignore = "model checker: .ci/system runs it"]

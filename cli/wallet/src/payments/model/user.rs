@@ -26,6 +26,8 @@ pub(super) struct Intention {
     pub(super) is_row: bool,
     /// True if the wallet has reported a success, and has not retracted it.
     pub(super) has_succeeded: bool,
+    /// The homes that have reported a success, and have not retracted it themselves.
+    reporting_homes: BTreeSet<usize>,
     /// The home that has last shown a receipt for the intention, and the transaction of that receipt.
     receipt: Option<(usize, TransactionId)>,
     pub(super) is_given_up: bool,
@@ -64,6 +66,8 @@ pub(super) struct User {
     unsigned: BTreeMap<(usize, TransactionId), usize>,
     /// The part of `plain` that the first home's backup has.
     backed_up_plain: BTreeMap<(usize, PaymentKey), usize>,
+    /// The intentions that replaced another one when the first home's backup was made.
+    backed_up_replacements: BTreeSet<usize>,
     /// The intentions that the running command is meant to retry. If there is none, its intention is new.
     retried: Vec<usize>,
 }
@@ -75,7 +79,10 @@ impl User {
             let is_owed_row = intention.is_row && !intention.is_given_up;
             let fits = match line.form {
                 Form::Send(amount) | Form::SendExpiring(amount) => {
-                    intention.amount == amount && (intention.name.is_none() || !intention.is_given_up)
+                    // A home that has shown a success makes a new payment, whatever the other home has warned of since.
+                    let is_open_name =
+                        !intention.is_given_up && !intention.reporting_homes.contains(&line.home);
+                    intention.amount == amount && (intention.name.is_none() || is_open_name)
                 }
                 Form::ForcedList(..) => is_owed_row,
                 _ => false,
@@ -129,6 +136,7 @@ impl User {
                 let is_paid_elsewhere =
                     intention.receipt.is_some_and(|(home, id)| home != line.home && !is_warned_of(id));
                 intention.has_succeeded &= is_paid_elsewhere;
+                intention.reporting_homes.remove(&line.home);
             }
         }
     }
@@ -198,6 +206,8 @@ impl User {
     pub(super) fn back_up(&mut self) {
         self.backed_up_plain = self.plain.clone();
         self.backed_up_plain.retain(|(home, _), _| *home == 0);
+        self.backed_up_replacements =
+            (0..self.intentions.len()).filter(|index| self.intentions[*index].replaces.is_some()).collect();
     }
 
     /// Notes that the first home has lost its journal, and may have an older one. It need not list what it has lost.
@@ -207,8 +217,14 @@ impl User {
         self.plain.append(&mut self.backed_up_plain);
         // The older journal may not know of a cancellation.
         self.cancelled.clear();
-        for intention in &mut self.intentions {
-            intention.is_given_up |= intention.homes.remove(&0);
+        let known_replacements = std::mem::take(&mut self.backed_up_replacements);
+        for (index, intention) in self.intentions.iter_mut().enumerate() {
+            intention.reporting_homes.remove(&0);
+            if intention.homes.remove(&0) {
+                intention.is_given_up = true;
+                // No transaction shows that two names are one debt, so that decision is lost with the journal.
+                intention.replaces.take_if(|_| !known_replacements.contains(&index));
+            }
         }
     }
 
@@ -228,6 +244,7 @@ impl User {
         let Command { journal, line, .. } = command;
         let Some(paid) = self.intention_of_key(line.home, journal, key) else { return true };
         self.intentions[paid].has_succeeded = true;
+        self.intentions[paid].reporting_homes.insert(line.home);
         self.intentions[paid].receipt = journal.status(key).is_paid().then(|| (line.home, journal.id(key)));
         let requested_name = match line.form {
             Form::Reference(name, _) | Form::List(name, _) | Form::ForcedList(name, _) => name,
@@ -370,6 +387,7 @@ impl User {
             let Notice::RetriedEarly(key) = notice else { continue };
             let Some(retried) = self.intention_of_key(line.home, journal, *key) else { continue };
             self.intentions[retried].has_succeeded = false;
+            self.intentions[retried].reporting_homes.remove(&line.home);
             if line.form.list().is_none() {
                 self.retried = vec![retried];
             }
