@@ -98,7 +98,7 @@ impl Replacement {
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let current = transaction_to_outbid(session, &payer, id, content)?;
         if change != Change::Cancel && !current.call().is_empty() {
-            refuse_reviving_payment(&payer, id, current.nonce)?;
+            refuse_reviving_payment(&payer, id, &current)?;
         }
         if change == Change::Cancel || is_cancellation(&payer, &current) {
             payment.rerun = Rerun::Cancels;
@@ -226,32 +226,39 @@ fn refuse_evicting_other_payment(payer: &Payer<'_>, id: TransactionId) -> Outcom
         .hint("wait for that payment; once it is final, this one can no longer execute"))
 }
 
-/// Fails unless the payment `id` is the one that its nonce should execute. Otherwise a bump could undo a cancellation,
-/// or pay a name that another machine has paid meanwhile. `wallet resume` checks for both.
-fn refuse_reviving_payment(payer: &Payer<'_>, id: TransactionId, nonce: u64) -> Outcome<()> {
+/// Fails if the payment `id` has given way to an empty transaction, or is unpaid and has a name or was given up. A bump
+/// could then undo a cancellation, or pay a name that another machine has paid meanwhile.
+fn refuse_reviving_payment(payer: &Payer<'_>, id: TransactionId, transaction: &Unsigned) -> Outcome<()> {
     let journal = payer.journal();
+    let Some(slot) = journal.slot(transaction.nonce) else { return Ok(()) };
     let key = journal.find(id);
-    if key.is_some_and(|key| journal.payment(key).obligation == Obligation::GivenUp) {
+    let record = key.map(|key| journal.payment(key));
+    let is_unpaid = key.is_some_and(|key| journal.status(key) == Status::Unpaid);
+    if is_unpaid && record.is_some_and(|record| record.obligation == Obligation::GivenUp) {
         let message = format!("{id} was given up, and a higher fee would pay it after all");
-        return Err(Failure::new(Exit::Refused, codes::NOT_OWED, message).hint(format!(
-            "to pay it, repeat its original command; `synod wallet cancel {id}` completes the cancellation"
-        )));
+        return Err(Failure::new(Exit::Refused, codes::NOT_OWED, message)
+            .hint("to pay it, repeat its original command"));
     }
+
     let resume = format!("`synod wallet resume {id}` finishes the payment, and pays it if it is still owed");
-    if let Some(slot) = journal.slot(nonce)
-        && let Some(empty) =
-            slot.current_attempt().filter(|offer| slot.payments[offer.payment].call.is_empty())
+    let empty = slot.current_attempt().filter(|offer| slot.payments[offer.payment].call.is_empty());
+    // An unrecorded transaction may be another machine's fee bump of a payment that this wallet has cancelled.
+    let is_known_payment =
+        key.is_some() || slot.payments.iter().any(|payment| payment.call == transaction.call());
+    if let Some(empty) = empty
+        && is_known_payment
     {
-        let message = format!("the empty transaction {} has taken the nonce of {id}", empty.id);
+        let message = format!("the wallet has recorded the empty transaction {} in place of {id}", empty.id);
         let bump_empty = format!("`synod wallet bump {}` raises the fee of the empty transaction", empty.id);
-        let hint = match key {
-            Some(key) if journal.payment(key).is_wanted() => format!("{resume}; {bump_empty}"),
-            Some(_) => bump_empty,
+        let hint = match record {
+            Some(record) if record.is_wanted() => format!("{resume}; {bump_empty}"),
+            Some(_) => format!("{bump_empty}; {LIST_UNRESOLVED}"),
             None => "raise the fee on the machine that has signed the payment".to_owned(),
         };
         return Err(Failure::failed(codes::NONCE_SHARED, message).hint(hint));
     }
-    if key.is_some_and(|key| journal.payment(key).origin.is_some() && journal.status(key) == Status::Unpaid) {
+
+    if is_unpaid && record.is_some_and(|record| record.origin.is_some()) {
         let message = format!("{id} is not pending, so it has no fee to raise");
         return Err(Failure::failed(codes::UNKNOWN_TRANSACTION, message).hint(resume));
     }

@@ -3,6 +3,7 @@
 use std::sync::mpsc;
 
 use serde_json::{Value, json};
+use synod_types::test_accounts::dev_accounts;
 use synod_types::{B256, Bytes, Transaction};
 
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
@@ -99,8 +100,30 @@ fn a_bump_does_not_cancel_the_payment_of_another_machine() {
     submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&lost)));
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let other = submit(&fixture, &Home::new(), &fixture.send_command(1));
-    refused_bump(&fixture, &other, "nonce_shared");
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&other)));
     assert_eq!(fixture.balances_once_executed(), [0, 1, 0]);
+}
+
+#[test]
+fn a_bump_does_not_undo_a_cancellation_that_another_machine_has_outbid() {
+    let fixture = WalletFixture::open(true);
+    let payment = submit(&fixture, &fixture.home, &fixture.send_command(0));
+    let bumped_elsewhere = submit(&fixture, &Home::new(), &format!("wallet bump {}", id(&payment)));
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    refused_bump(&fixture, &bumped_elsewhere, "nonce_shared");
+}
+
+#[test]
+fn a_payment_whose_cancellation_was_rejected_can_be_bumped() {
+    let fixture = WalletFixture::open(true);
+    let payment = submit(&fixture, &fixture.home, &fixture.send_command(0));
+    fixture.set_proxy_mode(ProxyMode::Rejects(dev_accounts()[1].1));
+    fixture.run_unmined(&fixture.home, &format!("wallet cancel {} --json", id(&payment))).error(3);
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&payment)));
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]
