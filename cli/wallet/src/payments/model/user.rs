@@ -33,6 +33,8 @@ pub(super) struct Intention {
     pub(super) is_given_up: bool,
     /// The row that this row replaces by force. Both are the same debt.
     replaces: Option<usize>,
+    /// The home in which the user has decided on that replacement.
+    replacing_home: usize,
     /// The transactions that the user has assigned to this intention.
     assigned: BTreeSet<TransactionId>,
 }
@@ -220,10 +222,10 @@ impl User {
         let known_replacements = std::mem::take(&mut self.backed_up_replacements);
         for (index, intention) in self.intentions.iter_mut().enumerate() {
             intention.reporting_homes.remove(&0);
-            if intention.homes.remove(&0) {
-                intention.is_given_up = true;
-                // No transaction shows that two names are one debt, so that decision is lost with the journal.
-                intention.replaces.take_if(|_| !known_replacements.contains(&index));
+            intention.is_given_up |= intention.homes.remove(&0);
+            // No transaction shows that two names are one debt, so that decision is lost with the journal.
+            if intention.replacing_home == 0 && !known_replacements.contains(&index) {
+                intention.replaces = None;
             }
         }
     }
@@ -545,6 +547,7 @@ impl User {
             if let Some(old) = equal.next() {
                 if !is_begun {
                     self.intentions[new].replaces = Some(old);
+                    self.intentions[new].replacing_home = command.line.home;
                 }
                 self.intentions[old].is_given_up = true;
             }
@@ -571,6 +574,7 @@ impl User {
         let has_joined = journal.payment(*own).shares_nonce;
         if let Some((_, old)) = unshown.min().filter(|(is_elsewhere, _)| !(*is_elsewhere && has_joined)) {
             self.intentions[new].replaces = Some(old);
+            self.intentions[new].replacing_home = line.home;
             self.intentions[old].is_given_up = true;
         }
     }
