@@ -241,7 +241,10 @@ fn refuse_reviving_payment(payer: &Payer<'_>, id: TransactionId, transaction: &U
     }
 
     let resume = format!("`synod wallet resume {id}` finishes the payment, and pays it if it is still owed");
-    let empty = slot.current_attempt().filter(|offer| slot.payments[offer.payment].call.is_empty());
+    // A node may hold an empty transaction that the journal has marked as rejected.
+    let held = slot.attempts.iter().filter(|attempt| payer.engine().is_in_mempool(slot.nonce, attempt.id));
+    let mut contenders = slot.current_attempt().into_iter().chain(held);
+    let empty = contenders.find(|attempt| slot.payments[attempt.payment].call.is_empty());
     // An unrecorded transaction may be another machine's fee bump of a payment that this wallet has cancelled.
     let is_known_payment =
         key.is_some() || slot.payments.iter().any(|payment| payment.call == transaction.call());

@@ -3,6 +3,7 @@
 use std::sync::mpsc;
 
 use serde_json::{Value, json};
+use synod_api::types::{ErrorCode, Refusal};
 use synod_types::test_accounts::dev_accounts;
 use synod_types::{B256, Bytes, Transaction};
 
@@ -34,6 +35,19 @@ fn fill_nonce_of_rejected_row(fixture: &WalletFixture) -> Value {
 fn first_pending(fixture: &WalletFixture) -> Value {
     let mempool = call_rpc(&fixture.rpc, "synod_pool", json!([])).unwrap();
     mempool["entries"].as_array().unwrap().iter().find(|entry| entry["nonce"] == 0).unwrap().clone()
+}
+
+/// Makes the proxy give this `response` to every submission, and hand the transaction to the test instead of the node.
+fn keep_submissions(fixture: &WalletFixture, response: Result<Value, Refusal>) -> mpsc::Receiver<Value> {
+    let (keep, kept) = mpsc::channel();
+    fixture.proxy.respond_with(move |call| {
+        if call.method != "synod_submit" {
+            return call.forward();
+        }
+        keep.send(call.params[0].clone()).unwrap();
+        response.clone()
+    });
+    kept
 }
 
 /// Bumps a payment without mining, and returns the error, which must have this `code`.
@@ -127,6 +141,18 @@ fn a_payment_whose_cancellation_was_rejected_can_be_bumped() {
 }
 
 #[test]
+fn a_bump_does_not_outbid_a_rejected_cancellation_that_a_node_holds() {
+    let fixture = WalletFixture::open(true);
+    let payment = submit(&fixture, &fixture.home, &fixture.send_command(0));
+    let kept = keep_submissions(&fixture, Err(Refusal::new(ErrorCode::InsufficientFunds, "no funds")));
+    fixture.run_unmined(&fixture.home, &format!("wallet cancel {} --json", id(&payment))).error(3);
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    call_rpc(&fixture.rpc, "synod_submit", json!([kept.try_recv().unwrap()])).unwrap();
+    refused_bump(&fixture, &payment, "nonce_shared");
+    assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
+}
+
+#[test]
 fn a_bump_revives_neither_an_unpaid_nor_a_cancelled_row() {
     let fixture = WalletFixture::open(true);
     let march = fixture.write_list_command("march", &[0]);
@@ -170,14 +196,7 @@ fn a_bump_of_the_equal_reference_of_another_machine_leaves_an_own_reference_owed
 #[test]
 fn a_bump_keeps_its_own_tag_if_an_equal_reference_shares_the_nonce() {
     let fixture = WalletFixture::open(true);
-    let (keep, kept) = mpsc::channel();
-    fixture.proxy.respond_with(move |call| {
-        if call.method != "synod_submit" {
-            return call.forward();
-        }
-        keep.send(call.params[0].clone()).unwrap();
-        Ok(json!({"id": B256::ZERO, "outcome": "pending"}))
-    });
+    let kept = keep_submissions(&fixture, Ok(json!({"id": B256::ZERO, "outcome": "pending"})));
     let first = fixture.send_command(0) + " --reference first";
     submit(&fixture, &fixture.home, &first);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));

@@ -37,7 +37,7 @@ impl Engine {
     }
 
     /// Returns true if a node lists the transaction in its mempool.
-    pub(super) fn is_in_mempool(&self, nonce: u64, id: TransactionId) -> bool {
+    pub fn is_in_mempool(&self, nonce: u64, id: TransactionId) -> bool {
         self.view.held.get(&nonce).is_some_and(|held| held.iter().any(|pending| pending.id == id))
     }
 
