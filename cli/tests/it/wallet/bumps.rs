@@ -39,7 +39,7 @@ fn first_pending(fixture: &WalletFixture) -> Value {
 
 /// Makes the proxy give this `response` to every submission, and hand the transaction to the test instead of the node.
 fn keep_submissions(fixture: &WalletFixture, response: Result<Value, Refusal>) -> mpsc::Receiver<Value> {
-    let (keep, kept) = mpsc::channel();
+    let (keep, kept) = mpsc::sync_channel(16);
     fixture.proxy.respond_with(move |call| {
         if call.method != "synod_submit" {
             return call.forward();
