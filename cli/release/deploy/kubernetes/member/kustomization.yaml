@@ -7,6 +7,6 @@ resources:
 images:
   - name: synod
     newName: registry.example/synod
-    newTag: 0.9.0
+    newTag: 0.10.0
 patches:
   - path: disruption-budget.yaml
