@@ -2,82 +2,97 @@
 
 use synod_node::config::Size;
 use synod_types::amount::format_gwei;
-use synod_types::rules::{NodeId, Setting, Who, is_node_name};
+use synod_types::rules::{NodeId, RULES, Rule, Setting, Settings, Unit, Who, is_node_name};
 use synod_types::{ForkName, U256};
 
 use crate::duration;
 use crate::output::escape_and_quote;
 use crate::wallet::fees::parse_fee;
 
-/// The help text that lists the chain rules which `synod validator set` can change.
-pub(crate) const RULES: &str = "\
-  closed=true|false                  only members and listed nodes may connect
-  senders=all|listed                 who may send transactions
-  deployers=all|listed               whose transactions may create contracts
-  free=true|false                    whether transactions are free of charge
-  base_fee_floor=1gwei               the minimum base fee per gas
-  target_gas_per_second=50000000     the load above which the base fee rises
-  fee_period_ms=2000                 the interval between base fee adjustments
-  block_gas=100000000                the block gas limit
-  block_bytes=4MiB                   the maximum size of a block
-  block_transactions=10000           the transaction limit of a block
-  transaction_gas=16777216|none      the maximum gas limit of a transaction
-  fork=cancun|osaka                  the EVM fork (can only be upgraded)
-  ethereum_transactions=true|false   whether Ethereum transactions are accepted
-  code_bytes=64KiB                   the contract size limit (can only rise)";
+/// Returns the help text that lists the chain rules which `synod validator set` can change.
+pub(crate) fn rules_help() -> String {
+    let line = |default: Setting| {
+        let example = format!("{}={}", default.key(), example_values(default));
+        format!("  {example:<34} {}", default.rule().meaning)
+    };
+    Settings::of_new_network().all().into_iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns all values of a rule that has few, and otherwise an example.
+fn example_values(default: Setting) -> String {
+    match default.rule().unit {
+        Unit::Switch => "true|false".to_owned(),
+        Unit::Accounts => "all|listed".to_owned(),
+        Unit::Fork => ForkName::ALL.map(ForkName::name).join("|"),
+        Unit::OptionalGas => "16777216|none".to_owned(),
+        Unit::Count | Unit::Gas | Unit::Fee | Unit::Millis | Unit::Bytes => format_value(default),
+    }
+}
+
+/// Returns the placeholder for a value in the help of a flag.
+pub(crate) fn value_name(unit: Unit) -> &'static str {
+    match unit {
+        Unit::Switch | Unit::Accounts | Unit::Fork => "VALUE",
+        Unit::Count => "COUNT",
+        Unit::Gas | Unit::OptionalGas => "GAS",
+        Unit::Fee => "FEE",
+        Unit::Millis => "MS",
+        Unit::Bytes => "SIZE",
+    }
+}
 
 /// Parses a chain rule given as `KEY=VALUE`. The value is validated independently of the other rules.
 pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
     let (key, value) = text.split_once('=').ok_or("write KEY=VALUE without spaces, such as closed=true")?;
-    parse_setting_value(&key.trim().to_lowercase().replace('-', "_"), value)
+    let key = key.trim().to_lowercase().replace('-', "_");
+    if let Some(rule) = RULES.iter().find(|rule| rule.key == key) {
+        return parse_value(rule, value);
+    }
+    Err(match key.as_str() {
+        "mintable" => "only the genesis decides whether money can be minted".to_owned(),
+        "ordering" => "`synod validator order` changes the ordering".to_owned(),
+        _ => {
+            let keys: Vec<&str> = RULES.iter().map(|rule| rule.key).collect();
+            format!("there is no rule {}; the rules are {}", escape_and_quote(&key), keys.join(", "))
+        }
+    })
 }
 
-/// Parses and validates `value` for the chain rule named `key`.
-pub(crate) fn parse_setting_value(key: &str, value: &str) -> Result<Setting, String> {
+/// Parses and validates a value of `rule`, as a user writes it.
+pub(crate) fn parse_value(rule: &Rule, value: &str) -> Result<Setting, String> {
     let value = &value.trim().to_lowercase();
-    let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
-    let setting = match key {
-        "closed" => Setting::Closed(parse_yes_or_no(value)?),
-        "free" => Setting::Free(parse_yes_or_no(value)?),
-        "ethereum_transactions" => Setting::EthereumTransactions(parse_yes_or_no(value)?),
-        "senders" => Setting::Senders(parse_who(value)?),
-        "deployers" => Setting::Deployers(parse_who(value)?),
-        "base_fee_floor" => match parse_fee(value)? {
-            0 => return Err("for a network without fees, set free=true".to_owned()),
-            wei => Setting::BaseFeeFloor(u64::try_from(wei).unwrap_or(u64::MAX)),
-        },
-        "target_gas_per_second" => Setting::TargetGasPerSecond(parse_number(value)?),
-        "fee_period_ms" if value.ends_with(char::is_alphabetic) => {
-            Setting::FeePeriodMs(u64::try_from(duration::parse_any(value)?.as_millis()).unwrap_or(u64::MAX))
-        }
-        "fee_period_ms" => Setting::FeePeriodMs(parse_number(value)?),
-        "block_gas" => Setting::BlockGas(parse_number(value)?),
-        "block_bytes" => Setting::BlockBytes(small(value.parse::<Size>()?.0)),
-        "block_transactions" => Setting::BlockTransactions(small(parse_number(value)?)),
-        "transaction_gas" => Setting::parse(key, &value.replace('_', ""))
-            .ok_or("write a whole number in digits, such as 16777216, or none")?,
-        "code_bytes" => Setting::CodeBytes(parse_code_bytes(value)?),
-        "fork" => Setting::Fork(ForkName::from_name(value).ok_or("the forks are cancun and osaka")?),
-        "mintable" => return Err("only the genesis decides whether money can be minted".to_owned()),
-        "ordering" => return Err("`synod validator order` changes the ordering".to_owned()),
-        _ => {
-            let keys: Vec<&str> = RULES.lines().filter_map(|line| line.trim().split('=').next()).collect();
-            return Err(format!(
-                "there is no rule {}; the rules are {}",
-                escape_and_quote(key),
-                keys.join(", ")
-            ));
-        }
+    let number = |number: u128| match rule.check_number(u64::try_from(number).unwrap_or(u64::MAX)) {
+        Ok(()) => Ok(number.to_string()),
+        Err(error) => Err(error.to_string()),
     };
-    setting.check().map(|()| setting).map_err(|error| error.to_string())
+    let canonical = match rule.unit {
+        Unit::Switch => parse_yes_or_no(value)?.to_string(),
+        Unit::Accounts => parse_who(value)?.to_string(),
+        Unit::Fork => ForkName::from_name(value).ok_or("the forks are cancun and osaka")?.to_string(),
+        Unit::Fee => match parse_fee(value)? {
+            0 => return Err("for a network without fees, set free=true".to_owned()),
+            wei => number(wei)?,
+        },
+        Unit::Bytes => number(parse_bytes(value)?.into())?,
+        Unit::Millis if value.ends_with(char::is_alphabetic) => {
+            number(duration::parse_any(value)?.as_millis())?
+        }
+        Unit::OptionalGas if value == "none" => value.clone(),
+        Unit::OptionalGas => number(parse_number(value).map_err(|error| error + ", or none")?.into())?,
+        Unit::Count | Unit::Gas | Unit::Millis => number(parse_number(value)?.into())?,
+    };
+    Ok(Setting::parse(rule.key, &canonical).expect("a rule's unit and range fit its type"))
 }
 
 /// Parses and checks a value of the rule `code_bytes`, such as `64KiB` or `65536`.
 pub(crate) fn parse_code_bytes(text: &str) -> Result<u32, String> {
-    let bytes = parse_number(text).or_else(|_| text.parse::<Size>().map(|size| size.0))?;
-    let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+    let bytes = u32::try_from(parse_bytes(text)?).unwrap_or(u32::MAX);
     Setting::CodeBytes(bytes).check().map_err(|error| error.to_string())?;
     Ok(bytes)
+}
+
+fn parse_bytes(value: &str) -> Result<u64, String> {
+    parse_number(value).or_else(|_| value.parse::<Size>().map(|size| size.0))
 }
 
 fn parse_yes_or_no(value: &str) -> Result<bool, String> {
@@ -98,14 +113,12 @@ fn parse_number(value: &str) -> Result<u64, String> {
     value.replace('_', "").parse().map_err(|_| "write a whole number in digits, such as 30000000".to_owned())
 }
 
-/// Formats a rule's value with its unit, in the syntax that [`parse_setting_value`] parses.
+/// Formats a rule's value with its unit, in the syntax that [`parse_value`] parses.
 pub(crate) fn format_value(setting: Setting) -> String {
-    match setting {
-        Setting::BaseFeeFloor(wei) => format!("{}gwei", format_gwei(U256::from(wei))),
-        Setting::BlockBytes(bytes) | Setting::CodeBytes(bytes) => {
-            Size(bytes.into()).to_string().replace(' ', "")
-        }
-        other => other.value(),
+    match (setting.rule().unit, setting.number()) {
+        (Unit::Fee, Some(wei)) => format!("{}gwei", format_gwei(U256::from(wei))),
+        (Unit::Bytes, Some(bytes)) => Size(bytes).to_string().replace(' ', ""),
+        _ => setting.value(),
     }
 }
 
@@ -134,15 +147,21 @@ mod tests {
 
     #[test]
     fn each_rule_in_the_help_round_trips_through_formatting_and_parsing() {
-        let examples = RULES.lines().filter_map(|line| line.trim().split([' ', '|']).next());
-        let settings: Vec<Setting> = examples.map(|example| parse_setting(example).unwrap()).collect();
-        let all = synod_types::rules::Settings::of(&synod_ledger::testing::genesis()).all();
-        assert_eq!(
-            settings.iter().map(|rule| rule.key()).collect::<Vec<_>>(),
-            Vec::from_iter(all.into_iter().map(Setting::key))
-        );
-        for rule in settings {
-            assert_eq!(parse_setting_value(rule.key(), &format_value(rule)), Ok(rule));
+        let help = rules_help();
+        assert_eq!(help.lines().count(), RULES.len());
+        for line in help.lines() {
+            let setting = parse_setting(line.trim().split([' ', '|']).next().unwrap()).unwrap();
+            assert_eq!(parse_value(setting.rule(), &format_value(setting)), Ok(setting));
+        }
+    }
+
+    #[test]
+    fn both_ends_of_each_range_fit_the_type_of_their_rule() {
+        for rule in RULES {
+            for end in rule.range.iter().flat_map(|range| [range.start(), range.end()]) {
+                let setting = Setting::parse(rule.key, &end.to_string()).unwrap();
+                assert_eq!(parse_value(rule, &format_value(setting)), Ok(setting));
+            }
         }
     }
 

@@ -104,6 +104,8 @@ pub struct CacheStatus {
     pub bytes: u64,
     /// The size of a cache that would hold the whole state, in bytes.
     pub needed_bytes: u64,
+    /// The number of entries in the state tree at the last checkpoint.
+    pub state_entries: u64,
     /// True while the cache is being filled after a start.
     pub is_preloading: bool,
     /// The number of checkpoints written.
@@ -258,6 +260,7 @@ impl<H: BlockHistory> Reader<H> {
         CacheStatus {
             bytes: self.options.cache_bytes as u64,
             needed_bytes: block_cache::cache_bytes_for_state(stored.shares().needed),
+            state_entries: stored.leaf_count(),
             is_preloading: self.prefetcher.is_preloading(),
             checkpoints: counters.checkpoints.load(Ordering::Relaxed),
             buckets_written: counters.buckets_written.load(Ordering::Relaxed),

@@ -41,6 +41,7 @@ pub fn genesis() -> Genesis {
         fork: Default::default(),
         unprotected_transactions: false,
         consortium: Default::default(),
+        payment_names: false,
         left_out: None,
         contracts: Default::default(),
     }

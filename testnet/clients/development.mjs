@@ -62,5 +62,11 @@ assert.deepEqual([results[1].result, assetChanges[0].value.diff, await count(not
 const { accessList } = await client.createAccessList({ to: notes, data: note });
 assert.equal(accessList[0].storageKeys.length, 2);
 
+// A payment name succeeds once, as docs/ethereum.md shows.
+const claim = viem.keccak256(viem.toHex("invoice-17"));
+const claiming = [{ address: "0x0000000000000000000000000053796e6f640002", storageKeys: [claim] }];
+await send({ to: you, value: 1n, accessList: claiming });
+await assert.rejects(send({ to: you, value: 1n, accessList: claiming }), /name_used/);
+
 await assert.rejects(client.request({ method: "evm_snapshot" }), /anvil --fork-url/);
 console.log("unlocked accounts, Osaka and simulations: all as expected");

@@ -83,6 +83,9 @@ pub struct Options {
     /// The chain rule `code_bytes`: the maximum size of a contract's code. `None` means 24 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code_bytes: Option<u32>,
+    /// True if the genesis lacks the chain rule `payment_names`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_payment_names: bool,
     /// True if the nodes present native transactions to Ethereum tools as type 2 (`rpc.native_as_type_2`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub native_as_type_2: bool,
@@ -289,6 +292,7 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
         fork,
         unprotected_transactions: has_new_rules,
         consortium: options.consortium.clone(),
+        payment_names: has_new_rules && !options.no_payment_names,
         left_out: None,
         contracts: has_new_rules
             .then(|| (CREATE2_DEPLOYER, Contract::create2_deployer()))
@@ -477,6 +481,7 @@ pub(crate) mod tests {
             chain_id: None,
             fork: None,
             code_bytes: None,
+            no_payment_names: false,
             native_as_type_2: false,
             consortium: Default::default(),
         }

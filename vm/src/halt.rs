@@ -67,4 +67,8 @@ pub enum Halt {
     /// is returned.
     #[error("creation not permitted: the transaction's sender may not deploy contracts on this network")]
     MayNotDeploy,
+    /// The sender has already paid under the name that the transaction claims, so nothing ran. The forwarded gas is
+    /// returned.
+    #[error("{}", synod_types::claim::NAME_USED_REASON)]
+    NameUsed,
 }

@@ -91,7 +91,7 @@ impl StateFile {
     }
 
     /// Merges the exported state into a new genesis, and returns warnings for the operator. Balances already
-    /// in `genesis` are added to the exported ones.
+    /// in `genesis` are added to the exported ones. The new network has payment names even if the old one had none.
     ///
     /// # Errors
     /// Fails if the new network reuses the old chain id.
@@ -114,10 +114,20 @@ impl StateFile {
             let balance = state.alloc.entry(*address).or_default();
             *balance = balance.saturating_add(*added);
         }
-        let Genesis { chain_id, salt, time, ordering, members, pow, testnet, .. } = genesis.clone();
+        let Genesis { chain_id, salt, time, ordering, members, pow, testnet, payment_names, .. } =
+            genesis.clone();
         // Contracts rely on block time never going backwards.
-        *genesis =
-            Genesis { chain_id, salt, time: time.max(state.time), ordering, members, pow, testnet, ..state };
+        *genesis = Genesis {
+            chain_id,
+            salt,
+            time: time.max(state.time),
+            ordering,
+            members,
+            pow,
+            testnet,
+            payment_names,
+            ..state
+        };
         Ok(warnings)
     }
 }

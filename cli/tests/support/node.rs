@@ -265,6 +265,7 @@ pub fn genesis(testnet: bool, salt: u8) -> Genesis {
         fork: Default::default(),
         unprotected_transactions: false,
         consortium: Default::default(),
+        payment_names: true,
         left_out: None,
         contracts: BTreeMap::new(),
     }

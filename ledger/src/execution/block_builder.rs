@@ -11,7 +11,8 @@
 //! - 32,000 for a contract creation, plus 2 per word of init code (EIP-3860);
 //! - 25,000 per authorization (EIP-7702).
 //!
-//! A transfer to an account without code uses only the intrinsic gas and bypasses the VM. Any data sent to
+//! A transfer to an account without code uses only the intrinsic gas, and bypasses the VM unless it
+//! [claims a name](synod_types::claim). Any data sent to
 //! such an account is paid for but has no effect. Running code costs additional gas, and at most a fifth of
 //! the total is refunded ([`super::contract`]). In Osaka, every transaction pays at least the floor cost of
 //! its data (EIP-7623).
@@ -20,7 +21,9 @@
 //! is capped at `max_fee` minus the base fee. On a network without fees, the price is 0 regardless of the
 //! offer, because some tools never offer less than 1 wei.
 
+use synod_types::claim::Claim;
 use synod_types::committee::{ChangeFailure, EpochRecord};
+use synod_types::receipt::revert_data;
 use synod_types::transaction::Body;
 use synod_types::{
     Address, Bytes, Gas, Height, Position, Receipt, TransactionId, U256, UnixMillis, VerifiedTransaction,
@@ -155,10 +158,10 @@ impl<'a> BlockBuilder<'a> {
             // address.
             self.charge_and_transfer(body, &transaction.sender(), gas, tip, U256::ZERO, changes);
             self.receipt_of_change(transaction.id(), gas, tip, change_result)
-        } else if contract::runs_code(self.fork, body, changes) {
+        } else if self.is_named(body) || contract::runs_code(self.fork, body, changes) {
             let execution = self.execute_with_tracer(vm, transaction, changes, &mut NoTracer);
             contract::apply_execution(&execution, changes);
-            contract::receipt(transaction.id(), execution, self.base_fee + tip)
+            contract::receipt(self.rules, transaction.id(), execution, self.base_fee + tip)
         } else {
             self.charge_and_transfer(body, &transaction.sender(), gas, tip, body.value, changes);
             self.receipt_of_transfer(transaction.id(), gas, tip)
@@ -170,6 +173,11 @@ impl<'a> BlockBuilder<'a> {
         self.progress.gas_left -= body.gas_limit.0;
         self.progress.bytes_left -= bytes;
         Ok(receipt)
+    }
+
+    /// Returns true if the transaction has a claim that this block enforces. The VM checks and records the name.
+    fn is_named(&self, body: &Body<'_>) -> bool {
+        self.rules.payment_names && Claim::find(body.access_list).is_some()
     }
 
     /// Checks that a transaction can be included in the block. Returns its encoded length, and the gas that
@@ -297,7 +305,7 @@ impl<'a> BlockBuilder<'a> {
         let mut receipt = self.receipt_of_transfer(transaction, gas, tip);
         if let Err(reason) = change_result {
             receipt.succeeded = false;
-            receipt.output = committee::encode_revert_reason(&reason);
+            receipt.output = revert_data(&reason.receipt_text());
         }
         receipt
     }

@@ -153,15 +153,6 @@ pub(super) fn apply_committee_change<S: StateRead + ?Sized>(
     amend::apply_amendments(amendments, constitution, Height(record.base.0.saturating_add(1)), index, changes)
 }
 
-/// Encodes a failure reason as a Solidity `Error(string)` revert.
-pub(super) fn encode_revert_reason(failure: &ChangeFailure) -> Bytes {
-    const ERROR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
-    let reason = failure.receipt_text();
-    let word = |number: usize| B256::left_padding_from(&number.to_be_bytes()).0;
-    let padding = vec![0; reason.len().next_multiple_of(32) - reason.len()];
-    [&ERROR[..], &word(32), &word(reason.len()), reason.as_bytes(), &padding].concat().into()
-}
-
 /// Reconstructs the next epoch's record from the committee change among the transactions of the block at
 /// `height`. `next` is the record's hash, as given in that block's commitment.
 pub fn record_in_body<'a>(

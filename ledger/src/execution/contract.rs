@@ -1,5 +1,5 @@
 //! Executes the transactions that need the VM: contract creations, calls to contracts and precompiles, and
-//! transactions with EIP-7702 authorizations.
+//! transactions with EIP-7702 authorizations or a [payment name](synod_types::claim).
 //!
 //! The VM reads the block's current state through a [`BlockHost`], and returns its changes as a value, which
 //! is then merged into the block's diff. Coins that leave circulation through the base fee or a self-destruct
@@ -13,13 +13,15 @@
 //! which genesis validation also enforces. A contract can be deleted only in the transaction that created it
 //! (EIP-6780), so its storage has never reached the state.
 
+use synod_types::claim::NAME_USED_REASON;
 use synod_types::hash::sha256;
+use synod_types::receipt::revert_data;
 use synod_types::transaction::Body;
 use synod_types::{
     Address, B256, BlockHash, Bytes, Gas, Height, Log, Receipt, TransactionId, U256, UnixMillis,
 };
 use synod_vm::fork::Fork;
-use synod_vm::{Execution, Host, Status, Transaction};
+use synod_vm::{Execution, Halt, Host, Status, Transaction};
 
 use super::Rules;
 use super::permission::Permissions;
@@ -77,6 +79,8 @@ pub fn environment(
         transaction_gas_cap: rules.limits.transaction_gas.map(|gas| gas.0),
         free: rules.free,
         code_bytes: rules.limits.code_bytes,
+        payment_names: rules.payment_names,
+        has_committee: rules.committee.is_some(),
     }
 }
 
@@ -195,14 +199,19 @@ fn account(account: synod_vm::Account) -> Account {
 
 /// Builds the receipt for a VM execution. For a contract creation the output is omitted, because it is the
 /// contract's code, which the state already holds.
-pub(super) fn receipt(id: TransactionId, execution: Execution, effective_fee: u128) -> Receipt {
+pub(super) fn receipt(
+    rules: &Rules,
+    id: TransactionId,
+    execution: Execution,
+    effective_fee: u128,
+) -> Receipt {
     let succeeded = execution.status == Status::Success;
     let output = if execution.created.is_some() { Bytes::new() } else { execution.output };
     let log = |log: alloy_primitives::Log| {
         let (topics, data) = log.data.split();
         Log { address: log.address, topics, data }
     };
-    Receipt {
+    let mut receipt = Receipt {
         transaction: id,
         succeeded,
         gas_used: Gas(execution.gas_used),
@@ -210,5 +219,14 @@ pub(super) fn receipt(id: TransactionId, execution: Execution, effective_fee: u1
         created: execution.created,
         output: Bytes::copy_from_slice(&output[..output.len().min(RECEIPT_OUTPUT_LIMIT)]),
         logs: execution.logs.into_iter().map(log).collect(),
+    };
+
+    if execution.status == Status::Halt(Halt::NameUsed) {
+        receipt.output = revert_data(NAME_USED_REASON);
+    } else if rules.payment_names && receipt.is_name_used() {
+        // A contract has reverted with the ledger's own reason. If the receipt kept that reason, it would prove that a
+        // name was paid although it was not.
+        receipt.output = Bytes::new();
     }
+    receipt
 }

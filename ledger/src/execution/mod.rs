@@ -11,8 +11,8 @@
 //! that contains it is invalid. Any other transaction is included, pays its fee and consumes its nonce, even
 //! if it fails.
 //!
-//! **Contracts.** A transaction that creates or calls a contract, or has authorizations, runs in the VM
-//! ([`contract`]). Plain transfers bypass the VM.
+//! **Contracts.** A transaction that creates or calls a contract, has authorizations, or claims a payment name,
+//! runs in the VM ([`contract`]). Plain transfers bypass the VM.
 //!
 //! **Committees.** A transaction to a reserved address changes the committee, if a quorum has signed the
 //! change ([`committee`]). The change may also amend the rules and the allowlists ([`amend`], [`lists`],
@@ -49,6 +49,7 @@ pub use genesis::{Beginning, genesis_block, genesis_entries};
 pub use payments::Payment;
 pub use rules::Rules;
 pub use seal::{Difference, Roots, compare, receipts_root, seal};
+use synod_types::claim::Claim;
 use synod_types::committee::EpochRecord;
 use synod_types::{
     Address, BlockHash, Gas, Height, Position, Receipt, U256, UnixMillis, VerifiedTransaction,
@@ -133,7 +134,7 @@ pub fn execute<S: StateRead + ?Sized>(
     let rules = &*rules.in_force(state);
     let time = seal::clamp_time(proposal.time);
     let mut changes = DiffBuilder::new(state);
-    changes.preload_accounts(accounts_to_prefetch(&proposal));
+    changes.preload_accounts(accounts_to_prefetch(rules, &proposal));
     let mut block = open_block(rules, parent, time, proposal.fee_recipient, &mut changes);
     let height = block.height();
     let base_fee = block.base_fee();
@@ -185,13 +186,19 @@ pub fn execute<S: StateRead + ?Sized>(
     }
 }
 
-/// Returns the senders, the recipients and the fee recipient of a proposal, so that their accounts can be
-/// prefetched.
-fn accounts_to_prefetch(proposal: &Proposal) -> Vec<Address> {
+/// Returns the senders, the recipients, the records of payment names and the fee recipient of a proposal, so that
+/// their accounts can be prefetched.
+fn accounts_to_prefetch(rules: &Rules, proposal: &Proposal) -> Vec<Address> {
     let mut named = Vec::with_capacity(2 * proposal.transactions.len() + 1);
     for transaction in &proposal.transactions {
         named.push(transaction.sender());
-        named.extend(transaction.body().to);
+        let body = transaction.body();
+        named.extend(body.to);
+        if rules.payment_names
+            && let Some(claim) = Claim::find(body.access_list)
+        {
+            named.push(claim.name().record_address(transaction.sender()));
+        }
     }
     named.push(proposal.fee_recipient);
     named

@@ -49,6 +49,8 @@ pub struct Rules {
     pub closed: bool,
     /// The restrictions on sending transactions and deploying contracts.
     pub permissions: Permissions,
+    /// True if each [payment name](synod_types::claim) of an account succeeds at most once.
+    pub payment_names: bool,
     /// True if a quorum of the committee may mint new coins.
     pub mintable: bool,
     /// True on a test network.
@@ -73,6 +75,7 @@ impl From<&Genesis> for Rules {
             free: consortium.free,
             closed: consortium.closed,
             permissions: Permissions { senders: consortium.senders, deployers: consortium.deployers },
+            payment_names: genesis.payment_names,
             mintable: consortium.mintable,
             testnet: genesis.testnet,
         }
@@ -89,8 +92,17 @@ impl Rules {
         }
         let mut settings = self.settings();
         amended.into_iter().for_each(|setting| settings.set(setting));
-        let Settings { limits, free, fees, fork, ethereum_transactions, closed, senders, deployers } =
-            settings;
+        let Settings {
+            limits,
+            free,
+            fees,
+            fork,
+            ethereum_transactions,
+            closed,
+            senders,
+            deployers,
+            payment_names,
+        } = settings;
         let forks = Forks::beginning_with(fork);
         let permissions = Permissions { senders, deployers };
         Cow::Owned(Self {
@@ -101,6 +113,7 @@ impl Rules {
             ethereum_transactions,
             closed,
             permissions,
+            payment_names,
             ..self.clone()
         })
     }
@@ -116,6 +129,7 @@ impl Rules {
             closed: self.closed,
             senders: self.permissions.senders,
             deployers: self.permissions.deployers,
+            payment_names: self.payment_names,
         }
     }
 

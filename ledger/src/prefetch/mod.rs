@@ -22,6 +22,7 @@ mod workers;
 
 use std::sync::Arc;
 
+use synod_types::claim::Claim;
 use synod_types::transaction::Body;
 use synod_types::{Address, Bytes, VerifiedTransaction};
 
@@ -85,6 +86,8 @@ fn referenced_state_entries(transactions: &mut dyn Iterator<Item = (Address, Bod
     for (sender, body) in transactions {
         names.push(Name::Account(sender));
         names.extend(body.to.map(Name::Account));
+        let record = Claim::find(body.access_list).map(|claim| claim.name().record_address(sender));
+        names.extend(record.map(Name::Account));
         for item in body.access_list {
             names.push(Name::Account(item.address));
             names.extend(item.slots.iter().map(|slot| Name::Record(RecordKey::Slot(item.address, *slot))));

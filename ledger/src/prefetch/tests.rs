@@ -304,6 +304,15 @@ fn an_eviction_from_the_tree_keeps_whole_paths_up_to_its_goal() {
 }
 
 #[test]
+fn a_hint_names_the_record_of_a_claim() {
+    let claim = synod_types::claim::Claim(B256::repeat_byte(9));
+    let payment = Pair::open(tight_options(), 0).payment(claim.to_access_list());
+    let names = super::referenced_state_entries(&mut [(payment.sender(), payment.body())].into_iter());
+    let record = Name::Account(claim.name().record_address(payment.sender()));
+    assert!(names.iter().any(|name| name.key() == record.key()));
+}
+
+#[test]
 fn a_hint_loads_the_sender_the_recipient_and_the_access_list() {
     for is_block in [false, true] {
         let mut pair = Pair::open(simulated(tight_options()), 0);

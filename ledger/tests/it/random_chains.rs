@@ -13,6 +13,7 @@ use synod_ledger::state::{Entries, Record, RecordKey, StateRead, View};
 use synod_ledger::testing::{account, deploying, genesis, key, running, signed, unsigned};
 use synod_ledger::{Executed, Ledger, MemoryHistory, Options};
 use synod_types::amount::{GWEI, SYN};
+use synod_types::claim::Claim;
 use synod_types::transaction::AccessListItem;
 use synod_types::{
     Address, B256, Block, Bytes, Gas, Genesis, Height, Log, NativeTransaction, Receipt, U256, UnixMillis,
@@ -39,6 +40,7 @@ fn busy_genesis() -> Genesis {
     genesis.fees.target_gas_per_second = 150_000;
     genesis.fees.base_fee_floor = 3;
     genesis.pow.halving_interval = 15;
+    genesis.payment_names = true;
     genesis
 }
 
@@ -77,6 +79,10 @@ fn transaction(
         }
         12 => wanted.max_tip = wanted.max_fee,
         13 => (wanted.max_fee, wanted.max_tip) = (2 * GWEI, 0),
+        14 => {
+            wanted.access_list = random_claim(random);
+            wanted.gas_limit = Gas(25_300);
+        }
         _ => {}
     }
     if usable && from < 10 && wanted.valid_until.is_none_or(|last| last > chain.head().height()) {
@@ -124,7 +130,17 @@ fn contract_transaction(
         let slots = vec![B256::ZERO, B256::with_last_byte(1)];
         wanted.access_list = called.map(|address| AccessListItem { address, slots }).into_iter().collect();
     }
+    if random.next_u64().is_multiple_of(4) {
+        wanted.access_list.extend(random_claim(random));
+    }
     signed(rules, &key(from), wanted)
+}
+
+/// An access list that claims one of so few names that they repeat.
+fn random_claim(random: &mut ChaCha8Rng) -> Vec<AccessListItem> {
+    let mut claim = B256::repeat_byte((random.next_u64() % 3) as u8);
+    random.fill_bytes(&mut claim[16..]);
+    Claim(claim).to_access_list()
 }
 
 fn random_block(random: &mut ChaCha8Rng, chain: &mut Chain, contracts: &[Address]) -> Block {
@@ -236,6 +252,7 @@ fn a2_a4_random_chains_agree_with_the_naive_ledger() {
     let mut included = 0;
     let mut deep_rewinds = 0;
     let mut failed = 0;
+    let mut used_names = 0;
     let mut logs = 0;
     let mut burnt_by_contracts = 0;
     for seed in synod_hostile::seed_range(chains()) {
@@ -245,10 +262,12 @@ fn a2_a4_random_chains_agree_with_the_naive_ledger() {
         included += blocks.iter().map(|block| block.transactions.len()).sum::<usize>();
         let receipts: Vec<_> = blocks.iter().flat_map(|block| &block.receipts).collect();
         failed += receipts.iter().filter(|receipt| !receipt.succeeded).count();
+        used_names += receipts.iter().filter(|receipt| receipt.is_name_used()).count();
         logs += receipts.iter().map(|receipt| receipt.logs.len()).sum::<usize>();
         burnt_by_contracts += blocks.iter().filter(|block| burns_beyond_base_fee(block)).count();
     }
     assert!(failed > 0 && logs > 0 && burnt_by_contracts > 0, "{failed} {logs} {burnt_by_contracts}");
+    assert!(used_names > 0, "some names were repeated");
     assert!(deep_rewinds > 0, "some rewinds went below the window");
     assert!(included > 20 * chains() as usize, "the chains were busy: {included}");
 }

@@ -89,6 +89,11 @@ pub struct Genesis {
     /// proof of work.
     #[serde(default, skip_serializing_if = "Consortium::is_default", serialize_with = "named::consortium")]
     pub consortium: Consortium,
+    /// True if each [payment name](crate::claim) of an account succeeds at most once.
+    ///
+    /// A false value is not serialised, so networks that predate this field keep their genesis hash.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", serialize_with = "named::payment_names")]
+    pub payment_names: bool,
     /// Set if a running node has dropped the initial balances and contracts from this value to save memory.
     /// It holds the genesis hash, the total supply and a way to reload the data. This field is not
     /// serialised.
@@ -369,6 +374,12 @@ impl Genesis {
         Forks::beginning_with(self.fork)
     }
 
+    /// Returns true if the rule `payment_names` applies from the first block. Otherwise a committee may still have
+    /// enabled the rule later.
+    pub fn has_payment_names(&self) -> bool {
+        self.payment_names
+    }
+
     /// Returns the sum of all initial balances, in wei.
     pub fn supply(&self) -> U256 {
         let left_out = self.left_out.as_ref().map_or(U256::ZERO, |left_out| left_out.supply);
@@ -402,6 +413,7 @@ mod tests {
             fork: Default::default(),
             unprotected_transactions: false,
             consortium: Default::default(),
+            payment_names: false,
             left_out: None,
             contracts: Default::default(),
         }
@@ -502,6 +514,18 @@ mod tests {
             all.hash().to_string(),
             "0x5101820292e722c23a27839ac82f29e70795127d5c338ec6a362b4442d0d8c1a"
         );
+    }
+
+    #[test]
+    fn payment_names_change_the_genesis_hash_only_when_they_are_on() {
+        let old = sample().to_json();
+        assert!(!old.contains("payment_names"), "older nodes read it");
+        assert!(!Genesis::from_json(&old).expect("valid").has_payment_names());
+
+        let new = Genesis { payment_names: true, ..sample() };
+        assert_ne!(new.hash(), sample().hash());
+        assert_ne!(new.hash(), Genesis { unprotected_transactions: true, ..sample() }.hash());
+        assert_eq!(Genesis::from_json(&new.to_json()), Ok(new));
     }
 
     #[test]

@@ -9,6 +9,7 @@
 //! - [`address`], [`amount`]: parsing and formatting of addresses and amounts.
 //! - [`keys`]: ed25519 keys and signing.
 //! - [`transaction`], [`receipt`], [`genesis`]: the ledger's data.
+//! - [`claim`]: the payment names that the ledger lets succeed once.
 //! - [`ethereum`]: Ethereum transactions and secp256k1 keys.
 //! - [`fork`]: the EVM forks and their schedule.
 //! - [`rules`]: the chain rules and permissions that a committee can amend.
@@ -34,6 +35,7 @@ pub mod address;
 pub mod amount;
 #[doc(hidden)]
 pub mod block;
+pub mod claim;
 pub mod codec;
 #[doc(hidden)]
 pub mod committee;

@@ -7,6 +7,7 @@
 use alloy_primitives::{Address, B256, Bloom, BloomInput, Bytes};
 use serde::{Deserialize, Serialize};
 
+use crate::claim::NAME_USED_REASON;
 use crate::codec::fixed;
 use crate::number::Gas;
 use crate::transaction::TransactionId;
@@ -42,6 +43,24 @@ pub struct Receipt {
     pub output: Bytes,
     /// The events that the transaction emitted. A failed transaction has no events.
     pub logs: Vec<Log>,
+}
+
+impl Receipt {
+    /// Returns true if the transaction failed because its [payment name](crate::claim) had succeeded before.
+    ///
+    /// Under the rule `payment_names`, no contract can cause this result. Without the rule, a contract can imitate it.
+    pub fn is_name_used(&self) -> bool {
+        !self.succeeded && self.output == revert_data(NAME_USED_REASON)
+    }
+}
+
+/// Encodes the ledger's own reason for a failure as a Solidity `Error(string)` revert, which all tools can show.
+#[doc(hidden)]
+pub fn revert_data(reason: &str) -> Bytes {
+    const ERROR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
+    let word = |number: usize| B256::left_padding_from(&number.to_be_bytes()).0;
+    let padding = vec![0; reason.len().next_multiple_of(32) - reason.len()];
+    [&ERROR[..], &word(32), &word(reason.len()), reason.as_bytes(), &padding].concat().into()
 }
 
 /// Returns the bloom filter of the addresses and topics in the receipts' logs.

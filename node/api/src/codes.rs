@@ -111,6 +111,7 @@ codes! {
         EXPIRED = "expired", "the transaction expired before a block included it";
         WOULD_FAIL = "would_fail", "the transaction fails in a simulation, so nothing was sent";
         TRANSACTION_FAILED = "transaction_failed", "the transaction is in a block, but failed or moved no tokens";
+        NAME_USED = "name_used", "the account has already paid under the transaction's payment name";
         STILL_PENDING = "still_pending", "the payment is still pending, and may be made later";
         PAYMENT_IN_PROGRESS = "payment_in_progress", "another command is making the same payment";
         EQUAL_PAYMENT = "equal_payment", "the payment may repeat an earlier one, so nothing was sent";

@@ -167,7 +167,6 @@ impl BenchWiring<'_> {
         );
         CommitteeReader {
             capabilities: CapabilityReporter::new(
-                self.genesis,
                 shared_epoch.clone(),
                 self.network.clone(),
                 RpcConfig::default(),

@@ -7,8 +7,8 @@ use std::path::Path;
 use synod_ledger::execution::lists::{self, Register};
 use synod_ledger::state::{Record, RecordKey, StateRead, View};
 use synod_types::committee::COMMITTEE_ADDRESS;
-use synod_types::genesis::{Contract, Fees, Ordering};
-use synod_types::rules::{Consortium, Settings};
+use synod_types::genesis::{Contract, Ordering};
+use synod_types::rules::Consortium;
 use synod_types::{Address, BlockHash, Genesis, Height, U256};
 
 use super::balances::{BalancesError, DecidedChain, with_decided_chain};
@@ -34,41 +34,28 @@ pub fn certified_state(folder: &Path) -> Result<CertifiedState, BalancesError> {
         let reader = chain.reader();
         let head = chain.reader().head();
         let (alloc, contracts) = accounts(&head.view).ok_or(BalancesError::Unproven(head.height()))?;
-        let Settings { limits, free, fees, fork, ethereum_transactions, closed, senders, deployers } =
-            reader.rules_after(&head).settings();
         let nodes = Register::of(&head.view).nodes.into_iter().map(|(name, (id, _))| (name, id)).collect();
         let accounts =
             lists::accounts(&head.view).map(|(address, listing)| (address, listing.role)).collect();
         let ordering = reader.record_after(&head).and_then(|record| Ordering::from_name(&record.ordering));
-        let state = Genesis {
+        let mut state = Genesis {
             time: head.time(),
             ordering: ordering.unwrap_or(genesis.ordering),
             members: Vec::new(),
             alloc,
             contracts,
-            fees: Fees { initial_base_fee: fees.base_fee_floor, ..fees },
-            limits,
-            fork,
-            ethereum_transactions,
-            unprotected_transactions: genesis.unprotected_transactions && ethereum_transactions,
-            consortium: Consortium {
-                closed,
-                free,
-                senders,
-                deployers,
-                nodes,
-                accounts,
-                ..genesis.consortium
-            },
+            consortium: Consortium { nodes, accounts, ..genesis.consortium },
             left_out: None,
             ..genesis
         };
+        reader.rules_after(&head).settings().write_to(&mut state);
+        state.unprotected_transactions &= state.ethereum_transactions;
         Ok(CertifiedState { height: head.height(), block_hash: head.hash, uncertified, state })
     })
 }
 
-/// Returns all non-zero balances, and all accounts that have code, storage or a nonce. Returns `None` if an
-/// account's code is missing.
+/// Returns all non-zero balances, and all accounts that have code, storage or a nonce, including the records of
+/// payment names. Returns `None` if an account's code is missing.
 fn accounts(view: &View) -> Option<(BTreeMap<Address, U256>, BTreeMap<Address, Contract>)> {
     let entries = view.entries();
     let mut balances = BTreeMap::new();

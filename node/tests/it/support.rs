@@ -71,6 +71,7 @@ pub(crate) fn genesis(bits: u32) -> Genesis {
         fork: Default::default(),
         unprotected_transactions: false,
         consortium: Default::default(),
+        payment_names: true,
         left_out: None,
         contracts: Default::default(),
     }

@@ -7,7 +7,7 @@
 
 mod left_out;
 
-use alloy_primitives::{U256, U512};
+use alloy_primitives::{Address, U256, U512};
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::transaction::Body;
 use synod_types::{Gas, Height, VerifiedTransaction};
@@ -98,7 +98,11 @@ pub fn highest_cost(body: &Body<'_>, is_free: bool) -> U512 {
 /// The ledger handles such transactions outside the VM. A transaction with EIP-7702 authorizations needs the
 /// VM, so it is never treated as a committee change.
 pub fn is_change(body: &Body<'_>) -> bool {
-    body.to == Some(COMMITTEE_ADDRESS) && body.authorizations.is_empty()
+    is_change_target(body.to, !body.authorizations.is_empty())
+}
+
+pub(crate) fn is_change_target(to: Option<Address>, has_authorizations: bool) -> bool {
+    to == Some(COMMITTEE_ADDRESS) && !has_authorizations
 }
 
 /// Returns true if the sender's `code` makes it a contract, which may not send transactions (EIP-3607).

@@ -108,7 +108,8 @@ impl Journal<'_> {
         self.set_nonce(id, nonce);
     }
 
-    fn set_nonce(&mut self, id: AccountId, nonce: u64) {
+    /// Sets an account's nonce, and marks the account as touched.
+    pub(crate) fn set_nonce(&mut self, id: AccountId, nonce: u64) {
         self.touch(id);
         let before = std::mem::replace(&mut self.entry_mut(id).current.nonce, nonce);
         self.tables.undo.push(Undo::Nonce(id, before));

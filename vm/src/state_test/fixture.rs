@@ -209,8 +209,7 @@ impl Test {
             blob_base_fee: rules.blob_base_fee(env.current_excess_blob_gas.map_or(0, number)),
             fork,
             transaction_gas_cap: rules.ethereum_gas_cap,
-            free: false,
-            code_bytes: None,
+            ..Block::default()
         }
     }
 

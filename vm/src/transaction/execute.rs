@@ -2,14 +2,15 @@
 //! builds the state diff.
 
 use super::validate::{Rules, validate};
-use super::{Block, Burnt, Execution, Refusal, Transaction, Vm, intrinsic_gas};
+use super::{Block, Burnt, Execution, Refusal, Transaction, Vm, intrinsic_gas, names};
 use crate::fork::Fork;
 use crate::frame::{Environment, Input, Source};
+use crate::halt::Halt;
 use crate::host::Host;
 use crate::interpreter::{CallRequest, CreateRequest, create_address};
 use crate::journal::{AccountId, Journal};
 use crate::machine::{End, Machine, Status};
-use crate::tracer::{CallKind, Erased, NoTracer, Tracer};
+use crate::tracer::{CallEnd, CallKind, CallStart, Erased, NoTracer, Tracer};
 use alloy_primitives::{Address, Bytes, U256};
 use std::collections::BTreeSet;
 use synod_types::ethereum::Authorization;
@@ -122,8 +123,10 @@ impl Vm {
             data: &transaction.data,
             blob_hashes: transaction.blobs.as_ref().map_or(&[], |blobs| &blobs.hashes),
         };
+        // Loading the record does not warm it, so the name changes no gas cost.
+        let name_record = names::record_address(transaction, block).map(|address| journal.load(&address));
         let machine = Machine { buffers: &mut self.buffers, journal, environment, tracer };
-        let execution = Run { machine, transaction, sender, price, reports_accesses }.execute();
+        let execution = Run { machine, transaction, sender, name_record, price, reports_accesses }.execute();
         self.buffers.reset();
         if T::STOPS && self.was_stopped() {
             tracer.stop(usize::MAX);
@@ -147,6 +150,8 @@ struct Run<'r, 'm, 'h, T> {
     machine: Machine<'m, 'h, T>,
     transaction: &'r Transaction,
     sender: AccountId,
+    /// The record of the payment name that the transaction claims, if the block enforces the claim.
+    name_record: Option<AccountId>,
     /// The effective gas price, in wei per gas.
     price: U256,
     reports_accesses: bool,
@@ -157,12 +162,58 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         self.buy_gas();
         self.warm_initial_accesses();
         let gas = self.transaction.gas_limit - intrinsic_gas(self.transaction);
-        let (end, created) = match self.transaction.to {
-            Some(to) => (self.call(to, gas), None),
-            None => self.create(gas),
+        let (end, created) = match self.name_record {
+            Some(record) => self.run_once(record, gas),
+            None => self.run(gas),
         };
         let output = self.output(end, created);
         self.refund_and_pay_fees(end, output, created)
+    }
+
+    /// Runs the transaction's call or creation. Returns the result, and the address of a new contract.
+    fn run(&mut self, gas: u64) -> (End, Option<Address>) {
+        match self.transaction.to {
+            Some(to) => (self.call(to, gas), None),
+            None => self.create(gas),
+        }
+    }
+
+    /// Runs a named transaction unless its name has succeeded before, and notes a success in the name's `record`.
+    fn run_once(&mut self, record: AccountId, gas: u64) -> (End, Option<Address>) {
+        // Only the nonce counts. If the balance did, a third party could block a payment by funding its record.
+        if self.machine.journal.account(record).nonce != 0 {
+            return (self.fail_with_used_name(gas), None);
+        }
+
+        // In a block, the sender's nonce is the transaction's nonce. A simulation may give none.
+        let nonce = self.machine.journal.account(self.sender).nonce;
+        let (end, created) = self.run(gas);
+        if end.status == Status::Success {
+            self.machine.journal.set_nonce(record, nonce.saturating_add(1));
+        }
+        (end, created)
+    }
+
+    /// Uses the sender's nonce, and runs nothing, not even authorizations. A tracer sees one frame that fails at once.
+    fn fail_with_used_name(&mut self, gas: u64) -> End {
+        let Transaction { sender, to, value, .. } = *self.transaction;
+        let nonce = self.machine.journal.account(self.sender).nonce;
+        self.machine.journal.set_nonce(self.sender, nonce.saturating_add(1));
+
+        let status = Status::Halt(Halt::NameUsed);
+        let address = to.unwrap_or_else(|| create_address(&sender, nonce));
+        self.machine.tracer.enter(&CallStart {
+            kind: if to.is_some() { CallKind::Call } else { CallKind::Create },
+            depth: 0,
+            caller: sender,
+            address,
+            code_address: address,
+            value,
+            gas,
+            input: &self.transaction.data,
+        });
+        self.machine.tracer.leave(&CallEnd { status, gas_left: gas, output: &[] });
+        End { status, gas_left: gas }
     }
 
     /// Charges the sender for all gas and blobs before anything runs.
@@ -264,7 +315,9 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         journal.credit(coinbase, tip);
 
         if !T::DISABLED && self.reports_accesses {
-            let warm = implicitly_warm_accounts(&mut journal, self.transaction, block);
+            let mut warm = implicitly_warm_accounts(&mut journal, self.transaction, block);
+            // Reading the record costs no gas, so an access list gains nothing from listing it.
+            warm.extend(self.name_record.map(|record| journal.address(record)));
             tracer.accessed(journal.accessed(&warm));
         }
         let finished = journal.finish();

@@ -4,6 +4,7 @@
 mod blob;
 mod execute;
 mod intrinsic;
+mod names;
 mod refusal;
 mod simulate;
 mod validate;
@@ -87,6 +88,10 @@ pub struct Block {
     pub free: bool,
     /// The chain rule `code_bytes`: the maximum size of deployed code. `None` means the fork's limit.
     pub code_bytes: Option<u32>,
+    /// The chain rule `payment_names`: true if each [name](synod_types::claim) of an account succeeds at most once.
+    pub payment_names: bool,
+    /// True if the chain is run by a committee, and false under proof of work.
+    pub has_committee: bool,
 }
 
 impl Block {

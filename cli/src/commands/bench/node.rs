@@ -311,6 +311,7 @@ fn genesis(pow: ProofOfWork) -> Genesis {
         fork: Default::default(),
         unprotected_transactions: false,
         consortium: Default::default(),
+        payment_names: true,
         left_out: None,
         contracts: Default::default(),
     }

@@ -16,6 +16,7 @@ mod committee;
 mod data_directories;
 mod final_blocks;
 mod mined;
+mod rules;
 mod survey;
 
 use std::collections::BTreeMap;
@@ -96,6 +97,7 @@ impl Doctor {
         let final_blocks = final_blocks::compare(&responding, &rejecting);
         warnings.extend(catalogue::warnings(context, &answering, &witnesses));
         warnings.extend(cache::warnings(&witnesses));
+        warnings.extend(rules::warnings(&answering));
         let now = now_seconds();
         let mut network_concerns = of_network(&witnesses, &names, now);
         let is_down = |name: &str| {

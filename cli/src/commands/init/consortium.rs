@@ -1,20 +1,25 @@
-//! Sets the initial values of the rules that a committee can amend later: allowlists, fees and block limits.
+//! Sets the rules of a new network that need a committee: allowlists, free transactions and minting.
 
 use clap::Args;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
-use synod_types::rules::{Consortium, NodeId, Role, Setting, Settings, Who};
+use synod_types::rules::{Consortium, NodeId, Role, Who};
 use synod_types::{ForkName, Genesis};
 
 use crate::context::Context;
 use crate::output::count;
-use crate::rules::{parse_node_name, parse_peer, parse_setting_value};
+use crate::rules::{parse_node_name, parse_peer};
 use crate::settings::resolve_recipient;
 
-/// The `synod init` flags for allowlists, fees and block limits.
+/// The group and the help heading of all flags that set a rule.
+pub(super) const RULES_GROUP: &str = "rules";
+pub(super) const RULES_HEADING: &str =
+    "Rules of a new network (change them later with `synod validator set`)";
+
+/// The `synod init` flags for allowlists, free transactions and minting.
 #[derive(Debug, Default, PartialEq, Args)]
-#[command(next_help_heading = "Rules of a new network (change them later with `synod validator set`)")]
-#[group(id = "rules", multiple = true)]
+#[command(next_help_heading = RULES_HEADING)]
+#[group(id = RULES_GROUP, multiple = true)]
 pub(super) struct RuleOptions {
     /// Allow only members and allowlisted nodes to connect
     #[arg(long)]
@@ -35,27 +40,6 @@ pub(super) struct RuleOptions {
     /// Allow a quorum to issue new coins with `synod validator mint`; this cannot be changed later
     #[arg(long)]
     mintable: bool,
-    /// Minimum base fee per unit of gas [default: 1gwei]
-    #[arg(long, value_name = "FEE", value_parser = |text: &str| parse_setting_value("base_fee_floor", text))]
-    base_fee_floor: Option<Setting>,
-    /// Gas per second above which the base fee rises [default: 50000000]
-    #[arg(long, value_name = "GAS", value_parser = |text: &str| parse_setting_value("target_gas_per_second", text))]
-    target_gas_per_second: Option<Setting>,
-    /// Interval between base fee adjustments, in milliseconds [default: 2000]
-    #[arg(long, value_name = "MS", value_parser = |text: &str| parse_setting_value("fee_period_ms", text))]
-    fee_period_ms: Option<Setting>,
-    /// Gas limit of a block [default: 100000000]
-    #[arg(long, value_name = "GAS", value_parser = |text: &str| parse_setting_value("block_gas", text))]
-    block_gas: Option<Setting>,
-    /// Maximum size of a block [default: 4MiB]
-    #[arg(long, value_name = "SIZE", value_parser = |text: &str| parse_setting_value("block_bytes", text))]
-    block_bytes: Option<Setting>,
-    /// Maximum number of transactions in a block [default: 10000]
-    #[arg(long, value_name = "COUNT", value_parser = |text: &str| parse_setting_value("block_transactions", text))]
-    block_transactions: Option<Setting>,
-    /// Reject Ethereum transactions, and accept only native ones
-    #[arg(long, conflicts_with = "unprotected_transactions")]
-    no_ethereum_transactions: bool,
 }
 
 fn parse_listed_node(text: &str) -> Result<(String, NodeId), String> {
@@ -64,21 +48,13 @@ fn parse_listed_node(text: &str) -> Result<(String, NodeId), String> {
 }
 
 impl RuleOptions {
-    /// Applies the flags for allowlists, fees and block limits to a new genesis. The genesis must already
+    /// Applies the flags to a new genesis. The genesis must already
     /// specify its consensus protocol and EVM fork.
     ///
     /// # Errors
     /// Fails if an account is unknown, or if the consensus protocol or the fork does not support a requested
     /// rule.
     pub(super) fn apply(&self, context: &Context, genesis: &mut Genesis) -> Outcome<()> {
-        let mut settings = Settings::of(genesis);
-        let fees = [self.base_fee_floor, self.target_gas_per_second, self.fee_period_ms];
-        let limits = [self.block_gas, self.block_bytes, self.block_transactions];
-        fees.into_iter().chain(limits).flatten().for_each(|setting| settings.set(setting));
-        genesis.fees = settings.fees;
-        genesis.limits = settings.limits;
-        genesis.fees.initial_base_fee = genesis.fees.base_fee_floor;
-        genesis.ethereum_transactions = !self.no_ethereum_transactions;
         genesis.consortium = self.consortium(context)?;
         if genesis.consortium.is_default() {
             return Ok(());

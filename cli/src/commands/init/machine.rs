@@ -3,36 +3,27 @@
 //!
 //! A network on the Cancun fork uses none of the other rules, so that nodes of earlier releases can join it.
 
-use std::collections::BTreeMap;
-
 use clap::Args;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::genesis::{CREATE2_DEPLOYER, Contract};
-use synod_types::rules::{Setting, Settings};
-use synod_types::{Address, ForkName, Genesis};
+use synod_types::{ForkName, Genesis};
 
 use crate::choice::fork_parser;
-use crate::rules::parse_setting_value;
 
 /// The `synod init` flags that configure the EVM.
 #[derive(Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "Contracts on a new network")]
 #[group(id = "machine", multiple = true)]
 pub(super) struct MachineOptions {
-    /// EVM fork; releases before 0.3.0 can join only a cancun network [default: osaka]
+    /// EVM fork; releases before 0.3.0 can join only a cancun network, which implies --no-payment-names
+    /// [default: osaka]
     #[arg(long, value_parser = fork_parser())]
     fork: Option<ForkName>,
-    /// Maximum gas limit of a transaction; Ethereum uses 16777216 [default: the block gas limit]
-    #[arg(long, value_name = "GAS", value_parser = |text: &str| parse_setting_value("transaction_gas", text))]
-    transaction_gas: Option<Setting>,
-    /// The maximum size of a contract's code, up to 64KiB [default: 24KiB]
-    #[arg(long, value_name = "SIZE", value_parser = |text: &str| parse_setting_value("code_bytes", text))]
-    code_bytes: Option<Setting>,
     /// Accept transactions without a chain id, as needed to deploy Multicall3
     ///
     /// Anyone can then replay such transactions from other chains on this network.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "ethereum_transactions")]
     unprotected_transactions: bool,
 }
 
@@ -45,14 +36,10 @@ impl MachineOptions {
     pub(super) fn apply(&self, genesis: &mut Genesis) -> Outcome<()> {
         genesis.fork = self.fork.unwrap_or(ForkName::NEWEST);
         if genesis.fork == ForkName::Cancun {
-            return self.reject_post_cancun_options(&genesis.contracts);
+            genesis.payment_names = false;
+            return self.reject_post_cancun_options(genesis);
         }
         genesis.contracts.entry(CREATE2_DEPLOYER).or_insert_with(Contract::create2_deployer);
-        let mut settings = Settings::of(genesis);
-        for setting in [self.transaction_gas, self.code_bytes].into_iter().flatten() {
-            settings.set(setting);
-        }
-        genesis.limits = settings.limits;
         genesis.unprotected_transactions = self.unprotected_transactions;
         Ok(())
     }
@@ -65,12 +52,12 @@ impl MachineOptions {
         self.unprotected_transactions.then(|| risk.to_owned())
     }
 
-    fn reject_post_cancun_options(&self, contracts: &BTreeMap<Address, Contract>) -> Outcome<()> {
+    fn reject_post_cancun_options(&self, genesis: &Genesis) -> Outcome<()> {
         let rules = [
-            ("--transaction-gas", self.transaction_gas.is_some()),
-            ("--code-bytes", self.code_bytes.is_some()),
+            ("--transaction-gas", genesis.limits.transaction_gas.is_some()),
+            ("--code-bytes", genesis.limits.code_bytes.is_some()),
             ("--unprotected-transactions", self.unprotected_transactions),
-            ("code, storage or a nonce in --alloc-file", !contracts.is_empty()),
+            ("code, storage or a nonce in --alloc-file", !genesis.contracts.is_empty()),
         ];
         let Some((rule, _)) = rules.into_iter().find(|(_, given)| *given) else { return Ok(()) };
         let message = format!(

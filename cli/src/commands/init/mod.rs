@@ -9,7 +9,7 @@
 //!
 //! - [`committee`] selects the ordering and the first members.
 //! - [`network`] builds the genesis.
-//! - [`machine`] sets the EVM rules, and [`consortium`] sets the remaining rules.
+//! - [`rule_flags`] sets the rules that have a plain flag, [`machine`] the EVM's fork, and [`consortium`] the permissions.
 //!
 //! [`crate::setup`] collects the initial balances, and writes the data directories.
 
@@ -17,6 +17,7 @@ mod committee;
 mod consortium;
 mod machine;
 mod network;
+mod rule_flags;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,6 +39,7 @@ use self::committee::CommitteeOptions;
 use self::consortium::RuleOptions;
 use self::machine::MachineOptions;
 use self::network::NetworkOptions;
+use self::rule_flags::RuleFlags;
 use crate::client::local_node::{self, LocalNode};
 use crate::context::Context;
 use crate::output::{count, escape_line, shell_quote};
@@ -90,6 +92,8 @@ pub(crate) struct Init {
     machine: MachineOptions,
     #[command(flatten)]
     rules: RuleOptions,
+    #[command(flatten)]
+    rule_flags: RuleFlags,
     #[command(flatten)]
     settings: SettingsOptions,
     #[command(flatten)]
@@ -184,6 +188,7 @@ impl Init {
                 if let Some(state) = state {
                     warnings = state.merge_into_genesis(&mut genesis)?;
                 } else {
+                    self.rule_flags.apply(&mut genesis);
                     self.machine.apply(&mut genesis)?;
                     self.rules.apply(context, &mut genesis)?;
                 }
@@ -274,7 +279,10 @@ impl Init {
             .take()
             .or_else(|| self.network.alloc_file.take_if(|path| StateFile::is_state_file(path)));
         let Some(path) = path else { return Ok(None) };
-        if self.machine != MachineOptions::default() || self.rules != RuleOptions::default() {
+        if self.machine != MachineOptions::default()
+            || self.rules != RuleOptions::default()
+            || self.rule_flags != RuleFlags::default()
+        {
             let message =
                 format!("{} contains its own rules and allowlists, so flags cannot set them", path.display());
             return Err(Failure::usage(codes::RULES_OF_STATE, message).hint(

@@ -134,6 +134,7 @@ impl NetworkOptions {
             fork: ForkName::default(),
             unprotected_transactions: false,
             consortium: Default::default(),
+            payment_names: true,
             left_out: None,
         };
         Ok((genesis, measured))

@@ -58,12 +58,15 @@ pub(super) struct Flags {
     /// The contents of `alloc_file`, once [`Self::read_alloc_file`] has run.
     #[arg(skip)]
     imported: Option<ImportedAccounts>,
-    /// EVM hard fork to run [default: osaka]
+    /// EVM hard fork to run; cancun implies --no-payment-names [default: osaka]
     #[arg(long, value_parser = fork_parser())]
     pub(super) fork: Option<ForkName>,
     /// The maximum size of a contract's code, up to 64KiB [default: 24KiB]
     #[arg(long, value_name = "SIZE", value_parser = parse_code_bytes)]
     pub(super) code_bytes: Option<u32>,
+    /// Do not enforce payment names, as on a network of a release before 0.10.0
+    #[arg(long)]
+    no_payment_names: bool,
     /// Under a committee: let only members and listed nodes connect
     #[arg(long)]
     pub(super) closed: bool,
@@ -154,6 +157,7 @@ impl Flags {
             chain_id: None,
             fork: None,
             code_bytes: None,
+            no_payment_names: false,
             native_as_type_2: false,
             consortium: Consortium::default(),
         })
@@ -199,6 +203,7 @@ impl Flags {
             chain_id: self.chain_id.or(self.test_controls.then_some(HARDHAT_CHAIN_ID)).or(old.chain_id),
             fork: self.fork.or(old.fork).or(Some(ForkName::NEWEST)),
             code_bytes: self.code_bytes.or(old.code_bytes),
+            no_payment_names: old.no_payment_names || self.no_payment_names,
             native_as_type_2: old.native_as_type_2 || self.native_as_type_2,
             consortium: Consortium {
                 closed: old.consortium.closed || self.closed,
@@ -325,6 +330,7 @@ impl Flags {
             value("--code-bytes", self.code_bytes, Some(has.code_bytes.unwrap_or(DEFAULT_CODE_BYTES))),
             value("--seed", self.seed, has.seed),
             self.differing_alloc_file(&has.imported).map(|flag| (flag, String::new())),
+            switch("--no-payment-names", self.no_payment_names, has.no_payment_names),
             switch("--closed", self.closed, has.consortium.closed),
             switch("--free", self.free, has.consortium.free),
             switch("--mintable", self.mintable, has.consortium.mintable),

@@ -13,7 +13,7 @@ use crate::committee::options::ChangeOptions;
 use crate::context::Context;
 use crate::paying::intent::Reference;
 use crate::recipient::RecipientFlag;
-use crate::rules::{RULES, parse_node_name, parse_peer, parse_setting};
+use crate::rules::{parse_node_name, parse_peer, parse_setting, rules_help};
 
 /// Change the chain's rules, starting with the next epoch
 ///
@@ -21,7 +21,8 @@ use crate::rules::{RULES, parse_node_name, parse_peer, parse_setting};
 /// the new rules. A node on an older release stops just before the change.
 #[derive(Debug, Args)]
 #[command(after_help = format!(
-    "Rules:\n  {RULES}\n\nExamples:\n  synod validator set closed=true\n  synod validator set block_gas=30000000 base_fee_floor=2gwei\n  synod validator set fork=osaka --out change.json --member /srv/synod"
+    "Rules:\n{}\n\nExamples:\n  synod validator set closed=true\n  synod validator set block_gas=30000000 base_fee_floor=2gwei\n  synod validator set fork=osaka --out change.json --member /srv/synod",
+    rules_help()
 ))]
 pub(crate) struct Set {
     /// Rules to change, with their new values

@@ -26,12 +26,13 @@ use crate::setup::state::StateFile;
 /// Pass the data directory of the stopped member or follower with the highest final block. The state is
 /// verified from the genesis.
 ///
-/// The new network inherits the balances, nonces, contracts with their storage, rules and allowlists. It has
-/// a different chain id, so no old transaction can be replayed, and its block heights restart at 0. With
+/// The new network inherits the balances, nonces, used payment names, contracts with their storage, rules and
+/// allowlists, and always has the rule payment_names. It has a different chain id, so no old transaction can be replayed, and its block heights restart at 0. With
 /// `synod init --state`, --alloc adds money, and --ordering changes the consensus protocol.
 ///
 /// Nodes that stopped at the same block print the same checksum. The file is limited to 256 MiB, which is
-/// about 1.2 million accounts that have sent a transaction, or 1.7 million storage slots.
+/// about 1.2 million accounts that have sent a transaction, 1.7 million storage slots, or 2 million payment names
+/// of 132 bytes each. `synod doctor` warns at about half of the limit.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod validator state /srv/synod --out state.json\n  synod init acme2 --state state.json --node paris=203.0.113.5:30300 …"

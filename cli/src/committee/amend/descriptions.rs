@@ -52,6 +52,7 @@ fn describe_setting(setting: Setting, rules: &RulesView) -> String {
         Setting::Free(false) => "charge fees",
         Setting::EthereumTransactions(true) => "accept Ethereum transactions",
         Setting::EthereumTransactions(false) => "reject Ethereum transactions",
+        Setting::PaymentNames(true) => "let each payment name succeed only once, for good",
         _ => {
             let present = rules.settings.all().into_iter().find(|present| present.key() == setting.key());
             return format!(

@@ -5,4 +5,5 @@ mod code_size;
 mod consortium;
 mod epochs;
 mod mistakes;
+mod payment_names;
 mod switch;

@@ -2,7 +2,7 @@
 //! rehashes everything for each block.
 //!
 //! It shares only the types of `synod-types` with the real ledger. Its rules follow the documentation of
-//! `execution`, `execution::contract`, `execution::fees`, `execution::rewards` and `trie`. Transactions that
+//! `execution`, `execution::contract`, `execution::fees`, `execution::rewards`, `trie` and `claim`. Transactions that
 //! run code are executed by revm ([`contracts`]).
 #![allow(dead_code, reason = "each test uses a part of it")]
 
@@ -127,21 +127,57 @@ impl Oracle {
         if !good {
             return None;
         }
+
+        let record = self.name_record(sender, transaction);
+        if record.and_then(|record| self.accounts.get(&record)).is_some_and(|record| record.nonce != 0) {
+            let charged = self.transfer(transaction, sender, 0, gas, tips_to);
+            let reason = b"name_used: the sender has already paid under this payment name";
+            let word = |number: usize| U256::from(number).to_be_bytes::<32>();
+            let output =
+                [&keccak256("Error(string)")[..4], &word(32), &word(reason.len()), reason, &[0; 2]].concat();
+            return Some(Done { succeeded: false, output, ..charged });
+        }
+
         let precompiled = |to: &Address| to[..19] == [0; 19] && (1..=10).contains(&to[19]);
         let has_code = |to: &Address| self.accounts.get(to).is_some_and(|entry| !entry.code.is_empty());
-        let to = match transaction.to {
-            Some(to) if !precompiled(&to) && !has_code(&to) => to,
-            _ => return Some(self.run_code(transaction, block)),
+        let done = match transaction.to {
+            Some(to) if !precompiled(&to) && !has_code(&to) => {
+                self.transfer(transaction, to, value, gas, tips_to)
+            }
+            _ => self.run_code(transaction, block),
         };
+        if let Some(record) = record.filter(|_| done.succeeded) {
+            self.accounts.entry(record).or_default().nonce = nonce + 1;
+        }
+        Some(done)
+    }
+
+    /// The account that records the transaction's payment name, if it has one and the rule is on.
+    fn name_record(&self, sender: Address, transaction: &NativeTransaction) -> Option<Address> {
+        let reserved = Address::left_padding_from(b"Synod\x00\x02");
+        let entries = transaction.access_list.iter().filter(|item| item.address == reserved);
+        let claim = entries.flat_map(|item| &item.slots).next().filter(|_| self.genesis.payment_names)?;
+        Some(Address::from_slice(&hash(&[b"synod/payment-name/v1", sender.as_slice(), &claim[..16]])[12..]))
+    }
+
+    /// Uses the transaction's nonce, charges `gas`, and moves `value` to `to`.
+    fn transfer(
+        &mut self,
+        transaction: &NativeTransaction,
+        to: Address,
+        value: u128,
+        gas: u64,
+        tips_to: Address,
+    ) -> Done {
         let tip = std::cmp::min(transaction.max_tip, transaction.max_fee - self.base_fee);
         let paid = u128::from(gas) * (self.base_fee + tip);
-        let payer = self.accounts.entry(sender).or_default();
-        payer.nonce = nonce + 1;
-        payer.balance = balance - paid - value;
+        let payer = self.accounts.entry(address_of(&transaction.sender)).or_default();
+        payer.nonce += 1;
+        payer.balance -= paid + value;
         self.accounts.entry(to).or_default().balance += value;
         self.accounts.entry(tips_to).or_default().balance += u128::from(gas) * tip;
         self.burnt += u128::from(gas) * self.base_fee;
-        Some(Done { succeeded: true, gas, output: Vec::new(), logs: Vec::new() })
+        Done { succeeded: true, gas, output: Vec::new(), logs: Vec::new() }
     }
 
     fn update_base_fee(&mut self, time: u64) {

@@ -16,7 +16,7 @@ pub(super) mod named {
         )*};
     }
 
-    named!(fork unprotected_transactions contracts transaction_gas code_bytes consortium forgive_pauses);
+    named!(fork unprotected_transactions contracts transaction_gas code_bytes consortium forgive_pauses payment_names);
 }
 
 /// A serde adapter that writes a `u128` as a decimal string in JSON.

@@ -7,7 +7,7 @@ use std::fmt;
 
 use alloy_primitives::{Address, U256};
 
-use super::{NodeId, Role, Setting, Settings, is_node_name};
+use super::{NodeId, RULES, Role, Setting, Unit, is_node_name};
 use crate::address::format_address;
 
 /// The separator that precedes each amendment in the text of a committee change.
@@ -57,13 +57,11 @@ impl Amendment {
         }
     }
 
-    /// Returns the names of all rule amendments that this release supports. `settings` is used only to list
-    /// the rule names, so its values do not affect the result.
-    pub fn known_names(settings: &Settings) -> Vec<String> {
-        let forks = crate::ForkName::ALL.map(Setting::Fork);
-        let plain = settings.all().into_iter().filter(|setting| !matches!(setting, Setting::Fork(_)));
-        let settings = plain.chain(forks).map(|setting| Self::Set(setting).name());
-        settings.chain(Self::OTHER_KEYS.map(str::to_owned)).collect()
+    /// Returns the names of all rule amendments that this release supports.
+    pub fn known_names() -> Vec<String> {
+        let plain = RULES.iter().filter(|rule| rule.unit != Unit::Fork).map(|rule| rule.key.to_owned());
+        let forks = crate::ForkName::ALL.map(|fork| Self::Set(Setting::Fork(fork)).name());
+        plain.chain(forks).chain(Self::OTHER_KEYS.map(str::to_owned)).collect()
     }
 
     /// Returns the new rule value if this is a `Set` amendment.

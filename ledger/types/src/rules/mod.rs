@@ -14,6 +14,7 @@
 
 mod amendment;
 mod consortium;
+mod declaration;
 mod node_id;
 mod settings;
 #[cfg(test)]
@@ -25,6 +26,8 @@ pub use amendment::{Amendment, Terms};
 pub use consortium::{Consortium, Role, Who};
 #[doc(hidden)]
 pub use consortium::{NODES_LIMIT, is_node_name};
+#[doc(hidden)]
+pub use declaration::{Flag, Rule, Unit};
 pub use node_id::{NodeId, NodeIdError};
 #[doc(hidden)]
-pub use settings::{RuleError, Setting, Settings};
+pub use settings::{RULES, RuleError, Setting, Settings};

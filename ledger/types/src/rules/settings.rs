@@ -1,4 +1,5 @@
-//! Defines the single-valued chain rules, and the ranges within which an amendment may set them.
+//! Declares the single-valued chain rules, and the ranges within which an amendment may set them. A rule's text, flag,
+//! help and row in the manual all derive from its declaration.
 //!
 //! These ranges decide whether a committee change is valid, so they are part of consensus. They are narrower
 //! than the ranges for a genesis, and guarantee that the largest committee change still fits into a block.
@@ -12,6 +13,7 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 
 use super::Who;
+use super::declaration::{Flag, Rule, Unit, Value, chain_rules};
 use crate::fork::ForkName;
 use crate::genesis::{DEFAULT_CODE_BYTES, Fees, Genesis, Limits, MAX_CODE_BYTES};
 use crate::number::Gas;
@@ -20,47 +22,140 @@ use crate::number::Gas;
 /// still fits the largest committee change transaction, so the setting can be undone. The maximum keeps a
 /// block's execution within minutes.
 const GAS: RangeInclusive<u64> = 1_000_000..=1_000_000_000;
-/// The allowed range of the block size limit, in bytes. The minimum fits the largest transaction.
-const BYTES: RangeInclusive<u64> = 256 * 1024..=4 * 1024 * 1024;
-const TRANSACTIONS: RangeInclusive<u64> = 1..=10_000;
-/// The range within which a committee may set the minimum base fee, in wei per gas. Even at the maximum of
-/// 10,000 gwei, the transaction that lowers the fee again costs less than 10 SYN.
-const FLOOR: RangeInclusive<u64> = 1..=10_000_000_000_000;
-const TARGET: RangeInclusive<u64> = 1_000_000..=1_000_000_000_000;
-const PERIOD_MS: RangeInclusive<u64> = 1..=3_600_000;
 
-/// One amendable chain rule, together with a value for it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Setting {
-    /// The block gas limit ([`Limits::block_gas`]).
-    BlockGas(u64),
-    /// The maximum size of a block's transactions, in bytes ([`Limits::block_bytes`]).
-    BlockBytes(u32),
-    /// The maximum number of transactions per block ([`Limits::block_transactions`]).
-    BlockTransactions(u32),
-    /// The optional gas cap for one transaction ([`Limits::transaction_gas`]).
-    TransactionGas(Option<u64>),
-    /// Whether transactions are free of charge ([`Settings::free`]).
-    Free(bool),
-    /// The minimum base fee, in wei per gas ([`Fees::base_fee_floor`]).
-    BaseFeeFloor(u64),
-    /// The gas usage per second at which the base fee stays constant ([`Fees::target_gas_per_second`]).
-    TargetGasPerSecond(u64),
-    /// The interval between base fee adjustments, in milliseconds ([`Fees::period_ms`]).
-    FeePeriodMs(u64),
-    /// The active EVM fork ([`Settings::fork`]).
-    Fork(ForkName),
-    /// Whether Ethereum transactions are valid ([`Settings::ethereum_transactions`]).
-    EthereumTransactions(bool),
-    /// Whether only members and allowlisted nodes may connect ([`Settings::closed`]).
-    Closed(bool),
-    /// The accounts that may send transactions ([`Settings::senders`]).
-    Senders(Who),
-    /// The accounts that may deploy contracts ([`Settings::deployers`]).
-    Deployers(Who),
-    /// The maximum size of a contract's code, in bytes ([`Limits::code_bytes`]).
-    CodeBytes(u32),
+// Add new rules at the end. Amended rules are written to the chain's state in this order, so reordering them would
+// change the state root.
+chain_rules! {
+    Closed(bool) {
+        key: "closed",
+        meaning: "only members and listed nodes may connect",
+        unit: Unit::Switch,
+        flag: Flag::Custom("closed"),
+        get: |rules| rules.closed,
+        set: |rules, is_on| rules.closed = is_on,
+    }
+    Senders(Who) {
+        key: "senders",
+        meaning: "who may send transactions",
+        unit: Unit::Accounts,
+        flag: Flag::Custom("allow-account"),
+        get: |rules| rules.senders,
+        set: |rules, who| rules.senders = who,
+    }
+    Deployers(Who) {
+        key: "deployers",
+        meaning: "whose transactions may create contracts",
+        unit: Unit::Accounts,
+        flag: Flag::Custom("allow-deployer"),
+        get: |rules| rules.deployers,
+        set: |rules, who| rules.deployers = who,
+    }
+    Free(bool) {
+        key: "free",
+        meaning: "whether transactions are free of charge",
+        unit: Unit::Switch,
+        flag: Flag::Custom("free"),
+        get: |rules| rules.free,
+        set: |rules, is_on| rules.free = is_on,
+    }
+    BaseFeeFloor(u64) {
+        key: "base_fee_floor",
+        meaning: "the minimum base fee per gas",
+        unit: Unit::Fee,
+        // Even at the maximum of 10,000 gwei, the transaction that lowers the fee again costs less than 10 SYN.
+        range: 1..=10_000_000_000_000,
+        flag: Flag::Value,
+        get: |rules| rules.fees.base_fee_floor,
+        set: |rules, wei| rules.fees.base_fee_floor = wei,
+    }
+    TargetGasPerSecond(u64) {
+        key: "target_gas_per_second",
+        meaning: "the load above which the base fee rises",
+        unit: Unit::Gas,
+        range: 1_000_000..=1_000_000_000_000,
+        flag: Flag::Value,
+        get: |rules| rules.fees.target_gas_per_second,
+        set: |rules, gas| rules.fees.target_gas_per_second = gas,
+    }
+    FeePeriodMs(u64) {
+        key: "fee_period_ms",
+        meaning: "the interval between base fee adjustments",
+        unit: Unit::Millis,
+        range: 1..=3_600_000,
+        flag: Flag::Value,
+        get: |rules| rules.fees.period_ms,
+        set: |rules, period| rules.fees.period_ms = period,
+    }
+    BlockGas(u64) {
+        key: "block_gas",
+        meaning: "the block gas limit",
+        unit: Unit::Gas,
+        range: GAS,
+        flag: Flag::Value,
+        get: |rules| rules.limits.block_gas.0,
+        set: |rules, gas| rules.limits.block_gas = Gas(gas),
+    }
+    BlockBytes(u32) {
+        key: "block_bytes",
+        meaning: "the maximum size of a block",
+        unit: Unit::Bytes,
+        // The minimum fits the largest transaction.
+        range: 256 * 1024..=4 * 1024 * 1024,
+        flag: Flag::Value,
+        get: |rules| rules.limits.block_bytes,
+        set: |rules, bytes| rules.limits.block_bytes = bytes,
+    }
+    BlockTransactions(u32) {
+        key: "block_transactions",
+        meaning: "the transaction limit of a block",
+        unit: Unit::Count,
+        range: 1..=10_000,
+        flag: Flag::Value,
+        get: |rules| rules.limits.block_transactions,
+        set: |rules, count| rules.limits.block_transactions = count,
+    }
+    TransactionGas(Option<u64>) {
+        key: "transaction_gas",
+        meaning: "the maximum gas limit of a transaction",
+        unit: Unit::OptionalGas,
+        range: GAS,
+        flag: Flag::Value,
+        get: |rules| rules.limits.transaction_gas.map(|gas| gas.0),
+        set: |rules, cap| rules.limits.transaction_gas = cap.map(Gas),
+    }
+    Fork(ForkName) {
+        key: "fork",
+        meaning: "the EVM fork (can only be upgraded)",
+        unit: Unit::Fork,
+        flag: Flag::Custom("fork"),
+        get: |rules| rules.fork,
+        set: |rules, fork| rules.fork = fork,
+    }
+    EthereumTransactions(bool) {
+        key: "ethereum_transactions",
+        meaning: "whether Ethereum transactions are accepted",
+        unit: Unit::Switch,
+        flag: Flag::Off("Reject Ethereum transactions, and accept only native ones"),
+        get: |rules| rules.ethereum_transactions,
+        set: |rules, is_on| rules.ethereum_transactions = is_on,
+    }
+    CodeBytes(u32) {
+        key: "code_bytes",
+        meaning: "the contract size limit (can only rise)",
+        unit: Unit::Bytes,
+        range: DEFAULT_CODE_BYTES as u64..=MAX_CODE_BYTES as u64,
+        flag: Flag::Value,
+        get: |rules| rules.limits.code_limit_bytes(),
+        set: |rules, bytes| rules.limits.set_code_limit_bytes(bytes),
+    }
+    PaymentNames(bool) {
+        key: "payment_names",
+        meaning: "a payment name succeeds once (stays on)",
+        unit: Unit::Switch,
+        flag: Flag::Off("Do not enforce payment names, so that releases before 0.10.0 can join"),
+        get: |rules| rules.payment_names,
+        set: |rules, is_on| rules.payment_names = is_on,
+    }
 }
 
 /// The chain rules that a committee can amend, other than the allowlists of nodes and accounts.
@@ -82,6 +177,9 @@ pub struct Settings {
     pub senders: Who,
     /// The accounts whose transactions may create contracts.
     pub deployers: Who,
+    /// True if each payment name of an account succeeds at most once. Nodes before 0.10.0 do not report this rule.
+    #[serde(default)]
+    pub payment_names: bool,
 }
 
 /// The reason why a rule amendment is not allowed. The messages are safe to reword, because they are not
@@ -91,7 +189,7 @@ pub struct Settings {
 pub enum RuleError {
     /// A rule's value is outside its allowed range.
     #[error(
-        "{key} must be from {least} to {most}: with other values a committee may be unable to decide, or to change back"
+        "{key} must be from {least} to {most}: with other values the network may be unable to make blocks"
     )]
     OutOfBounds {
         /// The name of the rule.
@@ -128,94 +226,31 @@ pub enum RuleError {
     /// nodes are removed by name, and a second entry would keep a removed node allowed.
     #[error("this peer id is listed as {0} already")]
     NodeIsListed(String),
-    /// The code size limit is outside its allowed range.
-    #[error("code_bytes must be from 24576 (24KiB) to 65536 (64KiB)")]
-    CodeLimitOutOfBounds,
     /// The change would lower the code size limit. The field is the current limit, in bytes.
     #[error("code_bytes is {0} and can only be raised, because existing contracts may already be that large")]
     CodeLimitLowered(u32),
+    /// The change would turn the rule `payment_names` off.
+    #[error("payment_names cannot be turned off, because wallets rely on it not to pay twice")]
+    PaymentNamesTurnedOff,
 }
 
 impl Setting {
-    /// Returns the rule's name, such as `block_gas`.
-    pub fn key(self) -> &'static str {
-        match self {
-            Self::BlockGas(_) => "block_gas",
-            Self::BlockBytes(_) => "block_bytes",
-            Self::BlockTransactions(_) => "block_transactions",
-            Self::TransactionGas(_) => "transaction_gas",
-            Self::Free(_) => "free",
-            Self::BaseFeeFloor(_) => "base_fee_floor",
-            Self::TargetGasPerSecond(_) => "target_gas_per_second",
-            Self::FeePeriodMs(_) => "fee_period_ms",
-            Self::Fork(_) => "fork",
-            Self::EthereumTransactions(_) => "ethereum_transactions",
-            Self::Closed(_) => "closed",
-            Self::Senders(_) => "senders",
-            Self::Deployers(_) => "deployers",
-            Self::CodeBytes(_) => "code_bytes",
-        }
+    /// Returns the description of the rule.
+    pub fn rule(self) -> &'static Rule {
+        RULES.iter().find(|rule| rule.key == self.key()).expect("one declaration generates both")
     }
 
-    /// Returns the rule's value as text.
-    pub fn value(self) -> String {
-        match self {
-            Self::BlockGas(number)
-            | Self::TransactionGas(Some(number))
-            | Self::BaseFeeFloor(number)
-            | Self::TargetGasPerSecond(number)
-            | Self::FeePeriodMs(number) => number.to_string(),
-            Self::BlockBytes(number) | Self::BlockTransactions(number) | Self::CodeBytes(number) => {
-                number.to_string()
-            }
-            Self::TransactionGas(None) => "none".to_owned(),
-            Self::Free(is) | Self::EthereumTransactions(is) | Self::Closed(is) => is.to_string(),
-            Self::Fork(fork) => fork.to_string(),
-            Self::Senders(who) | Self::Deployers(who) => who.to_string(),
-        }
-    }
-
-    /// Parses a rule from the strings that [`Self::key`] and [`Self::value`] produce.
-    pub fn parse(key: &str, value: &str) -> Option<Self> {
-        Some(match key {
-            "block_gas" => Self::BlockGas(value.parse().ok()?),
-            "block_bytes" => Self::BlockBytes(value.parse().ok()?),
-            "block_transactions" => Self::BlockTransactions(value.parse().ok()?),
-            "transaction_gas" if value == "none" => Self::TransactionGas(None),
-            "transaction_gas" => Self::TransactionGas(Some(value.parse().ok()?)),
-            "free" => Self::Free(value.parse().ok()?),
-            "base_fee_floor" => Self::BaseFeeFloor(value.parse().ok()?),
-            "target_gas_per_second" => Self::TargetGasPerSecond(value.parse().ok()?),
-            "fee_period_ms" => Self::FeePeriodMs(value.parse().ok()?),
-            "fork" => Self::Fork(ForkName::from_name(value)?),
-            "ethereum_transactions" => Self::EthereumTransactions(value.parse().ok()?),
-            "closed" => Self::Closed(value.parse().ok()?),
-            "senders" => Self::Senders(value.parse().ok()?),
-            "deployers" => Self::Deployers(value.parse().ok()?),
-            "code_bytes" => Self::CodeBytes(value.parse().ok()?),
-            _ => return None,
-        })
+    /// Returns the rule's value if it is a number.
+    pub fn number(self) -> Option<u64> {
+        self.value().parse().ok()
     }
 
     /// Checks that the rule's value is within its allowed range, independently of other rules.
     ///
     /// # Errors
-    /// Fails with [`RuleError::OutOfBounds`] or [`RuleError::CodeLimitOutOfBounds`] if it is not.
+    /// Fails with [`RuleError::OutOfBounds`] if it is not.
     pub fn check(self) -> Result<(), RuleError> {
-        let (value, bounds) = match self {
-            Self::BlockGas(gas) | Self::TransactionGas(Some(gas)) => (gas, GAS),
-            Self::BlockBytes(bytes) => (bytes.into(), BYTES),
-            Self::BlockTransactions(count) => (count.into(), TRANSACTIONS),
-            Self::BaseFeeFloor(wei) => (wei, FLOOR),
-            Self::TargetGasPerSecond(gas) => (gas, TARGET),
-            Self::FeePeriodMs(period) => (period, PERIOD_MS),
-            Self::CodeBytes(bytes) if !(DEFAULT_CODE_BYTES..=MAX_CODE_BYTES).contains(&bytes) => {
-                return Err(RuleError::CodeLimitOutOfBounds);
-            }
-            _ => return Ok(()),
-        };
-        let error = RuleError::OutOfBounds { key: self.key(), least: *bounds.start(), most: *bounds.end() };
-        if bounds.contains(&value) { Ok(()) } else { Err(error) }
+        self.number().map_or(Ok(()), |number| self.rule().check_number(number))
     }
 }
 
@@ -226,6 +261,21 @@ impl fmt::Display for Setting {
 }
 
 impl Settings {
+    /// Returns the rules that a new network has unless its creator chooses others.
+    pub fn of_new_network() -> Self {
+        Self {
+            limits: Limits::default(),
+            free: false,
+            fees: Fees::default(),
+            fork: ForkName::NEWEST,
+            ethereum_transactions: true,
+            closed: false,
+            senders: Who::All,
+            deployers: Who::All,
+            payment_names: true,
+        }
+    }
+
     /// Returns the initial rule values defined by `genesis`.
     pub fn of(genesis: &Genesis) -> Self {
         let consortium = &genesis.consortium;
@@ -238,50 +288,32 @@ impl Settings {
             closed: consortium.closed,
             senders: consortium.senders,
             deployers: consortium.deployers,
+            payment_names: genesis.payment_names,
         }
     }
 
-    /// Returns every amendable chain rule with its value.
-    ///
-    /// Add new rules at the end of this list. Amended rules are written to the chain's state in this order,
-    /// so reordering them would change the state root.
-    pub fn all(&self) -> Vec<Setting> {
-        vec![
-            Setting::Closed(self.closed),
-            Setting::Senders(self.senders),
-            Setting::Deployers(self.deployers),
-            Setting::Free(self.free),
-            Setting::BaseFeeFloor(self.fees.base_fee_floor),
-            Setting::TargetGasPerSecond(self.fees.target_gas_per_second),
-            Setting::FeePeriodMs(self.fees.period_ms),
-            Setting::BlockGas(self.limits.block_gas.0),
-            Setting::BlockBytes(self.limits.block_bytes),
-            Setting::BlockTransactions(self.limits.block_transactions),
-            Setting::TransactionGas(self.limits.transaction_gas.map(|gas| gas.0)),
-            Setting::Fork(self.fork),
-            Setting::EthereumTransactions(self.ethereum_transactions),
-            Setting::CodeBytes(self.limits.code_limit_bytes()),
-        ]
-    }
-
-    /// Sets one rule without validating the value.
-    pub fn set(&mut self, setting: Setting) {
-        match setting {
-            Setting::BlockGas(gas) => self.limits.block_gas = Gas(gas),
-            Setting::BlockBytes(bytes) => self.limits.block_bytes = bytes,
-            Setting::BlockTransactions(count) => self.limits.block_transactions = count,
-            Setting::TransactionGas(cap) => self.limits.transaction_gas = cap.map(Gas),
-            Setting::Free(free) => self.free = free,
-            Setting::BaseFeeFloor(wei) => self.fees.base_fee_floor = wei,
-            Setting::TargetGasPerSecond(gas) => self.fees.target_gas_per_second = gas,
-            Setting::FeePeriodMs(period) => self.fees.period_ms = period,
-            Setting::Fork(fork) => self.fork = fork,
-            Setting::EthereumTransactions(takes) => self.ethereum_transactions = takes,
-            Setting::Closed(closed) => self.closed = closed,
-            Setting::Senders(who) => self.senders = who,
-            Setting::Deployers(who) => self.deployers = who,
-            Setting::CodeBytes(bytes) => self.limits.set_code_limit_bytes(bytes),
-        }
+    /// Makes these rules the initial rules of `genesis`. The base fee begins at its minimum.
+    pub fn write_to(self, genesis: &mut Genesis) {
+        let Self {
+            limits,
+            free,
+            fees,
+            fork,
+            ethereum_transactions,
+            closed,
+            senders,
+            deployers,
+            payment_names,
+        } = self;
+        genesis.limits = limits;
+        genesis.fees = Fees { initial_base_fee: fees.base_fee_floor, ..fees };
+        genesis.fork = fork;
+        genesis.ethereum_transactions = ethereum_transactions;
+        genesis.payment_names = payment_names;
+        genesis.consortium.free = free;
+        genesis.consortium.closed = closed;
+        genesis.consortium.senders = senders;
+        genesis.consortium.deployers = deployers;
     }
 
     /// Applies `changes` to a copy of the rules, and validates the result.
@@ -304,6 +336,11 @@ impl Settings {
         }
         if next.limits.code_limit_bytes() < self.limits.code_limit_bytes() {
             return Err(RuleError::CodeLimitLowered(self.limits.code_limit_bytes()));
+        }
+        // A wallet that has seen the rule gives a payment a new nonce without waiting for a settled block. In a block
+        // without the rule, that payment could succeed a second time.
+        if self.payment_names && !next.payment_names {
+            return Err(RuleError::PaymentNamesTurnedOff);
         }
         if next.free && next.senders == Who::All && !testnet {
             return Err(RuleError::FreeForAll);

@@ -87,6 +87,8 @@ pub enum HaltKind {
     OutOfGas,
     /// The network's rules do not let the sender create contracts.
     MayNotDeploy,
+    /// The sender has already paid under the payment name that the call claims.
+    NameUsed,
     /// Any other halt.
     #[serde(other)]
     Other,

@@ -134,6 +134,10 @@ pub struct CacheView {
     /// and so does a node whose system does not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_limit_bytes: Option<u64>,
+    /// The number of entries in the state at the last checkpoint, such as accounts, records of payment names and storage
+    /// slots. Releases before 0.10.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_entries: Option<u64>,
 }
 
 /// The offset that `synod testnet time` has applied to a test network's clocks. The status's `clock` includes

@@ -1,6 +1,8 @@
 //! RPC types for transactions, their receipts and their status.
 
 use serde::{Deserialize, Serialize};
+use synod_types::claim::NAME_USED_REASON;
+use synod_types::receipt::revert_data;
 use synod_types::{
     Address, B256, BlockHash, Bytes, Gas, Height, Log, PublicKey, Receipt, Transaction, TransactionId, U256,
     UnixMillis,
@@ -129,6 +131,13 @@ pub struct ReceiptView {
     pub reason: Option<String>,
     /// The events that the transaction emitted.
     pub logs: Vec<LogView>,
+}
+
+impl ReceiptView {
+    /// Returns true if the transaction failed with `name_used`, as [`Receipt::is_name_used`] defines it.
+    pub fn is_name_used(&self) -> bool {
+        !self.succeeded && self.output == revert_data(NAME_USED_REASON)
+    }
 }
 
 impl From<&Receipt> for ReceiptView {

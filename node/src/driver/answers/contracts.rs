@@ -326,6 +326,7 @@ fn halt_kind(status: Status) -> Option<HaltKind> {
         Status::Success | Status::Revert => None,
         Status::Halt(Halt::OutOfGas) => Some(HaltKind::OutOfGas),
         Status::Halt(Halt::MayNotDeploy) => Some(HaltKind::MayNotDeploy),
+        Status::Halt(Halt::NameUsed) => Some(HaltKind::NameUsed),
         Status::Halt(_) => Some(HaltKind::Other),
     }
 }

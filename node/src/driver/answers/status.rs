@@ -135,6 +135,7 @@ impl NodeBackend {
             buckets_written: status.buckets_written,
             pages_missed: status.pages_missed,
             memory_limit_bytes: self.memory_limit_bytes,
+            state_entries: Some(status.state_entries),
         }
     }
 

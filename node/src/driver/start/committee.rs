@@ -342,12 +342,7 @@ impl<'a> CommitteeWiring<'a> {
     }
 
     fn capabilities(&self, shared_epoch: &SharedEpoch) -> CapabilityReporter {
-        CapabilityReporter::new(
-            self.genesis,
-            shared_epoch.clone(),
-            self.shared.network.clone(),
-            self.config.rpc.clone(),
-        )
+        CapabilityReporter::new(shared_epoch.clone(), self.shared.network.clone(), self.config.rpc.clone())
     }
 
     fn spawn_tasks(

@@ -3,6 +3,7 @@
 use alloy_primitives::{B256, Bytes, U64, U256, hex};
 use serde::Serialize;
 use synod_api::types::{AccessView, BlockReference, ErrorCode, HaltKind, Refusal};
+use synod_types::claim::{CLAIM_ADDRESS, Claim};
 use synod_vm::Status;
 use synod_vm::tracer::Accessed;
 
@@ -74,6 +75,8 @@ struct Listed {
 pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let mut trial = parse_simulated_call(&mut call, None, false)?;
     call.execute(move |backend| {
+        let entries = trial.call.access_list.iter();
+        let claim = Claim::find_among(entries.map(|entry| (entry.address, entry.slots.first().copied())));
         let mut runs = 0;
         loop {
             let what = Traced::Trial(Box::new(trial.clone()));
@@ -83,7 +86,10 @@ pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
                 address,
                 slots: slots.into_iter().map(B256::from).collect(),
             };
-            let found: Vec<_> = accessed.access_list().into_iter().map(view).collect();
+            let mut found: Vec<_> = accessed.access_list().into_iter().map(view).collect();
+            if let Some(claim) = claim {
+                put_claim_first(&mut found, claim);
+            }
             runs += 1;
             if found == trial.call.access_list || runs == MOST_RUNS {
                 let answer = |AccessView { address, slots }| AccessAnswer { address, storage_keys: slots };
@@ -98,6 +104,14 @@ pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
         }
     })
     .await
+}
+
+/// Moves the claim to the front of its entry. The accessed keys are sorted, so another key could otherwise become the
+/// claim, and the transaction would pay under another name.
+fn put_claim_first(access_list: &mut [AccessView], claim: Claim) {
+    if let Some(entry) = access_list.iter_mut().find(|entry| entry.address == CLAIM_ADDRESS) {
+        entry.slots.sort_by_key(|key| *key != claim.0);
+    }
 }
 
 /// Returns geth's error text for a failed execution, or `None` on success.

@@ -93,8 +93,7 @@ impl Scene {
             blob_base_fee: U256::from(1),
             fork: self.fork,
             transaction_gas_cap: if self.fork == ForkName::Osaka { Some(10_025_000) } else { None },
-            free: false,
-            code_bytes: None,
+            ..Block::default()
         }
     }
 

@@ -222,6 +222,7 @@ pub(crate) fn bench_testnet_options(ordering: Ordering, nodes: usize, sync: bool
         chain_id: None,
         fork: None,
         code_bytes: None,
+        no_payment_names: false,
         native_as_type_2: false,
         consortium: Default::default(),
     })

@@ -1,11 +1,8 @@
 //! Generates the operator's tables: the metrics from a running node, the alerts from `alerts.yml`, and the chain
 //! rules from a new genesis and the CLI's help.
 
-use std::collections::BTreeSet;
-
 use synod_types::Genesis;
-use synod_types::genesis::{DEFAULT_CODE_BYTES, MAX_CODE_BYTES};
-use synod_types::rules::{RuleError, Setting, Settings};
+use synod_types::rules::{Setting, Settings, Unit};
 
 use super::{format_size, help, inline_code, read, table};
 use crate::support::Home;
@@ -57,18 +54,15 @@ pub(super) fn chain_rules() -> String {
     let defaults = Settings::of(&Genesis::from_json(&text).unwrap()).all();
     let rules_help = help(&["validator", "set"]);
     let init_help = help(&["init"]);
-    let init_words: BTreeSet<&str> = init_help.split_whitespace().collect();
 
     let rows = defaults.into_iter().map(|default| {
-        let start = format!("  {}=", default.key());
-        let line = rules_help.lines().find_map(|line| line.strip_prefix(start.as_str())).unwrap();
-        let (choices, meaning) = line.split_once(' ').unwrap();
-        let flag = init_flag(default);
-        assert!(init_words.contains(flag.as_str()), "synod init has no {flag}");
+        let rule = default.rule();
+        let flag = format!("--{}", rule.flag_name());
+        assert!(init_help.split_whitespace().any(|word| word == flag), "synod init has no {flag}");
         [
-            inline_code(default.key()),
-            meaning.trim().to_owned(),
-            allowed_values(default, choices),
+            inline_code(rule.key),
+            rule.meaning.to_owned(),
+            allowed_values(default, &rules_help),
             format_rule_value(default),
             inline_code(&flag),
         ]
@@ -76,35 +70,25 @@ pub(super) fn chain_rules() -> String {
     table(["rule", "meaning", "values", "default", "flag of `synod init`"], rows)
 }
 
-fn init_flag(rule: Setting) -> String {
-    match rule {
-        Setting::Senders(_) => "--allow-account".to_owned(),
-        Setting::Deployers(_) => "--allow-deployer".to_owned(),
-        Setting::EthereumTransactions(_) => "--no-ethereum-transactions".to_owned(),
-        _ => format!("--{}", rule.key().replace('_', "-")),
+/// The range of a numeric rule, or else the choices in the help of `synod validator set`.
+fn allowed_values(default: Setting, rules_help: &str) -> String {
+    let rule = default.rule();
+    if let Some(range) = &rule.range {
+        let end = |number: &u64| format_rule_value(Setting::parse(rule.key, &number.to_string()).unwrap());
+        return format!("{} to {}", end(range.start()), end(range.end()));
     }
-}
-
-/// The range of a numeric rule, which its check reports when it rejects 0, or else the `choices` in the help.
-fn allowed_values(rule: Setting, choices: &str) -> String {
-    let with = |number: u64| Setting::parse(rule.key(), &number.to_string());
-    let (least, most) = match with(0).map(Setting::check) {
-        Some(Err(RuleError::OutOfBounds { least, most, .. })) => (least, most),
-        Some(Err(RuleError::CodeLimitOutOfBounds)) => {
-            (u64::from(DEFAULT_CODE_BYTES), u64::from(MAX_CODE_BYTES))
-        }
-        _ => return choices.split('|').map(inline_code).collect::<Vec<_>>().join(", "),
-    };
-    format!("{} to {}", format_rule_value(with(least).unwrap()), format_rule_value(with(most).unwrap()))
+    let start = format!("{}=", rule.key);
+    let choices = rules_help.split_whitespace().find_map(|word| word.strip_prefix(&start)).unwrap();
+    choices.split('|').map(inline_code).collect::<Vec<_>>().join(", ")
 }
 
 /// A rule's value as `synod validator set` accepts it.
-fn format_rule_value(rule: Setting) -> String {
+fn format_rule_value(setting: Setting) -> String {
     const GWEI: u64 = 1_000_000_000;
-    inline_code(&match rule {
-        Setting::BaseFeeFloor(wei) if wei.is_multiple_of(GWEI) => format!("{}gwei", wei / GWEI),
-        Setting::BaseFeeFloor(wei) => format!("{wei}wei"),
-        Setting::BlockBytes(bytes) | Setting::CodeBytes(bytes) => format_size(bytes).replace(' ', ""),
-        _ => rule.value(),
+    inline_code(&match (setting.rule().unit, setting.number()) {
+        (Unit::Fee, Some(wei)) if wei.is_multiple_of(GWEI) => format!("{}gwei", wei / GWEI),
+        (Unit::Fee, Some(wei)) => format!("{wei}wei"),
+        (Unit::Bytes, Some(bytes)) => format_size(bytes as u32).replace(' ', ""),
+        _ => setting.value(),
     })
 }

@@ -4,8 +4,7 @@
 use serde::{Deserialize, Serialize};
 use synod_api::types::FollowerView;
 use synod_network::{Network, PeerInfo, PeerName, RequestError};
-use synod_types::Genesis;
-use synod_types::rules::{Amendment, NodeId, Settings};
+use synod_types::rules::{Amendment, NodeId};
 
 use crate::config::RpcConfig;
 use crate::driver::committee::epoch::SharedEpoch;
@@ -45,13 +44,8 @@ pub(crate) struct CapabilityReporter {
 }
 
 impl CapabilityReporter {
-    pub(crate) fn new(
-        genesis: &Genesis,
-        shared_epoch: SharedEpoch,
-        network: Network,
-        rpc_settings: RpcConfig,
-    ) -> Self {
-        Self { shared_epoch, network, rules: Amendment::known_names(&Settings::of(genesis)), rpc_settings }
+    pub(crate) fn new(shared_epoch: SharedEpoch, network: Network, rpc_settings: RpcConfig) -> Self {
+        Self { shared_epoch, network, rules: Amendment::known_names(), rpc_settings }
     }
 
     pub(in crate::driver::committee) fn report(&self) -> CapabilityReport {

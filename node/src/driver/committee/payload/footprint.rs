@@ -6,6 +6,7 @@
 //! - A call with an access list touches the listed accounts. The list may be incomplete, because it does not
 //!   forbid other accesses (EIP-2930). The members still agree on the blocks in that case; only the order of
 //!   unconfirmed transactions is left open (EPX-35).
+//! - A claim of a payment name declares no account. Two claims of one name conflict because they have one sender.
 //! - A transaction with authorizations (EIP-7702) touches all accounts. It changes the nonces and code of its
 //!   signers, which are identified only by their signatures. A transfer to a delegated account still runs no
 //!   code unless it has spare gas.
@@ -15,6 +16,7 @@
 use synod_consensus_core::committee::{Footprint, Payload};
 use synod_ledger::execution::intrinsic_gas;
 use synod_types::Payload as Decoded;
+use synod_types::claim::CLAIM_ADDRESS;
 
 /// Returns the accounts that a payload touches, for conflict detection in EPaxos.
 pub fn footprint_of(payload: &Payload) -> Footprint {
@@ -30,13 +32,19 @@ pub fn footprint_of(payload: &Payload) -> Footprint {
             return Footprint::everywhere();
         }
         touched.pays.insert(transaction.sender());
+        let mut declared = body
+            .access_list
+            .iter()
+            .map(|item| item.address)
+            .filter(|address| *address != CLAIM_ADDRESS)
+            .peekable();
         if body.gas_limit <= intrinsic_gas(&body) {
             touched.is_paid.insert(to);
-        } else if body.access_list.is_empty() {
+        } else if declared.peek().is_none() {
             return Footprint::everywhere();
         } else {
             touched.pays.insert(to);
-            touched.pays.extend(body.access_list.iter().map(|item| item.address));
+            touched.pays.extend(declared);
         }
     }
     touched
@@ -107,6 +115,20 @@ mod tests {
             "the transfer changes a balance that the call may read"
         );
         assert!(footprint.meets(&touched(&[terms(2, 8)])) && !footprint.meets(&touched(&[terms(2, 7)])));
+    }
+
+    #[test]
+    fn epx_10_a_claim_declares_no_account() {
+        let claim = synod_types::claim::Claim(synod_types::B256::repeat_byte(1)).to_access_list();
+        let call = NativeTransaction { access_list: claim.clone(), ..declared(8, &[]) };
+        assert!(touched_by(call.clone()).is_everywhere, "the call may touch any account");
+
+        let transfer = NativeTransaction { gas_limit: Gas(25_300), data: Bytes::new(), ..call };
+        assert_eq!(touched_by(transfer), touched(&[terms(1, 8)]));
+
+        let mut call = declared(8, &[9]);
+        call.access_list.extend(claim);
+        assert_eq!(touched_by(call), touched_by(declared(8, &[9])));
     }
 
     /// A transaction with an EIP-7702 authorization must conflict with all others, even if it has no gas to

@@ -131,8 +131,9 @@ fn halt_error_text(halt: Halt) -> &'static str {
         Halt::InsufficientBalance => "Insufficient balance for transfer",
         Halt::NonceUsedUp => "NonceOverflow",
         Halt::PrecompileFailed => "Built-in failed",
-        // Only Synod has these two.
+        // Only Synod has these three.
         Halt::Stopped => "Stopped",
         Halt::MayNotDeploy => "Creation not permitted",
+        Halt::NameUsed => "Payment name used",
     }
 }

@@ -1,6 +1,8 @@
 //! Tests rule amendments and the allowlists for sending and deploying. No mempool filters the transactions
 //! here, so the payloads are those that a Byzantine leader could propose.
 
+mod payment_names;
+
 use synod_ledger::account_history::{MovementKind, MovementPlace, Movements};
 use synod_ledger::call_at_block::Bounds;
 use synod_ledger::execution::lists::{self, Register};
