@@ -170,6 +170,14 @@ def is_idle(home: Home) -> bool:
     return bool(status["mempool"]["transactions"] == 0 and status["settled_height"] == status["head"]["height"])
 
 
+def pay_from_another_machine(home: Home, account: str) -> None:
+    """Makes a payment that the journal in `home` does not know."""
+    with tempfile.TemporaryDirectory() as directory:
+        other = Home(home.binary, Path(directory))
+        other.environment["SYNOD_RPC"] = home.environment["SYNOD_RPC"]
+        other.run("wallet", "send", "--from", account, "--to", payee(8), "8", "--yes")
+
+
 def store_committee(home: Home, data_format: int) -> dict[str, Any]:
     """Runs a PBFT test network through a change of its committee, and stops it while a payment is pending."""
     try:
@@ -194,6 +202,9 @@ def store_committee(home: Home, data_format: int) -> dict[str, Any]:
         if data_format >= 5:
             repeatable.append(["wallet", "send", "--from", "dev2", "--to", payee(4), "4", "--yes", "--reference", "invoice-7"])
             balances[payee(4)] = str(4 * SYN)
+        if data_format >= 8:
+            # The reference makes the wallet fetch this transaction into its journal, beside the key of its tags.
+            pay_from_another_machine(home, "dev2")
         for command in repeatable:
             home.run(*command)
         wait_until("the last block to become final", lambda: is_idle(home))
