@@ -237,7 +237,7 @@ fn a_new_network_inherits_the_tokens_proxies_nonces_rules_and_allowlists_of_an_o
     let payer = before(&format!("wallet|send|--from|dev0|--to|{alice}|5"))["from"].clone();
     before(&format!("validator|allow|account|{alice}"));
     before("validator|allow|node|2");
-    before("validator|set|senders=listed|closed=true|base_fee_floor=3gwei");
+    before("validator|set|senders=listed|closed=true|base_fee_floor=3gwei|payment_names=true");
     let summary = |rpc: &str| {
         let ask = |method, parameters| support::call_rpc(rpc, method, parameters).unwrap();
         let rules = ask("synod_rules", json!([]));

@@ -60,12 +60,26 @@ fn flag(default: Setting, name: &'static str) -> Option<Arg> {
     let flag = Arg::new(rule.key).long(name).group(RULES_GROUP).help_heading(RULES_HEADING);
     match rule.flag {
         Flag::Value => {
-            let (initial, rest) = rule.meaning.split_at(1);
-            let help = format!("{}{rest} [default: {}]", initial.to_uppercase(), format_value(default));
             let parser = move |text: &str| parse_value(rule, text);
-            Some(flag.value_name(value_name(rule.unit)).value_parser(parser).help(help))
+            Some(flag.value_name(value_name(rule.unit)).value_parser(parser).help(value_help(default)))
         }
         Flag::Off(help) => Some(flag.action(ArgAction::SetTrue).help(help)),
         Flag::Custom(_) => None,
     }
+}
+
+/// Returns the help of a flag that takes a value: the rule's meaning, its range and its default.
+fn value_help(default: Setting) -> String {
+    let rule = default.rule();
+    let (initial, rest) = rule.meaning.split_at(1);
+    let end =
+        |number: &u64| Setting::parse(rule.key, &number.to_string()).map(format_value).unwrap_or_default();
+    let range =
+        rule.range.as_ref().map(|range| format!(", from {} to {}", end(range.start()), end(range.end())));
+    format!(
+        "{}{rest}{} [default: {}]",
+        initial.to_uppercase(),
+        range.unwrap_or_default(),
+        format_value(default)
+    )
 }
