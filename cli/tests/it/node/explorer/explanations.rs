@@ -2,6 +2,7 @@
 
 use alloy_primitives::keccak256;
 use serde_json::{Value, json};
+use synod_types::claim::CLAIM_ADDRESS;
 use synod_types::ethereum::{Authorization, EthereumKey};
 use synod_types::{Address, U256};
 
@@ -93,6 +94,18 @@ fn token_events_are_summarised() {
     browser.click("[role=tab]", "Transfers");
     browser.until_text("2 GLD of token burnt");
     browser.until_text("896.5 GLD");
+}
+
+#[test]
+fn a_transfer_that_repeats_a_payment_name_is_shown_with_its_reason() {
+    let mut fixture = Fixture::new();
+    let claim = json!([{ "address": CLAIM_ADDRESS, "storageKeys": [keccak256("invoice-17")] }]);
+    let payment = json!({ "to": Address::repeat_byte(0x77), "value": "0x1", "accessList": claim });
+    fixture.send(payment.clone());
+    let repeated = fixture.send(payment);
+    let printed =
+        fixture.assert_cli_and_explorer_show(&repeated, &["name_used: the sender has already paid"]);
+    assert!(printed.starts_with("✗ FAILED"), "{printed}");
 }
 
 #[test]
