@@ -11,11 +11,10 @@
 //! - 32,000 for a contract creation, plus 2 per word of init code (EIP-3860);
 //! - 25,000 per authorization (EIP-7702).
 //!
-//! A transfer to an account without code uses only the intrinsic gas, and bypasses the VM unless it
-//! [claims a name](synod_types::claim). Any data sent to
-//! such an account is paid for but has no effect. Running code costs additional gas, and at most a fifth of
-//! the total is refunded ([`super::contract`]). In Osaka, every transaction pays at least the floor cost of
-//! its data (EIP-7623).
+//! A transfer to an account without code uses only the intrinsic gas, and bypasses the VM unless it [claims a
+//! name](synod_types::claim). Any data sent to such an account is paid for but has no effect. Running code costs
+//! additional gas, and at most a fifth of the total is refunded ([`super::contract`]). In Osaka, every
+//! transaction pays at least the floor cost of its data (EIP-7623).
 //!
 //! **The gas price** follows EIP-1559. The base fee is burnt, and the tip goes to the fee recipient. The tip
 //! is capped at `max_fee` minus the base fee. On a network without fees, the price is 0 regardless of the

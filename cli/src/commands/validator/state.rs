@@ -27,8 +27,9 @@ use crate::setup::state::StateFile;
 /// verified from the genesis.
 ///
 /// The new network inherits the balances, nonces, used payment names, contracts with their storage, rules and
-/// allowlists, and always has the rule payment_names. It has a different chain id, so no old transaction can be replayed, and its block heights restart at 0. With
-/// `synod init --state`, --alloc adds money, and --ordering changes the consensus protocol.
+/// allowlists, and always has the rule payment_names. It has a different chain id, so no old transaction can be
+/// replayed, and its block heights restart at 0. With `synod init --state`, --alloc adds money, and --ordering
+/// changes the consensus protocol.
 ///
 /// Nodes that stopped at the same block print the same checksum. The file is limited to 256 MiB, which is
 /// about 1.2 million accounts that have sent a transaction, 1.7 million storage slots, or 2 million payment names
