@@ -316,13 +316,6 @@ impl Context {
         for warning in find_alerts(&node, &home.wallet(), &network).unwrap_or_default() {
             node.warn(warning);
         }
-        if !has_committee(&status) {
-            for warning in
-                alerts::revived_payment_warnings(&node, &home.wallet(), &network).unwrap_or_default()
-            {
-                node.warn(warning);
-            }
-        }
         let decimals = (self.checking != Checking::Off).then(|| proven_folder(&home, network.genesis_hash));
         let names = Names::on(home, &network);
         Ok(Session { node, status, network, names, questions: QueryBudget::default(), decimals })

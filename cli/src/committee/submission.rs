@@ -27,7 +27,7 @@ use super::mints::{SentMint, contains_mint};
 use crate::context::Context;
 use crate::members::connections::lasting_disconnection_warnings;
 use crate::output::quote_if_ambiguous;
-use crate::paying::intent::{Intent, Reference, SendOptions};
+use crate::paying::intent::{Intent, Reference, SingleOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
 use crate::wallet::fees::TRANSFER_GAS;
 
@@ -43,7 +43,7 @@ pub(crate) struct SubmissionOptions {
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
     #[command(flatten)]
-    send: SendOptions,
+    options: SingleOptions,
     /// The command's arguments as a canonical string. The wallet stores it with the transaction, so that
     /// repeating an interrupted command resumes that transaction.
     #[arg(skip)]
@@ -85,13 +85,13 @@ impl SubmissionOptions {
         self.request = Some(request.clone());
         // Always wait for the receipt. Nothing else shows that this change, and not a competing one, started
         // the next epoch.
-        self.send.waiting.wait = self.send.waiting.wait.max(Wait::Included);
+        self.options.send.waiting.wait = self.options.send.waiting.wait.max(Wait::Included);
         let current = CurrentCommittee::fetch(context)?;
         // A missing payer is reported later, after any problems with the change itself.
         let Ok(signer) = self.signer(&current) else { return Ok(false) };
         let from = signer.account().address;
         let payment =
-            self.send.prepare_payment(context, &current.session, from)?.with_reference(&self.reference);
+            self.options.prepare_payment(context, &current.session, from)?.with_reference(&self.reference);
         let mut payer = payment.lock_and_open_payer()?;
         let journal = payer.journal();
         let has_request = |key: &PaymentKey| {
@@ -161,7 +161,7 @@ impl SubmissionOptions {
         let data = Bytes::from(signed.to_bytes());
         let to = Account { name: None, address: COMMITTEE_ADDRESS };
         let payment = self
-            .send
+            .options
             .prepare_payment(context, &current.session, signer.account().address)?
             .with_reference(&self.reference);
         let question = format!("Let the committee {what}?");
@@ -174,7 +174,7 @@ impl SubmissionOptions {
             request: self.request.as_deref(),
             fees: None,
             question: &question,
-            options: &self.send,
+            options: &self.options.send,
         };
         let mint = self.sent_mint(context, current)?;
         if contains_mint(signed) {
@@ -189,7 +189,7 @@ impl SubmissionOptions {
                         .clear_if_reported(Err(outcome.with_location("the same mint was sent before")));
                 }
             }
-            if !self.send.again {
+            if !self.options.again || self.reference.name.is_some() {
                 mint.require_no_earlier_effect(current)
                     .or_else(|change_status| mint.clear_if_reported(Err(change_status)))?;
             }
@@ -272,7 +272,7 @@ impl SubmissionOptions {
 
     /// Warns about members that are still disconnected after they have had time to dial a new member.
     fn warn_of_disconnected_members(&self, context: &Context) -> Outcome<()> {
-        let time_limit = CONNECT_GRACE_PERIOD.min(self.send.waiting.committee_timeout());
+        let time_limit = CONNECT_GRACE_PERIOD.min(self.options.send.waiting.committee_timeout());
         let ask = || context.session()?.node.validators().map_err(Failure::from);
         let progress = context.output.progress("checking the connections between members");
         let apart = lasting_disconnection_warnings(ask, time_limit, REPORTS)?;
@@ -289,7 +289,7 @@ impl SubmissionOptions {
         ending: Epoch,
     ) -> Outcome<CommitteeView> {
         let _progress = context.output.progress("waiting for the next epoch");
-        let until = Instant::now() + self.send.waiting.committee_timeout();
+        let until = Instant::now() + self.options.send.waiting.committee_timeout();
         loop {
             let asked = current.session.node.checked_validators().map_err(Failure::from);
             let Checked { value: view, check } = asked.map_err(Failure::with_payment_in_flight)?;

@@ -9,9 +9,8 @@
 use synod_client::failure::Failure;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
-use synod_types::{Address, TransactionId, U256};
+use synod_types::{TransactionId, U256};
 use synod_wallet::payments::error::{PaymentError, Remedy};
-use synod_wallet::tables::format_row_ranges;
 
 use crate::output::{count, shell_quote};
 
@@ -19,7 +18,6 @@ pub(crate) const CONTINUE_LIST: &str = "run the same command again to continue (
 pub(crate) const LIST_UNRESOLVED: &str = "`synod wallet payments` lists what is still unresolved";
 /// The words with which the hints of `synod_client` ask for a repetition.
 const REPEAT_REQUEST: &str = "repeat the request";
-const EARLY_RETRY_RISK: &str = "at the risk of paying twice if a reorganisation drops that block";
 
 /// What happens if the user repeats a payment command after a timeout or Ctrl-C. This determines the advice
 /// in error messages.
@@ -35,8 +33,8 @@ pub(crate) enum Rerun {
     Bumps,
     /// Repeating the command would replace the pending cancellation again.
     Cancels,
-    /// The command resumes the payment with this id, which changes if the payment gets a new nonce.
-    ResumesById(TransactionId),
+    /// The command resumes a payment by its id, which changes if the payment gets a new nonce.
+    ResumesById,
     /// Repeating the command submits the same signed transaction, which cannot get another nonce.
     Resubmits,
 }
@@ -52,27 +50,10 @@ impl Rerun {
             Self::PaysAgain => format!(
                 "run `synod wallet resume {id}` to wait for this payment (the same command would pay once more)"
             ),
-            Self::ResumesById(_) | Self::Bumps => {
+            Self::ResumesById | Self::Bumps => {
                 format!("run `synod wallet resume {id}` to wait for this payment")
             }
             Self::Cancels => format!("see the cancellation's status with `synod chain tx {id}`"),
-        }
-    }
-
-    /// Returns advice on how to retry the payment `id` before its block is settled.
-    pub(crate) fn early_retry_advice(self, id: TransactionId) -> String {
-        format!("to pay sooner, {}, {EARLY_RETRY_RISK}", self.early_retry_command(id))
-    }
-
-    /// Returns the advice of [`Self::early_retry_advice`] for a command that is still waiting.
-    pub(crate) fn early_retry_advice_while_waiting(self, id: TransactionId) -> String {
-        format!("to pay sooner, press Ctrl-C and {}, {EARLY_RETRY_RISK}", self.early_retry_command(id))
-    }
-
-    fn early_retry_command(self, id: TransactionId) -> String {
-        match self {
-            Self::Resumes | Self::ContinuesList => "repeat the command with --retry-now".to_owned(),
-            _ => format!("run `synod wallet resume {id} --retry-now`"),
         }
     }
 
@@ -100,23 +81,18 @@ impl Rerun {
                 step.map_or_else(|| retry.clone(), |step| format!("{step}; {retry}"))
             }
             // The same command would make another payment, or has an outdated id.
-            (step, None, Some(id)) if matches!(self, Self::PaysAgain | Self::ResumesById(_)) => {
+            (step, None, Some(id)) if matches!(self, Self::PaysAgain | Self::ResumesById) => {
                 retry_by_id_hint(step.as_deref(), id)
             }
             (Some(step), ..) => match *error.remedy {
-                Remedy::Resolve { .. } | Remedy::ResolveShared { .. } | Remedy::UseArchiveNode(_)
-                    if self == Self::PaysAgain =>
-                {
+                Remedy::Resolve { .. } | Remedy::UseArchiveNode(_) if self == Self::PaysAgain => {
                     format!("{step}; leave out --again when you repeat the command")
                 }
                 _ => step,
             },
             (None, ..) => return error.failure,
         };
-        match error.dismissible {
-            Some(sender) => error.failure.hint(format!("{hint}; {}", finish_salvage_advice(sender))),
-            None => error.failure.hint(hint),
-        }
+        error.failure.hint(hint)
     }
 
     /// Returns the hint for a remedy that must not simply be followed by the same command.
@@ -142,7 +118,7 @@ impl Rerun {
                 format_address(&sender),
                 self.keep_waiting_advice(id)
             ),
-            Remedy::AwaitSettlement { blocks, seconds, may_retry_now } => {
+            Remedy::AwaitSettlement { blocks, seconds } => {
                 let wait = match blocks {
                     0 => {
                         "wait for more blocks (`synod doctor` says why that block is not settled)".to_owned()
@@ -153,9 +129,7 @@ impl Rerun {
                         count(seconds.div_ceil(60), "minute")
                     ),
                 };
-                let sooner =
-                    if may_retry_now { format!("; {}", self.early_retry_advice(id)) } else { String::new() };
-                format!("{wait} and {}{sooner}", self.keep_waiting_advice(id))
+                format!("{wait} and {}", self.keep_waiting_advice(id))
             }
             // The rival may be this payment. Its fee bump shows the receipt, after which the same command pays anew.
             Remedy::AwaitRival(rival) => {
@@ -198,13 +172,12 @@ pub(crate) fn continue_list_hint(step: &str) -> String {
     }
 }
 
-/// Returns the advice that keeps the transactions so far from stopping later payments.
-pub(crate) fn finish_salvage_advice(sender: Address) -> String {
-    format!(
-        "only if no old command will be repeated, end these stops for later payments with `synod wallet salvage --from \
-         {} --finish`",
-        format_address(&sender)
-    )
+fn separate_payment_advice(may_repeat: bool) -> &'static str {
+    if may_repeat {
+        "for a separate payment, repeat this command with --again"
+    } else {
+        "afterwards, repeat this command only if it is owed in addition"
+    }
 }
 
 /// Returns the action that the user should take before repeating the command, if any.
@@ -212,7 +185,9 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
     Some(match *error.remedy {
         Remedy::AsHinted => return error.failure.next_step().map(str::to_owned),
         // These arise only while a payment is pending, and have whole hints.
-        Remedy::Bump | Remedy::Fund { .. } | Remedy::AwaitSettlement { .. } | Remedy::AwaitRival(_) => return None,
+        Remedy::Bump | Remedy::Fund { .. } | Remedy::AwaitSettlement { .. } | Remedy::AwaitRival(_) => {
+            return None;
+        }
         Remedy::Wait => "wait a while".to_owned(),
         Remedy::AwaitCommand(_) => {
             "wait for that command, which shows the result; for a second payment, add --again".to_owned()
@@ -228,88 +203,77 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
             "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet \
              resolve {id} --paid`; if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
         ),
-        Remedy::ResolveShared { id, ref run, is_half_paid, newest, ref salvaged_run } => {
+        Remedy::Decide { id, ref run, dismissible } => {
+            let owed =
+                run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_quote(run)));
+            let subject = if run.is_some() { "all these rows are" } else { "it is" };
+            let mut hint = format!(
+                "if that was the same debt, run `synod wallet resolve {id} --paid`; if {subject} owed in addition, run \
+                 `synod wallet resolve {owed} --not-paid`"
+            );
+            if let Some(sender) = dismissible {
+                hint += &format!(
+                    "; if no old list will be repeated, end such stops with `synod wallet salvage --from {} --finish`",
+                    format_address(&sender)
+                );
+            }
+            hint
+        }
+        Remedy::FinishEqual { id, ref run, is_made, may_repeat } => {
             let subject =
                 run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_quote(run)));
-            let paid = match (newest, run.is_some() && !is_half_paid) {
-                (None, true) => format!("if that was the same debt, run `synod wallet resolve {subject} --paid`"),
-                (None, false) => format!("if that was the same debt, run `synod wallet resolve {id} --paid`"),
-                (Some(newest), false) => {
-                    format!("if one of them was the same debt, name it, as in `synod wallet resolve {id} --paid {newest}`")
-                }
-                (Some(newest), true) => format!(
-                    "if the newest transactions have paid this run, run `synod wallet resolve {subject} --paid`; if \
-                     older ones have, name one for each row, as in `synod wallet resolve {id} --paid {newest}`"
-                ),
-            };
-            match salvaged_run {
-                None => format!(
-                    "{paid}; if this payment is owed in addition, run `synod wallet resolve {subject} --not-paid`"
-                ),
-                Some(run) => format!(
-                    "{paid}; if this payment is owed in addition, run `synod wallet resolve {id} --not-paid`; if \
-                     this run had paid none of these rows by then, run `synod wallet resolve --run {} --not-paid`; \
-                     `synod wallet payments` shows each row's dates",
-                    shell_quote(run)
-                ),
-            }
+            let finish =
+                format!("to finish that payment and see its receipt, run `synod wallet resume {subject}`");
+            let cancel = format!("; to give it up, run `synod wallet cancel {subject}`");
+            format!("{finish}{}; {}", if is_made { "" } else { &cancel }, separate_payment_advice(may_repeat))
         }
-        Remedy::ResumeOrRepeat(id) => format!(
-            "to finish that payment and see its receipt, run `synod wallet resume {id}`; for a separate \
-             payment, repeat this command with --again"
-        ),
-        Remedy::RepeatCancelled => "to make that payment after all, repeat the command that began it, with the \
-                                    same reference or run; for a separate payment, repeat this command with --again"
-            .to_owned(),
-        Remedy::ResumeOrCancel(id) => format!(
-            "if that row is still owed, pay it with `synod wallet resume {id}`; if it is not, give it up with \
-             `synod wallet cancel {id}`"
-        ),
-        Remedy::DeleteRows { ref rows, has_other_rows } => {
-            let next = if has_other_rows { "and run the same command again" } else { "which then has nothing to pay" };
-            format!(
-                "delete {} from the file, {next}; if such a row is owed too, pay it from a file of its own under a \
-                 new --run name",
-                format_row_ranges(rows.iter().copied())
-            )
-        }
-        Remedy::RestoreRows { ref run, pending } => {
-            let cancel = pending.map(|id| {
-                format!("; to replace a pending row instead, first give it up, as in `synod wallet cancel {id}`")
-            });
-            format!(
-                "put the old rows back into the file, as `synod wallet runs {}` shows them; then reduce a corrected row \
-                 to the difference that is still owed (delete it if there is none), or keep a new invoice as it is, \
-                 and run the same command again{}; if the file is another list, such as next month's, use a new --run name",
-                shell_quote(run),
-                cancel.unwrap_or_default()
-            )
-        }
-        Remedy::RestoreNotes => "if a note was only reworded, restore it, or leave it empty; if the row is owed in \
-                                 addition, keep it and put the old row back into the file; if the file is another \
-                                 list, such as next month's, use a new --run name"
-            .to_owned(),
-        Remedy::CancelOrResumeRow { row, id, has_other_rows, has_other_conflicts } => {
-            let next = if has_other_rows { "; then run the same command again" } else { "" };
-            let shortcut = if has_other_conflicts {
-                "; if many such rows are owed too, cancel their run instead, and move them to a file of their own with a \
-                 new --run name"
+        Remedy::AwaitEqual { id, has_ended, may_repeat } => {
+            let wait = if has_ended {
+                "wait until the block that has ended that payment is settled".to_owned()
             } else {
-                ""
+                format!(
+                    "wait until a settled block has ended that payment; if it is stuck, run `synod wallet cancel {id}`"
+                )
             };
+            format!("{wait}; {}", separate_payment_advice(may_repeat))
+        }
+        Remedy::RestoreRows { ref run, unpaid } => {
+            let cancel = unpaid
+                .map_or_default(|id| format!("cancel the unpaid ones (`synod wallet cancel {id}`), and "));
             format!(
-                "if that payment has paid row {row}, run `synod wallet cancel {id}` and delete row {row} from the file; \
-                 if both are owed, run `synod wallet resume {id}`{next}{shortcut}"
+                "restore or delete that recipient's rows, which `synod wallet runs {}` shows; or {cancel}pay what is \
+                 still owed under a new --run name",
+                shell_quote(run)
             )
         }
-        Remedy::FinishRepeat => "run the command without --again, which pays only the rows that the unfinished repeat \
-                                 still owes, and ends it; if every row is owed once more, then add --again, or a \
-                                 new --run name"
-            .to_owned(),
-        Remedy::FreeReference(id) => format!(
-            "if this payment replaces that one, give that up with `synod wallet cancel {id}` and repeat the \
-             command; for a separate payment, use a new reference"
+        Remedy::RestoreGroup { ref run, unpaid, has_other_token } => {
+            let token = if has_other_token { "check --token, or " } else { "" };
+            let cancel = unpaid
+                .map_or_default(|id| format!("; if that row was a mistake, run `synod wallet cancel {id}`"));
+            format!(
+                "{token}put the missing rows back, as `synod wallet runs {}` shows them{cancel}; for separate \
+                 payments, use a new --run name",
+                shell_quote(run)
+            )
+        }
+        Remedy::FreeReference(None) => "for a separate payment, use a new reference".to_owned(),
+        Remedy::FreeReference(Some(id)) => format!(
+            "to replace that payment, run `synod wallet cancel {id} --wait final`, and repeat this command with \
+             --reopen; for a separate payment, use a new reference"
         ),
+        Remedy::InspectChange(id) => {
+            format!(
+                "`synod chain tx {id}` shows that change; only for an additional one, use a new reference"
+            )
+        }
+        Remedy::FindName { is_row } => {
+            let otherwise = if is_row { "delete that recipient's rows" } else { "do not pay it again" };
+            format!(
+                "repeat the command with --rpc and a node that has all blocks; if there is none, check your books, and \
+                 {otherwise}"
+            )
+        }
+        Remedy::Reopen => "to pay it after all, repeat its command with --reopen".to_owned(),
         Remedy::CancelRuns(ref runs) => {
             let runs = Vec::from_iter(runs.iter().map(|run| format!("--run {}", shell_quote(run)))).join(" ");
             format!(

@@ -1,23 +1,25 @@
 //! Defines the flags and prompts shared by all commands that sign and send a transaction.
 //!
 //! The payment engine first runs without a key, so resuming a payment needs no simulation, password or
-//! confirmation. A wallet that has never signed for the account needs the password to recognise a reference. Only if the engine needs a signature does the command check the balance, decrypt the key,
+//! confirmation. A wallet that has never signed for the account needs the password to recognise another machine's
+//! references. Only if the engine needs a signature does the command check the balance, decrypt the key,
 //! show the transaction and ask for confirmation.
 
 use clap::Args;
 use synod_api::codes;
-use synod_api::types::AccountView;
+use synod_api::types::{AccountView, FeesView};
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::{Check, Checked};
+use synod_types::address::format_address;
 use synod_types::amount::{SYN, format_syn};
 use synod_types::test_accounts::dev_accounts;
 use synod_types::{Address, Bytes, Gas, U256};
 use synod_wallet::names::{Account, Signer};
-use synod_wallet::payments::draft::{Draft, Unsigned};
+use synod_wallet::payments::draft::{Draft, Unsigned, Wei};
 use synod_wallet::payments::engine::{Request, RequestKind, Settings, filler_recipient};
-use synod_wallet::payments::list::runs;
+use synod_wallet::payments::name::parse_name;
 use synod_wallet::payments::payer::Payer;
-use synod_wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting, Status};
+use synod_wallet::payments::record::{self, Call, Origin, PaymentKey, Purpose, Reporting, Slot, Status};
 use synod_wallet::session::maturity::Maturity;
 use synod_wallet::text::date;
 
@@ -25,31 +27,36 @@ use super::hints::Rerun;
 use super::payment::{Payment, Sent, WaitOptions};
 use crate::client::interrupt;
 use crate::context::{Context, Session};
+use crate::output::quote_if_ambiguous;
 use crate::wallet::fees::{FeeOptions, Fees, fetch_suggested_fees, random_salt};
 use crate::wallet::password::PasswordSource;
 
-// The flag of the commands that take an idempotency key.
+// The flags of the commands that take an idempotency key.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Reference {
     /// Idempotency key, such as invoice-17: the wallet pays only once under this name
     ///
     /// Repeating the command with the same reference resumes the payment or shows its receipt. No other machine pays it again.
-    #[arg(id = "reference", long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
+    #[arg(id = "reference", long, value_name = "NAME", value_parser = parse_name)]
     pub(crate) name: Option<String>,
+    /// Pay the reference although it was cancelled
+    #[arg(long, requires = "reference")]
+    reopen: bool,
+}
+
+/// The flags of the commands that make one payment.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct SingleOptions {
+    /// Make a separate payment, although an equal one is unfinished; a reference still pays only once
+    #[arg(long)]
+    pub(crate) again: bool,
+    #[command(flatten)]
+    pub(crate) send: SendOptions,
 }
 
 /// The flags shared by all commands that sign and send a transaction.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct SendOptions {
-    /// Send a new transaction instead of resuming an identical one that timed out or was interrupted
-    #[arg(long)]
-    pub(crate) again: bool,
-    /// Retry a cancelled, failed or displaced payment before its mined block is settled
-    ///
-    /// The retry keeps the payment's reference or row. Both transactions can be executed only if a reorganisation
-    /// drops that block.
-    #[arg(long)]
-    pub(crate) retry_now: bool,
     /// Do not ask for confirmation (implied on test networks)
     #[arg(long, short)]
     yes: bool,
@@ -61,13 +68,30 @@ pub(crate) struct SendOptions {
     pub(crate) password: PasswordSource,
 }
 
+impl SingleOptions {
+    /// Prepares a payment from the account `sender`.
+    ///
+    /// # Errors
+    /// Fails if responses must be verified but no node provides the genesis.
+    pub(crate) fn prepare_payment<'a>(
+        &'a self,
+        context: &'a Context,
+        session: &'a Session,
+        sender: Address,
+    ) -> Outcome<Payment<'a>> {
+        let mut payment = self.send.prepare_payment(context, session, sender)?;
+        if self.again {
+            payment.rerun = Rerun::PaysAgain;
+            payment.settings.ignores_equal_payments = true;
+        }
+        Ok(payment)
+    }
+}
+
 impl SendOptions {
-    /// Returns the default send options for a command that pays from a test network's prefunded account, such
-    /// as the faucet.
-    pub(crate) fn for_test_account(waiting: WaitOptions, again: bool, retry_now: bool) -> Self {
-        let fees = FeeOptions::default();
-        let password = PasswordSource::from_file(None);
-        Self { again, retry_now, yes: true, waiting, fees, password }
+    /// Returns the options of a command that never asks for confirmation.
+    pub(crate) fn confirmed(waiting: WaitOptions, fees: FeeOptions, password: PasswordSource) -> Self {
+        Self { yes: true, waiting, fees, password }
     }
 
     /// Returns true if `--yes` or `--json` skips the confirmation prompt.
@@ -85,9 +109,7 @@ impl SendOptions {
         session: &'a Session,
         sender: Address,
     ) -> Outcome<Payment<'a>> {
-        let rerun = if self.again { Rerun::PaysAgain } else { Rerun::Resumes };
-        let mut payment = Payment::new(context, session, sender, &self.waiting, rerun)?;
-        payment.retries_now = self.retry_now;
+        let mut payment = Payment::new(context, session, sender, &self.waiting, Rerun::Resumes)?;
         payment.password = Some(&self.password);
         Ok(payment)
     }
@@ -122,6 +144,11 @@ impl<'a> Payment<'a> {
     /// Attaches the `--reference` idempotency key, under which the wallet pays at most once.
     pub(crate) fn with_reference(mut self, reference: &Reference) -> Self {
         self.reference.clone_from(&reference.name);
+        self.settings.reopens = reference.reopen;
+        // With a reference, even `--again` never pays twice.
+        if self.reference.is_some() {
+            self.rerun = Rerun::Resumes;
+        }
         self
     }
 
@@ -140,8 +167,7 @@ impl<'a> Payment<'a> {
         let key = match self.try_resume_without_key(&mut payer, intent.signer, request.clone())? {
             Some(key) => key,
             None => {
-                let was_signed_before = !payer.engine().retried_records(0).is_empty();
-                if !was_signed_before {
+                if payer.engine().record_of(0).is_none() {
                     self.recipient_flag.check_call(&request.payment.call, self.session.network.testnet)?;
                 }
                 self.sign_and_submit(&mut payer, intent, request, prepare()?)?
@@ -163,11 +189,11 @@ impl<'a> Payment<'a> {
     fn request(&self, call: Call, purpose: Option<Purpose>) -> Request {
         let (kind, reporting) = match self.reference {
             Some(_) => (RequestKind::Reference, Reporting::ByName),
-            None if let Rerun::ResumesById(id) = self.rerun => (RequestKind::Resume(id), Reporting::Awaited),
+            None if let Some(id) = self.listed_id => (RequestKind::Resume(id), Reporting::Awaited),
             None if self.rerun == Rerun::PaysAgain => (RequestKind::SendAgain, Reporting::Awaited),
             None => (RequestKind::Send, Reporting::Awaited),
         };
-        let origin = self.reference.as_deref().map(runs::origin_of_reference);
+        let origin = self.reference.as_deref().map(Origin::of_reference);
         let note = self.reference.clone().unwrap_or_default();
         let payment = record::Payment {
             call,
@@ -187,21 +213,16 @@ impl<'a> Payment<'a> {
         signer: &Signer,
         request: Request,
     ) -> Outcome<Option<PaymentKey>> {
-        if self.retries_now && request.kind == RequestKind::SendAgain {
-            let message = "--again makes a second payment, so it cannot be combined with --retry-now";
-            return Err(Failure::usage(codes::USAGE, message).hint("to retry a payment, leave out --again"));
-        }
         let is_plain = request.kind == RequestKind::Send;
-        let settings = Settings { retries_now: self.retries_now, ..Settings::default() };
         let resume = |payer: &mut Payer<'_>| {
             payer
-                .pay(request.clone(), settings.clone(), None)
+                .pay(request.clone(), self.settings.clone(), None)
                 .map_err(|error| self.rerun.to_failure_with_hint(error))
         };
         let mut key = resume(payer)?;
         // If the reference is paid, the simulation or the balance check could fail, and would suggest that it is not.
         if payer.needs_tag_key() {
-            payer.remember_tag_key(self.unlocked_key(signer)?)?;
+            payer.remember_tag_key(self.unlock_to_check(signer, &self.describe_request(&request)?)?)?;
             key = resume(payer)?;
         }
         if let Some(key) = key {
@@ -216,6 +237,33 @@ impl<'a> Payment<'a> {
         Ok(key)
     }
 
+    /// Describes a named request in a few words.
+    fn describe_request(&self, request: &Request) -> Outcome<String> {
+        let name = self.reference.as_deref().map_or_else(
+            || "this payment".to_owned(),
+            |name| format!("the reference {}", quote_if_ambiguous(name)),
+        );
+        let sent = request.payment.call.amount_sent();
+        Ok(match (&request.payment.purpose, request.payment.call.to) {
+            (Some(purpose), _) => format!("{name} for {}", purpose.request),
+            (None, None) => format!("{name} for a new contract"),
+            (None, Some(_)) => {
+                let amount =
+                    if sent.token.is_some() { "tokens".to_owned() } else { Wei(sent.amount).to_string() };
+                format!("{name} for {amount} to {}", self.session.names.account(&format_address(&sent.to))?)
+            }
+        })
+    }
+
+    /// Chooses the fees for a transaction whose call needs `gas`.
+    pub(crate) fn decide_fees(&self, options: &FeeOptions, seen: &FeesView, gas: u64) -> Outcome<Fees> {
+        if self.reference.is_some() || self.is_listed_name {
+            options.decide_for_name(seen, gas)
+        } else {
+            options.decide(Some(seen), gas)
+        }
+    }
+
     fn sign_and_submit(
         &self,
         payer: &mut Payer<'_>,
@@ -226,8 +274,19 @@ impl<'a> Payment<'a> {
         let Self { context, session, .. } = *self;
         let options = intent.options;
         let seen = fetch_suggested_fees(&session.node)?;
-        let fees = intent.fees.map_or_else(|| options.fees.decide(Some(&seen), gas_limit), Ok)?;
-        let account = payer.account()?;
+        let mut fees = intent.fees.map_or_else(|| self.decide_fees(&options.fees, &seen, gas_limit), Ok)?;
+        let mut salted = intent.fees.unwrap_or(fees.salted(
+            random_salt()?,
+            !intent.signer.signs_as_ethereum(),
+            seen.next_base_fee,
+        ));
+        if self.settings.replaces_pending
+            && let Some(key) = payer.engine().payment(0)
+        {
+            salted = fees_to_outbid(payer.journal().slot_of(key), key.index, &salted, seen.next_base_fee)?;
+            fees = salted;
+        }
+        let account = session.node.account(self.sender)?;
         require_funds(
             session,
             &intent.signer.account(),
@@ -242,13 +301,8 @@ impl<'a> Payment<'a> {
         context.confirm(intent.question, session.network.testnet || options.skips_confirmation(context))?;
 
         interrupt::start_catching_signals();
-        let salted = fees.salted(random_salt()?, !intent.signer.signs_as_ethereum(), seen.next_base_fee);
-        let settings = Settings {
-            fees: intent.fees.unwrap_or(salted),
-            filler_recipient: filler_recipient(&account),
-            retries_now: self.retries_now,
-            ..Settings::default()
-        };
+        let settings =
+            Settings { fees: salted, filler_recipient: filler_recipient(&account), ..self.settings.clone() };
         let paid = payer.pay(Request { gas_limit: fees.gas_limit, ..request }, settings, Some(key));
         let payment =
             paid.map_err(|error| self.rerun.to_failure_with_hint(error))?.expect("the engine has a key");
@@ -277,6 +331,23 @@ impl Intent<'_> {
     fn purpose(&self) -> Option<Purpose> {
         Some(Purpose { request: self.request?.to_owned(), action: self.action?.to_owned() })
     }
+}
+
+/// Returns the fees with which the payment at `index` replaces every transaction of its nonce.
+fn fees_to_outbid(slot: &Slot, index: usize, offer: &Fees, base_fee: u128) -> Outcome<Fees> {
+    let own = slot.latest_attempt(index).fees;
+    let gas_limit = own.gas_limit.max(offer.gas_limit);
+    let valid_until = offer.expiry().or(own.expiry()).or(offer.valid_until);
+    if base_fee == 0 && gas_limit == own.gas_limit && offer.expiry().is_none() {
+        return Err(no_fee_to_raise_failure());
+    }
+    Ok(Fees { gas_limit, valid_until, ..slot.highest_fees().raised_for_replacement(offer) })
+}
+
+pub(crate) fn no_fee_to_raise_failure() -> Failure {
+    let message = "the replacement would be the same transaction: without fees, there is no fee to raise";
+    Failure::new(Exit::Refused, codes::NO_FEES, message)
+        .hint("`synod wallet history ACCOUNT` shows why the transaction is pending")
 }
 
 /// Fails if the account's balance is below `needed`. Checking locally avoids signing a transaction that the

@@ -20,7 +20,7 @@ use synod_wallet::names::Signer;
 use synod_wallet::payments::draft::Wei;
 use synod_wallet::payments::engine::{Request, RequestKind, Settings, Signed, Wait};
 use synod_wallet::payments::payer::{DEFAULT_TIMEOUT, Payer};
-use synod_wallet::payments::record::{self, Call, PaymentKey};
+use synod_wallet::payments::record::{self, Call, PaymentKey, PaymentRef};
 use synod_wallet::text::date;
 use synod_wallet::tokens::asset::Transfer;
 use synod_wallet::tokens::effect::Effect;
@@ -63,8 +63,12 @@ pub(crate) struct Payment<'a> {
     pub(crate) sender: Address,
     pub(crate) rerun: Rerun,
     pub(crate) reference: Option<String>,
-    /// True if the user has passed `--retry-now`.
-    pub(crate) retries_now: bool,
+    /// The id of the listed payment that the command finishes.
+    pub(crate) listed_id: Option<TransactionId>,
+    /// True if that payment has a name.
+    pub(crate) is_listed_name: bool,
+    /// The engine's settings that follow from the command's flags.
+    pub(crate) settings: Settings,
     /// Whether a new payment may go to a public test account or to the zero address.
     pub(crate) recipient_flag: RecipientFlag,
     pub(crate) framing: Framing,
@@ -140,7 +144,9 @@ impl<'a> Payment<'a> {
             options,
             rerun,
             reference: None,
-            retries_now: false,
+            listed_id: None,
+            is_listed_name: false,
+            settings: Settings::default(),
             recipient_flag: RecipientFlag::default(),
             framing: Framing::Payment,
             password: None,
@@ -149,13 +155,24 @@ impl<'a> Payment<'a> {
     }
 
     /// Returns the signer's private key. The user is asked for the password only once.
-    pub(super) fn unlocked_key(&self, signer: &Signer) -> Outcome<&AccountKey> {
+    pub(crate) fn unlocked_key(&self, signer: &Signer) -> Outcome<&AccountKey> {
         if let Some(key) = self.key.get() {
             return Ok(key);
         }
         let password = self.password.expect("a command that signs has password flags");
         let key = unlock_key(self.context, signer, password)?;
         Ok(self.key.get_or_init(|| key))
+    }
+
+    /// Returns the signer's private key for a check whether another machine has paid the described `request`. The user
+    /// sees the request before the password prompt.
+    pub(crate) fn unlock_to_check(&self, signer: &Signer, request: &str) -> Outcome<&AccountKey> {
+        if matches!(signer, Signer::Stored(_)) {
+            self.context.output.note(format_args!(
+                "checking whether another machine has paid {request}; that needs the password, but sends nothing"
+            ));
+        }
+        self.unlocked_key(signer)
     }
 
     /// Attaches the command's `--allow-unsafe-recipient`.
@@ -171,10 +188,6 @@ impl<'a> Payment<'a> {
         payer.set_timeout(self.options.timeout.map(Duration::from_secs));
         // Otherwise Ctrl-C during a resubmission would end the command without the payment's id.
         payer.before_submission = interrupt::start_catching_signals;
-        let rerun = self.rerun;
-        if rerun != Rerun::Cancels {
-            payer.early_retry_advice = Some(Box::new(move |id| rerun.early_retry_advice_while_waiting(id)));
-        }
         Ok(payer)
     }
 
@@ -327,16 +340,12 @@ impl<'a> Payment<'a> {
             self.context.checking.require_proof_if_checked(&check)?;
         }
         self.session.warn_if_unconfirmed(view.height);
-        let frees_nonce = sent.payer.journal().status(sent.key).inclusion().is_some_and(|own| own.settled);
-        if !frees_nonce && view.receipt.as_ref().is_some_and(|receipt| !receipt.succeeded) {
-            let mut warning =
-                "a reorganisation could still make this transaction succeed, so it is retried only \
-                               once its block is settled"
-                    .to_owned();
-            if sent.payer.allows_early_retry(sent.key) {
-                warning += &format!("; {}", self.rerun.early_retry_advice(view.id));
-            }
-            self.warn(warning);
+        let may_retry = sent.payer.journal().allows_retry(PaymentRef::Signed(sent.key));
+        if !may_retry && view.receipt.as_ref().is_some_and(|receipt| !receipt.succeeded) {
+            self.warn(
+                "a reorganisation could still make this transaction succeed, so it is retried only once its block is settled"
+                    .to_owned(),
+            );
         }
         if self.framing == Framing::Past && view.receipt.is_some() {
             let time = view

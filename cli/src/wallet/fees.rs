@@ -25,7 +25,21 @@ pub(crate) struct FeeOptions {
 impl FeeOptions {
     /// Chooses the fees from the flags and the node's suggestion. See [`FeeChoice::decide`].
     pub(crate) fn decide(&self, seen: Option<&FeesView>, needed: u64) -> Outcome<Fees> {
+        self.choice().decide(seen, needed)
+    }
+
+    /// Chooses the fees of a named payment. See [`FeeChoice::decide_for_name`].
+    pub(crate) fn decide_for_name(&self, seen: &FeesView, needed: u64) -> Outcome<Fees> {
+        self.choice().decide_for_name(seen, needed)
+    }
+
+    /// Returns the gas limit of a named payment whose call has the limit `needed`.
+    pub(crate) fn gas_limit_for_name(&self, needed: u64) -> u64 {
+        self.choice().gas_limit_for_name(needed)
+    }
+
+    fn choice(&self) -> FeeChoice {
         let Self { max_fee, tip, gas_limit, valid_until } = *self;
-        FeeChoice { max_fee, tip, gas_limit, valid_until }.decide(seen, needed)
+        FeeChoice { max_fee, tip, gas_limit, valid_until }
     }
 }

@@ -11,7 +11,9 @@ use synod_api::types::{
 };
 use synod_types::proof::account::Account;
 use synod_types::transaction::Chain;
-use synod_types::{Address, Commitment, Epoch, Height, Transaction, TransactionId, U256, UnixMillis};
+use synod_types::{
+    Address, Commitment, Epoch, Genesis, Height, Transaction, TransactionId, U256, UnixMillis,
+};
 
 use super::fetch::{block_from_view, decode_certificate};
 use super::proofs::{self, Entry, Excerpt};
@@ -170,9 +172,9 @@ impl Node {
         Some(genesis.initial_base_fee().max(genesis.fees.base_fee_floor.into()))
     }
 
-    /// Returns an account's nonce in the trusted genesis, if the genesis is available.
-    pub fn genesis_nonce(&self, address: Address) -> Option<u64> {
-        Some(self.proven_genesis().ok()?.contracts.get(&address).map_or(0, |account| account.nonce))
+    /// Returns the trusted genesis, if it is available.
+    pub fn trusted_genesis(&self) -> Option<&Genesis> {
+        self.proven_genesis().ok()
     }
 
     fn prove_account(&self, address: Address, view: &mut AccountView) -> Result<Check, Fault> {

@@ -162,7 +162,7 @@ impl Deploy {
         let journal = payer.journal();
         let is_abandoned = journal.find(id).is_some_and(|key| match journal.status(key) {
             Status::Pending => journal.is_displaced(key) || journal.is_rejected(key),
-            status => status.allows_retry() || journal.allows_early_retry(key),
+            status => status.may_be_given_up(),
         });
         if is_abandoned { contracts.book.remove(&entry.name.clone()) } else { Ok(()) }
     }

@@ -24,7 +24,7 @@ use crate::context::Context;
 use crate::decoder::{Callee, Emitter, EventLine};
 use crate::output::escape_line;
 use crate::paying::dry_run::DryRun;
-use crate::paying::intent::{Intent, Reference, SendOptions};
+use crate::paying::intent::{Intent, Reference, SingleOptions};
 use crate::paying::payment::{Paid, Payment, Sent};
 use crate::recipient::RecipientFlag;
 
@@ -43,7 +43,7 @@ pub(super) struct TransactOptions {
     #[command(flatten)]
     reference: Reference,
     #[command(flatten)]
-    send: SendOptions,
+    single: SingleOptions,
 }
 
 /// A transaction that calls or deploys a contract, before it is sent.
@@ -107,7 +107,7 @@ impl<'a> Transact<'a> {
         let from = self.signer.account();
         let payment = self
             .options
-            .send
+            .single
             .prepare_payment(context, session, from.address)?
             .with_reference(&self.options.reference)
             .with_recipient_flag(self.recipient_flag);
@@ -121,7 +121,7 @@ impl<'a> Transact<'a> {
             request: None,
             fees: None,
             question: &question,
-            options: &self.options.send,
+            options: &self.options.single.send,
         };
         let mut sent =
             payment.submit_or_resume(&intent, || check().and_then(|()| self.estimate_gas_limit(&from)))?;
@@ -171,7 +171,7 @@ impl<'a> Transact<'a> {
         if let Some(to) = self.to {
             trial.require_code(to)?;
         }
-        trial.estimate_gas_limit(self.request(from), &self.options.send.fees)
+        trial.estimate_gas_limit(self.request(from), &self.options.single.send.fees)
     }
 
     /// Decodes the receipt. The messages, and the reason for a VM halt, are available only from a trace.

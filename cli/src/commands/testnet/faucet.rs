@@ -19,9 +19,10 @@ use synod_wallet::payments::store::Store;
 use super::payer::select_dev_account;
 use crate::context::{Context, Session};
 use crate::paying::dry_run::{DryRun, runs_code};
-use crate::paying::intent::{Intent, SendOptions};
+use crate::paying::intent::{Intent, SendOptions, SingleOptions};
 use crate::paying::payment::{Paid, Payment, WaitOptions};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
+use crate::wallet::password::PasswordSource;
 
 /// Send test coins to an account
 ///
@@ -40,9 +41,6 @@ pub(crate) struct Faucet {
     /// Make a new payment, even if an earlier identical payment timed out or was interrupted
     #[arg(long)]
     again: bool,
-    /// Retry a cancelled, failed or displaced payment before its mined block is settled
-    #[arg(long)]
-    retry_now: bool,
     #[command(flatten)]
     waiting: WaitOptions,
 }
@@ -58,7 +56,9 @@ impl Faucet {
             None => select_dev_account(&session, 0..DEV_ACCOUNTS, |account| account.balance >= needed)?,
         };
         let signer = session.names.signer(&format!("dev{number}"))?;
-        let options = SendOptions::for_test_account(self.waiting, self.again, self.retry_now);
+        let send =
+            SendOptions::confirmed(self.waiting, FeeOptions::default(), PasswordSource::from_file(None));
+        let options = SingleOptions { again: self.again, send };
         let payment = options.prepare_payment(context, &session, signer.account().address)?;
         let intent = Intent {
             signer: &signer,
@@ -69,7 +69,7 @@ impl Faucet {
             request: None,
             fees: None,
             question: "",
-            options: &options,
+            options: &options.send,
         };
         let mut sent = payment
             .submit_or_resume(&intent, || gas_limit_for(&payment, &signer.account(), &to, self.amount))?;
@@ -92,8 +92,7 @@ impl Faucet {
     fn earlier_payer(&self, context: &Context, session: &Session, to: &Account) -> Outcome<Option<u8>> {
         let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
         for (number, (_, address)) in (0..).zip(dev_accounts()) {
-            let store =
-                Store::read_without_legacy_lists(&context.wallet_directory()?, &session.network, address)?;
+            let store = Store::read_open_payments(&context.wallet_directory()?, &session.network, address)?;
             let journal = store.journal();
             let candidates = journal.unresolved().filter(|key| !self.again || journal.is_rejected(*key));
             let mut payments = candidates.map(|key| journal.payment(key));

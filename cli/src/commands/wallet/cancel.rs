@@ -13,9 +13,9 @@ use synod_client::failure::{Failure, Outcome};
 use synod_types::TransactionId;
 use synod_types::address::format_address;
 use synod_wallet::payments::engine::{Settings, filler_recipient};
-use synod_wallet::payments::list::runs::parse_name;
+use synod_wallet::payments::name::{is_same_name, parse_name};
 use synod_wallet::payments::payer::Payer;
-use synod_wallet::payments::record::{PaymentRef, is_same_name};
+use synod_wallet::payments::record::PaymentRef;
 use synod_wallet::payments::store::Store;
 
 use super::payment_id::PaymentId;
@@ -35,7 +35,7 @@ use crate::wallet::fees::{TRANSFER_GAS, fetch_suggested_fees, random_salt};
 ///
 /// Replaces each pending payment with an empty transfer that has the same nonce and a higher fee. If a payment
 /// is executed first, the command reports that it was made. An owed payment that cannot execute is closed
-/// without a transaction.
+/// without a transaction. A cancelled reference or row stays cancelled until a command has --reopen.
 #[derive(Debug, Args)]
 #[command(
     override_usage = "synod wallet cancel [OPTIONS] <ID>\n       synod wallet cancel [OPTIONS] --run <NAME>",
@@ -91,7 +91,6 @@ impl Cancel {
             payer.synchronise().map_err(failure_with_hint)?;
             if let Some(target) = payer.journal().locate(id) {
                 self.require_release_flag_if_needed(&payer, &[target])?;
-                payer.warn_that_rerun_pays_rows(&[target]);
                 let journal = payer.journal();
                 let is_unpaid = journal.status_of(target).may_be_given_up();
                 if is_unpaid && !payer.engine().needs_cancellation(journal, target) {
@@ -115,7 +114,6 @@ impl Cancel {
             self.run.iter().flat_map(|run| payer.journal().unpaid_in_run(run)).collect();
         let targets = Vec::from_iter(targets);
         self.require_release_flag_if_needed(&payer, &targets)?;
-        payer.warn_that_rerun_pays_rows(&targets);
         let mut summaries = payer.store.run_summaries()?;
         summaries.retain(|name, _| self.run.iter().any(|run| is_same_name(run, name)));
         let paid_before = summaries.values().filter_map(|summary| summary.results.get("paid")).sum();

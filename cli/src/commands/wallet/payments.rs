@@ -16,7 +16,7 @@ use serde::Serialize;
 use synod_client::failure::Outcome;
 use synod_types::address::format_address;
 use synod_types::{Address, Height, UnixMillis};
-use synod_wallet::payments::salvaged::EqualTransaction;
+use synod_wallet::payments::equality::EqualTransaction;
 use synod_wallet::payments::unresolved::Circumstance;
 use synod_wallet::text::date;
 use synod_wallet::tokens::asset::Assets;
@@ -62,14 +62,14 @@ pub(super) struct Row {
     row: Option<usize>,
     reference: Option<String>,
     created_at: UnixMillis,
-    /// For an ambiguous payment, the id of the transaction that used its nonce. That transaction has the same
+    /// For an ambiguous payment, the newest transaction that may have made it. That transaction has the same
     /// recipient, value and data, but was signed outside this wallet or under another name.
     other: Option<String>,
     other_height: Option<Height>,
-    /// For an ambiguous payment, the salvaged transactions that may have made it, newest first.
+    /// For an ambiguous payment, the transactions that may have made it, newest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     equal: Vec<EqualTransaction>,
-    /// True if the transaction has succeeded in addition to its early retry.
+    /// True if the transaction has succeeded although another one has taken its place.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     paid_twice: bool,
     #[serde(skip)]
@@ -139,24 +139,18 @@ fn state_name_and_advice(row: &Row) -> (&'static str, &'static str) {
     match row.circumstance {
         Some(Circumstance::Duplicate) => (
             "duplicate",
-            "it was executed in addition to its early retry, so ask the recipient for a refund; `synod wallet \
-             resume ID` shows the receipt, and removes it from this list",
+            "it was executed although another transaction has taken its place, so check whether the recipient owes a \
+             refund; `synod wallet resume ID` shows the receipt, and removes it from this list",
         ),
         Some(Circumstance::Needless) => (
             "needless",
-            "after a reorganisation, another transaction stands for this payment, but this one can still execute; \
-             stop it with `synod wallet cancel ID`",
+            "another transaction stands for this payment, but this one can still execute; stop it with `synod wallet \
+             cancel ID`",
         ),
-        Some(Circumstance::Unsettled { may_retry_now: true }) => (
+        Some(Circumstance::Unsettled) => (
             "unsettled",
             "it failed or lost its nonce in a block that is not settled; after more blocks, pay it with `synod \
-             wallet resume ID`; to pay sooner, run `synod wallet resume ID --retry-now`, at the risk of paying \
-             twice if a reorganisation drops that block; to give it up, run `synod wallet cancel ID`",
-        ),
-        Some(Circumstance::Unsettled { may_retry_now: false }) => (
-            "displaced",
-            "an equal payment has used its nonce in a block that is not settled; if it is owed in addition, pay it \
-             after more blocks with `synod wallet resume ID`; to give it up, run `synod wallet cancel ID`",
+             wallet resume ID`; to give it up, run `synod wallet cancel ID`",
         ),
         None => describe_state(row.state),
     }
@@ -171,13 +165,13 @@ fn advice(row: &Row) -> (&'static str, &'static str) {
     match row.state {
         PaymentState::Unpaid => (
             "unpaid row",
-            "if its list still has this row, pay it with `synod wallet resume ID`, or repeat the list, which also \
-             pays its cancelled rows; if you have corrected or dropped the row, give it up with `synod wallet cancel ID`",
+            "if its list still has this row, pay it with `synod wallet resume ID`, or repeat the list; if you have \
+             dropped the row, give it up with `synod wallet cancel ID`",
         ),
         PaymentState::Rejected => (
             "rejected row",
             "a node may have kept it; if its list still has this row, retry it with `synod wallet resume ID`, or \
-             repeat the list, which also pays its cancelled rows; if you have corrected or dropped the row, stop it \
+             repeat the list; if you have dropped the row, stop it \
              with `synod wallet cancel ID`",
         ),
         _ => state_name_and_advice(row),

@@ -1,5 +1,5 @@
-//! Replaces one pending payment with a transaction that has the same nonce and a higher fee, for
-//! `synod wallet bump` and `synod wallet cancel`.
+//! Replaces one pending transaction with another that has the same nonce and a higher fee, for `synod wallet bump` and
+//! `synod wallet cancel`. A payment that this wallet owes is [resumed](super::resume) with a higher fee instead.
 //!
 //! The chain executes only one transaction per nonce, so a replacement never pays twice. If the original
 //! payment executes before its cancellation, the command reports that the payment was made.
@@ -18,10 +18,12 @@ use synod_wallet::payments::signing;
 use synod_wallet::payments::store::Store;
 
 use super::payment_id::PaymentId;
+use super::resume::Resumption;
 use super::source::Source;
 use crate::context::{Context, Session};
 use crate::paying::dry_run::raise_gas_limit_if_needed;
 use crate::paying::hints::{LIST_UNRESOLVED, Rerun, failure_with_hint};
+use crate::paying::intent::{SendOptions, no_fee_to_raise_failure};
 use crate::paying::payment::{Framing, Payment, Sent, WaitOptions, unlock_key};
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, fetch_suggested_fees, random_salt};
 use crate::wallet::password::PasswordSource;
@@ -29,7 +31,7 @@ use crate::wallet::password::PasswordSource;
 /// Raise the fee of a pending payment
 ///
 /// Signs the payment again with the same nonce and a fee that is at least 12.5% higher. Only one of the two
-/// transactions can be executed.
+/// transactions can be executed. A payment that is no longer pending is finished, as by `wallet resume`.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod wallet bump \
                         0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8")]
@@ -66,7 +68,24 @@ impl Bump {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         let id = self.id.resolve_full_id(context, &session)?;
-        self.replacement.run(context, &session, id, Change::Bump { force: self.force })
+        let found = Store::find_payment(&context.wallet_directory()?, &session.network, id)?;
+        let is_recorded = |(_, store): &(Address, Store)| {
+            let journal = store.journal();
+            journal
+                .locate(id)
+                .is_some_and(|payment| journal.record(payment).obligation != Obligation::Untracked)
+        };
+        let Some((sender, _)) = found.filter(is_recorded) else {
+            return self.replacement.run(context, &session, id, Change::Bump { force: self.force });
+        };
+
+        let mut payer =
+            Payer::open_read_only(&session, &context.wallet_directory()?, sender, &context.output)?;
+        payer.synchronise().map_err(failure_with_hint)?;
+        refuse_evicting_other_payment(&payer, id)?;
+        let Replacement { waiting, fees, password } = self.replacement;
+        let options = &SendOptions::confirmed(waiting, fees, password);
+        Resumption { id, force: self.force, reopens: false, raises_fee: true, options }.run(context, &session)
     }
 }
 
@@ -84,22 +103,23 @@ impl Replacement {
         let mut payment = Payment::new(context, session, content.sender, &self.waiting, rerun)?;
         let account = session.node.checked_account(content.sender, false)?.value;
         if account.nonce > content.nonce {
-            return Err(already_included_failure(&payment, id, content.nonce, change)?);
+            return Err(already_included_failure(&payment, id, content.nonce)?);
         }
         let key = unlock_key(context, &signer, &self.password)?;
         let mut payer = payment.lock_and_open_payer()?;
-        let synchronised = match change {
-            Change::Bump { .. } => payer.synchronise_for_bump(id, &key),
-            Change::Cancel => payer.synchronise(),
-        };
-        synchronised.map_err(failure_with_hint)?;
+        payer.synchronise().map_err(failure_with_hint)?;
         refuse_evicting_other_payment(&payer, id)?;
         let seen = fetch_suggested_fees(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
-        let current = transaction_to_outbid(session, &payer, id, content)?;
-        if change != Change::Cancel && !current.call().is_empty() {
-            refuse_reviving_payment(&payer, id, &current)?;
+        let slot = payer.journal().slot(content.nonce);
+        if change != Change::Cancel && slot.is_some_and(|slot| has_cancelled(slot, &content)) {
+            let message = format!("{id} was cancelled, and a higher fee would pay it after all");
+            return Err(Failure::new(Exit::Refused, codes::NOT_OWED, message)
+                .hint(format!("`synod wallet cancel {id}` raises the fee of its cancellation")));
         }
+        let highest = slot.map_or_default(Slot::highest_fees);
+        let max_fee = content.max_fee.max(highest.max_fee);
+        let current = Unsigned { max_fee, max_tip: content.max_tip.max(highest.max_tip), ..content };
         if change == Change::Cancel || is_cancellation(&payer, &current) {
             payment.rerun = Rerun::Cancels;
             payment.framing = cancellation_framing(session, &payer, &original)?;
@@ -115,15 +135,17 @@ impl Replacement {
                 let mut bumped = Unsigned { valid_until: fees.valid_until, ..current.clone() };
                 raise_gas_limit_if_needed(context, session, &mut bumped, &self.fees, force)?;
                 if fees.max_fee == 0 && bumped == current {
-                    let message = "the replacement would be the same transaction: without fees, there is no \
-                                   fee to raise";
-                    return Err(Failure::new(Exit::Refused, codes::NO_FEES, message)
-                        .hint("`synod wallet history ACCOUNT` shows why the transaction is pending"));
+                    return Err(no_fee_to_raise_failure());
                 }
                 Unsigned { max_fee: fees.max_fee, max_tip: fees.max_tip, ..bumped }
             }
             Change::Cancel => {
-                let fees = Fees { gas_limit: Gas(TRANSFER_GAS), valid_until: offer.valid_until, ..fees };
+                let fees = Fees {
+                    gas_limit: Gas(TRANSFER_GAS),
+                    valid_until: offer.valid_until,
+                    claim: None,
+                    ..fees
+                };
                 Unsigned::new(current.sender, current.nonce, Call::empty(filler_recipient(&account)), &fees)
             }
         };
@@ -146,12 +168,7 @@ impl Replacement {
 
 /// Builds the error for a transaction whose nonce is used. If the wallet has recorded the payment, the hint leads to
 /// `wallet resume`. After `chain tx`, the wallet would not know that the user has seen the payment succeed.
-fn already_included_failure(
-    payment: &Payment<'_>,
-    id: TransactionId,
-    nonce: u64,
-    change: Change,
-) -> Outcome<Failure> {
+fn already_included_failure(payment: &Payment<'_>, id: TransactionId, nonce: u64) -> Outcome<Failure> {
     let message = format!("{id} cannot be replaced, because a block has already used its nonce");
     let failure = |message| Failure::new(Exit::Refused, codes::ALREADY_INCLUDED, message);
     let look_up = format!("`synod chain tx {id}` shows its status");
@@ -172,12 +189,7 @@ fn already_included_failure(
         let hint = format!("`synod wallet resume {id}` shows its receipt");
         return Ok(failure(format!("{message}; the payment was made")).hint(hint));
     }
-    if change != Change::Cancel && record.is_wanted() {
-        let hint =
-            format!("`synod wallet resume {id}` finishes the payment, and pays it if it is still owed");
-        return Ok(failure(message).hint(hint));
-    }
-    let hint = if status.allows_retry() { &look_up } else { LIST_UNRESOLVED };
+    let hint = if status.is_finally_unpaid() { &look_up } else { LIST_UNRESOLVED };
     Ok(failure(message).hint(hint))
 }
 
@@ -226,76 +238,9 @@ fn refuse_evicting_other_payment(payer: &Payer<'_>, id: TransactionId) -> Outcom
         .hint("wait for that payment; once it is final, this one can no longer execute"))
 }
 
-/// Fails if the payment `id` has given way to an empty transaction, or is unpaid and has a name or was given up. A bump
-/// could then undo a cancellation, or pay a name that another machine has paid meanwhile.
-fn refuse_reviving_payment(payer: &Payer<'_>, id: TransactionId, transaction: &Unsigned) -> Outcome<()> {
-    let journal = payer.journal();
-    let Some(slot) = journal.slot(transaction.nonce) else { return Ok(()) };
-    let key = journal.find(id);
-    let record = key.map(|key| journal.payment(key));
-    let is_unpaid = key.is_some_and(|key| journal.status(key) == Status::Unpaid);
-    if is_unpaid && record.is_some_and(|record| record.obligation == Obligation::GivenUp) {
-        let message = format!("{id} was given up, and a higher fee would pay it after all");
-        return Err(Failure::new(Exit::Refused, codes::NOT_OWED, message)
-            .hint("to pay it, repeat its original command"));
-    }
-
-    let resume = format!("`synod wallet resume {id}` finishes the payment, and pays it if it is still owed");
-    // A node may hold an empty transaction that the journal has marked as rejected.
-    let held = slot.attempts.iter().filter(|attempt| payer.engine().is_in_mempool(slot.nonce, attempt.id));
-    let mut contenders = slot.current_attempt().into_iter().chain(held);
-    let empty = contenders.find(|attempt| slot.payments[attempt.payment].call.is_empty());
-    // An unrecorded transaction may be another machine's fee bump of a payment that this wallet has cancelled.
-    let is_known_payment =
-        key.is_some() || slot.payments.iter().any(|payment| payment.call == transaction.call());
-    if let Some(empty) = empty
-        && is_known_payment
-    {
-        let message = format!("the wallet has recorded the empty transaction {} in place of {id}", empty.id);
-        let bump_empty = format!("`synod wallet bump {}` raises the fee of the empty transaction", empty.id);
-        let hint = match record {
-            Some(record) if record.is_wanted() => format!("{resume}; {bump_empty}"),
-            Some(_) => format!("{bump_empty}; {LIST_UNRESOLVED}"),
-            None => "raise the fee on the machine that has signed the payment".to_owned(),
-        };
-        return Err(Failure::failed(codes::NONCE_SHARED, message).hint(hint));
-    }
-
-    if is_unpaid && record.is_some_and(|record| record.origin.is_some()) {
-        let message = format!("{id} is not pending, so it has no fee to raise");
-        return Err(Failure::failed(codes::UNKNOWN_TRANSACTION, message).hint(resume));
-    }
-    Ok(())
-}
-
-/// Returns the content of a fee bump of the transaction `id`, with the fees that a replacement must outbid.
-///
-/// The content is `given`, or a later fee bump or cancellation of the same payment. The fees also cover the nonce's
-/// latest transaction if that belongs to another record, such as a gap filler.
-fn transaction_to_outbid(
-    session: &Session,
-    payer: &Payer<'_>,
-    id: TransactionId,
-    given: Unsigned,
-) -> Outcome<Unsigned> {
-    let Some(slot) = payer.journal().slot(given.nonce) else { return Ok(given) };
-    let accepted = slot.attempts.iter().rfind(|attempt| !attempt.is_rejected);
-    let Some(latest_attempt) = slot.current_attempt().or(accepted) else { return Ok(given) };
-    let (_, latest) = transaction_from_journal(session, given.sender, slot, latest_attempt)?;
-    let owner = slot.attempt_with_id(id).map(|attempt| attempt.payment);
-    // An equal payment of another name has another tag, which the bump must not take over.
-    let is_own_bump = owner == Some(latest_attempt.payment)
-        && latest.call() == given.call()
-        && latest.max_fee >= given.max_fee;
-    // Replacing a payment with an empty transaction gives it up. Without the second condition, a bump would
-    // cancel an owed payment whose nonce has a gap filler.
-    let is_own_cancellation = latest.call().is_empty()
-        && owner.is_some_and(|owner| slot.payments[owner].obligation == Obligation::GivenUp);
-
-    let max_fee = given.max_fee.max(latest.max_fee);
-    let max_tip = given.max_tip.max(latest.max_tip);
-    let content = if is_own_bump || is_own_cancellation { latest } else { given };
-    Ok(Unsigned { max_fee, max_tip, ..content })
+/// Returns true if the user has cancelled a payment that equals `transaction`, which may be its fee bump from elsewhere.
+fn has_cancelled(slot: &Slot, transaction: &Unsigned) -> bool {
+    slot.payments.iter().any(|payment| payment.is_cancelled() && payment.call == transaction.call())
 }
 
 /// Tells the user what became of a payment whose cancellation failed. For example, prints the payment's

@@ -11,15 +11,15 @@ use serde::Serialize;
 use synod_client::failure::Outcome;
 use synod_types::TransactionId;
 use synod_wallet::Decision;
-use synod_wallet::payments::list::runs::parse_name;
-use synod_wallet::payments::payer::Payer;
-use synod_wallet::payments::record::PaymentRef;
+use synod_wallet::payments::name::parse_name;
+use synod_wallet::payments::payer::{Payer, Verdict};
 use synod_wallet::payments::store::Store;
 use synod_wallet::payments::unresolved::not_found_error;
+use synod_wallet::text::date;
 
 use super::payment_id::PaymentId;
 use super::runs::payer_of_run;
-use crate::context::Context;
+use crate::context::{Context, Session};
 use crate::node_flags::with_node_flags;
 use crate::output::{count, quote_if_ambiguous};
 use crate::paying::hints::failure_with_hint;
@@ -52,15 +52,20 @@ pub(crate) struct Resolve {
     #[arg(long, group = "decision")]
     paid: bool,
     /// Mark the payment as still owed, because the equal transactions were separate payments
+    ///
+    /// These transactions then stop no later reference or, for a row, no other row of its run.
     #[arg(long, group = "decision")]
     not_paid: bool,
+    /// Do not ask for confirmation (implied on test networks)
+    #[arg(long, short)]
+    yes: bool,
 }
 
 #[derive(Serialize)]
 struct Resolved {
     id: String,
     paid: bool,
-    /// The id of the transaction that used the payment's nonce, if a node has it.
+    /// The id of the equal transaction, if there is one.
     other: Option<String>,
     /// The id under which the payment is still listed after `--paid`.
     #[serde(skip)]
@@ -75,6 +80,8 @@ struct ResolvedRun {
     ids: Vec<String>,
 }
 
+/// The maximum number of rows whose dates are shown, starting with the oldest transaction.
+const MOST_SHOWN: usize = 20;
 const LIST_THEM: &str = "`synod wallet payments` lists the unresolved payments, and what to do about each";
 
 impl Resolve {
@@ -92,8 +99,14 @@ impl Resolve {
         let session = context.session()?;
         let sender = payer_of_run(context, &session, self.from.as_deref(), run)?;
         let mut payer = Payer::open(&session, &context.wallet_directory()?, sender, &context.output)?;
-        let rows = payer.resolve_run(run, decision).map_err(failure_with_hint)?;
-        let ids = rows.iter().map(|row| row.id.to_string()).collect();
+        let verdicts = payer.prepare_run_decision(run, decision).map_err(failure_with_hint)?;
+        self.confirm(context, &session, &verdicts)?;
+        let ids = payer
+            .decide_run(run, &verdicts)
+            .map_err(failure_with_hint)?
+            .iter()
+            .map(ToString::to_string)
+            .collect();
         context.output.result(&ResolvedRun { run: run.to_owned(), paid: self.paid, ids });
         Ok(())
     }
@@ -112,18 +125,10 @@ impl Resolve {
         let accounts = Store::accounts(&wallet, &session.network)?;
         let sender = sender.filter(|sender| accounts.contains(sender)).ok_or_else(|| not_found_error(id))?;
         let mut payer = Payer::open(&session, &wallet, sender, &context.output)?;
-        let resolved = match transaction {
-            Some(transaction) => payer.resolve_as(id, transaction),
-            None => payer.resolve(id, decision),
-        };
-        let payment = resolved.map_err(failure_with_hint)?;
-        let journal = payer.journal();
-        // A decision for an older salvaged transaction moves the payment to that transaction's nonce.
-        let is_decided = |listed: &PaymentRef| {
-            let assigned = journal.record(*listed).assigned;
-            journal.locate(payment.id) == Some(*listed) || assigned.is_some() && assigned == payment.other
-        };
-        let listed_id = journal.needing_attention().find(is_decided).map(|listed| journal.id_of(listed));
+        let verdict = payer.prepare_decision(id, transaction, decision).map_err(failure_with_hint)?;
+        self.confirm(context, &session, std::slice::from_ref(&verdict))?;
+        let listed_id = payer.decide(&verdict).map_err(failure_with_hint)?;
+        let payment = verdict.payment;
         context.output.result(&Resolved {
             id: payment.id.to_string(),
             paid: self.paid,
@@ -131,6 +136,28 @@ impl Resolve {
             other: payment.other.map(|id| id.to_string()),
         });
         Ok(())
+    }
+
+    /// Before `--paid` closes a debt with another transaction, shows the dates of both, and asks the user. An equal
+    /// transaction of an earlier month would otherwise pass for the payment.
+    fn confirm(&self, context: &Context, session: &Session, verdicts: &[Verdict]) -> Outcome<()> {
+        let mut payments: Vec<_> = verdicts.iter().map(|verdict| &verdict.payment).collect();
+        payments.retain(|payment| self.paid && payment.other.is_some());
+        if payments.is_empty() {
+            return Ok(());
+        }
+        payments.sort_by_key(|payment| payment.other_time);
+        for payment in payments.iter().take(MOST_SHOWN) {
+            let subject = payment.row.map_or_else(|| "the payment".to_owned(), |row| format!("row {row}"));
+            let executed = payment.other_time.map(|time| format!("on {} UTC", date::format_to_minute(time)));
+            context.output.note(format_args!(
+                "{subject} was requested on {} UTC, and its equal transaction was executed {}",
+                date::format_to_minute(payment.created_at),
+                executed.as_deref().unwrap_or("at an unknown time")
+            ));
+        }
+        let question = format!("Count {} as made?", count(payments.len() as u64, "payment"));
+        context.confirm(&question, self.yes || session.network.testnet || context.output.is_json())
     }
 }
 

@@ -10,7 +10,8 @@ use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
 use synod_types::{Address, UnixMillis};
 use synod_wallet::payments::journal::Journal;
-use synod_wallet::payments::record::{Inclusion, PaymentRef, is_same_name};
+use synod_wallet::payments::name::is_same_name;
+use synod_wallet::payments::record::{Inclusion, PaymentRef};
 use synod_wallet::payments::store::{RunSummary, Store};
 use synod_wallet::text::date;
 use synod_wallet::tokens::asset::{Assets, Sums, Total};
@@ -106,7 +107,10 @@ impl Runs {
         if let Some(name) = &self.name {
             summaries.retain(|run, _| is_same_name(name, run));
             payments = store.payments_of_run(name)?;
-            payments.retain(|payment| !store.journal().record(*payment).is_superseded);
+            payments.retain(|payment| {
+                let record = store.journal().record(*payment);
+                !record.is_superseded && (payment.key().is_some() || record.is_wanted())
+            });
         }
         let journal = store.journal();
         let paid_tokens = summaries.values().flat_map(|run| &run.paid).map(|(token, _)| *token);

@@ -27,7 +27,7 @@ use crate::context::Context;
 use crate::paying::dry_run::{
     call_request_for_transfer, inexact_delivery_warning, payment_gas_limit, token_transfer_gas_limit,
 };
-use crate::paying::intent::{Intent, Reference, SendOptions};
+use crate::paying::intent::{Intent, Reference, SingleOptions};
 use crate::paying::payment::{Paid, Payment, Sent, require_success};
 use crate::recipient::RecipientFlag;
 
@@ -66,7 +66,7 @@ pub(crate) struct Send {
     #[command(flatten)]
     reference: Reference,
     #[command(flatten)]
-    options: SendOptions,
+    options: SingleOptions,
 }
 
 /// A running `wallet send` command, with its sender and recipient resolved.
@@ -131,8 +131,12 @@ impl Sending<'_> {
     }
 
     fn send_all_coins(&self) -> Outcome<()> {
-        let sweep =
-            Sweep { signer: &self.signer, to: &self.to, options: &self.command.options, limit: U256::MAX };
+        let sweep = Sweep {
+            signer: &self.signer,
+            to: &self.to,
+            options: &self.command.options.send,
+            limit: U256::MAX,
+        };
         let mut sent = sweep.send_or_resume(&self.payment, |amount| self.gas_limit(amount))?;
         let (view, paid) = self.payment.wait_for_outcome(&mut sent)?;
         let ask = |_| self.payment.session.node.checked_account(self.from.address, false).ok();
@@ -189,8 +193,12 @@ impl Sending<'_> {
             let transfer = Transfer { token: Some(token.contract.address), to: self.to.address, amount };
             let request = call_request_for_transfer(self.from.address, &transfer);
             let force = self.command.force;
-            let gas =
-                token_transfer_gas_limit(&self.payment, request.clone(), &self.command.options.fees, force)?;
+            let gas = token_transfer_gas_limit(
+                &self.payment,
+                request.clone(),
+                &self.command.options.send.fees,
+                force,
+            )?;
             let warning = match self.payment.session.node.call_contract(&request).map_err(Failure::from) {
                 Err(failure) if force && failure.code() == codes::LIMIT_EXCEEDED => None,
                 trial => inexact_delivery_warning(token, &transfer, &trial?, force)?,
@@ -207,7 +215,7 @@ impl Sending<'_> {
     fn intent<'a>(&'a self, value: U256, data: &'a Bytes, question: &'a str) -> Intent<'a> {
         let signer = &self.signer;
         let to = Some(&self.to);
-        let options = &self.command.options;
+        let options = &self.command.options.send;
         Intent { signer, to, value, data, action: None, request: None, fees: None, question, options }
     }
 
@@ -228,7 +236,7 @@ impl Sending<'_> {
     fn gas_limit(&self, amount: U256) -> Outcome<u64> {
         self.check_recipient(None)?;
         let Send { options, force, .. } = self.command;
-        payment_gas_limit(&self.payment, self.from.address, &self.to, amount, &options.fees, *force)
+        payment_gas_limit(&self.payment, self.from.address, &self.to, amount, &options.send.fees, *force)
     }
 }
 

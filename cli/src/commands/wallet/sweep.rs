@@ -44,7 +44,7 @@ impl Sweep<'_> {
         let seen = fetch_suggested_fees(node)?;
         let salt = random_salt()?;
         let fees_for = |gas: u64| {
-            let mut fees = flags.decide(Some(&seen), gas)?;
+            let mut fees = payment.decide_fees(flags, &seen, gas)?;
             fees.max_tip = flags.tip.unwrap_or(fees.max_fee);
             Ok::<_, Failure>(fees.salted(salt, !self.signer.signs_as_ethereum(), seen.next_base_fee))
         };

@@ -4,7 +4,6 @@
 //! Announcing a dropped payment writes to the journal. If the payment is mined again before the next command,
 //! nothing else would show that the user believes it to be unpaid.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use synod_api::types::TransactionStatus;
@@ -16,15 +15,13 @@ use super::engine::{Query, Wanted};
 use super::error::amount_and_recipient;
 use super::journal::Journal;
 use super::observe::observe;
-use super::record::{PaymentKey, Reporting};
+use super::record::PaymentKey;
 use super::store::Store;
 use crate::home::network::Network;
 
 /// The maximum number of transactions per account that are looked up when checking earlier payments for
 /// unexpected outcomes.
 const MOST_CHECKED: usize = 20;
-/// The maximum number of early retries per account that are looked up. A listing checks all of them.
-const MOST_CHECKED_RETRIES: usize = 500;
 
 /// Returns a warning for each of the wallet's transactions that the nodes rejected, but that was later
 /// executed anyway.
@@ -32,9 +29,7 @@ pub fn executed_rejection_warnings(node: &Node, wallet: &Path, network: &Network
     let mut ids = Vec::new();
     for (_, store) in open_all_journals(wallet, network)? {
         let journal = store.journal();
-        let rejected = journal
-            .unresolved()
-            .filter(|key| journal.is_rejected(*key) && journal.slot_of(*key).has_transaction(key.index));
+        let rejected = journal.unresolved().filter(|key| journal.is_rejected(*key));
         let attempts = rejected.flat_map(|key| journal.slot_of(key).attempts_of(key.index));
         ids.extend(attempts.take(MOST_CHECKED).map(|attempt| attempt.id));
     }
@@ -64,6 +59,7 @@ pub fn dropped_payment_warnings(node: &Node, wallet: &Path, network: &Network) -
             let inclusion = journal.status(*key).inclusion();
             !journal.slot_of(*key).is_carried_over
                 && !journal.payment(*key).is_foreign()
+                && !journal.payment(*key).is_superseded
                 && inclusion
                     .is_some_and(|own| status.base_height < own.height && own.height <= status.head.height)
         };
@@ -79,48 +75,6 @@ pub fn dropped_payment_warnings(node: &Node, wallet: &Path, network: &Network) -
             }
         }
         Store::record_reported_drops(wallet, network, sender, &dropped)?;
-    }
-    Ok(warnings)
-}
-
-/// Returns a warning for each payment that was retried early, and whose superseded transaction has succeeded.
-pub fn revived_payment_warnings(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
-    let mut warnings = Vec::new();
-    for (sender, mut store) in open_all_journals(wallet, network)? {
-        let mut families = store.unsettled_retry_groups()?;
-        let journal = store.journal();
-        let is_watched = |key: &PaymentKey| {
-            let payment = journal.payment(*key);
-            payment.may_be_revived() && payment.reporting != Reporting::Reported && journal.is_open(*key)
-        };
-        families.retain(|family| family.iter().any(is_watched));
-        families.truncate(MOST_CHECKED_RETRIES);
-        let ids_of =
-            |key: &PaymentKey| journal.slot_of(*key).attempts_of(key.index).map(|attempt| attempt.id);
-        let ids: Vec<_> = families.iter().flatten().flat_map(ids_of).collect();
-        let mut views = node.transactions(&ids)?;
-        views.retain(|view| view.receipt.as_ref().is_some_and(|receipt| receipt.succeeded));
-        let succeeded: BTreeSet<_> = views.iter().map(|view| view.id).collect();
-        for family in families {
-            let success = |key: &PaymentKey| Some((*key, ids_of(key).find(|id| succeeded.contains(id))?));
-            match Vec::from_iter(family.iter().filter_map(success))[..] {
-                [(key, first), (_, second), ..] => warnings.push(format!(
-                    "{} was made twice, because a reorganisation has revived its first transaction after an early \
-                     retry; ask the recipient to return one of them: {first}, {second}",
-                    payment_title(journal, key)
-                )),
-                [(key, id)] if is_watched(&key) => {
-                    let next_nonce = node.account(sender)?.nonce;
-                    // `wallet cancel` refuses a retry that has ended already.
-                    let live = family.iter().rev().filter(|retry| {
-                        **retry != key && retry.nonce >= next_nonce && !journal.status(**retry).allows_retry()
-                    });
-                    let retries: Vec<_> = live.map(|retry| journal.id(*retry)).collect();
-                    warnings.push(revived_message(&payment_title(journal, key), id, &retries));
-                }
-                _ => {}
-            }
-        }
     }
     Ok(warnings)
 }
@@ -146,19 +100,6 @@ pub(super) fn dropped_message(journal: &Journal, key: PaymentKey) -> String {
     )
 }
 
-/// Describes a payment that its superseded transaction `executed` has made. The nonces of `retries` are unused.
-fn revived_message(title: &str, executed: TransactionId, retries: &[TransactionId]) -> String {
-    let message = format!("a reorganisation has revived {title}, which is now made by {executed}");
-    if retries.is_empty() {
-        return message;
-    }
-    let commands = Vec::from_iter(retries.iter().map(|retry| format!("`synod wallet cancel {retry}`")));
-    format!(
-        "{message}; the wallet no longer submits its retry, but a node may still execute that, so stop it with {}",
-        commands.join(" and ")
-    )
-}
-
 fn payment_title(journal: &Journal, key: PaymentKey) -> String {
     format!("the payment of {}", amount_and_recipient(journal.payment(key)))
 }
@@ -167,6 +108,5 @@ fn payment_title(journal: &Journal, key: PaymentKey) -> String {
 /// block commands for other accounts.
 fn open_all_journals(wallet: &Path, network: &Network) -> Outcome<impl Iterator<Item = (Address, Store)>> {
     let accounts = Store::accounts(wallet, network)?.into_iter();
-    Ok(accounts
-        .filter_map(|sender| Some((sender, Store::read_without_legacy_lists(wallet, network, sender).ok()?))))
+    Ok(accounts.filter_map(|sender| Some((sender, Store::read_open_payments(wallet, network, sender).ok()?))))
 }

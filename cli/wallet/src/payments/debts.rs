@@ -1,13 +1,14 @@
 //! Tracks owed payments and reported results. This module extends [`Journal`], and does no I/O.
 //!
-//! A *debt* is a wanted payment without a live nonce: nothing was signed for it yet, or none of its
-//! transactions can succeed.
+//! A *debt* is a wanted payment without a live nonce: nothing was signed for it yet, or its transactions
+//! have ended.
 
 use std::collections::BTreeSet;
 
 use synod_types::TransactionId;
 use synod_types::hash::sha256;
 
+use super::fees::Fees;
 use super::journal::{Decision, Journal};
 use super::mutants::{Mutant, is_broken};
 use super::record::{
@@ -20,11 +21,19 @@ impl Journal {
         self.slots().flat_map(Slot::keys).map(PaymentRef::Signed).chain(self.unsigned())
     }
 
+    /// Returns the payments that are unresolved, in nonce order and then those without a nonce.
+    pub(super) fn open_payments(&self) -> impl Iterator<Item = PaymentRef> {
+        let unsigned =
+            self.unsigned().filter(|payment| self.record(*payment).obligation != Obligation::GivenUp);
+        self.unresolved().map(PaymentRef::Signed).chain(unsigned)
+    }
+
     /// Returns the payments that need the user's attention.
     pub fn needing_attention(&self) -> impl Iterator<Item = PaymentRef> {
-        let is_listed = |payment: &Payment| !payment.is_filler() && !payment.is_foreign();
-        let signed = self.unresolved().filter(move |key| is_listed(self.payment(*key)));
-        signed.map(PaymentRef::Signed).chain(self.unsigned())
+        self.open_payments().filter(|payment| {
+            let record = self.record(*payment);
+            payment.key().is_none() || !record.is_filler() && !record.is_foreign()
+        })
     }
 
     /// Returns the listed payments of a run that have not succeeded.
@@ -47,7 +56,6 @@ impl Journal {
     pub fn id_of(&self, payment: PaymentRef) -> TransactionId {
         let record = self.record(payment);
         match payment {
-            PaymentRef::Signed(key) if record.assigned.is_some() => self.latest_attempt(key).id,
             PaymentRef::Signed(key) => self.id(key),
             PaymentRef::Unsigned(serial) => {
                 let numbers = [serial, record.created_at.0].map(u64::to_be_bytes);
@@ -63,14 +71,9 @@ impl Journal {
             .or_else(|| self.unsigned().find(|payment| self.id_of(*payment) == id))
     }
 
-    pub fn is_wanted_and_retryable(&self, payment: PaymentRef) -> bool {
-        self.record(payment).is_wanted() && self.status_of(payment).allows_retry()
-    }
-
-    /// Returns the wallet's own equal payment whose execution has made `key` ambiguous.
-    pub fn twin_that_executed(&self, key: PaymentKey) -> Option<PaymentKey> {
-        let Status::Ambiguous(inclusion) = self.status(key) else { return None };
-        Some(PaymentKey { index: self.slot_of(key).attempt_with_id(inclusion.id)?.payment, ..key })
+    /// Returns true if the payment is wanted, and needs a new nonce.
+    pub fn is_debt(&self, payment: PaymentRef) -> bool {
+        self.record(payment).is_wanted() && self.allows_retry(payment)
     }
 
     /// Returns true if a payment that a rollback had undone was executed again without the user's doing.
@@ -108,15 +111,7 @@ impl Journal {
 
     /// Records that a list has shown the results of `rows`. The other rows of their stopped runs must be loaded.
     pub(super) fn finish_list(&mut self, rows: &[PaymentKey]) {
-        let is_undecided = rows.iter().any(|key| self.twin_that_executed(*key).is_some());
-        if is_undecided {
-            return;
-        }
         for key in rows.iter().copied() {
-            // A list with nothing left to pay does not run the engine, but still shows that its rows are wanted.
-            if self.payment(key).obligation == Obligation::GivenUp {
-                self.edit_payment(key, Payment::mark_owed);
-            }
             match self.status(key) {
                 Status::Ambiguous(_) | Status::Unknown => self.edit_payment(key, Payment::mark_unreported),
                 Status::Pending
@@ -133,7 +128,7 @@ impl Journal {
             !shown.contains(key)
                 && is_in_runs
                 && self.is_in_stopped_run(*key)
-                && !self.status(*key).allows_retry()
+                && !self.status(*key).is_finally_unpaid()
         };
         let left_out: Vec<_> = self.slots().flat_map(Slot::keys).filter(is_left_out).collect();
         for key in left_out {
@@ -184,19 +179,25 @@ impl Journal {
     /// Records the user's decision on whether a payment was made. Returns false, and changes nothing, if the
     /// payment's status leaves no room for that decision.
     pub fn resolve(&mut self, key: PaymentKey, decision: Decision) -> bool {
-        if let Some(twin) = self.twin_that_executed(key) {
-            self.resolve_shared(key, twin, decision);
-            return true;
-        }
         match (self.status(key), decision) {
             (Status::Ambiguous(inclusion), Decision::Paid) => {
-                let own = Attempt { id: inclusion.id, raw: None, ..self.latest_attempt(key).clone() };
+                // The other transaction has not claimed the name, so the ledger does not guard this payment.
+                let own = self.latest_attempt(key);
+                let fees = Fees { claim: None, ..own.fees };
+                let own =
+                    Attempt { payment: key.index, id: inclusion.id, fees, raw: None, is_rejected: false };
+                if let Some(other) = self.find_at(key.nonce, inclusion.id) {
+                    self.edit_payment(other, |other| other.is_salvaged = false);
+                }
                 // Insert the other transaction as the oldest attempt. The wallet lacks its bytes, so after a
                 // reorganisation it must resubmit its own.
                 self.edit(key.nonce, |slot| slot.attempts.insert(0, own));
             }
             (Status::Ambiguous(inclusion), Decision::NotPaid) => {
                 self.edit_payment(key, |payment| payment.disowned = Some(inclusion.id));
+                if let Some(other) = self.find_at(key.nonce, inclusion.id) {
+                    self.dismiss(other, PaymentRef::Signed(key));
+                }
             }
             (Status::Unknown, Decision::Paid) => self.set_ending(key, Ending::AssumedPaid),
             (Status::Unknown, Decision::NotPaid) => self.set_ending(key, Ending::Withdrawn),
@@ -210,30 +211,5 @@ impl Journal {
             _ => return false,
         }
         true
-    }
-
-    /// Decides whether the executed `twin` has also made the payment `key`.
-    fn resolve_shared(&mut self, key: PaymentKey, twin: PaymentKey, decision: Decision) {
-        let executed = Some(self.id(twin));
-        self.edit(key.nonce, |slot| {
-            // The user now knows that the rejection was not the last word, so the twin stops no further names.
-            slot.set_rejected(twin.index, false);
-            slot.payments[twin.index].is_revived = false;
-            match decision {
-                Decision::Paid => {
-                    slot.payments[key.index].assigned = executed;
-                    // After a rollback, only one of the two payments may be owed.
-                    slot.payments[twin.index].obligation = Obligation::GivenUp;
-                    slot.payments[twin.index].is_salvaged = false;
-                    slot.payments[twin.index].reporting = Reporting::Reported;
-                }
-                Decision::NotPaid => {
-                    slot.payments[key.index].disowned = executed;
-                    if !slot.has_transaction(key.index) {
-                        slot.payments[key.index].ending = Some(Ending::Withdrawn);
-                    }
-                }
-            }
-        });
     }
 }

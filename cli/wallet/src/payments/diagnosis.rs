@@ -232,7 +232,7 @@ mod tests {
             height: Height(1),
             block_hash: BlockHash::default(),
         };
-        let fees = Fees { max_fee: own_fee * GWEI, max_tip: 0, gas_limit: Gas(21_000), valid_until: None };
+        let fees = Fees { max_fee: own_fee * GWEI, max_tip: 0, gas_limit: Gas(21_000), ..Fees::default() };
         let own = Unsigned::new(sender, 1, Call { to: None, value, data: Bytes::new() }, &fees);
         SenderQueue { account, waiting: earlier.into_iter().collect(), base_fee: 2 * GWEI }.diagnose(&own)
     }

@@ -7,6 +7,7 @@ use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 use synod_types::amount::{format_gwei, format_syn};
+use synod_types::claim::Claim;
 use synod_types::ethereum::{EthereumKind, EthereumRequest};
 use synod_types::transaction::AccessListItem;
 use synod_types::{Address, Bytes, Gas, Height, NativeTransaction, Transaction, U256, VerifiedTransaction};
@@ -66,10 +67,10 @@ pub fn expiry_unsupported_error() -> Failure {
 }
 
 impl Unsigned {
-    /// Builds an unsigned transaction from `sender`, with an empty access list.
+    /// Builds an unsigned transaction from `sender`, whose access list holds only the claim in `fees`.
     pub fn new(sender: Address, nonce: u64, call: Call, fees: &Fees) -> Self {
         let Call { to, value, data } = call;
-        let Fees { max_fee, max_tip, gas_limit, valid_until } = *fees;
+        let Fees { max_fee, max_tip, gas_limit, valid_until, claim } = *fees;
         Self {
             sender,
             nonce,
@@ -79,7 +80,7 @@ impl Unsigned {
             to,
             value,
             data,
-            access_list: Vec::new(),
+            access_list: claim.map_or_default(Claim::to_access_list),
             valid_until,
         }
     }
@@ -89,13 +90,14 @@ impl Unsigned {
         Call { to: self.to, value: self.value, data: self.data.clone() }
     }
 
-    /// Returns the transaction's fee cap, tip, gas limit and expiry height.
+    /// Returns the transaction's fee cap, tip, gas limit, expiry height and claim.
     pub fn fees(&self) -> Fees {
         Fees {
             max_fee: self.max_fee,
             max_tip: self.max_tip,
             gas_limit: self.gas_limit,
             valid_until: self.valid_until,
+            claim: Claim::find(&self.access_list),
         }
     }
 

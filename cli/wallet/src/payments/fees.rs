@@ -6,7 +6,7 @@
 //!
 //! A command draws one random salt, which is enough because its payments have different nonces. The engine
 //! receives the salt as an input, and needs no random numbers. `wallet sign` adds no salt, so its output is
-//! reproducible. In a payment with a reference, a [`Tag`] replaces the salt.
+//! reproducible.
 
 use serde::{Deserialize, Serialize};
 use synod_api::codes;
@@ -14,12 +14,13 @@ use synod_api::types::{BlockReference, BlockTransactions, FeesView, text};
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::Node;
 use synod_types::amount::{GWEI, format_gwei, parse_amount};
+use synod_types::claim::{CLAIM_GAS, Claim};
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::rules::{Amendment, Setting};
 use synod_types::{Gas, Height, U256};
 
 use super::mutants::{Mutant, is_broken};
-use super::tag::Tag;
+use super::name::Tag;
 use crate::tokens::effect::applied_committee_change;
 
 /// The gas used by a plain coin transfer.
@@ -47,7 +48,7 @@ pub struct FeeChoice {
     pub valid_until: Option<u64>,
 }
 
-/// The fees that a transaction will carry.
+/// The terms on which a transaction executes: its fees, its expiry, and the name that it claims.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fees {
     /// The maximum price per unit of gas, in wei, including the tip.
@@ -60,6 +61,9 @@ pub struct Fees {
     pub gas_limit: Gas,
     /// The height of the last block that may include the transaction.
     pub valid_until: Option<Height>,
+    /// The claim of a named payment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub claim: Option<Claim>,
 }
 
 impl Fees {
@@ -88,19 +92,9 @@ impl Fees {
         self
     }
 
-    /// Replaces the salt in `valid_until` with `tag`. An expiry stays, and an Ethereum transaction has no such field.
-    #[must_use]
-    pub(super) fn tagged(self, tag: Tag, sends_all: bool) -> Self {
-        if self.valid_until == self.expiry() {
-            return self;
-        }
-        let valid_until = if sends_all { tag.to_height_for_all() } else { tag.to_height() };
-        Self { valid_until: Some(valid_until), ..self }
-    }
-
-    /// Returns true if the transaction carries the tag of a request to send the whole balance.
-    pub(super) fn is_tagged_for_all(&self) -> bool {
-        self.tag().is_some_and(|tag| self.valid_until == Some(tag.to_height_for_all()))
+    /// Returns the gas limit that the same call needs with a claim. Earlier releases signed names without one.
+    pub fn gas_limit_with_claim(&self) -> u64 {
+        self.gas_limit.0.saturating_add(if self.claim.is_some() { 0 } else { CLAIM_GAS.0 })
     }
 
     pub(super) fn tag(&self) -> Option<Tag> {
@@ -191,7 +185,28 @@ impl FeeChoice {
             ));
         }
         let valid_until = self.valid_until.map(Height);
-        Ok(Fees { max_fee, max_tip, gas_limit: Gas(gas_limit), valid_until })
+        Ok(Fees { max_fee, max_tip, gas_limit: Gas(gas_limit), valid_until, claim: None })
+    }
+
+    /// Chooses the fees of a named payment, whose call alone needs `needed` gas.
+    ///
+    /// # Errors
+    /// Fails like [`Self::decide`], and if the user's gas limit leaves too little for the claim.
+    pub fn decide_for_name(&self, seen: &FeesView, needed: u64) -> Outcome<Fees> {
+        let fees = self.decide(Some(seen), self.gas_limit_for_name(needed))?;
+        let least = TRANSFER_GAS + CLAIM_GAS.0;
+        if fees.gas_limit.0 < least {
+            let message = format!(
+                "the gas limit is too low: with a reference or a run, even a transfer uses {least} gas"
+            );
+            return Err(Failure::usage(codes::GAS_TOO_LOW, message));
+        }
+        Ok(fees)
+    }
+
+    /// Returns the gas limit of a named payment, whose call alone needs `needed` gas.
+    pub fn gas_limit_for_name(&self, needed: u64) -> u64 {
+        self.gas_limit.unwrap_or(needed.saturating_add(CLAIM_GAS.0))
     }
 }
 

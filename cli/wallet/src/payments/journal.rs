@@ -9,15 +9,10 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use synod_types::{TransactionId, UnixMillis};
+use synod_types::TransactionId;
 
-use super::record::{Attempt, Ending, Payment, PaymentKey, PaymentRef, Slot, Status};
-use super::tag::TagKey;
-use crate::tokens::asset::Transfer;
-
-/// The serial number under which a row is stored that was cancelled before it got a nonce. The same write closes that
-/// number, so release 0.7.0 does not take the row for an owed one.
-pub(super) const CANCELLED_SERIAL: u64 = u64::MAX;
+use super::name::TagKey;
+use super::record::{Attempt, Ending, Obligation, Payment, PaymentKey, PaymentRef, Slot, Status};
 
 /// The in-memory record of one account's payments, with one `Slot` for each nonce.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -31,36 +26,17 @@ pub struct Journal {
     /// The nonces that are used on the chain, but whose transactions none of the queried nodes returns. This
     /// set is not persisted, because a later command may reach a node that has those transactions.
     pub(super) hidden: BTreeSet<u64>,
-    /// The owed payments without a nonce, by serial number.
+    /// The payments without a nonce, by serial number. Like finished slots, cancelled names are loaded on demand.
     unsigned: BTreeMap<u64, Payment>,
     changed_unsigned: BTreeSet<u64>,
-    /// The rows that were cancelled before they got a nonce. Like finished slots, they are loaded on demand.
-    cancelled_rows: BTreeMap<RowIdentity, Payment>,
-    /// The cancelled rows that have not been written to disk yet.
-    changed_cancelled_rows: BTreeSet<RowIdentity>,
     pub(super) account: AccountState,
-    /// The account's state on disk, or `None` in a journal of release 0.5.0.
-    stored_account: Option<AccountState>,
-    /// True if [`JournalRecord::EarlyRetries`] is on disk.
-    has_early_retry_marker: bool,
-}
-
-/// Tells a row's record from all others.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct RowIdentity {
-    created_at: UnixMillis,
-    run_and_row: Option<(String, Option<usize>)>,
-}
-
-impl RowIdentity {
-    fn of(row: &Payment) -> Self {
-        let run_and_row = row.origin.as_ref().map(|origin| (origin.run.clone(), origin.row));
-        Self { created_at: row.created_at, run_and_row }
-    }
+    /// The account's state on disk.
+    stored_account: AccountState,
 }
 
 /// The state of the account as a whole.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct AccountState {
     /// The runs whose last command has not shown its results, each with the lowest nonce that it worked on.
     pub(super) stopped_runs: BTreeMap<String, u64>,
@@ -70,30 +46,22 @@ pub(super) struct AccountState {
     pub(super) compares_salvaged: bool,
     /// True if the journal may lack payments that could not be salvaged.
     pub(super) is_incomplete: bool,
-    /// The number of used nonces that the damaged journal of a linked network does not explain. Only release 0.8.0
-    /// and earlier ones read this field, but they require it.
-    pub(super) missing_linked: u64,
     /// The number of missing transactions whose risk the user has accepted with release 0.8.0 or an earlier one.
     pub(super) accepted_missing: u64,
-    /// The nonce below which every transaction is either recorded or dismissed, according to `salvage --finish` or to
-    /// release 0.8.0.
-    #[serde(default)]
-    pub(super) explained_below: u64,
-    /// The nonce below which no transaction needs to be fetched. See [`Self::first_unchecked_nonce`].
-    #[serde(default)]
+    /// The nonce below which no transaction needs to be fetched.
     pub(super) recorded_below: u64,
-    /// See [`Self::dismissed_below`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) dismissed_below: Option<u64>,
-    /// A copy of the key that derives tags, so that a command can find a reference without the password.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// True if the journal lacks transactions that it no longer fetches, so that names must be looked up in the ledger.
+    pub(super) lacks_transactions: bool,
+    /// The nonce below which the user has dismissed all equal transactions.
+    pub(super) dismissed_below: u64,
+    /// The nonce from which the account's transactions are known to run under the rule `payment_names`.
+    pub(super) under_rule_from: Option<u64>,
+    /// True once the genesis has been checked for that rule.
+    pub(super) has_read_genesis: bool,
+    /// A copy of the key that derives claims, so that a command can find a name without the password.
     pub(super) tag_key: Option<TagKey>,
-    /// The files with an unfinished `--again`, each with the time from which payments count for that repeat.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) repeating_files: BTreeMap<String, UnixMillis>,
-    /// A digest of the transfers of each of the `repeating_files`, which identifies it after a rename or in a pipe.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) repeating_contents: BTreeMap<String, String>,
+    /// The serial number of the next payment without a nonce.
+    pub(super) next_serial: u64,
 }
 
 /// One record of the payment journal, stored as one line of its file.
@@ -101,26 +69,18 @@ pub(super) struct AccountState {
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant, reason = "nearly all records are slots or payments")]
 pub(super) enum JournalRecord<'a> {
+    /// The first record of the file. Release 0.9.0 stops at it, and prints its name.
+    #[serde(rename = "this account needs synod 0.10 or later")]
+    Header,
     /// The complete new state of one nonce's payments, which replaces earlier lines for that nonce.
     Slot(Cow<'a, Slot>),
-    /// An owed payment without a nonce and its serial number, or a cancelled row and [`CANCELLED_SERIAL`].
+    /// The new state of a payment without a nonce, and its serial number.
     Unsigned(u64, Cow<'a, Payment>),
-    /// These unsigned payments have got a nonce, or were given up.
+    /// These unsigned payments have got a nonce, or were replaced or given up.
     UnsignedClosed(Vec<u64>),
-    /// Release 0.5.0 stops at this record, and prints its name.
-    #[serde(rename = "this account needs synod 0.6 or later")]
     Account(Cow<'a, AccountState>),
-    /// The user has started to pay these transfers from a payment list again, with `--again`.
-    RepeatBegun(Vec<Transfer>),
-    /// The repeated payment of these transfers (`--again`) is complete, and the user has seen the result.
-    RepeatFinished(Vec<Transfer>),
     /// The given number of following records count only if all of them were written.
-    #[serde(rename = "group, which needs synod 0.6 or later")]
     Group(usize),
-    /// Precedes the account's first early retry. Release 0.6.0 stops at this record, and prints its name. Otherwise,
-    /// it would erase the link between a payment and its retry, and could pay both.
-    #[serde(rename = "this account needs synod 0.7 or later")]
-    EarlyRetries,
 }
 
 /// The user's decision about a payment whose outcome the wallet cannot determine.
@@ -153,14 +113,19 @@ impl Journal {
         self.slots.range(nonce..).map(|(_, slot)| slot)
     }
 
-    /// Returns the owed payments without a nonce.
-    pub fn unsigned(&self) -> impl DoubleEndedIterator<Item = PaymentRef> {
+    /// Returns the loaded payments without a nonce, including the cancelled names.
+    pub(super) fn unsigned(&self) -> impl DoubleEndedIterator<Item = PaymentRef> {
         self.unsigned.keys().copied().map(PaymentRef::Unsigned)
     }
 
-    /// Returns the loaded rows that were cancelled before they got a nonce.
-    pub(super) fn cancelled_unsigned_rows(&self) -> impl Iterator<Item = &Payment> {
-        self.cancelled_rows.values()
+    /// Returns true if the record `payment` is in memory.
+    pub(super) fn is_loaded(&self, payment: PaymentRef) -> bool {
+        match payment {
+            PaymentRef::Signed(key) => {
+                self.slot(key.nonce).is_some_and(|slot| key.index < slot.payments.len())
+            }
+            PaymentRef::Unsigned(serial) => self.unsigned.contains_key(&serial),
+        }
     }
 
     /// Returns true if even plain requests are compared with salvaged transactions.
@@ -251,13 +216,6 @@ impl Journal {
                 self.slots.insert(nonce, slot.into_owned());
                 self.update_open(nonce);
             }
-            JournalRecord::Unsigned(CANCELLED_SERIAL, row) => {
-                // The index yields a row's records newest first. Later records only set these two flags.
-                let known =
-                    self.cancelled_rows.entry(RowIdentity::of(&row)).or_insert_with(|| row.as_ref().clone());
-                known.is_superseded |= row.is_superseded;
-                known.is_repeated |= row.is_repeated;
-            }
             JournalRecord::Unsigned(serial, payment) => {
                 self.unsigned.insert(serial, payment.into_owned());
             }
@@ -268,36 +226,35 @@ impl Journal {
             }
             JournalRecord::Account(account) => {
                 self.account = account.into_owned();
-                self.stored_account = Some(self.account.clone());
+                self.stored_account = self.account.clone();
             }
-            JournalRecord::EarlyRetries => self.has_early_retry_marker = true,
-            JournalRecord::RepeatBegun(_) | JournalRecord::RepeatFinished(_) | JournalRecord::Group(_) => {}
+            JournalRecord::Header | JournalRecord::Group(_) => {}
         }
     }
 
     /// Returns the records that restore everything that is loaded.
-    pub(super) fn all_records(&mut self) -> Vec<JournalRecord<'_>> {
-        self.stored_account = None;
-        self.has_early_retry_marker = false;
-        self.changed.extend(self.slots.keys());
-        self.changed_unsigned.extend(self.unsigned.keys());
-        self.changed_cancelled_rows.extend(self.cancelled_rows.keys().cloned());
-        self.take_changes()
-    }
-
-    /// Returns true if no release after 0.5.0 has written to the journal.
-    pub(super) fn has_old_format(&self) -> bool {
-        self.stored_account.is_none()
+    pub(super) fn all_records(&self) -> impl Iterator<Item = JournalRecord<'_>> {
+        let slots = self.slots().map(|slot| JournalRecord::Slot(Cow::Borrowed(slot)));
+        let unsigned = self.unsigned.iter();
+        let unsigned =
+            unsigned.map(|(serial, payment)| JournalRecord::Unsigned(*serial, Cow::Borrowed(payment)));
+        [JournalRecord::Header, JournalRecord::Account(Cow::Borrowed(&self.account))]
+            .into_iter()
+            .chain(slots)
+            .chain(unsigned)
     }
 
     pub(super) fn add_unsigned(&mut self, payment: Payment) -> PaymentRef {
-        let serial = self.unsigned.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
+        let after_loaded = self.unsigned.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
+        let serial = self.account.next_serial.max(after_loaded);
+        self.account.next_serial = serial.saturating_add(1);
         self.unsigned.insert(serial, payment);
         self.changed_unsigned.insert(serial);
         PaymentRef::Unsigned(serial)
     }
 
-    /// Applies `change` to a payment. An unsigned payment is closed once it is no longer wanted.
+    /// Applies `change` to a payment. An unsigned payment is removed once it is superseded or given up, unless it is
+    /// a cancelled name.
     pub(super) fn edit_record(&mut self, payment: PaymentRef, change: impl FnOnce(&mut Payment)) {
         let serial = match payment {
             PaymentRef::Signed(key) => return self.edit_payment(key, change),
@@ -305,20 +262,14 @@ impl Journal {
         };
         let Some(record) = self.unsigned.get_mut(&serial) else { return };
         change(record);
-        // Without the record of a cancelled row, a repeated list could not tell that row from a new one.
-        if !record.is_wanted()
-            && let Some(closed) = self.unsigned.remove(&serial)
-            && closed.is_cancelled_row()
-        {
-            self.store_cancelled_row(closed);
+        let is_closed = match record.obligation {
+            Obligation::GivenUp => record.origin.is_none(),
+            Obligation::Owed | Obligation::Untracked => record.is_superseded,
+        };
+        if is_closed {
+            self.unsigned.remove(&serial);
         }
         self.changed_unsigned.insert(serial);
-    }
-
-    /// Adds a row that was cancelled without a nonce, or replaces its record with a superseded or repeated one.
-    pub(super) fn store_cancelled_row(&mut self, row: Payment) {
-        self.changed_cancelled_rows.insert(RowIdentity::of(&row));
-        self.cancelled_rows.insert(RowIdentity::of(&row), row);
     }
 
     /// Applies `change` to the record for `nonce`, creating the record if necessary. A modified record is
@@ -346,28 +297,14 @@ impl Journal {
     /// disk before it acts on them, for example by submitting a transaction.
     pub(super) fn take_changes(&mut self) -> Vec<JournalRecord<'_>> {
         let mut records = Vec::new();
-        if self.stored_account.as_ref() != Some(&self.account) {
-            self.stored_account = Some(self.account.clone());
+        if self.stored_account != self.account {
+            self.stored_account = self.account.clone();
             records.push(JournalRecord::Account(Cow::Borrowed(&self.account)));
-        }
-        let mut changed_payments = self.changed.iter().flat_map(|nonce| &self.slots[nonce].payments);
-        if !self.has_early_retry_marker && changed_payments.any(|payment| payment.early_retry.is_some()) {
-            self.has_early_retry_marker = true;
-            records.push(JournalRecord::EarlyRetries);
         }
         for nonce in std::mem::take(&mut self.changed) {
             records.push(JournalRecord::Slot(Cow::Borrowed(&self.slots[&nonce])));
         }
         let mut closed = Vec::new();
-        if !self.changed_cancelled_rows.is_empty() {
-            closed.push(CANCELLED_SERIAL);
-        }
-        for identity in std::mem::take(&mut self.changed_cancelled_rows) {
-            records.push(JournalRecord::Unsigned(
-                CANCELLED_SERIAL,
-                Cow::Borrowed(&self.cancelled_rows[&identity]),
-            ));
-        }
         for serial in std::mem::take(&mut self.changed_unsigned) {
             match self.unsigned.get(&serial) {
                 Some(payment) => records.push(JournalRecord::Unsigned(serial, Cow::Borrowed(payment))),

@@ -35,14 +35,8 @@ pub(super) enum Mutant {
     /// Abandons a payment when a node claims, without proof, that its nonce is already used. Breaks engine
     /// rule 8.
     NodeIsBelieved,
-    /// Gives a forced row a nonce of its own, beside the row that it replaces. Breaks engine rule 4.
-    NoNonceSharing,
-    /// Lets a new name succeed through the transaction of an equal, rejected payment. Breaks engine rule 2.
-    NewNameTakesReceipt,
     /// Stops listing a payment when its nonce is lost. Breaks engine rule 3.
     DebtEndsWithNonce,
-    /// Makes a new payment for a plain request that equals an owed row. Breaks engine rule 5.
-    RowByHandIsSeparate,
     /// Assumes that the user knows which rows a stopped run has paid. Breaks engine rule 5.
     StoppedRunIsForgotten,
     /// Makes a new payment when the user repeats one that was announced as dropped. Breaks engine rule 5.
@@ -57,40 +51,45 @@ pub(super) enum Mutant {
     CancelLowestFirst,
     /// Fills a nonce gap without naming the rows behind it. Breaks engine rule 6.
     ReleasesSilently,
-    /// Believes a first rejection under proof of work without a lookup. Breaks engine rule 1.
-    RejectionIsNotLookedUp,
-    /// Believes a first rejection although a block has used the nonce. Breaks engine rule 1.
-    RejectionIgnoresBlock,
-    /// Believes a first rejection although another wallet's pending transaction has the nonce. Breaks engine rule 1.
-    RejectionIgnoresMempool,
     /// Submits a retry although another wallet's payment holds its nonce. Breaks engine rule 1.
     RetryEvicts,
     /// Never compares stored receipts with the chain. Breaks engine rule 7.
     JournalOutranksChain,
-    /// Leaves a payment owed when it is retried early, as a new payment would. Breaks engine rule 9.
-    EarlyRetryIsSeparate,
-    /// Retries early although the cancellation is in no block. Breaks engine rule 9.
-    PendingCancellationAllowsRetry,
-    /// Goes on with an early retry although the first transaction has succeeded. Breaks engine rule 9.
+    /// Goes on with a retry although a superseded transaction has succeeded. Breaks engine rule 2.
     RevivalIsIgnored,
-    /// Pays a name without looking for the transactions of other machines, as release 0.8.0 does. Breaks engine rule 10.
+    /// Pays a name without looking for the transactions of other machines, as release 0.8.0 does. Breaks engine rule 9.
     PaysWithoutFetching,
-    /// Compares a name only with the executed transactions. Breaks engine rule 10.
+    /// Compares a name only with the executed transactions. Breaks engine rule 9.
     PendingTransactionsAreIgnored,
-    /// Pays a name although no node shows which transaction has used a nonce. Breaks engine rule 10.
+    /// Pays a name although no node shows which transaction has used a nonce. Breaks engine rule 9.
     MissingTransactionIsIgnored,
-    /// Takes a transaction with a reference's own tag for that of another reference. Breaks engine rule 10.
-    TagIsIgnored,
-    /// Submits a pending row again although another machine has paid it meanwhile. Breaks engine rule 10. Random
-    /// walks rarely get there, so this mutant and the next have a test of their own, and are not in `ALL`.
-    ResubmitsWithoutComparing,
-    /// Submits the lost reference of an earlier command, although another machine has paid it. Breaks engine rule 10.
+    /// Submits the lost reference of an earlier command, although another machine has paid it. Breaks engine rule 9.
     ResubmitsOtherNames,
-    /// Gives a reference a nonce of its own, beside an equal plain payment whose result was not shown. Breaks engine
-    /// rule 4.
-    AddedReferenceIsSeparate,
-    /// Makes a new payment for a plain request that equals a reference whose result was not shown. Breaks engine rule 5.
+    /// Makes a new payment for a plain request that equals a reference whose result was not shown. Breaks engine rule 4.
     ReferenceCountsAsShown,
+    /// Signs a named payment without its claim, so that the ledger cannot guard it. Breaks engine rule 2.
+    NoClaim,
+    /// Retries a named payment early although the network lacks the rule `payment_names`. Breaks engine rule 1.
+    RuleIsAssumed,
+    /// Overlooks another machine's payment of a name. Breaks engine rule 2.
+    ForeignClaimIsIgnored,
+    /// Replaces a group although one of its names is paid, or can still succeed. Breaks engine rule 2.
+    OtherContentIsIgnored,
+    /// Pays a file that adds a group to its run and lacks another. Breaks engine rule 4.
+    ExchangedGroupIsPaid,
+    /// Pays a cancelled name that the command does not reopen. Breaks engine rule 3.
+    CancelledNameIsPaid,
+    /// Makes a new payment beside an equal one that is unfinished. Breaks engine rule 4.
+    EqualPaymentIsIgnored,
+    /// Pays an owed name although an equal payment has succeeded since. Breaks engine rule 4.
+    LaterPaymentIsIgnored,
+    /// Pays a name although an equal transaction without a name has succeeded. Breaks engine rule 4.
+    NamelessPaymentIsIgnored,
+    /// Pays a name without looking for its record, although transactions are missing. Breaks engine rule 9.
+    NameIsNotLookedUp,
+    /// The simulated ledger lacks its check, although the wallet relies on it.
+    #[cfg(test)]
+    LedgerIgnoresClaims,
     /// Does not load the finished rows of a stopped run that equal a plain request. Only a comparison with a whole
     /// journal detects this mutant, so it is not in `ALL`.
     UnseenRowsStayOnDisk,
@@ -98,7 +97,7 @@ pub(super) enum Mutant {
 
 #[cfg(test)]
 impl Mutant {
-    pub(super) const ALL: [Self; 36] = [
+    pub(super) const ALL: &[Self] = &[
         Self::UnsettledBlockFreesNonce,
         Self::UnsettledFailureFreesNonce,
         Self::ExpiryIgnoresNonce,
@@ -110,10 +109,7 @@ impl Mutant {
         Self::EqualTransactionFreesNonce,
         Self::FirstNodeDecides,
         Self::NodeIsBelieved,
-        Self::NoNonceSharing,
-        Self::NewNameTakesReceipt,
         Self::DebtEndsWithNonce,
-        Self::RowByHandIsSeparate,
         Self::StoppedRunIsForgotten,
         Self::RetractionIsForgotten,
         Self::AgainClosesUnknownPayment,
@@ -121,20 +117,25 @@ impl Mutant {
         Self::CancelIgnoresRows,
         Self::CancelLowestFirst,
         Self::ReleasesSilently,
-        Self::RejectionIsNotLookedUp,
-        Self::RejectionIgnoresBlock,
-        Self::RejectionIgnoresMempool,
         Self::RetryEvicts,
         Self::JournalOutranksChain,
-        Self::EarlyRetryIsSeparate,
-        Self::PendingCancellationAllowsRetry,
         Self::RevivalIsIgnored,
         Self::PaysWithoutFetching,
         Self::PendingTransactionsAreIgnored,
         Self::MissingTransactionIsIgnored,
-        Self::TagIsIgnored,
-        Self::AddedReferenceIsSeparate,
         Self::ReferenceCountsAsShown,
+        Self::ResubmitsOtherNames,
+        Self::LedgerIgnoresClaims,
+        Self::NoClaim,
+        Self::RuleIsAssumed,
+        Self::ForeignClaimIsIgnored,
+        Self::OtherContentIsIgnored,
+        Self::ExchangedGroupIsPaid,
+        Self::CancelledNameIsPaid,
+        Self::EqualPaymentIsIgnored,
+        Self::LaterPaymentIsIgnored,
+        Self::NamelessPaymentIsIgnored,
+        Self::NameIsNotLookedUp,
     ];
 }
 

@@ -12,7 +12,8 @@ use synod_api::types::{
     AccountView, BlockReference, HistoryItem, HistoryKinds, NonceUse, StatusView, TransactionStatusView,
     TransactionView,
 };
-use synod_client::check::TransactionPosition;
+use synod_client::check::{TransactionPosition, missing_proof_failure};
+use synod_client::node::batch::BATCH;
 use synod_client::node::{CallError, Node};
 use synod_client::{Check, Checked};
 use synod_types::{Address, Bytes, Height, Transaction, TransactionId};
@@ -102,6 +103,7 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Acc
         }
         reader.find_inclusions()?;
         reader.read_settled_account()?;
+        reader.read_names()?;
         reader.read_nonces()?;
         if !reader.report.observation.hidden.is_empty() {
             node.switch_to_next_node("does not show which transaction has used a nonce");
@@ -476,6 +478,34 @@ impl AccountReader<'_> {
             }
         }
         self.report.observation.settled = Some(SettledAccount { height, nonce, epoch });
+        Ok(())
+    }
+
+    /// Reads the ledger's records of the queried names. Only a used name needs a proof.
+    fn read_names(&mut self) -> Result<(), CallError> {
+        let names = Vec::from_iter(self.query.names.iter().copied());
+        for group in names.chunks(BATCH) {
+            let addresses = Vec::from_iter(group.iter().map(|name| name.record_address(self.sender)));
+            for ((name, address), claimed) in
+                group.iter().zip(&addresses).zip(self.node.accounts(&addresses)?)
+            {
+                if claimed.nonce == 0 {
+                    continue;
+                }
+                let mut record = claimed;
+                if self.node.verifies_responses() {
+                    let Checked { value, check } = self.node.checked_account(*address, false)?;
+                    if let Check::Unproven(reason) = check {
+                        return Err(CallError::Denied(missing_proof_failure(&reason)));
+                    }
+                    record = value;
+                }
+                self.report
+                    .observation
+                    .used_names
+                    .extend(record.nonce.checked_sub(1).map(|nonce| (*name, nonce)));
+            }
+        }
         Ok(())
     }
 

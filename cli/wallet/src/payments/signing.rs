@@ -1,10 +1,11 @@
 //! Signs and verifies transactions, and converts them to the payment engine's types.
 
 use synod_api::codes;
-use synod_api::types::TransactionView;
+use synod_api::types::{AccessView, TransactionView};
 use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::AccountKey;
-use synod_types::transaction::Chain;
+use synod_types::claim::Claim;
+use synod_types::transaction::{AccessListItem, Chain};
 use synod_types::{Address, Gas, Height, Transaction};
 
 use super::draft::{Unsigned, expiry_unsupported_error};
@@ -40,11 +41,14 @@ impl Sign for KeySigner<'_> {
 
 impl From<&TransactionView> for Signed {
     fn from(transaction: &TransactionView) -> Self {
+        let access =
+            |entry: &AccessView| AccessListItem { address: entry.address, slots: entry.slots.clone() };
         let fees = Fees {
             max_fee: transaction.max_fee,
             max_tip: transaction.max_tip,
             gas_limit: Gas(transaction.gas_limit),
             valid_until: transaction.valid_until.map(Height),
+            claim: Claim::find(&Vec::from_iter(transaction.access_list.iter().map(access))),
         };
         Self {
             id: transaction.id,

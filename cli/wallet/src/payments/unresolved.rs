@@ -1,16 +1,14 @@
-//! Lists the payments that need attention, and records the user's decisions about them.
+//! Lists the payments that need attention.
 
 use serde::Serialize;
 use synod_api::codes;
 use synod_client::failure::Failure;
 use synod_types::{Address, Height, TransactionId, U256, UnixMillis};
 
-use super::error::PaymentError;
-use super::journal::{Decision, Journal};
+use super::equality::{EqualPayments, EqualTransaction};
+use super::journal::Journal;
 use super::payer::Payer;
-use super::record::{Ending, Obligation, Payment, PaymentKey, PaymentRef, Slot, Status};
-use super::salvaged::{EqualTransaction, SalvagedPayments};
-use crate::text::escape_and_quote;
+use super::record::{Obligation, PaymentKey, PaymentRef, Status};
 
 /// A payment that is still owed, or whose outcome is undetermined or has not yet been shown to the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,12 +32,15 @@ pub struct UnresolvedPayment {
     pub created_at: UnixMillis,
     /// Why the payment is unresolved.
     pub state: PaymentState,
-    /// For an ambiguous payment, the transaction that used its nonce. That transaction has the same
+    /// For an ambiguous payment, the newest transaction that may have made it. That transaction has the same
     /// recipient, value and data, but was signed outside this wallet or under another name.
     pub other: Option<TransactionId>,
     /// The height of the block with the `other` transaction.
     pub other_height: Option<Height>,
-    /// For an ambiguous payment, the salvaged transactions that may have made it, newest first.
+    /// The time of that block.
+    #[doc(hidden)]
+    pub other_time: Option<UnixMillis>,
+    /// For an ambiguous payment, the transactions that may have made it, newest first.
     #[doc(hidden)]
     pub equal: Vec<EqualTransaction>,
     #[doc(hidden)]
@@ -50,8 +51,8 @@ pub struct UnresolvedPayment {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Circumstance {
     /// The payment is still wanted, but an unsettled block holds its failure, or another transaction with its nonce.
-    Unsettled { may_retry_now: bool },
-    /// The transaction has succeeded in addition to its early retry.
+    Unsettled,
+    /// The transaction has succeeded although another one has taken its place.
     Duplicate,
     /// Another transaction stands for the payment, but this one can still execute.
     Needless,
@@ -67,7 +68,7 @@ pub enum PaymentState {
     /// The nodes rejected the payment. It may still be executed, because a node may have kept the signed
     /// transaction.
     Rejected,
-    /// The payment's nonce was used by a transaction that has the same recipient, value and data, but was
+    /// A successful transaction has the same recipient, value and data, but was
     /// signed outside this wallet or under another name. The user must decide whether it counts as this payment.
     Ambiguous,
     /// The payment's nonce has been used, but no node returns the transaction that used it, for example
@@ -86,14 +87,35 @@ pub enum PaymentState {
 impl Journal {
     /// Returns the payments that need attention, in nonce order.
     pub(super) fn unresolved_payments(&self) -> Vec<UnresolvedPayment> {
-        let salvaged = SalvagedPayments::of(self);
-        let with_equal = |payment| match payment {
-            PaymentRef::Signed(key) => {
-                UnresolvedPayment { equal: salvaged.equal_to(self, key), ..describe(self, payment) }
+        let successes = EqualPayments::successes(self);
+        let mut payments = Vec::new();
+        for listed in self.needing_attention() {
+            let mut payment = describe(self, listed);
+            let record = self.record(listed);
+            // An equal success says nothing about a payment that is still on its way.
+            if matches!(payment.state, PaymentState::Unpaid | PaymentState::Rejected | PaymentState::Lost) {
+                payment.equal = successes.may_have_made(record);
             }
-            PaymentRef::Unsigned(_) => describe(self, payment),
-        };
-        self.needing_attention().map(with_equal).collect()
+            match payment.equal.first().copied() {
+                Some(newest) => {
+                    payment.state = PaymentState::Ambiguous;
+                    payment.set_other(newest);
+                }
+                // The record only awaited a decision, which it no longer needs.
+                None if listed.key().is_none() && !record.is_wanted() => continue,
+                None => {}
+            }
+            payments.push(payment);
+        }
+        payments
+    }
+}
+
+impl UnresolvedPayment {
+    pub(super) fn set_other(&mut self, other: EqualTransaction) {
+        self.other = Some(other.id);
+        self.other_height = Some(other.height);
+        self.other_time = Some(other.time);
     }
 }
 
@@ -102,141 +124,6 @@ impl Payer<'_> {
     pub fn unresolved(&self) -> Vec<UnresolvedPayment> {
         self.journal().unresolved_payments()
     }
-
-    /// Records one decision for all rows of a run that need it. Returns their states from before the decision.
-    pub fn resolve_run(
-        &mut self,
-        run: &str,
-        decision: Decision,
-    ) -> Result<Vec<UnresolvedPayment>, PaymentError> {
-        self.synchronise()?;
-        let rows = self.store.unfinished_rows(run)?;
-        if decision == Decision::Paid && !self.journal().undecided_rows_match_consecutive_nonces(run) {
-            let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
-            return Err(Failure::failed(codes::MIXED_ROWS, message).into());
-        }
-        let resolved = self.store.update(|journal| {
-            let salvaged = SalvagedPayments::of(journal);
-            let listed: Vec<_> = rows.iter().map(|key| salvaged.equal_to(journal, *key)).collect();
-            let mut resolved = Vec::new();
-            for (key, equal) in rows.into_iter().zip(listed) {
-                if decision == Decision::NotPaid {
-                    journal.rule_out(key, &equal);
-                }
-                if decision == Decision::Paid
-                    && journal.is_in_stopped_run(key)
-                    && journal.status(key).is_paid()
-                {
-                    journal.edit_payment(key, Payment::mark_unreported);
-                }
-                let before = describe(journal, PaymentRef::Signed(key));
-                if journal.resolve(key, decision) {
-                    resolved.push(before);
-                }
-            }
-            resolved
-        })?;
-        if resolved.is_empty() {
-            return Err(Failure::usage(
-                codes::NOTHING_TO_RESOLVE,
-                format!("no row of run {} needs this decision", escape_and_quote(run)),
-            )
-            .into());
-        }
-        Ok(resolved)
-    }
-
-    /// Records the user's decision on whether the payment with transaction `id` was made. Returns the
-    /// payment's state from before the decision.
-    pub fn resolve(
-        &mut self,
-        id: TransactionId,
-        decision: Decision,
-    ) -> Result<UnresolvedPayment, PaymentError> {
-        self.synchronise()?;
-        let key = self.find_undecided(id)?;
-        let equal = SalvagedPayments::of(self.journal()).equal_to(self.journal(), key);
-        if decision == Decision::Paid && equal.iter().any(|transaction| transaction.id == id) {
-            return self.assign_to(key, id);
-        }
-        let payment = describe(self.journal(), PaymentRef::Signed(key));
-        if decision == Decision::NotPaid && self.engine().is_nonce_too_far_ahead(key) {
-            self.store.update(|journal| {
-                journal.give_up(PaymentRef::Signed(key));
-                journal.set_ending(key, Ending::Withdrawn);
-            })?;
-            return Ok(payment);
-        }
-        self.store.load_twins_of(&[key])?;
-        let is_resolved = self.store.update(|journal| {
-            if decision == Decision::NotPaid {
-                journal.rule_out(key, &equal);
-                if journal.rule_out_twins_of_pending(key) {
-                    return true;
-                }
-            }
-            journal.resolve(key, decision)
-        })?;
-        if !is_resolved {
-            return Err(no_decision_needed_error(id, self.journal().status(key)));
-        }
-        // Once a plain payment is shown, its record no longer tells this decision from the wallet's own assumption.
-        self.store.skip_recorded_nonces()?;
-        Ok(payment)
-    }
-
-    /// Records that the equal `transaction` has made the ambiguous payment `id`. Returns the payment's state from
-    /// before the decision, with `transaction` as the other one.
-    pub fn resolve_as(
-        &mut self,
-        id: TransactionId,
-        transaction: TransactionId,
-    ) -> Result<UnresolvedPayment, PaymentError> {
-        self.synchronise()?;
-        let key = self.find_undecided(id)?;
-        self.assign_to(key, transaction)
-    }
-
-    fn assign_to(&mut self, key: PaymentKey, id: TransactionId) -> Result<UnresolvedPayment, PaymentError> {
-        let payment = describe(self.journal(), PaymentRef::Signed(key));
-        if payment.other == Some(id) {
-            self.store.update(|journal| journal.resolve(key, Decision::Paid))?;
-            return Ok(payment);
-        }
-        let equal = SalvagedPayments::of(self.journal()).equal_to(self.journal(), key);
-        let Some(transaction) = equal.iter().find(|transaction| transaction.id == id) else {
-            let message =
-                format!("{id} is not one of the equal transactions that may have made this payment");
-            return Err(Failure::usage(codes::NOTHING_TO_RESOLVE, message).into());
-        };
-        self.store.update(|journal| journal.assign_transaction(key, transaction))?;
-        Ok(UnresolvedPayment { other: Some(id), other_height: Some(transaction.height), ..payment })
-    }
-
-    /// Finds the payment that the equal transaction `id` has made ambiguous, or else the payment with that id.
-    fn find_undecided(&self, id: TransactionId) -> Result<PaymentKey, PaymentError> {
-        let journal = self.journal();
-        let salvaged = SalvagedPayments::of(journal);
-        let is_ambiguous =
-            |key: &PaymentKey| matches!(journal.status(*key), Status::Ambiguous(other) if other.id == id);
-        let is_listed =
-            |key: &PaymentKey| salvaged.equal_to(journal, *key).iter().any(|equal| equal.id == id);
-        if let Some(key) = journal.unresolved().find(is_ambiguous) {
-            return Ok(key);
-        }
-        if let [key] = Vec::from_iter(journal.unresolved().filter(is_listed))[..] {
-            return Ok(key);
-        }
-        match journal.locate(id).ok_or_else(|| not_found_error(id))? {
-            PaymentRef::Signed(key) => Ok(key),
-            PaymentRef::Unsigned(_) => Err(no_decision_needed_error(id, Status::Unpaid)),
-        }
-    }
-}
-
-fn no_decision_needed_error(id: TransactionId, status: Status) -> PaymentError {
-    let message = format!("the payment needs no decision, because it is {}: {id}", status.label());
-    Failure::usage(codes::NOTHING_TO_RESOLVE, message).into()
 }
 
 /// Builds the error for a transaction id that matches none of the wallet's unresolved payments.
@@ -249,14 +136,17 @@ pub fn not_found_error(id: TransactionId) -> Failure {
 
 pub(super) fn describe(journal: &Journal, listed: PaymentRef) -> UnresolvedPayment {
     let payment = journal.record(listed);
-    let key = if let PaymentRef::Signed(key) = listed { Some(key) } else { None };
+    let key = listed.key();
     let sent = payment.call.amount_sent();
     let (state, other) = match journal.status_of(listed) {
         Status::Ambiguous(other) => (PaymentState::Ambiguous, Some(other)),
         Status::Unknown => (PaymentState::Unknown, None),
         Status::Unpaid => (PaymentState::Unpaid, None),
         Status::Failed(_) if payment.is_wanted() => (PaymentState::Unpaid, None),
-        Status::Pending | Status::Failed(_) if payment.obligation == Obligation::GivenUp => {
+        Status::Pending if journal.is_debt(listed) => (PaymentState::Unpaid, None),
+        Status::Pending | Status::Failed(_)
+            if payment.obligation == Obligation::GivenUp || payment.is_superseded =>
+        {
             (PaymentState::Cancelling, None)
         }
         Status::Pending if payment.is_lost => (PaymentState::Lost, None),
@@ -281,36 +171,22 @@ pub(super) fn describe(journal: &Journal, listed: PaymentRef) -> UnresolvedPayme
         state,
         other: other.map(|other| other.id),
         other_height: other.map(|other| other.height),
+        other_time: other.and_then(|other| other.block_time),
         equal: Vec::new(),
         circumstance: key.and_then(|key| circumstance(journal, key)),
     }
 }
 
 fn circumstance(journal: &Journal, key: PaymentKey) -> Option<Circumstance> {
-    if journal.is_duplicate(key) && !is_only_success(journal, key) {
-        return Some(Circumstance::Duplicate);
+    let payment = journal.payment(key);
+    if payment.is_superseded {
+        return Some(if journal.is_duplicate(key) {
+            Circumstance::Duplicate
+        } else {
+            Circumstance::Needless
+        });
     }
-    if journal.payment(key).may_be_revived()
-        && journal.status(key) == Status::Pending
-        && journal.slot_of(key).inclusion.is_none()
-    {
-        return Some(Circumstance::Needless);
-    }
-    let is_unsettled = journal.slot_of(key).inclusion.is_some_and(|inclusion| !inclusion.settled);
-    let is_waiting = matches!(journal.status(key), Status::Pending | Status::Failed(_));
-    (is_unsettled && is_waiting && journal.payment(key).is_wanted())
-        .then(|| Circumstance::Unsettled { may_retry_now: journal.allows_early_retry(key) })
-}
-
-/// Returns true if another machine's attempt has replaced the early retry of the revived payment `key`, and no other
-/// record of their reference has succeeded or is pending.
-fn is_only_success(journal: &Journal, key: PaymentKey) -> bool {
-    let Some(reference) = journal.payment(key).reference() else { return false };
-    let mut others = journal
-        .slots()
-        .flat_map(Slot::keys)
-        .filter(|other| *other != key && journal.payment(*other).is_in_run(reference));
-    // Without an owed record, the successful one may just not be loaded.
-    journal.owes_reference(reference)
-        && others.all(|other| matches!(journal.status(other), Status::Failed(_) | Status::Unpaid))
+    let has_ended = journal.slot_of(key).inclusion.is_some() && journal.status(key).may_be_given_up();
+    let must_wait = has_ended && payment.is_wanted() && !journal.allows_retry(PaymentRef::Signed(key));
+    must_wait.then_some(Circumstance::Unsettled)
 }

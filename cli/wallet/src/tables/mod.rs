@@ -63,6 +63,8 @@ pub struct Row {
     pub note: String,
     /// What the table calls the recipient, or an empty string. The name never selects an account.
     pub name: String,
+    /// The non-empty cells other than the recipient, the amount and a number that only counts the rows.
+    pub cells: Vec<String>,
 }
 
 /// The result of parsing a table of payments.
@@ -86,7 +88,7 @@ pub struct Reader<'a> {
     tokens: Option<&'a Tokens<'a>>,
     decimal: Option<Mark>,
     most_rows: usize,
-    /// True if the caller uses [`Row::name`], so that its column is not reported as ignored.
+    /// True if the caller uses [`Row::name`] and [`Row::cells`]. The column of names is then not reported as ignored.
     keeps_names: bool,
     resolve: &'a dyn Fn(&str) -> Outcome<Address>,
     /// A cache of resolved account names, because each lookup reads the wallet's files.
@@ -100,6 +102,8 @@ struct Candidate {
     amount: Amount,
     note: String,
     name: String,
+    /// The non-empty cells other than the recipient and the amount, each with its column.
+    cells: Vec<(usize, String)>,
 }
 
 impl<'a> Reader<'a> {
@@ -127,7 +131,7 @@ impl<'a> Reader<'a> {
         Self { tokens: Some(tokens), ..self }
     }
 
-    /// Reads what the table calls each recipient into [`Row::name`].
+    /// Reads what the table calls each recipient into [`Row::name`], and all further cells into [`Row::cells`].
     pub fn with_names(self) -> Self {
         Self { keeps_names: true, ..self }
     }
@@ -146,7 +150,13 @@ impl<'a> Reader<'a> {
         let marks =
             Marks::detect(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
         let has_tokens = candidates.iter().any(|row| row.amount.token.is_some());
-        for Candidate { number, to, amount, note, name } in candidates {
+        let counting = counting_columns(&candidates);
+        for Candidate { number, to, amount, note, name, cells } in candidates {
+            let cells = cells
+                .into_iter()
+                .filter(|(column, _)| !counting.contains(column))
+                .map(|(_, cell)| cell)
+                .collect();
             let token = amount.token;
             match amount.number.value(&marks) {
                 // Do not assume the native coin, because an empty cell may mean "as above".
@@ -157,7 +167,9 @@ impl<'a> Reader<'a> {
                     );
                     table.faults.add(number, failure.hint("write SYN, or the token, in each row"));
                 }
-                Ok(amount) => table.rows.extend(to.map(|to| Row { number, to, token, amount, note, name })),
+                Ok(amount) => {
+                    table.rows.extend(to.map(|to| Row { number, to, token, amount, note, name, cells }));
+                }
                 Err(failure) => table.faults.add(number, failure),
             }
         }
@@ -257,7 +269,9 @@ impl<'a> Reader<'a> {
         }
         let note = layout.note.map_or("", |column| record.cell(column)).to_owned();
         let name = self.name_column(layout, record).map_or("", |column| record.cell(column)).to_owned();
-        Some(Candidate { number, to, amount, note, name })
+        let filled = layout.other_cells(record).filter(|(.., cell)| self.keeps_names && !cell.is_empty());
+        let cells = filled.map(|(column, _, cell)| (column, cell.to_owned())).collect();
+        Some(Candidate { number, to, amount, note, name, cells })
     }
 
     /// Returns the column with the recipient's name: one with a title such as `name`, or else a `recipient` column of labels.
@@ -437,4 +451,21 @@ fn address_with_optional_prefix(cell: &str) -> Option<String> {
 /// Shortens and quotes a cell's text for use in a message.
 fn quote(cell: &str) -> String {
     escape_and_quote(&escape_and_truncate(cell))
+}
+
+/// Returns the columns that number all rows from 0 or from 1, in any order. Other numbers may be those of invoices.
+fn counting_columns(rows: &[Candidate]) -> Vec<usize> {
+    let counts_rows = |column: &usize| {
+        let number =
+            |row: &Candidate| row.cells.iter().find(|(own, _)| own == column)?.1.parse::<usize>().ok();
+        let Some(mut numbers) = rows.iter().map(number).collect::<Option<Vec<_>>>() else { return false };
+        numbers.sort_unstable();
+        numbers[0] <= 1 && numbers.array_windows().all(|[one, next]| next - one == 1)
+    };
+    rows.first()
+        .into_iter()
+        .flat_map(|row| &row.cells)
+        .map(|(column, _)| *column)
+        .filter(counts_rows)
+        .collect()
 }

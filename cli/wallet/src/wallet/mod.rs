@@ -21,7 +21,7 @@ use crate::names::{Names, Signer};
 use crate::payments::engine::{Request, RequestKind, Settings, Wait, filler_recipient};
 use crate::payments::fees::{self, FeeChoice, TRANSFER_GAS};
 use crate::payments::journal::Decision;
-use crate::payments::list::runs;
+use crate::payments::name::parse_name;
 use crate::payments::payer::Payer;
 use crate::payments::recipients::require_safe_call;
 use crate::payments::record::{Call, Inclusion, Origin, Payment, Status};
@@ -131,7 +131,8 @@ impl Wallet {
         self
     }
 
-    /// Sets the gas limit of each payment. The default is the estimate from a simulation plus 20%.
+    /// Sets the gas limit of each payment. The default is the estimate from a simulation plus 20%. A limit must
+    /// include 4,300 gas for the reference, so a transfer of SYN needs 25,300.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -237,8 +238,8 @@ impl Wallet {
     /// starts with a letter or a digit, has at most 64 characters, and is case-insensitive.
     ///
     /// After any error or crash, the payment may still execute. Call again with the same reference to resume
-    /// the payment or get its receipt. If the payment's fee has become too low, that call raises it. The exception
-    /// is [`ErrorKind::Cancelled`](crate::ErrorKind), which must not be retried.
+    /// the payment or get its receipt. If the payment's fee has become too low, that call raises it. A cancelled
+    /// reference always fails with [`ErrorKind::Cancelled`](crate::ErrorKind).
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -310,8 +311,7 @@ impl Wallet {
     /// Gives up a payment that [`Self::payments`] lists, and waits until it can no longer execute. If necessary,
     /// an empty transaction replaces the payment.
     ///
-    /// A [`Self::pay_once`] that waits for the payment fails with [`ErrorKind::Cancelled`](crate::ErrorKind).
-    /// Do not retry that call, because it would make the payment after all.
+    /// From then on, [`Self::pay_once`] fails for that reference with [`ErrorKind::Cancelled`](crate::ErrorKind).
     ///
     /// Fails with the code `too_late` if the payment was executed first, and with `would_release` if the
     /// cancellation would let the rows of a stopped list execute.
@@ -355,10 +355,9 @@ impl Wallet {
     /// ```
     pub fn resolve(&self, account: Address, id: TransactionId, decision: Decision) -> Result<(), Failure> {
         self.with_session(|session| {
-            Payer::open(session, &self.home.wallet(), account, &())?
-                .resolve(id, decision)
-                .map(drop)
-                .map_err(|error| error.failure)
+            let mut payer = Payer::open(session, &self.home.wallet(), account, &())?;
+            let verdict = payer.prepare_decision(id, None, decision).map_err(|error| error.failure)?;
+            payer.decide(&verdict).map(drop).map_err(|error| error.failure)
         })
     }
 
@@ -402,7 +401,7 @@ impl Wallet {
     fn settings(&self, session: &Session, key: &Key) -> Result<Settings, Failure> {
         let account = session.node.account(key.address())?;
         let seen = fees::fetch_suggested_fees(&session.node)?;
-        let fees = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
+        let fees = self.fees.decide_for_name(&seen, TRANSFER_GAS)?;
         Ok(Settings {
             fees: fees.salted(
                 fees::random_salt()?,
@@ -425,11 +424,9 @@ impl Wallet {
         transfer: Transfer,
     ) -> Result<Receipt, Failure> {
         let reference =
-            runs::parse_name(reference).map_err(|problem| Failure::usage(codes::BAD_REFERENCE, problem))?;
+            parse_name(reference).map_err(|problem| Failure::usage(codes::BAD_REFERENCE, problem))?;
         let settings = self.settings(session, key)?;
-        // A payment list without `--run` skips a row that equals this payment. A CLI payment with
-        // `--reference` does not have that effect.
-        let origin = Some(Origin { list: reference.clone(), ..runs::origin_of_reference(&reference) });
+        let origin = Some(Origin::of_reference(&reference));
         let payment = Payment {
             call: transfer.into(),
             origin,
@@ -451,15 +448,16 @@ impl Wallet {
             {
                 break payment;
             }
-            let was_signed_before = !payer.engine().retried_records(0).is_empty();
-            if !was_signed_before && !self.allows_unsafe_recipients {
+            if payer.engine().record_of(0).is_none() && !self.allows_unsafe_recipients {
                 require_safe_call(&request.payment.call, session.network.testnet)?;
             }
-            let needed = match payer.engine().payment(0) {
-                Some(earlier) => payer.journal().latest_attempt(earlier).fees.gas_limit.0,
-                None => needed_gas(&session.node, key.address(), &transfer)?,
-            };
-            request.gas_limit = Gas(self.fees.gas_limit.unwrap_or(needed));
+            request.gas_limit = Gas(match payer.engine().payment(0) {
+                Some(earlier) => self
+                    .fees
+                    .gas_limit
+                    .unwrap_or(payer.journal().latest_attempt(earlier).fees.gas_limit_with_claim()),
+                None => self.fees.gas_limit_for_name(needed_gas(&session.node, key.address(), &transfer)?),
+            });
             signing_key = Some(&key.0);
         };
         payer.mark_reported([payment])?;

@@ -26,19 +26,22 @@ use crate::paying::dry_run::{
 };
 
 impl Paying<'_> {
+    /// Sets the gas limits of the rows that need no simulation.
+    pub(super) fn set_default_gas_limits(&self, list: &mut List<'_>) {
+        for entry in &mut list.entries {
+            // An earlier command has simulated such a row. If the payment has executed since, a second simulation could fail.
+            let earlier =
+                entry.payment.map(|key| list.payer.journal().latest_attempt(key).fees.gas_limit_with_claim());
+            entry.gas = self.command.options.fees.gas_limit.or(earlier).unwrap_or(self.fees.gas_limit.0);
+        }
+    }
+
     /// Simulates the unpaid rows of a payment list to set their gas limits, and adds each row that would fail
     /// to `faults`. Returns warnings, for example about tokens that would not arrive in full.
     pub(super) fn simulate_rows(&self, list: &mut List<'_>, faults: &mut Faults) -> Outcome<Vec<String>> {
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for entry in &mut list.entries {
-            let (Some(key), false) = (entry.payment, entry.is_retried) else {
-                due.entry(entry.transfer.token).or_default().push(entry);
-                continue;
-            };
-            // An earlier command already simulated this row. If the payment has executed since, a second
-            // simulation could fail.
-            let earlier = list.payer.journal().latest_attempt(key).fees.gas_limit;
-            entry.gas = self.command.options.fees.gas_limit.unwrap_or(earlier.0);
+        for entry in list.entries.iter_mut().filter(|entry| entry.payment.is_none() && !entry.is_cancelled) {
+            due.entry(entry.transfer.token).or_default().push(entry);
         }
         let mut warnings = Vec::new();
         for (asset, mut due) in due {
@@ -57,7 +60,7 @@ impl Paying<'_> {
     /// Applies the mempool's admission rules locally, so that a list that the node would reject is never
     /// signed.
     pub(super) fn check_mempool_admission(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
-        let due = list.entries.iter().filter(|entry| entry.payment.is_none());
+        let due = list.entries.iter().filter(|entry| entry.payment.is_none() && !entry.is_cancelled);
         let Some(limit) = due.map(|entry| Gas(entry.gas)).max() else { return Ok(()) };
         if self.signer.signs_as_ethereum() && self.fees.valid_until.is_some() {
             return Err(expiry_unsupported_error());
@@ -110,7 +113,7 @@ impl Paying<'_> {
             let fees = &self.command.options.fees;
             let force = self.command.force;
             match payment_gas_limit(&self.payment, from, &to, entry.transfer.amount, fees, force) {
-                Ok(gas) => entry.gas = gas,
+                Ok(gas) => entry.gas = fees.gas_limit_for_name(gas),
                 Err(failure) if matches!(failure.code(), codes::WOULD_FAIL | codes::NO_CODE) => {
                     faults.add(entry.row, failure);
                 }
@@ -186,6 +189,7 @@ impl Paying<'_> {
         let Some((_, request)) = costliest else { return Ok(None) };
         let gas =
             token_transfer_gas_limit(&self.payment, request, &self.command.options.fees, self.command.force)?;
+        let gas = self.command.options.fees.gas_limit_for_name(gas);
         due.iter_mut().for_each(|entry| entry.gas = gas);
         Ok(doubts.split_first().map(|((row, doubt), others)| match others {
             [] => format!("row {row}: {doubt}"),

@@ -1,52 +1,54 @@
 //! `synod wallet pay` makes one payment for each row of a CSV file.
 //!
-//! The command reads the file, locks the account, and compares the rows with [`earlier_payments`]. It
-//! simulates the rows ([`dry_runs`]), shows a [`summary`], and asks for confirmation once. It then decrypts the
-//! key, pays, writes the [`results_file`], and reports the [`results`].
+//! The command reads the file, locks the account, and compares the rows with earlier payments. It
+//! simulates the rows ([`dry_runs`]), shows a [`summary`] with [`warnings`], and asks for confirmation once. It then decrypts the
+//! key, pays, writes the [`results_file`], and reports the [`results`]. `wallet resume --run` does the same with rows
+//! from the journal.
 //!
 //! A dry run makes the same checks as a real run, but only warns about insufficient funds. It never
 //! overwrites an `--out` file that holds the results of real payments.
 
 mod dry_runs;
-mod earlier_payments;
 mod results;
 mod results_file;
 mod summary;
+mod warnings;
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
+use synod_api::codes;
 use synod_api::types::AccountView;
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_files::keyfile::AccountKey;
 use synod_types::Address;
+use synod_types::address::format_address;
 use synod_types::hash::sha256;
 use synod_wallet::home::locks::{self, Claim};
 use synod_wallet::names::Signer;
 use synod_wallet::payments::engine::{Settings, Wait, filler_recipient};
 use synod_wallet::payments::error::PaymentError;
-use synod_wallet::payments::list::runs::{self, Scope};
 use synod_wallet::payments::list::{Entry, List};
-use synod_wallet::payments::record::{Origin, Status};
-use synod_wallet::tables::{self, Faults, Mark, Reader, Row, Table, Tokens};
+use synod_wallet::payments::name::parse_name;
+use synod_wallet::payments::record::Status;
+use synod_wallet::tables::{self, Faults, Mark, Reader, Table, Tokens, format_row_ranges};
 use synod_wallet::tokens::Token;
-use synod_wallet::tokens::asset::{Asset, Assets, Transfer};
+use synod_wallet::tokens::asset::{Asset, Assets, sum_by_asset};
 
 use self::results::Results;
 use self::results_file::ResultsFile;
 use self::summary::Summary;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
-use crate::output::{count, escape_and_quote};
+use crate::output::{count, escape_and_quote, quote_if_ambiguous};
 use crate::paying::hints::{CONTINUE_LIST, Rerun, continue_list_hint, failure_with_hint, step_before_rerun};
 use crate::paying::intent::{SendOptions, require_funds};
-use crate::paying::payment::{Payment, unlock_key};
+use crate::paying::payment::Payment;
 use crate::recipient::RecipientFlag;
 use crate::wallet::fees::{Fees, TRANSFER_GAS, fetch_suggested_fees, random_salt};
 
-const LEAVE_OUT_AGAIN: &str = "every row was sent; once the disk works, repeat the command but leave out --again, so that no row is paid twice";
-
+/// The run of a dry run without `--run`. No real run can have this name.
+const UNNAMED_RUN: &str = "(unnamed)";
 /// The maximum number of rows in a payment list.
 const MOST_ROWS: usize = 1_000_000;
 /// The maximum size of a payment list, in bytes. This is enough for `MOST_ROWS` rows with notes, in UTF-16.
@@ -58,13 +60,11 @@ const FILE_LIMIT: usize = 512 * 1024 * 1024;
 /// shows a summary, and asks for confirmation once. Notes are not sent to the chain; they appear in this
 /// wallet's statements.
 ///
-/// Use --run to name the batch. Each row is paid once per run, so after an interruption or an edit to the
-/// file, repeating the command pays only the remaining rows. A new run name, such as for next month's
-/// salaries, pays every row again. Without --run, rows that any earlier list has paid are skipped.
+/// --run names the batch. Each row is paid once per run, from any machine, so after an interruption, repeating the
+/// command pays only the remaining rows. A new run name, such as for next month's salaries, pays every row again.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod wallet pay salaries.csv --from alice --run 2026-04 --dry-run\n  synod wallet pay salaries.csv --from alice --run 2026-04 --out paid.csv\n  synod wallet pay bonus.csv --from alice --run bonus-2026 --token gold",
-    mut_arg("again", |again| again.help("Pay all rows again, or finish an earlier --again; a new --run name is safer"))
+    after_help = "Examples:\n  synod wallet pay salaries.csv --from alice --run 2026-04 --dry-run\n  synod wallet pay salaries.csv --from alice --run 2026-04 --out paid.csv\n  synod wallet pay bonus.csv --from alice --run bonus-2026 --token gold"
 )]
 pub(crate) struct Pay {
     /// CSV file with the payments
@@ -72,8 +72,8 @@ pub(crate) struct Pay {
     /// Account to pay from (name or address of a key in this wallet)
     #[arg(long, value_name = "ACCOUNT")]
     from: String,
-    /// Name of this batch of payments, such as 2026-04; each row is paid only once under this name
-    #[arg(long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
+    /// Name of this batch of payments, such as 2026-04; each row is paid only once under this name (optional in a dry run)
+    #[arg(long, value_name = "NAME", value_parser = parse_name)]
     run: Option<String>,
     /// Pay in this ERC-20 token (contract name or address); amounts are in tokens, such as 12.5
     #[arg(long, value_name = "TOKEN")]
@@ -87,18 +87,31 @@ pub(crate) struct Pay {
     /// Write each row's transaction and result to this CSV file
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Pay rows even if they fail in a simulation, and give up the equal unpaid rows of abandoned runs
+    /// Pay rows even if they fail in a simulation
     #[arg(long)]
     force: bool,
+    /// Also pay the rows that were cancelled
+    #[arg(long)]
+    reopen: bool,
     #[command(flatten)]
     recipient_flag: RecipientFlag,
     #[command(flatten)]
     options: SendOptions,
 }
 
-/// A running `wallet pay` command, with its signer, node session and fees.
+/// The flags that `wallet pay` and `wallet resume --run` have in common.
+#[derive(Clone, Copy)]
+pub(super) struct ListFlags<'a> {
+    pub(super) dry_run: bool,
+    pub(super) force: bool,
+    pub(super) reopen: bool,
+    pub(super) recipient_flag: RecipientFlag,
+    pub(super) options: &'a SendOptions,
+}
+
+/// A running command that pays a list, with its signer, node session and fees.
 struct Paying<'a> {
-    command: &'a Pay,
+    command: ListFlags<'a>,
     payment: Payment<'a>,
     signer: Signer,
     assets: Assets,
@@ -112,8 +125,24 @@ struct Paying<'a> {
     out: Option<ResultsFile>,
 }
 
+/// What the command has found while reading a list, apart from its rows.
+#[derive(Default)]
+struct Reading {
+    file: String,
+    faults: Faults,
+    warnings: Vec<String>,
+    ignored: Vec<String>,
+}
+
 impl Pay {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        if self.run.is_none() && !self.dry_run {
+            let message = "a list needs the name of its run, under which each row is paid only once";
+            return Err(Failure::usage(codes::USAGE, message).hint(
+                "add --run with a new name, such as --run 2026-04; to continue an earlier list, use the name that \
+                 `synod wallet runs` shows",
+            ));
+        }
         let text = tables::read_text(&self.file, FILE_LIMIT)?;
         let out =
             self.out.as_deref().map(|path| ResultsFile::at_checked_path(path, &self.file)).transpose()?;
@@ -121,18 +150,28 @@ impl Pay {
         session.node.ignore_hints();
         let signer = session.names.signer(&self.from)?;
         let asset = Asset::named(&session, self.token.as_deref())?;
-        let (table, assets) = self.read_rows(context, &session, &asset, &text)?;
-        let used = BTreeSet::from_iter(table.rows.iter().map(|row| row.token));
+        let (Table { rows, faults, doubt, ignored }, assets) =
+            self.read_rows(context, &session, &asset, &text)?;
+        let used = BTreeSet::from_iter(rows.iter().map(|row| row.token));
         for token in used.into_iter().filter_map(|token| assets.of(token).token()) {
             context.output.note(token.decimals_line());
         }
-        let first = table.rows.first().and_then(|row| row.token);
-        let main = if table.rows.iter().all(|row| row.token == first) { first } else { None };
-        let seen = fetch_suggested_fees(&session.node)?;
-        let fees = self.options.fees.decide(Some(&seen), TRANSFER_GAS)?;
-        let payment = self.options.prepare_payment(context, &session, signer.account().address)?;
-        Paying { command: &self, payment, signer, assets, main, fees, base_fee: seen.next_base_fee, out }
-            .run(table)
+        let Self { dry_run, force, reopen, recipient_flag, .. } = self;
+        let flags = ListFlags { dry_run, force, reopen, recipient_flag, options: &self.options };
+        let paying = Paying { out, ..Paying::new(context, &session, flags, signer, assets)? };
+        let file = self.file.display().to_string();
+        if rows.is_empty() {
+            return faults.demand_none(&file);
+        }
+
+        // A dry run or an invalid list pays nothing, so it takes no lock and only reads the journal.
+        let is_real = !self.dry_run && faults.is_empty();
+        let run = self.run.as_deref().unwrap_or(UNNAMED_RUN);
+        let _claim = is_real.then(|| paying.lock_run(run)).transpose()?;
+        let payer =
+            if is_real { paying.payment.lock_and_open_payer()? } else { paying.payment.read_only_payer()? };
+        let list = List::of_file(payer, run, rows)?;
+        paying.run(list, Reading { file, faults, warnings: Vec::from_iter(doubt), ignored })
     }
 
     fn read_rows(
@@ -156,111 +195,154 @@ impl Pay {
         let table = table.map_err(|failure| failure.with_location(&self.file.display().to_string()))?;
         Ok((table, Assets::new(tokens.into_found().into_iter().chain(asset.token().cloned()))))
     }
-
-    fn scope(&self) -> Scope<'_> {
-        let unnamed = if self.options.again { Scope::Again } else { Scope::All };
-        self.run.as_deref().map_or(unnamed, Scope::Run)
-    }
 }
 
-impl Paying<'_> {
-    fn run(&self, Table { rows, mut faults, doubt, ignored }: Table) -> Outcome<()> {
+/// Pays the rows that `run` still owes, without their file.
+pub(super) fn resume_run(
+    context: &Context,
+    session: &Session,
+    sender: Address,
+    run: &str,
+    flags: ListFlags<'_>,
+) -> Outcome<()> {
+    let signer = session.names.signer(&format_address(&sender))?;
+    let mut paying = Paying::new(context, session, flags, signer, Assets::new([]))?;
+    let _claim = paying.lock_run(run)?;
+    let list = List::of_run(paying.payment.lock_and_open_payer()?, run)?;
+    if list.entries.is_empty() {
+        return Err(Failure::new(Exit::Refused, codes::NOT_OWED, format!("run {} owes no row", quote_if_ambiguous(run)))
+            .hint("to pay cancelled rows, repeat the list with --reopen; `synod wallet payments` lists the other payments"));
+    }
+    let tokens = BTreeSet::from_iter(list.entries.iter().filter_map(|entry| entry.transfer.token));
+    let tokens = tokens.iter().map(|token| Token::named(session, &format_address(token)));
+    paying.assets = Assets::new(tokens.collect::<Outcome<Vec<_>>>()?);
+    paying.run(list, Reading { file: format!("run {}", quote_if_ambiguous(run)), ..Reading::default() })
+}
+
+impl<'a> Paying<'a> {
+    fn new(
+        context: &'a Context,
+        session: &'a Session,
+        command: ListFlags<'a>,
+        signer: Signer,
+        assets: Assets,
+    ) -> Outcome<Self> {
+        let seen = fetch_suggested_fees(&session.node)?;
+        let fees = command.options.fees.decide_for_name(&seen, TRANSFER_GAS)?;
+        let payment = command.options.prepare_payment(context, session, signer.account().address)?;
+        Ok(Self {
+            command,
+            payment,
+            signer,
+            assets,
+            main: None,
+            fees,
+            base_fee: seen.next_base_fee,
+            out: None,
+        })
+    }
+
+    fn run(mut self, list: List<'_>, reading: Reading) -> Outcome<()> {
+        let first = list.entries[0].transfer.token;
+        self.main = first.filter(|_| list.entries.iter().all(|entry| entry.transfer.token == first));
+        self.check_and_pay(list, reading)
+    }
+
+    fn check_and_pay(&self, mut list: List<'_>, reading: Reading) -> Outcome<()> {
+        let Reading { file, mut faults, mut warnings, ignored } = reading;
         let context = self.payment.context;
         let session = self.payment.session;
         let command = self.command;
         let from = self.signer.account();
-        let entries: Vec<Entry> = rows.into_iter().map(|row| self.entry(row)).collect();
-        let time = Some(session.status.clock).filter(|time| time.0 > 0);
-        let origin = Origin { list: runs::digest(&command.file, &entries), time, ..Origin::default() };
-        // A dry run or an invalid list pays nothing, so it takes no lock and only reads the journal.
-        let is_real = !command.dry_run && faults.is_empty();
-        let _claim = is_real.then(|| self.lock_list(&origin.list)).transpose()?;
-        let payer =
-            if is_real { self.payment.lock_and_open_payer()? } else { self.payment.read_only_payer()? };
-        let mut list = List::new(entries, payer, origin);
 
-        let progress = context.output.progress("checking the rows");
         let account = session.node.account(from.address)?;
-        let repeated =
-            list.match_earlier_payments(command.scope(), &command.file).map_err(failure_with_hint)?;
-        if command.options.retry_now {
-            list.plan_early_retries();
+        // The missing rows of an invalid list would look like edits.
+        if faults.is_empty() {
+            warnings.extend(self.match_rows(&mut list)?);
         }
-        if command.dry_run {
-            list.mark_predicted_stops(self.matching_settings()).map_err(failure_with_hint)?;
-        }
-        let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
-        summary.warnings.extend(doubt.into_iter().chain(self.list_warnings(&mut list, &account)?));
+        let progress = context.output.progress("checking the rows");
+        let mut summary = Summary::new(self, &mut list, &account, ignored)?;
+        summary.warnings.extend(warnings.into_iter().chain(self.list_warnings(&mut list, &account)?));
         drop(progress);
         self.refuse_unsafe_recipients(&list, &mut faults);
+        self.set_default_gas_limits(&mut list);
         // With insufficient funds every simulation would fail, and the summary gives a clearer message.
         if summary.insufficient_funds_failure().is_none() {
             summary.warnings.extend(self.simulate_rows(&mut list, &mut faults)?);
         }
-        faults.demand_none(&command.file.display().to_string())?;
-        self.require_no_pending_duplicate_run(&list, &account)?;
-        self.require_same_assets(&mut list)?;
+        faults.demand_none(&file)?;
         self.check_mempool_admission(&list, &account)?;
         summary.add_fees(&list, &account);
         let kept = self.out.as_ref().map(|out| out.write_preview(self, &list)).transpose()?.flatten();
+        if !list.rows_with_status(|status| matches!(status, Status::Unpaid | Status::Pending)).is_empty() {
+            list.payer.warn_of_released_payments();
+        }
         if command.dry_run {
             summary.warnings.extend(kept);
-            list.warn_before_consent();
-            return summary.print_as_result(&list);
+            summary.print_as_result(&list)?;
+            return results::require_no_stop(&list);
         }
         summary.print_as_notes(&list)?;
         summary.insufficient_funds_failure().map_or(Ok(()), Err)?;
         require_funds(session, &from, summary.max_coin_cost(), &account)?;
-        list.warn_before_consent();
-        let key =
-            self.has_unfinished_rows(&list).then(|| self.confirm_and_unlock_key(&summary)).transpose()?;
-        let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &account, &key));
+        let mut paid = Ok(());
+        if self.has_unfinished_rows(&list) {
+            let skips_confirmation = session.network.testnet || command.options.skips_confirmation(context);
+            context.confirm(&summary.confirmation_prompt(), skips_confirmation)?;
+            self.payment.unlocked_key(&self.signer)?;
+            paid = self.pay(&mut list, &account);
+        }
         // Write the results even if paying failed, because some rows may have been paid.
         let written = self.out.as_ref().map_or(Ok(()), |out| out.write(self, &list));
         paid.and(written)?;
         self.report(&mut list, &summary)
     }
 
-    /// Takes a lock that keeps two commands from paying the same list at once. The lock is identified by the
-    /// `--run` name, or else by the list's `digest`. Fails if another command holds it, unless `--again` is
-    /// set.
-    fn lock_list(&self, digest: &str) -> Outcome<Option<Claim>> {
-        let command = self.command;
-        let network = self.payment.session.network.genesis_hash;
-        let run = command.run.as_deref().unwrap_or(digest).to_lowercase();
-        let from = self.signer.account().address;
-        let name = sha256(&[network.as_slice(), from.as_slice(), run.as_bytes()]).to_string();
-        let claim = Claim::try_acquire(&self.payment.context.wallet_directory()?, &name)?;
-        if claim.is_some() || command.options.again {
-            return Ok(claim);
+    /// Compares the rows with the earlier payments of all machines. Returns a warning if a dry run cannot do that.
+    fn match_rows(&self, list: &mut List<'_>) -> Outcome<Option<String>> {
+        let output = &self.payment.context.output;
+        let match_rows = |list: &mut List<'_>| {
+            let _progress = output.progress("comparing the rows with earlier payments");
+            list.match_rows(self.command.reopen).map_err(failure_with_hint)
+        };
+        if match_rows(list)? {
+            return Ok(None);
         }
-        let what = command.run.as_ref().map_or_else(
-            || command.file.display().to_string(),
-            |run| format!("run {}", escape_and_quote(run)),
-        );
-        Err(locks::in_progress_error(&format!("the payments of {what}"))
-            .hint("wait for that command to finish; `synod wallet runs` shows its progress"))
+        let mut warning = None;
+        let needs_password = matches!(self.signer, Signer::Stored(_));
+        if self.command.dry_run && needs_password {
+            list.payer.ignore_names_from_elsewhere()?;
+            warning = Some(
+                "this account has paid from another machine, so without the password, a dry run cannot tell which rows \
+                 are paid; the real command checks that before it asks for confirmation"
+                    .to_owned(),
+            );
+        } else {
+            let total =
+                self.assets.format_sums(&sum_by_asset(list.entries.iter().map(|entry| entry.transfer)));
+            let rows = count(list.entries.len() as u64, "row");
+            let request = format!("run {} with {total} in {rows}", quote_if_ambiguous(&list.run));
+            list.payer.remember_tag_key(self.payment.unlock_to_check(&self.signer, &request)?)?;
+        }
+        match_rows(list)?;
+        Ok(warning)
     }
 
-    fn entry(&self, Row { number, to, token, amount, note, name }: Row) -> Entry {
-        let transfer = Transfer { token, to, amount };
-        Entry { recipient_name: name, ..Entry::new(number, transfer, note, self.fees.gas_limit.0) }
+    /// Takes a lock that keeps two commands from paying the same run at once. Fails if another command holds it.
+    fn lock_run(&self, run: &str) -> Outcome<Claim> {
+        let network = self.payment.session.network.genesis_hash;
+        let from = self.signer.account().address;
+        let name = sha256(&[network.as_slice(), from.as_slice(), run.to_lowercase().as_bytes()]).to_string();
+        Claim::try_acquire(&self.payment.context.wallet_directory()?, &name)?.ok_or_else(|| {
+            locks::in_progress_error(&format!("the payments of run {}", escape_and_quote(run)))
+                .hint("wait for that command to finish; `synod wallet runs` shows its progress")
+        })
     }
 
     /// Records a fault for each row that would pay an unsafe recipient, unless an earlier command has begun that row.
     fn refuse_unsafe_recipients(&self, list: &List<'_>, faults: &mut Faults) {
         let is_testnet = self.payment.session.network.testnet;
-        let journal = list.payer.journal();
-        // A row whose transaction was displaced has no payment, but its run still owes it.
-        let owed: HashSet<Transfer> = journal
-            .unpaid_in_run(&list.origin.run)
-            .into_iter()
-            .filter(|payment| journal.is_wanted_and_retryable(*payment))
-            .map(|payment| journal.record(payment).call.amount_sent())
-            .collect();
-        for entry in
-            list.entries.iter().filter(|entry| entry.payment.is_none() && !owed.contains(&entry.transfer))
-        {
+        for entry in list.entries.iter().filter(|entry| !entry.is_recorded) {
             if let Err(failure) = self.command.recipient_flag.check(entry.transfer.to, is_testnet) {
                 faults.add(entry.row, failure);
             }
@@ -271,49 +353,26 @@ impl Paying<'_> {
     fn has_unfinished_rows(&self, list: &List<'_>) -> bool {
         let needs_settling =
             self.command.options.waiting.wait == Wait::Final || self.payment.session.network_has_committee();
-        list.entries.iter().any(|entry| match list.status(entry) {
+        list.entries.iter().filter(|entry| !entry.is_cancelled).any(|entry| match list.status(entry) {
             Status::Unpaid | Status::Pending => true,
             status => needs_settling && status.inclusion().is_some_and(|inclusion| !inclusion.settled),
         })
     }
 
-    /// Asks the user to confirm the payments, and decrypts the signing key.
-    fn confirm_and_unlock_key(&self, summary: &Summary<'_>) -> Outcome<AccountKey> {
-        let context = self.payment.context;
-        let session = self.payment.session;
-        let options = &self.command.options;
-        context.confirm(
-            &summary.confirmation_prompt(),
-            session.network.testnet || options.skips_confirmation(context),
-        )?;
-        unlock_key(context, &self.signer, &options.password)
-    }
-
-    fn pay(&self, list: &mut List<'_>, account: &AccountView, key: &AccountKey) -> Outcome<()> {
-        let options = &self.command.options;
+    fn pay(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<()> {
+        let options = self.command.options;
         interrupt::start_catching_signals();
-        if options.again {
-            list.payer.store.begin_repeat_of_file(&self.command.file, &list.entries)?;
-        }
         let has_fee_flag = options.fees.max_fee.or(options.fees.tip).is_some();
         let settings = Settings {
             wait: options.waiting.wait,
             fees: self.fees.salted(random_salt()?, !self.signer.signs_as_ethereum(), self.base_fee),
             filler_recipient: filler_recipient(account),
             raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
-            ..self.matching_settings()
-        };
-        list.pay(settings, key).map_err(|error| with_resume_hint(error, list))
-    }
-
-    /// Returns the settings that decide which earlier payments the rows continue or replace.
-    fn matching_settings(&self) -> Settings {
-        Settings {
-            replaces_abandoned_rows: self.command.force,
-            retries_now: self.command.options.retry_now,
-            continues_other_lists: self.command.run.is_none(),
+            reopens: self.command.reopen,
             ..Settings::default()
-        }
+        };
+        list.pay(settings, self.payment.unlocked_key(&self.signer)?)
+            .map_err(|error| with_resume_hint(error, list))
     }
 
     fn report(&self, list: &mut List<'_>, summary: &Summary<'_>) -> Outcome<()> {
@@ -336,21 +395,13 @@ impl Paying<'_> {
         list.payer
             .store
             .mark_results_shown(&Vec::from_iter(list.entries.iter().filter_map(|entry| entry.payment)))?;
-        let verdict = results::require_all_rows_succeeded(list);
-        // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
-        // every row again.
-        if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
-            let finished = list.payer.store.finish_repeat_of_file(&self.command.file, &list.entries);
-            // A failed write may still have ended the repeat. The same command would then pay every row once more.
-            finished.map_err(|failure| {
-                if self.command.options.again { failure.hint(LEAVE_OUT_AGAIN) } else { failure }
-            })?;
-        } else if verdict.is_ok() {
-            // The user has chosen a named run instead of continuing the file's `--again`.
-            list.payer.store.forget_repeating_file(&self.command.file)?;
-        }
-        verdict
+        results::require_all_rows_succeeded(list)
     }
+}
+
+/// Formats the entries' row numbers as ranges, such as `rows 2-5, 9`.
+fn format_row_numbers(entries: &[&Entry]) -> String {
+    format_row_ranges(entries.iter().map(|entry| entry.row))
 }
 
 /// Extends an error that interrupted a list with the number of paid rows and a hint on how to resume.

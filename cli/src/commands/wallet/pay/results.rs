@@ -1,8 +1,7 @@
 //! Reports the results of a payment list, as text or as JSON.
 //!
 //! In JSON, a row's `skipped` is true if an earlier command handled the row. `total` sums all rows, or only
-//! the SYN rows if there are several assets. `ignored` names the ignored parts of the file, and `pay_skipped`
-//! is the command that pays the skipped rows.
+//! the SYN rows if there are several assets. `ignored` names the ignored parts of the file.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,18 +15,16 @@ use synod_types::address::format_address;
 use synod_wallet::payments::draft::Wei;
 use synod_wallet::payments::error::PaymentError;
 use synod_wallet::payments::list::{Entry, List};
-use synod_wallet::payments::record::{Inclusion, Status};
-use synod_wallet::tables::format_row_ranges;
+use synod_wallet::payments::record::{Inclusion, PaymentRef, Status};
 use synod_wallet::tokens::TokenAmount;
 use synod_wallet::tokens::asset::{Total, Transfer, sum_by_asset};
 
-use super::Paying;
-use super::earlier_payments::{Skipped, format_row_numbers};
 use super::summary::Summary;
+use super::{Paying, format_row_numbers};
 use crate::client::checks::verification_note;
 use crate::formats::describe_finality;
-use crate::output::{count, shell_quote};
-use crate::paying::hints::{Rerun, finish_salvage_advice, step_before_rerun};
+use crate::output::{count, quote_if_ambiguous, shell_quote};
+use crate::paying::hints::step_before_rerun;
 
 /// One row of a payment list and its result, as shown in the JSON output.
 #[derive(Debug, Serialize)]
@@ -42,7 +39,7 @@ struct Line<'a> {
     /// The token amount that the recipient actually received, in the smallest unit.
     arrived: Option<String>,
     note: &'a str,
-    /// The row's status: `unpaid`, `pending`, `paid`, `failed`, `unclear`, `ambiguous` or `unknown`.
+    /// The row's status: `unpaid`, `pending`, `paid`, `failed`, `cancelled`, `unclear`, `ambiguous` or `unknown`.
     result: &'static str,
     /// True if the row was skipped because an earlier command already processed it.
     skipped: bool,
@@ -51,8 +48,6 @@ struct Line<'a> {
     id: Option<String>,
     height: Option<u64>,
     fee: Option<Wei>,
-    /// The note of the row's payment, if an earlier command has recorded that payment with another note.
-    earlier_note: Option<&'a str>,
     /// True if the row was cancelled earlier, and this command pays it after all.
     was_cancelled: bool,
 }
@@ -68,8 +63,6 @@ pub(super) struct Overview<'a> {
     /// The total of all rows, in the smallest unit. If the list mixes assets, only the SYN rows count.
     total: String,
     totals: Vec<Total>,
-    /// The number of already paid rows that `--again` pays a second time.
-    again: usize,
     /// The numbers of the rows to pay that duplicate a payment in an earlier batch (run), keyed by the name
     /// of the most recent such batch.
     equal_rows: &'a BTreeMap<String, Vec<usize>>,
@@ -89,26 +82,20 @@ pub(super) struct Results<'a> {
     skipped: usize,
     /// The total fees of the rows that this command did not skip.
     fee: Wei,
-    pay_skipped: Option<Remedy>,
     #[serde(skip)]
     headline: String,
     #[serde(skip)]
     arrivals: Option<String>,
     #[serde(skip)]
-    skipped_lines: Vec<String>,
-}
-
-/// A suggested command that pays only the rows that were skipped as already paid.
-#[derive(Serialize)]
-struct Remedy {
-    command: String,
-    rows: Vec<usize>,
+    skipped_rows: Option<String>,
+    /// True if the run had already paid all rows, which suggests that the user has reused its name by mistake.
+    #[serde(skip)]
+    was_finished: bool,
 }
 
 impl<'a> Line<'a> {
     fn new(paying: &Paying<'_>, list: &'a List<'_>, entry: &'a Entry) -> Self {
         let status = list.status(entry);
-        let payment = list.payment(entry);
         let inclusion = status.inclusion();
         let name = paying.payment.session.names.title(entry.transfer.to).ok().flatten();
         Self {
@@ -116,17 +103,16 @@ impl<'a> Line<'a> {
             to: format_address(&entry.transfer.to),
             name: name.map(|name| name.to_string()),
             amount: entry.transfer.amount.to_string(),
-            note: &entry.note,
-            result: status.label(),
+            note: &entry.request.note,
+            result: list.result(entry),
             token: entry.transfer.token.as_ref().map(format_address),
             arrived: inclusion.and_then(Inclusion::tokens_received).map(|amount| amount.to_string()),
-            run: &payment.map_or(&list.origin, |payment| payment.origin).run,
+            run: &list.run,
             skipped: entry.is_skipped,
-            id: payment.map(|payment| payment.id.to_string()),
+            id: list.id(entry).map(|id| id.to_string()),
             height: inclusion.map(|inclusion| inclusion.height.0),
             fee: inclusion.map(|inclusion| Wei(inclusion.fee)),
-            earlier_note: list.earlier_note(entry),
-            was_cancelled: entry.was_cancelled,
+            was_cancelled: entry.is_reopened,
         }
     }
 }
@@ -142,12 +128,11 @@ impl<'a> Overview<'a> {
         };
         Self {
             from: format_address(&paying.signer.account().address),
-            run: &list.origin.run,
+            run: &list.run,
             token: paying.assets.of(paying.main).token().map(|token| token.amount_with_metadata(total)),
             rows,
             total: total.to_string(),
             totals: paying.assets.totals(&all),
-            again: summary.repeated,
             equal_rows: &summary.equal,
             ignored: &summary.ignored,
             warnings: [summary.warnings.clone(), paying.payment.session.node.take_warnings()].concat(),
@@ -160,22 +145,36 @@ impl<'a> Results<'a> {
         let mut sent = list.rows_with_status(|status| matches!(status, Status::Paid(_) | Status::Pending));
         sent.retain(|entry| !entry.is_skipped && !is_rejected(list, entry));
         let own = || list.entries.iter().filter(|entry| !entry.is_skipped).map(|entry| list.status(entry));
-        let Skipped { lines, remedy } = paying.skipped_rows(list);
+        let mut skipped = list.rows_with_status(|status| status.is_paid() || status == Status::Pending);
+        skipped.retain(|entry| entry.is_skipped);
+        let describe = || {
+            format!("{} already paid in run {}", format_row_numbers(&skipped), quote_if_ambiguous(&list.run))
+        };
         Self {
             overview: Overview::new(paying, list, summary),
             check: list_verification(paying, list),
             paid: own().filter(|status| status.is_paid()).count(),
             skipped: list.entries.len() - own().count(),
             fee: Wei(own().filter_map(Status::inclusion).map(|inclusion| inclusion.fee).sum()),
-            pay_skipped: remedy.map(|(command, rows)| Remedy { command, rows }),
             headline: headline(paying, list, &sent),
             arrivals: describe_received_amount_mismatches(paying, list),
-            skipped_lines: lines,
+            skipped_rows: (!skipped.is_empty()).then(describe),
+            was_finished: skipped.len() == list.entries.len(),
         }
     }
 }
 
-/// Returns an error if any row failed or has an uncertain outcome. The message lists all such rows. Uncertain
+/// Fails as [`require_all_rows_succeeded`] will, if that is certain before anything is paid.
+pub(super) fn require_no_stop(list: &List<'_>) -> Outcome<()> {
+    let is_undecided = |status| matches!(status, Status::Ambiguous(_) | Status::Unknown);
+    if list.rows_with_status(is_undecided).is_empty() && !list.entries.iter().any(|entry| entry.is_cancelled)
+    {
+        return Ok(());
+    }
+    require_all_rows_succeeded(list)
+}
+
+/// Returns an error if any row failed, is cancelled, or has an uncertain outcome. The message lists all such rows. Uncertain
 /// outcomes take precedence over failures in the error code.
 pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
     const BY_HAND: &str = "a successful transaction is never sent again: if such a row is still owed, pay it from a file \
@@ -186,6 +185,7 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
     let unmoved = list.rows_with_status(|status| matches!(status, Status::Unmoved(_)));
     let failed = list.rows_with_status(|status| matches!(status, Status::Failed(_)));
     let unpaid = list.rows_with_status(|status| status == Status::Unpaid);
+    let cancelled: Vec<_> = list.entries.iter().filter(|entry| entry.is_cancelled).collect();
     let traced = |entry: &Entry, next: &str| {
         let id = list.status(entry).inclusion().map(|inclusion| inclusion.id.to_string()).unwrap_or_default();
         format!("`synod contract trace {id}` shows why; {next}")
@@ -195,14 +195,10 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
     let (exit, code, hint) = match [&unknown, &unclear, &unmoved, &failed].map(|rows| rows.first()) {
         _ if first_ambiguous.is_some() => {
             let step = first_ambiguous.as_ref().and_then(step_before_rerun).unwrap_or_default();
-            let mut hint = format!("{step}; then run the same command again");
-            if ambiguous.iter().filter_map(|entry| entry.payment).any(|key| list.payer.journal().has_dismissible_twin(key)) {
-                hint += &format!("; {}", finish_salvage_advice(list.payer.sender()));
-            }
-            (Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, hint)
+            (Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, format!("{step}; then run the same command again"))
         }
         [Some(first), ..] if first.payment.is_some_and(|key| list.payer.journal().slot_of(key).is_carried_over) => {
-            let run = shell_quote(list.other_run(first).unwrap_or(&list.origin.run));
+            let run = shell_quote(&list.run);
             let hint = format!(
                 "their nonces were used on the linked earlier network; check the recipients' balances, and run \
                  `synod wallet resolve --run {run} --paid` or `synod wallet resolve --run {run} --not-paid`; \
@@ -218,23 +214,20 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
         [_, Some(first), ..] => (Exit::Indeterminate, codes::OUTCOME_UNCLEAR, traced(first, BY_HAND)),
         [_, _, Some(first), None] => (Exit::Refused, codes::TRANSACTION_FAILED, traced(first, BY_HAND)),
         [.., Some(first)] => {
-            let unsettled = failed.iter().find(|entry| list.allows_early_retry(entry));
-            let next = match unsettled.and_then(|entry| list.payment(entry)) {
-                Some(payment) => format!(
-                    "repeating the command retries only the failed rows, once their blocks are settled; {}",
-                    Rerun::ContinuesList.early_retry_advice(payment.id)
-                ),
-                None => "repeating the command retries only the failed rows".to_owned(),
-            };
+            let journal = list.payer.journal();
+            let must_wait = failed.iter().filter_map(|entry| entry.payment).any(|key| !journal.allows_retry(PaymentRef::Signed(key)));
+            let when = if must_wait { ", once their blocks are settled" } else { "" };
+            let next = format!("repeating the command retries only the failed rows{when}");
             (Exit::Refused, codes::TRANSACTION_FAILED, traced(first, &next))
+        }
+        _ if !cancelled.is_empty() => {
+            let hint = "to pay such a row after all, repeat the command with --reopen; otherwise nothing needs to be done";
+            (Exit::Refused, codes::CANCELLED, hint.to_owned())
         }
         _ => return Ok(()),
     };
     let parts = [
-        (
-            ambiguous,
-            "may have been paid: an equal transaction from elsewhere, or of another run or reference, was executed",
-        ),
+        (ambiguous, "may have been paid: an equal transaction from elsewhere was executed"),
         (unknown, "may have been paid, in blocks that this node does not have"),
         (
             unclear,
@@ -242,6 +235,7 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
         ),
         (unmoved, "moved no tokens, although the transaction succeeded"),
         (failed, "failed in a block; the fee was still paid"),
+        (cancelled, "stayed cancelled"),
         (unpaid, "stayed unsent, and will be paid if you repeat the command"),
     ];
     let parts = parts
@@ -249,9 +243,9 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
         .filter(|(rows, _)| !rows.is_empty())
         .map(|(rows, what)| format!("{} {what}", format_row_numbers(rows)));
     let rows = |word| {
-        Vec::from_iter(list.rows_with_status(|status| status.label() == word).iter().map(|entry| entry.row))
+        Vec::from_iter(list.entries.iter().filter(|entry| list.result(entry) == word).map(|entry| entry.row))
     };
-    let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous")});
+    let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous"), "cancelled": rows("cancelled")});
     let mut message = Vec::from_iter(parts).join("; ");
     if let Some(error) = first_ambiguous {
         message += &format!("\nrow {}: {}", rows("ambiguous")[0], error.failure);
@@ -332,20 +326,18 @@ impl fmt::Display for Results<'_> {
         if !self.fee.0.is_zero() {
             writeln!(formatter, "  fee      {}", self.fee)?;
         }
-        if self.overview.again > 0 {
-            writeln!(formatter, "  again    {}, paid once more", count(self.overview.again as u64, "row"))?;
-        }
         if let Some(arrivals) = &self.arrivals {
             writeln!(formatter, "  arrived  {arrivals}")?;
         }
-        for line in &self.skipped_lines {
-            writeln!(formatter, "  skipped  {line}")?;
+        if let Some(rows) = &self.skipped_rows {
+            writeln!(formatter, "  skipped  {rows}")?;
         }
-        let Some(Remedy { command, rows }) = &self.pay_skipped else { return Ok(()) };
-        writeln!(
-            formatter,
-            "if the skipped payments are owed again, this command pays only {}:\n  {command}",
-            format_row_ranges(rows.iter().copied())
-        )
+        if self.was_finished {
+            writeln!(
+                formatter,
+                "if these payments are owed again, such as next month, pay them under a new --run name"
+            )?;
+        }
+        Ok(())
     }
 }

@@ -17,7 +17,7 @@ use synod_wallet::tables::write::{Cell, add_bom_if_needed, format_csv_row};
 use super::Paying;
 
 /// The column titles of the `--out` results file, in the groups that releases have appended. A file that lacks the
-/// last groups is also recognised as a results file.
+/// last groups is also recognised as a results file. The last group is no longer written.
 const TITLES: [&str; 3] =
     ["row,to,name,amount,note,result,transaction,block,fee", ",asset,arrived,run,skipped", ",earlier_note"];
 /// The zero-based index of the `transaction` column in the `--out` results file.
@@ -59,7 +59,7 @@ impl ResultsFile {
 
     /// Writes every row of the list with its current status.
     pub(super) fn write(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<()> {
-        let mut text = TITLES.concat() + "\n";
+        let mut text = TITLES[..2].concat() + "\n";
         text.extend(list.entries.iter().map(|entry| format_result_row(paying, list, entry)));
         write_private(&self.0, add_bom_if_needed(text).as_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&self.0, &error))
@@ -69,21 +69,17 @@ impl ResultsFile {
 fn format_result_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
     let status = list.status(entry);
     let transfer = entry.transfer;
-    let other_run = list.other_run(entry);
     let asset = paying.assets.of(transfer.token);
     let inclusion = status.inclusion();
     let name = paying.payment.session.names.title(transfer.to).ok().flatten();
-    let id = list.payment(entry).map(|payment| payment.id);
-    // The file records a whole run, which may take several commands, so only rows paid by another run count
-    // as skipped.
-    let is_of_another = entry.is_skipped && other_run.is_some() && status.is_paid();
+    let id = list.id(entry);
     let cells = [
         Cell::Number(&entry.row.to_string()),
         Cell::Own(&format_address(&transfer.to)),
-        Cell::Text(name.as_ref().map_or(&entry.recipient_name, AsRef::as_ref)),
+        Cell::Text(name.as_ref().map_or(&entry.request.recipient_name, AsRef::as_ref)),
         Cell::Number(&asset.format_without_unit(transfer.amount)),
-        Cell::Text(&entry.note),
-        Cell::Own(if is_of_another { "skipped" } else { status.label() }),
+        Cell::Text(&entry.request.note),
+        Cell::Own(list.result(entry)),
         Cell::Own(&id.map(|id| id.to_string()).unwrap_or_default()),
         Cell::Number(&inclusion.map(|inclusion| inclusion.height.to_string()).unwrap_or_default()),
         Cell::Number(&inclusion.map(|inclusion| format_syn(inclusion.fee)).unwrap_or_default()),
@@ -94,9 +90,8 @@ fn format_result_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> Str
                 .map(|amount| asset.format_without_unit(amount))
                 .unwrap_or_default(),
         ),
-        Cell::Text(other_run.unwrap_or(&list.origin.run)),
+        Cell::Text(&list.run),
         Cell::Own(if entry.is_skipped { "yes" } else { "no" }),
-        Cell::Text(list.earlier_note(entry).unwrap_or_default()),
     ];
     format_csv_row(cells, Mark::Point)
 }

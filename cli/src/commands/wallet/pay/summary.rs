@@ -17,10 +17,9 @@ use synod_wallet::payments::record::Status;
 use synod_wallet::tables::format_row_ranges;
 use synod_wallet::tokens::asset::{Sums, sum_by_asset};
 
-use super::Paying;
-use super::earlier_payments::{duplicates_in_other_runs, format_row_numbers, format_runs_that_paid};
 use super::results::Overview;
-use crate::output::{count, escape_and_quote, escape_and_truncate, quote_if_ambiguous};
+use super::{Paying, format_row_numbers};
+use crate::output::{count, escape_and_truncate, quote_if_ambiguous};
 use crate::paying::intent::insufficient_funds_failure;
 
 /// The maximum number of rows shown in full in each section of the summary.
@@ -51,10 +50,8 @@ pub(super) struct Summary<'a> {
     /// node reports a balance too low to pay the list.
     check: Check,
     highest_fee: U256,
-    /// The number of already paid rows that `--again` pays a second time.
-    pub(super) repeated: usize,
     /// The numbers of the unpaid rows that duplicate a payment in an earlier batch (run), keyed by that
-    /// batch's name. Computed by [`duplicates_in_other_runs`] before anything is signed.
+    /// batch's name.
     pub(super) equal: BTreeMap<String, Vec<usize>>,
     /// Descriptions of the parts of the CSV file that were ignored.
     pub(super) ignored: Vec<String>,
@@ -79,9 +76,8 @@ impl<'a> Summary<'a> {
     /// Totals the rows that remain to be paid, and fetches the balances of `account` that must cover them.
     pub(super) fn new(
         paying: &'a Paying<'a>,
-        list: &List<'_>,
+        list: &mut List<'_>,
         account: &AccountView,
-        repeated: usize,
         ignored: Vec<String>,
     ) -> Outcome<Self> {
         let needed = sum(unexecuted_rows(list, account));
@@ -108,8 +104,7 @@ impl<'a> Summary<'a> {
             held,
             check,
             highest_fee: U256::ZERO,
-            repeated,
-            equal: duplicates_in_other_runs(list),
+            equal: list.equal_rows_of_other_runs()?,
             ignored,
             warnings: Vec::new(),
         })
@@ -160,13 +155,7 @@ impl<'a> Summary<'a> {
 
     /// Returns the confirmation prompt, with the total amount and the number of rows.
     pub(super) fn confirmation_prompt(&self) -> String {
-        let again =
-            if self.repeated > 0 { format!(", {} of them once more", self.repeated) } else { String::new() };
-        format!(
-            "Pay {} in {}{again}?",
-            self.paying.assets.format_sums(&self.due.1),
-            count(self.due.0 as u64, "row")
-        )
+        format!("Pay {} in {}?", self.paying.assets.format_sums(&self.due.1), count(self.due.0 as u64, "row"))
     }
 
     /// Prints the summary and its warnings as notes, separately from the command's result.
@@ -185,11 +174,8 @@ impl<'a> Summary<'a> {
         let shortfall = shortfall.or_else(|| (!lacking.is_zero()).then(for_fees));
         let undecided =
             list.rows_with_status(|status| matches!(status, Status::Ambiguous(_) | Status::Unknown));
-        if !undecided.is_empty() {
-            self.warnings.push(format!("{} may have been paid already", format_row_numbers(&undecided)));
-        }
         let next = if !undecided.is_empty() {
-            "without --dry-run, the command stops for your decision about the rows that may have been paid"
+            "some rows need your decision"
         } else if shortfall.is_some() {
             "the account cannot pay this yet"
         } else if self.due.0 == 0 {
@@ -214,18 +200,13 @@ impl<'a> Summary<'a> {
         let Paying { assets, signer, fees, payment, .. } = self.paying;
         let mut text = String::new();
         for (title, fits) in SECTIONS {
-            let entries = list.rows_with_status(fits);
-            let has_runs = entries.iter().any(|entry| entry.payment.is_some());
-            let runs = if has_runs {
-                format!(" ({})", format_runs_that_paid(list, &entries))
-            } else {
-                String::new()
-            };
-            text += &self.format_rows(list, &format!("{title}{runs}"), &entries)?;
+            text += &self.format_rows(title, &list.rows_with_status(fits))?;
         }
+        let cancelled: Vec<_> = list.entries.iter().filter(|entry| entry.is_cancelled).collect();
+        text += &self.format_rows("cancelled, and skipped", &cancelled)?;
         let mut line = |title: &str, value: String| text += &format!("  {title:<8} {value}\n");
         let age = if list.is_new_run { "new" } else { "started earlier" };
-        line("run", format!("{}, {age}", quote_if_ambiguous(&list.origin.run)));
+        line("run", format!("{}, {age}", quote_if_ambiguous(&list.run)));
         line("rows", format!("{} to pay, of {}", self.due.0, list.entries.len()));
         let all = sum(list.entries.iter());
         for asset in all.keys() {
@@ -252,24 +233,9 @@ impl<'a> Summary<'a> {
                 ),
             );
         }
-        if self.repeated > 0 {
-            line(
-                "again",
-                format!(
-                    "{} paid before, and will be paid once more",
-                    format_row_count_with_verb(self.repeated)
-                ),
-            );
-        }
-        let revived: Vec<_> = list.entries.iter().filter(|entry| entry.was_cancelled).collect();
-        if !revived.is_empty() {
-            line(
-                "revived",
-                format!(
-                    "{}: cancelled earlier, but still in the file, so paid now",
-                    format_row_numbers(&revived)
-                ),
-            );
+        let reopened: Vec<_> = list.entries.iter().filter(|entry| entry.is_reopened).collect();
+        if !reopened.is_empty() {
+            line("reopened", format!("{}: cancelled earlier, but paid now", format_row_numbers(&reopened)));
         }
         for (run, rows) in &self.equal {
             let rows = rows.iter().copied();
@@ -296,7 +262,7 @@ impl<'a> Summary<'a> {
     /// Formats a group of payment rows under `title`, for the summary shown before paying. The first `SHOWN`
     /// rows appear in full. For the others, only the row numbers and the addresses of named recipients are
     /// listed.
-    fn format_rows(&self, list: &List<'_>, title: &str, entries: &[&Entry]) -> Outcome<String> {
+    fn format_rows(&self, title: &str, entries: &[&Entry]) -> Outcome<String> {
         let names = &self.paying.payment.session.names;
         let mut text = String::new();
         let account = |entry: &Entry| {
@@ -314,9 +280,9 @@ impl<'a> Summary<'a> {
             let line = format!(
                 "  row {:<4} {amount:>width$} to {to}  {}",
                 entry.row,
-                escape_and_truncate(&entry.note)
+                escape_and_truncate(&entry.request.note)
             );
-            let _ = writeln!(text, "{}{}", line.trim_end(), earlier_record_note(list, entry));
+            let _ = writeln!(text, "{}", line.trim_end());
         }
         if !others.is_empty() {
             let _ = writeln!(text, "  and {}", format_row_ranges(others.iter().map(|entry| entry.row)));
@@ -332,20 +298,8 @@ impl<'a> Summary<'a> {
     }
 }
 
-/// Returns what a row's line adds about the row's earlier record.
-fn earlier_record_note(list: &List<'_>, entry: &Entry) -> String {
-    let mut remark = String::new();
-    if let Some(note) = list.earlier_note(entry) {
-        remark += &format!("  (its payment has the note {})", escape_and_quote(&escape_and_truncate(note)));
-    }
-    if entry.was_cancelled {
-        remark += "  (cancelled earlier)";
-    }
-    remark
-}
-
 fn is_unpaid_or_pending(list: &List<'_>, entry: &Entry) -> bool {
-    matches!(list.status(entry), Status::Unpaid | Status::Pending)
+    !entry.is_cancelled && matches!(list.status(entry), Status::Unpaid | Status::Pending)
 }
 
 /// Returns the rows of the payment list that the balance in `account` must still cover, because they had not
@@ -358,10 +312,6 @@ fn unexecuted_rows<'a>(list: &'a List<'_>, account: &'a AccountView) -> impl Ite
 
 fn sum<'a>(entries: impl Iterator<Item = &'a Entry>) -> Sums {
     sum_by_asset(entries.map(|entry| entry.transfer))
-}
-
-fn format_row_count_with_verb(rows: usize) -> String {
-    format!("{} {}", count(rows as u64, "row"), if rows == 1 { "was" } else { "were" })
 }
 
 /// Returns the number of each duplicate row, paired with the number of the first identical row.

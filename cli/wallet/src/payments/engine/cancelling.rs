@@ -49,14 +49,10 @@ impl Engine {
     /// Returns the rows and the rejected payments of other commands that wait behind a nonce gap.
     pub(crate) fn blocked_payments(&self, journal: &Journal) -> Vec<PaymentKey> {
         let is_blocked = |key: &PaymentKey| {
-            let slot = journal.slot_of(*key);
-            let is_held =
-                || slot.attempts_of(key.index).any(|attempt| self.is_in_mempool(key.nonce, attempt.id));
             !self.active.contains_key(key)
                 && journal.status(*key) == Status::Pending
                 && (journal.payment(*key).is_row() || journal.is_rejected(*key))
-                && slot.has_transaction(key.index)
-                && (!journal.is_displaced(*key) || is_held())
+                && (!journal.is_displaced(*key) || self.is_held(journal, *key))
         };
         journal
             .slots_from(self.first_nonce_gap(journal).saturating_add(1))
@@ -122,11 +118,8 @@ impl Engine {
     }
 
     fn sign_cancellation(&self, slot: &mut Slot, signer: &dyn Sign) -> PaymentKey {
-        let mut highest = Fees { max_fee: 0, max_tip: 0, gas_limit: Gas(TRANSFER_GAS), ..self.settings.fees };
-        for attempt in &slot.attempts {
-            highest.max_fee = highest.max_fee.max(attempt.fees.max_fee);
-            highest.max_tip = highest.max_tip.max(attempt.fees.max_tip);
-        }
+        let valid_until = self.settings.fees.valid_until;
+        let highest = Fees { gas_limit: Gas(TRANSFER_GAS), valid_until, ..slot.highest_fees() };
         let call = Call::empty(self.settings.filler_recipient);
         let transaction =
             signer.sign(slot.nonce, &call, &highest.raised_for_replacement(&self.settings.fees));

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::types::{AccountView, ErrorCode};
+use synod_types::claim::PaymentName;
 use synod_types::{Address, B256, Bytes, Gas, Height, TransactionId, UnixMillis};
 
 use crate::payments::fees::Fees;
-use crate::payments::record::{Call, Inclusion, Origin, Payment, PaymentKey, PaymentRef};
+use crate::payments::record::{Call, Inclusion, Payment, PaymentKey, PaymentRef};
 
 /// A payment that the user asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -42,9 +43,8 @@ pub enum RequestKind {
     /// A payment with a reference (idempotency key). If an earlier payment has the same reference, that
     /// payment is resumed.
     Reference,
-    /// One row of a payment list. Holds the journal key of the row's payment if an earlier command has
-    /// already started or completed it.
-    Row(Option<PaymentKey>),
+    /// One row of a payment list.
+    Row,
     /// A transaction that is already signed and only needs to be submitted. For a fee bump or a cancellation,
     /// `replaces` is the original transaction.
     Signed { transaction: Box<Signed>, replaces: Option<Box<Signed>> },
@@ -100,18 +100,18 @@ pub struct Settings {
     /// True to keep retrying, instead of failing, when the mempool is full or another transaction competes
     /// for the nonce.
     pub is_persistent: bool,
-    /// True if each new row of a list replaces an equal, unfinished row of another run, which is given up.
-    pub replaces_abandoned_rows: bool,
-    /// True if a list has no name of its own, so that its rows stand for the equal owed rows of any run.
-    pub continues_other_lists: bool,
     /// True if the user has confirmed a rollback, so that receipts that the chain lacks are discarded.
     pub confirms_rollback: bool,
-    /// True if the user accepts the risk of retrying a payment before the block that has ended it is settled.
-    pub retries_now: bool,
-    /// True if the engine fetches the account's transactions although it has no request yet, because a list follows.
-    pub prepares_list: bool,
-    /// The named payment that gets a higher fee next. The engine fetches the transactions that may have made it.
-    pub prepares_bump: Option<PaymentKey>,
+    /// True if cancelled names are paid after all.
+    pub reopens: bool,
+    /// True if the user has declared that the request is separate from the wallet's equal payments.
+    pub ignores_equal_payments: bool,
+    /// True if the request's pending payment is signed again, with `fees`.
+    pub replaces_pending: bool,
+    /// True if the requests are all rows of a file, and not just the owed rows of their run.
+    pub is_whole_file: bool,
+    /// True if the engine finishes once it has matched the requests with the journal and the chain.
+    pub only_matches: bool,
     /// True if the network charges fees, so that an account whose pending transactions cost nothing has none.
     pub charges_fees: bool,
     /// The payments that other running wallet commands are working on, which this command must not resume.
@@ -168,6 +168,8 @@ pub struct Query {
     pub needs_mempool: bool,
     /// Like `needs_mempool`, but the listing may be assumed to be empty if no pending transaction costs anything.
     pub needs_mempool_unless_idle: bool,
+    /// The account's names whose records in the ledger the engine needs.
+    pub names: BTreeSet<PaymentName>,
 }
 
 /// Hints from the payment journal for looking up which transaction has used a nonce.
@@ -230,6 +232,8 @@ pub struct Observation {
     /// The height up to which a proof-of-work node reports blocks as settled, including blocks that have little
     /// work on top or that no peer has. Such a block ends the wait for a payment, but frees no nonce.
     pub provisional_height: Height,
+    /// The queried names that the ledger has a record of, each with the nonce of its successful transaction.
+    pub used_names: BTreeMap<PaymentName, u64>,
 }
 
 /// A transaction that a node claims to hold in its mempool.
@@ -270,9 +274,17 @@ pub enum Stop {
     NeedsKey,
     /// Another running wallet command is already making an identical payment.
     InProgress(PaymentKey),
-    /// The request's reference (idempotency key) belongs to this different payment, which was made, may still be
-    /// made, or is owed.
-    ReferenceTaken(PaymentRef),
+    /// A payment with other content holds a request's name or group. This and the next three stops have
+    /// [conflicts](super::Engine::conflicts).
+    ReferenceTaken,
+    /// The file adds a group to its run, and lacks another.
+    GroupExchanged,
+    /// A request equals another payment that is owed, can still succeed, or has succeeded unseen.
+    EqualPayment,
+    /// An equal transaction may have made a request's payment.
+    Ambiguous,
+    /// The ledger has a record of a request's name, but no node shows its transaction.
+    NameUsed,
     /// The payment's transaction was rejected, and no node accepted it. `position` is its index in the last
     /// submitted batch.
     Rejected { payment: PaymentKey, id: TransactionId, position: usize },
@@ -283,30 +295,18 @@ pub enum Stop {
     TooLate,
     /// The timeout expired. `request` is the index of the first payment request that was still unfinished.
     TimedOut { request: usize },
-    /// A plain request equals this payment. The user must either resume that payment, or pay separately.
-    EqualsUnfinished(PaymentRef),
-    /// A new request equals this rejected payment, whose outcome no node shows.
-    EqualsUnknown(PaymentKey),
-    /// The request would revive a cancelled row, which this equal payment may have replaced.
-    Replaced(PaymentKey),
-    /// A row equals a cancelled early retry that it does not continue. This earlier transaction can still succeed.
-    MayBeRevived(PaymentKey),
     /// The payment was given up, or continues under another id.
     NotOwed,
-    /// Another command has cancelled the payment.
-    Cancelled(PaymentKey),
+    /// The payment is cancelled.
+    Cancelled(PaymentRef),
     /// The chain contradicts this stored receipt.
     RolledBack { id: TransactionId, height: Height },
     /// No node has reached the block of this stored receipt.
     ChainBehind { id: TransactionId, height: Height },
     /// The request's name may belong to a transaction that neither the journal nor a node has.
     JournalIncomplete,
-    /// Fetched transactions carry tags, and the journal lacks the key that tells whether one is the request's.
+    /// The journal lacks the key that tells whether a transaction from elsewhere has a request's name.
     NeedsTagKey,
-    /// The pending `payment` was not submitted again, because the equal transaction `other` may have made it.
-    MayBeMadeElsewhere { payment: PaymentKey, other: PaymentKey },
-    /// The pending `payment` was not submitted again, because `other` has paid its reference during the command.
-    PaidMeanwhile { payment: PaymentKey, other: PaymentKey },
 }
 
 /// Something that the user should know about a payment.
@@ -314,30 +314,15 @@ pub enum Stop {
 pub enum Notice {
     /// The command continues an earlier payment instead of making a new one.
     Resumed(PaymentKey),
-    /// The new payment shares the nonce of this equal, rejected or unreported payment, which stays owed.
-    SharesNonce(PaymentKey),
-    /// The command retries this payment before the block that has ended it is settled.
-    RetriedEarly(PaymentKey),
-    /// This early retry has ended, and gets another nonce while its first transaction can still be revived.
-    ContinuesEarlyRetry(PaymentKey),
-    /// A forced row replaces this row of another run.
-    Replaced(Origin),
-    /// A plain request pays this row of a run.
-    PaysRow(Origin),
     /// The command fills a nonce gap, so that these payments of other commands may execute.
     Releases(Vec<PaymentKey>),
-    /// The command creates a new payment although this earlier, identical payment is unresolved. Both may be
-    /// executed.
-    EqualPending(PaymentKey),
     /// The command makes a second payment, whose result also tells the user of this old, equal payment's success.
     MadeEarlier(PaymentKey),
     /// The command takes the nonce of this named payment instead of submitting it again, because another machine may
     /// have paid the name.
     Withheld(PaymentKey),
-    /// Both payments have succeeded under the same reference.
+    /// Both payments have succeeded under the same name.
     PaidTwice(PaymentKey, PaymentKey),
-    /// Another machine's transaction stands for the reference, but this payment can still execute, too.
-    Needless(PaymentKey),
     /// The wallet signed a zero-value transaction to fill a nonce gap that would block the payment.
     Filled,
     /// An earlier payment was submitted again.

@@ -4,43 +4,39 @@
 //! and returns an [`Action`]. The caller persists the journal's changes before it performs the action. Two
 //! payments are *equal* if they have the same recipient, value and data. The engine keeps these rules:
 //!
-//! 1. A payment has one live nonce. It gets another only after settled proof that none of its transactions can
-//!    succeed, and a rejection is no such proof. A retry fills the gaps below its nonce, and evicts no other
-//!    payment.
-//! 2. A payment never changes its name (its reference, or its run and row). It succeeds only through its own
-//!    transactions, which a random salt makes unique, or through one that the user has assigned to it.
-//! 3. A payment is owed until it is paid or given up, whatever happens to its nonce.
-//! 4. Equality with a transaction from elsewhere, or with a payment of another name, may stop a command but
-//!    never completes it. A new request shares the nonce of an equal rejected payment.
-//! 5. A plain request resumes an equal payment whose result was not shown, or pays the one owed row that it
-//!    equals. If it may mean something else, for example because that payment was made over a day ago, it stops.
+//! 1. A payment keeps its nonce until a settled block has ended its transactions, and a rejection ends nothing. If the
+//!    ledger guards the payment's name, any block suffices. A retry fills the gaps below its nonce, and evicts no
+//!    other payment.
+//! 2. A name is paid if a transaction with its content has succeeded, on any machine. Other content replaces a
+//!    reference or a group only if none of its names is paid, or can still succeed.
+//! 3. A payment is owed until it is paid or given up, whatever happens to its nonce. A cancelled name stays cancelled
+//!    until a command reopens it.
+//! 4. Equality may stop a command, but never links two names.
+//! 5. A plain request resumes an equal plain payment whose result was not shown.
 //! 6. No row is released by accident.
 //! 7. The chain outranks the journal.
 //! 8. One node's rejection or lack of data decides nothing while another node may still accept or show the
 //!    transaction. The engine sees only a node's error codes, and draws no conclusion about the chain from them.
-//! 9. As an exception to rule 1, the user may have a payment retried early, once a block holds its failure or a
-//!    different payment with its nonce. The retry supersedes the first record.
-//! 10. A named payment gets a nonce only after it was compared with all the account's executed and pending
-//!     transactions. As an exception to rule 4, a transaction with a reference's tag is that reference's payment.
+//! 9. A name gets a nonce only after the account's executed and pending transactions were fetched, or after it was
+//!    looked up in the ledger.
 //!
 //! A command begins with `receipts`, which compares the journal with the chain. In each round, `outcomes`
-//! records what the nodes report, and `fetching` adds what other machines have sent. `matching`, `families`, `references`
-//! and `sharing` find the payments that requests belong to. Then `planning` or `cancelling` signs, and `responses`
-//! handles the results of a submission.
+//! records what the nodes report, and `fetching` adds what other machines have sent. `names` or `plain` finds the
+//! payments that requests belong to, and `stopping` compares them with equal ones. Then `planning` or `cancelling`
+//! signs, and `responses` handles the results of a submission.
 
 mod cancelling;
-mod families;
 mod fetching;
-mod matching;
 mod messages;
+mod names;
 mod outcomes;
+mod plain;
 mod planning;
 mod receipts;
-mod references;
 mod replacing;
 mod responses;
 mod retiring;
-mod sharing;
+mod stopping;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -50,7 +46,7 @@ use synod_types::{Height, TransactionId};
 pub use self::messages::*;
 use super::journal::Journal;
 use super::mutants::{Mutant, is_broken};
-use super::record::{Inclusion, PaymentKey, PaymentRef, Status};
+use super::record::{Inclusion, Obligation, Payment, PaymentKey, PaymentRef, Reporting, Status};
 
 /// The maximum number of payments from a list that may be pending at once. It is just below the mempool's
 /// default limit of 1,024 transactions per sender.
@@ -82,8 +78,10 @@ pub struct Engine {
     compared: Vec<u64>,
     /// The reason to stop if no node catches up with the stored receipts.
     lag: Option<Stop>,
-    /// The rejections that the current query looks up before they are believed.
-    rejections: Vec<responses::PendingRejection>,
+    /// The requests that have stopped the command, each with the payment that it conflicts with.
+    conflicts: Vec<(usize, PaymentRef)>,
+    /// The requests that have stopped the command with [`Stop::NameUsed`].
+    unknown_names: Vec<usize>,
     /// The cancellation that a node must accept before the one with the next lower nonce is signed.
     cancellation: Option<PaymentKey>,
     /// The old, unseen successes that the result of this deliberate second payment names.
@@ -96,12 +94,12 @@ pub struct Engine {
 struct PaymentJob {
     request: Request,
     payment: Option<PaymentKey>,
-    /// The owed payment without a live nonce, which the request's new payment will supersede.
+    /// The record without a live nonce, which the request's new payment will supersede.
     debt: Option<PaymentRef>,
-    /// True if `debt` was cancelled until this command. Like a new row, the request may then have a twin.
-    repeats_cancelled_row: bool,
-    /// The earlier, unsuccessful payments for the same list row or idempotency key as this request.
-    failed: Vec<PaymentKey>,
+    /// True if the request's name stays cancelled, so that the request gets no nonce.
+    is_cancelled: bool,
+    /// True if the request's name was cancelled when the command began.
+    was_cancelled: bool,
     /// True if the payment's transaction was signed by an earlier wallet command.
     is_resumed: bool,
     /// True if the transaction is new in this command, and every submission so far was rejected or failed to
@@ -136,13 +134,13 @@ impl Engine {
     /// Creates an engine for a single payment or for the rows of a payment list. With no requests, the engine
     /// only updates the payment journal from the chain.
     pub fn new(settings: Settings, requests: Vec<Request>) -> Self {
-        let is_list = requests.iter().any(|request| matches!(request.kind, RequestKind::Row(_)));
+        let is_list = requests.iter().any(|request| request.kind == RequestKind::Row);
         let job = |request| PaymentJob {
             request,
             payment: None,
             debt: None,
-            repeats_cancelled_row: false,
-            failed: Vec::new(),
+            is_cancelled: false,
+            was_cancelled: false,
             is_resumed: false,
             is_first_submission: false,
             is_accepted: false,
@@ -161,7 +159,8 @@ impl Engine {
             notices: Vec::new(),
             compared: Vec::new(),
             lag: None,
-            rejections: Vec::new(),
+            conflicts: Vec::new(),
+            unknown_names: Vec::new(),
             cancellation: None,
             stale_payments: BTreeSet::new(),
             fetch: fetching::FetchState::default(),
@@ -215,10 +214,35 @@ impl Engine {
         self.jobs[request].is_resumed
     }
 
-    /// Returns the earlier records of the payment that the given request is about to sign.
-    pub fn retried_records(&self, request: usize) -> Vec<PaymentRef> {
+    /// Returns the journal's record of the given request, with or without a nonce.
+    pub fn record_of(&self, request: usize) -> Option<PaymentRef> {
         let job = &self.jobs[request];
-        job.payment.iter().chain(&job.failed).copied().map(PaymentRef::Signed).chain(job.debt).collect()
+        job.payment.map(PaymentRef::Signed).or(job.debt)
+    }
+
+    /// Returns true if the given request's name stays cancelled.
+    pub(super) fn is_cancelled(&self, request: usize) -> bool {
+        self.jobs[request].is_cancelled
+    }
+
+    /// Returns true if the given request's name was cancelled, and this command pays it after all.
+    pub(super) fn is_reopened(&self, request: usize) -> bool {
+        self.jobs[request].was_cancelled && !self.is_cancelled(request)
+    }
+
+    /// Returns the requests that have stopped the command, each with the payment that it conflicts with.
+    pub(super) fn conflicts(&self) -> &[(usize, PaymentRef)] {
+        &self.conflicts
+    }
+
+    /// Returns the requests that have stopped the command with [`Stop::NameUsed`].
+    pub(super) fn unknown_names(&self) -> &[usize] {
+        &self.unknown_names
+    }
+
+    /// Returns the run or the reference that the command pays.
+    pub(super) fn run(&self) -> Option<&str> {
+        Some(&self.jobs.first()?.request.payment.origin.as_ref()?.run)
     }
 
     /// Returns the number of payment requests that the command no longer has to wait for.
@@ -287,8 +311,8 @@ impl Engine {
                     self.submitted_nonces.clear();
                 }
                 if !self.has_observed {
-                    self.attach_named_payments(journal)?;
-                    self.fetch.is_enabled = self.pays_name(journal);
+                    self.attach_given_payment(journal)?;
+                    self.fetch.is_enabled = self.concerns_names(journal);
                 }
                 self.view = AccountSnapshot::default();
                 return Ok(Action::Observe(self.build_query(journal)));
@@ -297,43 +321,21 @@ impl Engine {
                 let request = self.first_unfinished(journal).unwrap_or_default();
                 return Err(self.lag.unwrap_or(Stop::TimedOut { request }));
             }
-            Input::Observed { observations, .. } if observations.is_empty() => {
-                self.resolve_rejections(journal, false)?;
-                return Ok(Action::Sleep);
-            }
-            Input::Observed { mut observations, is_complete } => {
-                let has_all_mempools = is_complete && observations.iter().all(|seen| seen.mempool.is_some());
-                let pending = fetching::pending_from_elsewhere(&observations);
-                self.update_view(&mut observations);
-                if let Some(action) = self.compare_receipts(journal, &observations)? {
+            Input::Observed { observations, .. } if observations.is_empty() => return Ok(Action::Sleep),
+            Input::Observed { observations, is_complete } => {
+                if let Some(action) = self.update_journal(journal, observations, is_complete)? {
                     return Ok(action);
                 }
-                let fetched = self.record_executed_from_elsewhere(journal, &observations);
-                self.record_outcomes(journal, &observations, is_complete);
-                self.report_references_paid_twice(journal, &fetched);
-                journal.update_families();
-                self.resolve_rejections(journal, has_all_mempools)?;
-                if let Some(action) = self.fetch_unrecorded(journal, &observations, is_complete) {
-                    return Ok(action);
-                }
-                self.recheck_debts(journal)?;
-                self.retire_jobs(journal)?;
-                // A payment has just lost its nonce, and the last query did not look for its name.
-                if self.must_fetch(journal) && !self.fetch.is_queried {
-                    return Ok(Action::Observe(self.build_query(journal)));
-                }
-                self.record_pending_from_elsewhere(journal, &pending, &observations);
                 self.match_requests(journal, signer.is_some())?;
                 self.has_observed = true;
-                self.check_reference_is_unpaid(journal)?;
-                if self.compare_resumed_payments(journal)? {
-                    return Ok(Action::Observe(self.build_query(journal)));
+                if self.settings.only_matches {
+                    return Ok(Action::Finish(Ok(())));
                 }
             }
             Input::Submitted(responses) => {
                 self.record_responses(journal, &responses)?;
                 // A long list checks one batch while the nodes execute the next.
-                if responses.len() == BATCH || !self.rejections.is_empty() {
+                if responses.len() == BATCH {
                     return Ok(Action::Observe(self.build_query(journal)));
                 }
             }
@@ -360,6 +362,116 @@ impl Engine {
         Ok(Action::Sleep)
     }
 
+    /// Links a request to its record where that needs no data from a node.
+    fn attach_given_payment(&mut self, journal: &mut Journal) -> Result<(), Stop> {
+        let [job] = &self.jobs[..] else { return Ok(()) };
+        match job.request.kind {
+            _ if job.payment.is_some() => {}
+            RequestKind::Signed { .. } => self.attach_signed(journal, 0)?,
+            RequestKind::Resume(id) => self.attach_listed(journal, id)?,
+            _ => {}
+        }
+        self.awaiting_nonce.retain(|index| self.jobs[*index].payment.is_none());
+        Ok(())
+    }
+
+    /// Records what the nodes report. Returns an action if the requests cannot be matched yet.
+    fn update_journal(
+        &mut self,
+        journal: &mut Journal,
+        mut observations: Vec<Observation>,
+        is_complete: bool,
+    ) -> Result<Option<Action>, Stop> {
+        let pending = fetching::pending_from_elsewhere(&observations);
+        self.update_view(&mut observations);
+        if let Some(action) = self.compare_receipts(journal, &observations)? {
+            return Ok(Some(action));
+        }
+        self.record_executed_from_elsewhere(journal, &observations);
+        self.record_outcomes(journal, &observations, is_complete);
+        if let Some(action) = self.fetch_unrecorded(journal, &observations, is_complete)? {
+            return Ok(Some(action));
+        }
+        self.retire_jobs(journal)?;
+        // A payment has just failed or lost its nonce, and the last query did not look for its name.
+        if self.must_fetch(journal) && !self.fetch.is_queried {
+            return Ok(Some(Action::Observe(self.build_query(journal))));
+        }
+        self.record_pending_from_elsewhere(journal, &pending, &observations);
+        Ok(None)
+    }
+
+    /// Finds the earlier payments that the requests stand for. A request without a live payment stays queued.
+    fn match_requests(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
+        let needs_matching = std::mem::take(&mut self.fetch.needs_matching);
+        let Some(first) = self.jobs.first() else { return Ok(()) };
+        if first.is_cancellation() {
+            if !self.has_observed {
+                self.give_up_targets(journal);
+            }
+            return Ok(());
+        }
+        if self.run().is_some() {
+            // Between two steps of a single payment, another command may change the journal.
+            if needs_matching || !self.has_observed || !first.is_row() {
+                self.match_names(journal, has_key)?;
+            }
+        } else if first.payment.is_none() {
+            self.match_plain(journal, has_key)?;
+        }
+        self.awaiting_nonce
+            .retain(|index| self.jobs[*index].payment.is_none() && !self.jobs[*index].is_cancelled);
+        Ok(())
+    }
+
+    /// Returns true if the command may still put the request at `index` into a mempool that lacks it.
+    fn may_send(&self, journal: &Journal, index: usize) -> bool {
+        let job = &self.jobs[index];
+        let Some(key) = job.payment else { return !job.is_cancelled };
+        let is_lost = journal.slot_of(key).inclusion.is_none() && !self.is_held(journal, key);
+        job.is_resumed
+            && !job.is_accepted
+            && !self.is_watching
+            && journal.status(key) == Status::Pending
+            && (is_lost || self.settings.replaces_pending)
+    }
+
+    /// Returns the record for the request at `index`, if it retries no earlier one.
+    fn first_record(&self, index: usize) -> Payment {
+        let request = &self.jobs[index].request;
+        let mut record = request.payment.clone();
+        if record.origin.is_some() {
+            record.recorded_at_nonce.get_or_insert(self.view.nonce);
+        }
+        // The user may repeat the command without its reference, as long as the success has not been shown.
+        if request.kind == RequestKind::Reference && !is_broken(Mutant::ReferenceCountsAsShown) {
+            record.mark_unreported();
+        }
+        record
+    }
+
+    /// Lets the request at `index` continue the payment `key`, which has a nonce.
+    fn resume(&mut self, journal: &mut Journal, index: usize, key: PaymentKey) {
+        match self.jobs[index].request.kind {
+            RequestKind::Row if journal.status(key) == Status::Pending => {
+                let origin = journal.payment(key).origin.clone();
+                journal.begin_row(origin.as_ref(), key.nonce);
+            }
+            RequestKind::Row | RequestKind::Reference => {}
+            RequestKind::Resume(_) => journal.edit_payment(key, Payment::mark_unreported),
+            _ => journal.edit_payment(key, |payment| {
+                payment.reporting = Reporting::Awaited;
+                if payment.obligation == Obligation::GivenUp {
+                    payment.mark_owed();
+                }
+            }),
+        }
+        if !self.jobs[index].is_row() {
+            self.notices.push(Notice::Resumed(key));
+        }
+        self.assign_payment(index, key, true);
+    }
+
     /// Returns true if this command tries to cancel a payment that is already in a block. The cancellation
     /// then fails at once, without waiting for that block to become irreversible.
     fn is_too_late_to_cancel(&self, journal: &Journal) -> bool {
@@ -367,7 +479,11 @@ impl Engine {
         let RequestKind::Signed { replaces: Some(original), .. } = &request.kind else { return false };
         let slot = journal.slot_of(*own);
         let cancelled = slot.attempt_with_id(original.id).filter(|attempt| attempt.payment != own.index);
-        cancelled.is_some_and(|attempt| slot.status(attempt.payment).inclusion().is_some())
+        cancelled.is_some_and(|attempt| {
+            let record = PaymentRef::Signed(PaymentKey { index: attempt.payment, ..*own });
+            slot.status(attempt.payment).inclusion().is_some()
+                || journal.status_of(journal.current_record(record)).has_succeeded()
+        })
     }
 
     /// Returns the payments that have a nonce but have not reached the required stage (submitted, included or
@@ -383,10 +499,13 @@ impl Engine {
             if job.is_cancellation() && journal.slot_of(key).inclusion.is_some() {
                 return self.settings.wait != Wait::Final;
             }
+            if journal.is_debt(PaymentRef::Signed(key)) {
+                return true;
+            }
             let is_held = job.is_accepted
                 || key.nonce < self.view.held_below
                     && journal.payment(key).is_fetched
-                    && self.is_made_or_held(journal, key)
+                    && self.is_held(journal, key)
                 || job.is_row()
                     && job.is_resumed
                     && key.nonce < self.view.held_below
@@ -406,7 +525,11 @@ impl Engine {
     /// the `awaiting_nonce` queue.
     fn assign_payment(&mut self, index: usize, key: PaymentKey, is_resumed: bool) {
         let job = &mut self.jobs[index];
-        job.payment = Some(key);
+        if let Some(earlier) = job.payment.replace(key) {
+            self.active.remove(&earlier);
+        }
+        job.debt = None;
+        job.is_cancelled = false;
         job.is_resumed = is_resumed;
         job.is_first_submission = !is_resumed;
         job.is_accepted = false;
@@ -416,7 +539,7 @@ impl Engine {
 
 impl PaymentJob {
     fn is_row(&self) -> bool {
-        matches!(self.request.kind, RequestKind::Row(_))
+        self.request.kind == RequestKind::Row
     }
 
     /// Returns true if the job submits one given transaction, which is never signed again.

@@ -36,7 +36,7 @@ impl Engine {
             let is_settled = slot.inclusion.is_some_and(|inclusion| inclusion.settled);
             let is_given_up = self.has_observed && journal.hidden.contains(&slot.nonce);
             if !is_settled && !is_given_up && !slot.is_carried_over {
-                nonces.entry(slot.nonce).or_insert_with(|| self.lookup_for_slot(journal, slot));
+                nonces.entry(slot.nonce).or_insert_with(|| self.lookup_for_slot(slot));
             }
         }
         self.compared.clear();
@@ -60,7 +60,7 @@ impl Engine {
             || unused.any(|slot| !self.jobs_at(slot.nonce).any(|(_, index)| self.jobs[index].is_accepted))
     }
 
-    fn lookup_for_slot(&self, journal: &Journal, slot: &Slot) -> Wanted {
+    fn lookup_for_slot(&self, slot: &Slot) -> Wanted {
         let attempts = slot.attempts.iter().map(|attempt| attempt.id);
         let ids: BTreeSet<_> = attempts.chain(slot.inclusion.map(|inclusion| inclusion.id)).collect();
         // An unsettled block is looked up again only if this command may report it, because lists have many.
@@ -73,13 +73,9 @@ impl Engine {
             }
             _ => false,
         };
-        // An early retry must not be signed or submitted if its first transaction has been revived.
-        let is_retried =
-            slot.payments.iter().any(Payment::may_be_revived) && (self.jobs.len() == 1 || !self.has_observed);
-        let is_rechecked = may_be_reported
-            || is_retried
-            || self.rechecks_unsettled_receipts()
-            || slot.keys().any(|key| self.may_retry_early(journal, key));
+        // A reorganisation can turn a superseded record into the payment's success.
+        let is_retried = slot.payments.iter().any(|payment| payment.is_superseded);
+        let is_rechecked = may_be_reported || is_retried || self.rechecks_unsettled_receipts();
         Wanted {
             ids: ids.into_iter().collect(),
             is_plain: slot.payments.iter().all(|payment| payment.call.data.is_empty()),
@@ -121,11 +117,34 @@ impl Engine {
         if !self.settings.has_committee {
             self.record_reorganisation(journal);
         }
-        for observation in observations {
-            for (nonce, inclusion) in &observation.inclusions {
-                self.record_inclusion(journal, *nonce, *inclusion);
+        let mut successes = Vec::new();
+        let mut first_replaced = None;
+        for (nonce, inclusion) in observations.iter().flat_map(|observation| &observation.inclusions) {
+            let Some(slot) = journal.slot(*nonce) else { continue };
+            let earlier = slot.inclusion;
+            self.record_inclusion(journal, *nonce, *inclusion);
+            let current = journal.slot(*nonce).and_then(|slot| slot.inclusion);
+            let outcome =
+                |inclusion: Option<Inclusion>| inclusion.map(|inclusion| (inclusion.id, inclusion.succeeded));
+            if outcome(current) == outcome(earlier) {
+                continue;
+            }
+            if earlier.is_some() {
+                first_replaced = Some(first_replaced.map_or(*nonce, |first: u64| first.min(*nonce)));
+            }
+            let Some(key) = journal.find_at(*nonce, inclusion.id) else { continue };
+            let is_own = self.active.contains_key(&key);
+            self.fetch.needs_matching |= !is_own;
+            if inclusion.succeeded {
+                successes.push(key);
+            } else if is_own {
+                self.fetch.note_failure();
             }
         }
+        if let Some(nonce) = first_replaced {
+            journal.reopen_from(nonce);
+        }
+        journal.promote(successes);
         for account in observations.iter().filter_map(|observation| observation.settled) {
             self.record_expiry(journal, account);
         }
@@ -148,6 +167,7 @@ impl Engine {
     pub(super) fn record_reorganisation(&mut self, journal: &mut Journal) {
         let unused = journal.slots().rev().take_while(|slot| slot.nonce >= self.view.nonce);
         let included: Vec<_> = unused.filter_map(|slot| Some((slot.nonce, slot.inclusion?))).collect();
+        let mut first_lost = None;
         for (nonce, inclusion) in included {
             let node_is_behind = self.view.height < inclusion.height;
             // A node that has not reached the block is no evidence against a settled receipt.
@@ -158,17 +178,21 @@ impl Engine {
             // seems to hold its nonce. The user has just asked for this transaction, so it must not be withdrawn.
             let given =
                 self.jobs_at(nonce).find(|(_, index)| !self.has_observed && self.jobs[*index].is_signed());
-            journal.account.reopen_from(nonce);
+            first_lost = Some(nonce);
             for key in journal.edit(nonce, |slot| reopen_slot(slot, given.map(|(key, _)| key))) {
                 if !node_is_behind {
                     self.report_dropped(journal, key);
                 }
             }
         }
+        if let Some(nonce) = first_lost {
+            journal.reopen_from(nonce);
+            self.fetch.needs_matching = true;
+        }
     }
 
     fn report_dropped(&mut self, journal: &mut Journal, key: PaymentKey) {
-        if !journal.payment(key).is_foreign() {
+        if !journal.payment(key).is_foreign() && !journal.payment(key).is_superseded {
             journal.mark_reported_as_dropped([key]);
             self.notices.push(Notice::Dropped(key));
         }
@@ -221,8 +245,6 @@ impl Engine {
         // If the nonce is used, the payment may have executed before it expired, and a retry would pay twice.
         let is_unused =
             |key: &PaymentKey| key.nonce >= account.nonce || is_broken(Mutant::ExpiryIgnoresNonce);
-        // A payment that has joined another's nonce has a placeholder, which never expires. It therefore stays
-        // with the transaction that may be the same debt.
         let pending = journal.unresolved().filter(|key| journal.status(*key) == Status::Pending);
         let expired: Vec<_> = pending.filter(is_unused).filter(has_expired).collect();
         for key in expired {
@@ -249,8 +271,10 @@ impl Engine {
 
     fn report_not_made(&mut self, journal: &mut Journal, key: PaymentKey) {
         let payment = journal.payment(key);
-        let is_expected =
-            payment.obligation == Obligation::GivenUp || payment.call.is_empty() || payment.is_foreign();
+        let is_expected = payment.obligation == Obligation::GivenUp
+            || payment.is_superseded
+            || payment.call.is_empty()
+            || payment.is_foreign();
         if !is_expected && !self.active.contains_key(&key) && !journal.is_rejected(key) {
             journal.mark_reported_as_dropped([key]);
             self.notices.push(Notice::NotMade(key));
@@ -283,10 +307,6 @@ fn record_unidentified_transaction(journal: &mut Journal, nonce: u64, observatio
             |payment: &&mut Payment| payment.is_reported_one_off_payment() && !payment.is_foreign();
         for payment in slot.payments.iter_mut().filter(is_assumed) {
             payment.ending.get_or_insert(Ending::AssumedPaid);
-        }
-        // Otherwise every later command would search for this transaction.
-        for payment in slot.payments.iter_mut().filter(|payment| payment.is_superseded) {
-            payment.early_retry.take_if(|retry| !retry.is_latest);
         }
     });
 }

@@ -6,9 +6,8 @@
 use synod_client::node::batch::BATCH;
 use synod_types::{Bytes, Gas, TransactionId};
 
-use super::{Engine, Notice, Sign, Stop};
+use super::{Engine, Notice, RequestKind, Sign, Stop};
 use crate::payments::fees::{Fees, TRANSFER_GAS};
-use crate::payments::fetched::guess_purpose;
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Attempt, Call, Obligation, Payment, PaymentKey, Reporting, Slot, Status};
@@ -120,7 +119,9 @@ impl Engine {
             return NoncePlan::Skip;
         }
         // A transaction with a higher fee would evict the other wallet's payment without telling its user.
-        let is_replacement = self.jobs_at(nonce).any(|(_, index)| self.jobs[index].is_signed());
+        let is_replacement = self
+            .jobs_at(nonce)
+            .any(|(_, index)| self.jobs[index].is_signed() || self.settings.replaces_pending);
         if self.foreign_transaction(journal, nonce).is_some()
             && !is_replacement
             && !is_broken(Mutant::RetryEvicts)
@@ -166,9 +167,18 @@ impl Engine {
         let pending_jobs = self.jobs_at(nonce).filter(|(key, _)| {
             slot.status(key.index) == Status::Pending
                 && slot.payments[key.index].obligation != Obligation::GivenUp
+                && !slot.payments[key.index].is_superseded
         });
         let own = pending_jobs.max_by_key(|(key, _)| is_on_offer(key));
         let offering_job = own.filter(|(key, _)| is_on_offer(key)).map(|(_, index)| &self.jobs[index]);
+
+        if let Some((key, index)) = own
+            && self.settings.replaces_pending
+            && self.jobs[index].is_resumed
+        {
+            let fees = self.current_fees(journal, journal.payment(key), index);
+            return Some(NoncePlan::Sign(SigningTask::SignAgain(index, key, fees)));
+        }
 
         // A row that the user has bumped by hand keeps that fee.
         let has_bytes = slot.current_attempt().is_some_and(|offer| offer.raw.is_some());
@@ -203,7 +213,7 @@ impl Engine {
                 && !slot.payments[offer.payment].call.is_empty()
                 && self.is_in_mempool(nonce, offer.id)
         });
-        let is_held_for_other_machine = journal.payment(key).is_fetched && self.is_made_or_held(journal, key);
+        let is_held_for_other_machine = journal.payment(key).is_fetched && self.is_held(journal, key);
         if job.is_signed() || is_held_by_other_row || is_held_for_other_machine {
             return Some(NoncePlan::Skip);
         }
@@ -219,10 +229,8 @@ impl Engine {
 
     /// Returns the fees with which this command signs `payment` for the request at `index`.
     fn current_fees(&self, journal: &Journal, payment: &Payment, index: usize) -> Fees {
-        let fees = Fees { gas_limit: self.jobs[index].request.gas_limit, ..self.settings.fees };
-        let purposes = payment.purpose.as_ref().zip(guess_purpose(&payment.call));
-        let sends_all = purposes.is_some_and(|(own, for_all)| own.request == for_all.request);
-        journal.tag_of_reference(payment).map_or(fees, |tag| fees.tagged(tag, sends_all))
+        let claim = journal.claim_for(payment).filter(|_| !is_broken(Mutant::NoClaim));
+        Fees { gas_limit: self.jobs[index].request.gas_limit, claim, ..self.settings.fees }
     }
 
     /// Returns higher fees for replacing an underpriced transaction. Returns `None` if the transaction is not
@@ -256,7 +264,6 @@ impl Engine {
                 }
                 journal.edit(nonce, |slot| {
                     let payment = &mut slot.payments[key.index];
-                    payment.may_be_rejected = false;
                     payment.is_lost = false;
                     if payment.call != *call {
                         payment.earlier_calls.push(std::mem::replace(&mut payment.call, call.clone()));
@@ -288,6 +295,29 @@ impl Engine {
                 })
             }
         }
+    }
+
+    /// Returns the record for a request that gets `nonce`, and supersedes the request's earlier record.
+    fn new_payment(&mut self, journal: &mut Journal, index: usize, nonce: u64) -> Payment {
+        let mut payment = self.first_record(index);
+        let job = &mut self.jobs[index];
+        if let Some(debt) = job.debt.take() {
+            let earlier = journal.continuation_of(debt);
+            if let RequestKind::Resume(_) = job.request.kind {
+                payment = Payment { call: payment.call, ..earlier };
+                payment.mark_unreported();
+            } else {
+                payment.recorded_at_nonce = earlier.recorded_at_nonce;
+                payment.first_record = earlier.first_record;
+                payment.disowned = earlier.disowned;
+            }
+            journal.supersede(debt);
+        }
+        payment.mark_owed();
+        if job.is_row() {
+            journal.begin_row(payment.origin.as_ref(), nonce);
+        }
+        payment
     }
 }
 

@@ -74,7 +74,7 @@ impl Engine {
     /// if the nodes were merely behind.
     fn discard_missing_receipts(&mut self, journal: &mut Journal, observations: &[Observation]) {
         let next_nonce = observations.iter().map(|seen| seen.claimed_nonce).max().unwrap_or_default();
-        journal.account.reopen_from(next_nonce);
+        let mut first_lost = next_nonce;
         let nonces: Vec<_> =
             journal.slots().filter(|slot| !slot.is_carried_over).map(|slot| slot.nonce).collect();
         for nonce in nonces {
@@ -83,7 +83,7 @@ impl Engine {
             if nonce < next_nonce && current.is_none() {
                 continue;
             }
-            journal.account.reopen_from(nonce);
+            first_lost = first_lost.min(nonce);
             journal.edit(nonce, |slot| {
                 let executed = reopen_slot(slot, None);
                 slot.inclusion = current;
@@ -94,6 +94,13 @@ impl Engine {
                 }
             });
         }
+        journal.reopen_from(first_lost);
+        journal.promote(Vec::from_iter(
+            journal
+                .slots_from(first_lost)
+                .flat_map(Slot::keys)
+                .filter(|key| journal.status(*key).has_succeeded()),
+        ));
     }
 }
 
@@ -106,15 +113,14 @@ pub(super) fn reopen_slot(slot: &mut Slot, kept: Option<PaymentKey>) -> Vec<Paym
         let payment = &mut slot.payments[key.index];
         let is_untracked = payment.obligation == Obligation::Untracked;
         // Nothing links a plain payment that was given up with a later one for the same debt.
-        let is_closed =
-            payment.is_superseded || is_untracked || payment.origin.is_none() && !payment.is_wanted();
+        let is_closed = is_untracked || payment.origin.is_none() && !payment.is_wanted();
         if payment.is_foreign() {
             // The machine that has signed the payment owes it. If this wallet did, too, both could pay it.
-        } else if status.allows_retry() && is_closed && kept != Some(key) {
+        } else if payment.is_superseded {
+            // The record is watched again, but another one stands for the payment.
+        } else if status.is_finally_unpaid() && is_closed && kept != Some(key) {
             // The request may have another nonce by now, so this transaction is never submitted again.
             payment.ending = Some(Ending::Withdrawn);
-        } else if payment.may_be_revived() {
-            // The record stays given up, because another record of its family stands for the payment.
         } else if status.inclusion().is_some() || status == Status::AssumedPaid {
             payment.ending = None;
             if is_untracked {

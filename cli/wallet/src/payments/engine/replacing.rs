@@ -14,8 +14,7 @@ impl Engine {
     pub fn evicted_by_replacing(&self, journal: &Journal, key: PaymentKey) -> Option<TransactionId> {
         let slot = journal.slot_of(key);
         // If the payment's own transaction is in a mempool, the other payment has not taken its place.
-        let is_held = slot.attempts_of(key.index).any(|attempt| self.is_in_mempool(key.nonce, attempt.id));
-        if !is_held
+        if !self.is_held(journal, key)
             && let Some(offer) = slot.current_attempt()
             && offer.payment != key.index
             && !slot.payments[offer.payment].call.is_empty()
@@ -41,6 +40,11 @@ impl Engine {
         self.view.held.get(&nonce).is_some_and(|held| held.iter().any(|pending| pending.id == id))
     }
 
+    /// Returns true if a node lists one of the payment's transactions in its mempool.
+    pub(super) fn is_held(&self, journal: &Journal, key: PaymentKey) -> bool {
+        journal.slot_of(key).attempts_of(key.index).any(|attempt| self.is_in_mempool(key.nonce, attempt.id))
+    }
+
     /// Records the transaction of the request at `index`, which is already signed.
     pub(super) fn attach_signed(&mut self, journal: &mut Journal, index: usize) -> Result<(), Stop> {
         let request = &self.jobs[index].request;
@@ -52,12 +56,9 @@ impl Engine {
             _ => None,
         };
         // The payment continues with another nonce, so both transactions could execute.
-        if bumped.or(known).is_some_and(|key| {
-            let payment = journal.payment(key);
-            // The stored block of an early retry's first record may have been dropped meanwhile.
-            payment.is_superseded && journal.slot_of(key).inclusion.is_none()
-                || payment.may_be_revived() && !journal.is_duplicate(key)
-        }) {
+        let is_superseded =
+            |key: PaymentKey| journal.payment(key).is_superseded && !journal.is_duplicate(key);
+        if bumped.or(known).is_some_and(is_superseded) {
             return Err(Stop::NotOwed);
         }
         let key = journal.edit(transaction.nonce, |slot| {
@@ -101,10 +102,12 @@ pub(super) fn record_signed_transaction(
     let known =
         [Some(transaction), bumped].into_iter().flatten().find_map(|signed| slot.attempt_with_id(signed.id));
     let is_same_payment = |index: &usize| {
-        // Without the tags, one reference would succeed with the receipt of an equal one.
-        let tags = slot.tag_of(*index).zip(transaction.fees.tag());
+        // Without this comparison, one name would succeed with the receipt of an equal one.
+        let has_same_name = slot.claim_of(*index) == transaction.fees.claim
+            && slot.tag_of(*index).zip(transaction.fees.tag()).is_none_or(|(recorded, own)| recorded == own);
         slot.payments[*index].call == transaction.call
-            && tags.is_none_or(|(recorded, own)| recorded == own)
+            && has_same_name
+            && !slot.payments[*index].is_superseded
             && matches!(slot.status(*index), Status::Pending | Status::Ambiguous(_))
     };
     let owner =

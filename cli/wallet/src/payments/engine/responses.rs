@@ -2,10 +2,6 @@
 //!
 //! A rejected transaction is never resubmitted unless the user repeats the request. If it executes anyway,
 //! the next command warns, and offers to show the receipt.
-//!
-//! Under proof of work, the nodes are assumed to be the user's own. If all of them reject a transaction when
-//! it is first submitted, and a lookup shows neither it nor a transaction that may have displaced it, the
-//! rejection is trusted and the payment becomes `unpaid`.
 
 use synod_api::types::ErrorCode;
 use synod_client::node::is_transient;
@@ -16,25 +12,16 @@ use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Ending, PaymentKey, Reporting};
 
-/// The rejection of one of the command's own transactions.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct PendingRejection {
-    payment: PaymentKey,
-    id: TransactionId,
-    position: usize,
-    /// True if the rejection ends the transaction, provided that no node shows it.
-    is_trusted: bool,
-}
-
 impl Engine {
     /// Records the nodes' responses to every transaction in the submitted batch. If any rejection must stop
-    /// the command, the first one is returned as the error, unless it must be looked up first.
+    /// the command, the first one is returned as the error.
     pub(super) fn record_responses(
         &mut self,
         journal: &mut Journal,
         responses: &[Vec<Response>],
     ) -> Result<(), Stop> {
         let mut result = Ok(());
+        let mut rejection = Ok(());
         let submitted = std::mem::take(&mut self.in_flight);
         for (position, ((payment, id), responses)) in submitted.iter().copied().zip(responses).enumerate() {
             let response = combine_responses(responses);
@@ -44,76 +31,21 @@ impl Engine {
             }
             if let Some(index) = self.active.get(&payment).copied() {
                 if self.record_own_response(journal, index, payment, id, response) {
-                    let is_trusted = self.trusts_rejection(journal, index, payment);
-                    self.rejections.push(PendingRejection { payment, id, position, is_trusted });
+                    rejection = rejection.and(Err(Stop::Rejected { payment, id, position }));
                 }
             } else if self.is_blocked_by(journal, payment, response) {
                 result = result.and(Err(Stop::Blocked { id, position }));
             }
         }
-        let needs_lookup = self.rejections.iter().any(|rejection| rejection.is_trusted);
-        if needs_lookup && !is_broken(Mutant::RejectionIsNotLookedUp) {
-            return result;
-        }
-        result.and(self.resolve_rejections(journal, true))
-    }
-
-    /// Stops the command at its first rejection. A trusted rejection also frees the nonce, if the lookup of
-    /// its transaction `is_complete` and has found nothing.
-    pub(super) fn resolve_rejections(
-        &mut self,
-        journal: &mut Journal,
-        is_complete: bool,
-    ) -> Result<(), Stop> {
-        let mut result = Ok(());
-        for PendingRejection { payment, id, position, is_trusted } in std::mem::take(&mut self.rejections) {
-            // A proxy may have sent the request twice, so that the node rejected only the second copy.
-            let is_found =
-                self.is_in_mempool(payment.nonce, id) || journal.status(payment).inclusion().is_some();
-            if is_trusted && is_found {
-                journal.edit(payment.nonce, |slot| slot.set_rejected(payment.index, false));
-                let job = &mut self.jobs[self.active[&payment]];
-                job.is_accepted = true;
-                job.is_first_submission = false;
-                continue;
-            }
-            // Ending the payment allows a retry with another nonce. That would pay twice if a node that was
-            // not heard still held the transaction, or if a node had already relayed it.
-            if is_trusted && is_complete && !self.may_have_been_admitted(journal, payment.nonce) {
-                journal.set_ending(payment, Ending::Withdrawn);
-            }
-            result = result.and(Err(Stop::Rejected { payment, id, position }));
-        }
-        if let Err(Stop::Rejected { payment, .. }) = result {
-            // Later rows cannot execute before the rejected one, so the user will regard them as rejected
-            // too.
+        if let Err(Stop::Rejected { payment, .. }) = rejection {
+            // Later rows cannot execute before the rejected one, so the user will regard them as rejected too.
             for (key, index) in self.active.range(payment..).skip(1) {
                 if self.jobs[*index].is_row() {
                     mark_rejected(journal, *key);
                 }
             }
         }
-        result
-    }
-
-    /// Returns true if a node may have admitted a transaction with this nonce that it does not show. It may count
-    /// the transaction without listing it, or a block or another wallet's transaction may have displaced it.
-    fn may_have_been_admitted(&self, journal: &Journal, nonce: u64) -> bool {
-        if journal.slot(nonce).is_some_and(|slot| slot.inclusion.is_some()) {
-            return !is_broken(Mutant::RejectionIgnoresBlock);
-        }
-        if self.foreign_transaction(journal, nonce).is_some() {
-            return !is_broken(Mutant::RejectionIgnoresMempool);
-        }
-        nonce < self.view.held_below && !self.view.held.contains_key(&nonce)
-    }
-
-    /// Under proof of work, the user's own nodes are trusted not to keep a new transaction that they reject.
-    fn trusts_rejection(&self, journal: &Journal, index: usize, key: PaymentKey) -> bool {
-        let trusts_nodes = !self.settings.has_committee || is_broken(Mutant::RejectionEndsPayment);
-        // The rejection says nothing about an earlier submission or a fee bump, which may still execute.
-        let is_only_transaction = journal.slot_of(key).attempts_of(key.index).count() == 1;
-        trusts_nodes && self.jobs[index].is_first_submission && is_only_transaction
+        result.and(rejection)
     }
 
     /// Records the nodes' combined response to one of this command's own payments. Returns true if the
@@ -142,6 +74,7 @@ impl Engine {
         let job = &self.jobs[index];
         let is_persistent = self.settings.is_persistent;
         let keeps_waiting = match code {
+            ErrorCode::ReplacementUnderpriced if self.settings.replaces_pending => false,
             // These codes may mean that the payment itself has executed or is pending. Only an observation can tell.
             ErrorCode::NonceTooLow | ErrorCode::ReplacementUnderpriced => {
                 is_persistent || !job.is_first_submission
@@ -160,7 +93,10 @@ impl Engine {
             }
             return false;
         }
-        if job.is_signed() {
+        if is_broken(Mutant::RejectionEndsPayment) {
+            journal.set_ending(key, Ending::Withdrawn);
+        }
+        if job.is_signed() || self.settings.replaces_pending {
             // Reject only this transaction. If it was a fee bump, the wallet goes on submitting the original.
             journal.edit(key.nonce, |slot| {
                 slot.attempts.iter_mut().for_each(|attempt| attempt.is_rejected |= attempt.id == id);

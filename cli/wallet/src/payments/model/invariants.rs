@@ -2,29 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use synod_types::TransactionId;
+use synod_types::{Address, TransactionId};
 
 use super::RUNS;
 use super::commands::{Command, CommandLine, Form, listing};
 use super::network::{Delivery, Source, Transaction, nonce_of};
+use super::user::Signing;
 use super::world::{Event, World};
 use crate::payments::engine::{Action, Notice, Stop, Wait};
-use crate::payments::record::{Obligation, PaymentKey, Status};
+use crate::payments::record::{PaymentKey, Status};
+use crate::payments::unresolved::PaymentState;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Violation {
-    /// An intention has executed twice on the current chain. Two kinds of transaction do not count: one that was retried
-    /// with `--retry-now` and that a reorganisation has then revived, and one that was signed while another journal's
-    /// transaction was hidden.
+    /// A name has succeeded twice, although the wallet relies on the ledger's rule. Nothing excuses that.
+    NamePaidTwice,
+    /// An intention has executed twice, or a group in two versions. A transaction does not count if the wallet could not
+    /// know of the other one.
     DoublePayment,
     /// A command has submitted a named payment, although the nodes showed that another journal had made it.
     KnownDuplicate,
-    /// The wallet has submitted a transaction that an early retry supersedes, or a retry although it knew of the
-    /// first transaction's success.
-    NeedlessRisk,
-    /// An advised command was refused, although nothing had changed.
-    RefusedAdvice,
-    /// A success shows the transaction of another intention.
+    /// A success shows the transaction of another intention, or with another amount.
     ForeignReceipt,
     /// A success shows a transaction that is not on the chain.
     FalseReceipt,
@@ -32,6 +30,8 @@ pub(super) enum Violation {
     UnlistedDebt,
     /// A payment has executed after it was reported as finally cancelled.
     CancelledButExecuted,
+    /// A command without `--reopen` has submitted a cancelled name.
+    CancelledButSubmitted,
     /// A cancellation has released a row of a stopped run.
     HarmfulCancellation,
     /// Another command has released such a row without naming it.
@@ -40,7 +40,7 @@ pub(super) enum Violation {
     DeadEnd,
     /// A payment has evicted the other home's payment from the mempool.
     Eviction,
-    /// Without any fault, a command has stopped, or a plain payment has resumed another.
+    /// Without any fault or edit, a command has stopped, or a plain payment has resumed another.
     NeedlessStop,
 }
 
@@ -48,13 +48,17 @@ impl World {
     /// Checks the invariants about the current state.
     pub(super) fn check(&self) -> Option<Violation> {
         let user = &self.user;
-        for intention in 0..user.intentions.len() {
-            if self.unexcused_successes().filter(|id| user.counts_for(intention, *id)).count() > 1 {
-                return Some(Violation::DoublePayment);
+        let successes: Vec<_> =
+            self.network.successes().filter_map(|id| Some((id, user.signings.get(&id)?))).collect();
+        for (position, (id, one)) in successes.iter().enumerate() {
+            if user.cancelled.contains(id) {
+                return Some(Violation::CancelledButExecuted);
             }
-        }
-        if self.unexcused_successes().any(|id| user.cancelled.contains(&id)) {
-            return Some(Violation::CancelledButExecuted);
+            if let Some(violation) =
+                successes[..position].iter().find_map(|(_, other)| self.check_pair(one, other))
+            {
+                return Some(violation);
+            }
         }
         self.violation
     }
@@ -71,34 +75,29 @@ impl World {
 
     /// Checks what a submission has done to the transactions that were in the mempool `before`.
     pub(super) fn check_submission(&self, before: &BTreeMap<TransactionId, bool>) -> Option<Violation> {
-        if self.is_disturbed {
-            return None;
-        }
-        let command = self.command.as_ref()?;
+        let command = self.command.as_ref().filter(|_| !self.is_disturbed)?;
         let after = self.network.mempool();
         for (id, was_blocked) in before {
-            let Some(owner) = self.user.owners.get(id) else { continue };
-            let intention = &self.user.intentions[*owner];
-            if !self.user.signers[id].contains(&self.user.journal_of(command.line.home)) {
-                // A transaction with the same tag belongs to this wallet's payment, too.
+            let Some(signing) = self.user.signings.get(id) else { continue };
+            let key = command.journal.find(*id);
+            if signing.journal != self.user.journal_of(command.line.home) {
+                // A transaction with the same name belongs to this wallet's payment, too.
                 if !after.contains_key(id)
-                    && command.journal.find(*id).is_none_or(|key| command.journal.payment(key).is_foreign())
+                    && key.is_none_or(|key| command.journal.payment(key).is_foreign())
                     && !matches!(command.line.form, Form::Bump(_) | Form::Cancel(_) | Form::CancelRuns(_))
                 {
                     return Some(Violation::Eviction);
                 }
                 continue;
             }
-            let is_released = *was_blocked && after.get(id) == Some(&false);
-            let Some(key) = command.journal.find(*id) else { continue };
-            // An outside tool's fee bump of the command's own payment has a record of its own.
-            let is_bumped = |own: &PaymentKey| {
-                own.nonce == key.nonce
-                    && !command.line.form.cancels()
-                    && self.user.owners.get(&command.journal.id(*own)) == Some(owner)
-            };
-            let is_requested = command.payments().iter().any(|own| *own == key || is_bumped(own));
-            if !is_released || !intention.is_row || intention.has_succeeded || is_requested {
+            let Some(key) = key.filter(|_| *was_blocked && after.get(id) == Some(&false)) else { continue };
+            // An outside tool's fee bump of the command's own payment may have a record of its own.
+            let is_requested = command.payments().iter().any(|(_, own)| {
+                let is_same = self.user.is_signed_for(signing.intention, command.journal.id(*own));
+                *own == key || own.nonce == key.nonce && is_same && !command.line.form.cancels()
+            });
+            let intention = &self.user.intentions[signing.intention];
+            if !intention.is_row() || !intention.reported_in.is_empty() || is_requested {
                 continue;
             }
             if command.line.form.cancels() {
@@ -112,55 +111,48 @@ impl World {
         None
     }
 
-    /// Checks the transactions that the running command submits.
-    pub(super) fn check_batch(&self) -> Option<Violation> {
-        let Some(Command { action: Action::Submit(batch), journal, .. }) = &self.command else { return None };
-        let is_known_success = |id: &&TransactionId| {
-            journal.find(**id).is_some_and(|key| journal.status(key).is_paid() && journal.id(key) == **id)
-        };
+    /// Checks that a command submits no name that is cancelled, or that it could have seen made.
+    pub(super) fn check_submitted_names(&self) -> Option<Violation> {
+        let command = self.command.as_ref()?;
+        let Action::Submit(batch) = &command.action else { return None };
+        let home = command.line.home;
         for id in batch.iter().map(|raw| Transaction::decode(raw).id()) {
-            let Some(owner) = self.user.owners.get(&id) else { continue };
-            let mut revived = self.user.risked.iter().filter(is_known_success);
-            if journal.find(id).is_some_and(|key| journal.payment(key).may_be_revived())
-                || revived.any(|first| self.user.owners[first] == *owner)
+            let Some(signing) = self.user.signings.get(&id).filter(|signing| signing.version.is_some())
+            else {
+                continue;
+            };
+            let intention = &self.user.intentions[signing.intention];
+            // A cancellation covers one address. The user may go on to pay the same person at another.
+            if intention.cancelled_in.contains(&home)
+                && intention.name.is_some()
+                && Transaction::call_of(id).to == Some(Address::ZERO)
             {
-                return Some(Violation::NeedlessRisk);
+                return Some(Violation::CancelledButSubmitted);
+            }
+            let is_known = |other: TransactionId| {
+                let Some(earlier) = self.user.signings.get(&other) else { return false };
+                // The ledger's record of a name outlives its transaction.
+                let is_visible = self.visible.contains(&other)
+                    || self.network.has_rule && self.has_same_name(signing, earlier);
+                earlier.intention == signing.intention
+                    && !earlier.is_blind
+                    && is_visible
+                    && nonce_of(other) < self.nonce_at_start
+            };
+            if !self.has_seen_stale_chain && self.network.successes().any(is_known) {
+                return Some(Violation::KnownDuplicate);
             }
         }
         None
     }
 
-    /// Checks that a command submits no named payment that it could have seen made.
-    pub(super) fn check_for_known_payment(&self) -> Option<Violation> {
-        let command = self.command.as_ref().filter(|_| !self.is_disturbed && !self.has_lacked_blocks)?;
-        let (Action::Submit(batch), Some(visible)) = (&command.action, &self.visible) else { return None };
-        if matches!(command.line.form, Form::Bump(_) | Form::ForcedList(..)) {
-            return None;
-        }
-        let journal = self.user.journal_of(command.line.home);
-        // A plain request that pays a row is the user's own decision.
-        let is_plain =
-            matches!(command.line.form, Form::Send(_) | Form::SendExpiring(_) | Form::SendAgain(_));
-        let is_named = |id: &TransactionId| {
-            command.journal.find(*id).is_some_and(|key| {
-                command.journal.payment(key).origin.is_some()
-                    && !(is_plain && command.payments().contains(&key))
-            })
-        };
-        let is_made = |id: TransactionId| {
-            let mut earlier = self.user.signed_elsewhere(self.user.owners[&id], journal);
-            earlier.any(|other| {
-                let has_succeeded = self.network.successes().any(|success| success == other);
-                has_succeeded && visible.contains(&other) && nonce_of(other) < self.nonce_at_start
-            })
-        };
-        let mut submitted = batch.iter().map(|raw| Transaction::decode(raw).id()).filter(is_named);
-        submitted.any(is_made).then_some(Violation::KnownDuplicate)
-    }
-
     /// Checks the results that a finished command has printed.
-    pub(super) fn check_results(&self, command: &Command, successes: &[PaymentKey]) -> Option<Violation> {
-        for key in successes {
+    pub(super) fn check_results(
+        &self,
+        command: &Command,
+        successes: &[(usize, PaymentKey)],
+    ) -> Option<Violation> {
+        for (_, key) in successes {
             if let Status::Paid(receipt) = command.journal.status(*key)
                 && !self.is_disturbed
                 && !self.has_lacked_blocks
@@ -168,11 +160,6 @@ impl World {
             {
                 return Some(Violation::FalseReceipt);
             }
-        }
-        let follows_current_advice =
-            self.advice.is_some_and(|advice| advice.is_current) && !self.is_disturbed;
-        if follows_current_advice && command.action == Action::Finish(Err(Stop::NotOwed)) {
-            return Some(Violation::RefusedAdvice);
         }
         let is_as_usual = match command.line.form {
             Form::Send(_) | Form::SendAgain(_) => successes.len() == 1 && !command.engine.is_resumed(0),
@@ -182,35 +169,46 @@ impl World {
         (!self.has_had_trouble && !is_as_usual).then_some(Violation::NeedlessStop)
     }
 
-    fn unexcused_successes(&self) -> impl Iterator<Item = TransactionId> {
-        self.network
-            .successes()
-            .filter(|id| !self.user.raced.contains(id))
-            .filter(|id| !(self.user.risked.contains(id) && self.network.has_freed_nonce_of(*id)))
+    /// Checks two successful transactions.
+    fn check_pair(&self, one: &Signing, other: &Signing) -> Option<Violation> {
+        if self.network.has_rule && self.has_same_name(one, other) {
+            return Some(Violation::NamePaidTwice);
+        }
+        let are_versions = one.version.is_some() && other.version.is_some() && one.version != other.version;
+        let is_double = one.intention == other.intention
+            || are_versions && self.user.are_one_group(one.intention, other.intention);
+        (is_double && !one.is_blind && !other.is_blind).then_some(Violation::DoublePayment)
+    }
+
+    /// Returns true if two transactions were signed for the same name, whatever their content.
+    fn has_same_name(&self, one: &Signing, other: &Signing) -> bool {
+        let (Some((address, _)), Some((other_address, _))) = (&one.version, &other.version) else {
+            return false;
+        };
+        one.intention == other.intention && address == other_address
     }
 
     fn lists_every_debt(&mut self) -> bool {
         let listed = [0, 1].map(|home| {
             self.update_journal(home);
-            self.user.listed_intentions(home, &self.homes[home])
+            self.user.listed_intentions(&self.homes[home])
         });
         self.user.intentions.iter().enumerate().all(|(index, intention)| {
             // The wallet keeps a reported success if no node can show what has used its nonce.
-            let is_assumed = intention.has_succeeded && self.has_lacked_blocks;
-            let is_paid = self.network.successes().any(|id| self.user.is_paid_by(index, id));
-            is_paid || is_assumed || intention.is_given_up || listed.iter().any(|home| home.contains(&index))
+            let is_assumed = !intention.reported_in.is_empty() && self.has_lacked_blocks;
+            let is_paid = self.network.successes().any(|id| self.user.is_signed_for(index, id));
+            is_paid || is_assumed || intention.owed_in.iter().all(|home| listed[*home].contains(&index))
         })
     }
 
     fn update_journal(&mut self, home: usize) {
         // Resolving no payment only updates the journal.
-        let update = Form::Resolve(TransactionId::default());
-        if !self.run(home, update) {
-            self.run(home, Form::Reconcile);
+        if self.run(home, Form::Resolve(TransactionId::default())).is_err() {
+            let _ = self.run(home, Form::Reconcile);
         }
     }
 
-    /// Pays or cancels every listed payment, as `wallet payments` advises.
+    /// Pays or cancels every listed payment, as `wallet payments` and the errors advise.
     fn follow_hints(mut self, cancels: bool) -> Option<Violation> {
         for round in 0..12 {
             if round == 2 {
@@ -225,27 +223,7 @@ impl World {
                 return self.check();
             }
             for home in [0, 1] {
-                let is_all_given_up =
-                    listing(&self.homes[home]).iter().all(|(_, payment)| !payment.is_wanted());
-                if cancels || is_all_given_up {
-                    self.run(home, Form::CancelRuns(&RUNS));
-                }
-                let ids: Vec<_> = listing(&self.homes[home]).into_iter().map(|(id, _)| id).collect();
-                for id in ids {
-                    let journal = &self.homes[home];
-                    let is_given_up = journal
-                        .find(id)
-                        .is_some_and(|key| journal.payment(key).obligation == Obligation::GivenUp);
-                    let form = match journal.find(id).map_or(Status::Unpaid, |key| journal.status(key)) {
-                        Status::Ambiguous(_) => Form::Resolve(id),
-                        Status::Pending | Status::Unpaid | Status::Failed(_) if cancels || is_given_up => {
-                            Form::Cancel(id)
-                        }
-                        Status::Pending => self.user.advised_for_pending(home, journal, id),
-                        _ => Form::Resume(id),
-                    };
-                    self.run(home, form);
-                }
+                self.follow_listing(home, cancels);
             }
             // A timeout at another home's nonce gap advises the user to send an empty transaction.
             if self.user.loss_count > 0 || self.homes.iter().all(|journal| journal.slots().next().is_some()) {
@@ -255,14 +233,38 @@ impl World {
         Some(Violation::DeadEnd)
     }
 
-    /// Runs a command against an honest node and a node that rejects everything. Returns true on success.
-    fn run(&mut self, home: usize, form: Form) -> bool {
-        self.run_until(home, form, Wait::Final, Delivery::RejectedAndHonest)
+    fn follow_listing(&mut self, home: usize, cancels: bool) {
+        if cancels || listing(&self.homes[home]).iter().all(|listed| listed.state == PaymentState::Cancelling)
+        {
+            let _ = self.run(home, Form::CancelRuns(&RUNS));
+        }
+        for listed in listing(&self.homes[home]) {
+            let id = listed.id;
+            let form = match listed.state {
+                PaymentState::Ambiguous => Form::Resolve(id),
+                PaymentState::Unknown | PaymentState::Unreported => Form::Resume(id),
+                state if cancels || state == PaymentState::Cancelling => Form::Cancel(id),
+                _ => Form::Resume(id),
+            };
+            let _ = match self.run(home, form) {
+                Err(Stop::Ambiguous) => self.run(home, Form::Resolve(id)),
+                Err(Stop::ReferenceTaken | Stop::GroupExchanged) => self.run(home, Form::Cancel(id)),
+                result => result,
+            };
+        }
     }
 
-    /// Runs a command up to the stage `wait`, against nodes that respond to queries honestly. Returns true on success.
-    pub(super) fn run_until(&mut self, home: usize, form: Form, wait: Wait, delivery: Delivery) -> bool {
-        self.apply(Event::Begin(CommandLine { home, form, wait, retries_now: false }));
+    /// Runs a command against an honest node and a node that rejects everything.
+    fn run(&mut self, home: usize, form: Form) -> Result<(), Stop> {
+        self.run_until(
+            CommandLine { home, form, wait: Wait::Final, reopens: false },
+            Delivery::RejectedAndHonest,
+        )
+    }
+
+    /// Runs a command to its end, against nodes that respond to queries honestly.
+    pub(super) fn run_until(&mut self, line: CommandLine, delivery: Delivery) -> Result<(), Stop> {
+        self.apply(Event::Begin(line));
         let mut retries = 0..4;
         loop {
             let command = self.command.as_ref().expect("the command is running");
@@ -275,7 +277,7 @@ impl World {
                 }
                 Action::Finish(result) => {
                     self.apply(Event::Report);
-                    return result.is_ok();
+                    return result;
                 }
             };
             self.apply(event);

@@ -15,13 +15,13 @@ use crate::payments::store::Store;
 #[test]
 #[ignore = "model checker: .ci/system runs it"]
 fn a_partly_loaded_journal_gives_the_same_decisions() {
-    check_walks(150);
+    check_walks(80);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn a_partly_loaded_journal_gives_the_same_decisions_on_many_walks() {
-    check_walks(5_000);
+    check_walks(2_500);
 }
 
 #[test]
@@ -30,17 +30,17 @@ fn the_comparison_detects_a_forgotten_load() {
     let scenario = Scenario {
         mutant: Some(Mutant::UnseenRowsStayOnDisk),
         forms: super::SEND_AND_LIST.to_vec(),
-        ..full_scenario(true)
+        ..full_scenario(true, true)
     };
     assert!((1..=2_000).any(|seed| compare_walk(&scenario, seed).is_err()));
 }
 
 fn check_walks(count: u64) {
     for seed in super::seeds(count) {
-        for has_committee in [true, false] {
-            if let Err(difference) = compare_walk(&full_scenario(has_committee), seed) {
+        for (has_committee, has_rule) in super::NETWORKS {
+            if let Err(difference) = compare_walk(&full_scenario(has_committee, has_rule), seed) {
                 panic!(
-                    "committee: {has_committee}; {difference}\nreplay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo \
+                    "committee: {has_committee}; rule: {has_rule}; {difference}\nreplay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo \
                      test -p synod-wallet --lib partly_loaded"
                 );
             }
@@ -52,13 +52,13 @@ fn check_walks(count: u64) {
 fn compare_walk(scenario: &Scenario, seed: u64) -> Result<(), String> {
     let (_, events) = scenario.random_path(seed);
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let mut world = World::new(scenario.has_committee);
+    let mut world = World::new(scenario.has_committee, scenario.has_rule);
     let mut partial: Option<Command<Store>> = None;
     for (position, event) in events.iter().copied().enumerate() {
         let mut whole = world.command.clone();
         let input = world.apply(event);
         match (event, &mut whole, &mut partial) {
-            (Event::Begin(_) | Event::Follow, ..) => {
+            (Event::Begin(_), ..) => {
                 let path = directory.path().join(format!("{position}.journal"));
                 partial = start_on_store(&world, &path);
             }
@@ -67,7 +67,7 @@ fn compare_walk(scenario: &Scenario, seed: u64) -> Result<(), String> {
                 partial.print_results();
             }
             (Event::Crash, ..) => partial = None,
-            (_, _, Some(partial)) => input.into_iter().for_each(|input| partial.step(input, &world.network)),
+            (_, _, Some(partial)) => input.into_iter().for_each(|input| partial.step(input)),
             _ => {}
         }
         if let (Some(whole), Some(partial)) = (world.command.as_ref().or(whole.as_ref()), &partial) {
@@ -88,7 +88,7 @@ fn start_on_store(world: &World, path: &std::path::Path) -> Option<Command<Store
     if journal.slots().count() == journal.open_slots().count() {
         return None;
     }
-    let store = Store::create_indexed(path, journal.clone()).expect("the journal can be written");
+    let store = Store::create_indexed(path, journal).expect("the journal can be written");
     Some(Command::start(line, store, &world.network, world.command_count - 1))
 }
 

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::types::ErrorCode;
 use synod_types::amount::GWEI;
+use synod_types::claim::{Claim, PaymentName};
 use synod_types::{Address, B256, BlockHash, Height, TransactionId, U256};
 
 use crate::payments::engine::{Held, Observation, Query, Response, SettledAccount, Sign, Signed};
 use crate::payments::fees::Fees;
+use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Call, Inclusion};
 
 /// The `valid_until` height of all expiring transactions. Only [`ChainEvent::Expire`] reaches it.
@@ -24,8 +26,8 @@ pub(super) struct Transaction {
     fee_gwei: u16,
     expires: bool,
     salt: u8,
-    /// The tag in `valid_until`, or 0.
-    tag: u64,
+    to: u8,
+    claim: Option<Claim>,
 }
 
 /// The nodes that respond to the wallet's query about its account.
@@ -34,6 +36,8 @@ pub(super) enum Source {
     Honest,
     /// A lagging node, which has only the given number of the account's transactions.
     Lagging(usize),
+    /// A lagging node that is cut off, and holds the transactions that no other node has received.
+    CutOff(usize),
     /// A node that proves the account's nonce, but has pruned or withholds the executed transactions.
     Pruned,
     /// A pruned node responds, while a second node is too slow.
@@ -90,13 +94,13 @@ struct Block {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Network {
     pub(super) has_committee: bool,
+    /// True if the genesis has the rule `payment_names`.
+    pub(super) has_rule: bool,
     /// The blocks with the account's transactions.
     chain: Vec<Block>,
     height: Height,
     settled_count: usize,
     rollbacks: u8,
-    /// The nonces that a reorganisation or a rollback has freed.
-    freed_nonces: BTreeSet<u8>,
     /// The transactions that have left a wallet, and that the chain may therefore still execute.
     released: BTreeSet<Transaction>,
     /// The honest node's mempool.
@@ -114,7 +118,8 @@ impl Sign for Key {
             fee_gwei: fees.max_fee.div_ceil(GWEI) as u16,
             expires: fees.expiry().is_some(),
             salt: fees.valid_until.unwrap_or_default().0 as u8 ^ fees.max_fee as u8,
-            tag: fees.tag().map_or(0, |tag| tag.to_height().0),
+            to: call.amount_sent().to[19],
+            claim: fees.claim,
         };
         Signed {
             id: transaction.id(),
@@ -126,25 +131,38 @@ impl Sign for Key {
     }
 }
 
-/// Builds a plain transfer of `amount` wei to the zero address.
-pub(super) fn transfer_call(amount: u8) -> Call {
-    Call { value: U256::from(amount), ..Call::empty(Address::ZERO) }
+/// Builds a plain transfer of `amount` wei to the address that ends with the byte `to`.
+pub(super) fn transfer_call(to: u8, amount: u8) -> Call {
+    Call { value: U256::from(amount), ..Call::empty(Address::with_last_byte(to)) }
 }
 
 pub(super) fn nonce_of(id: TransactionId) -> u64 {
-    Transaction::decode(id.0.as_slice()).nonce.into()
+    id.0[0].into()
 }
 
 impl Transaction {
     pub(super) fn decode(bytes: &[u8]) -> Self {
         let fee_gwei = u16::from_be_bytes([bytes[2], bytes[3]]);
-        let tag = u64::from_be_bytes(bytes[6..14].try_into().expect("eight bytes"));
-        Self { nonce: bytes[0], amount: bytes[1], fee_gwei, expires: bytes[4] == 1, salt: bytes[5], tag }
+        let claim = B256::try_from(&bytes[7..]).ok().map(Claim);
+        Self {
+            nonce: bytes[0],
+            amount: bytes[1],
+            fee_gwei,
+            expires: bytes[4] == 1,
+            salt: bytes[5],
+            to: bytes[6],
+            claim,
+        }
     }
 
-    /// Returns the transaction's id, which in the model is the padded encoding.
+    pub(super) fn call_of(id: TransactionId) -> Call {
+        transfer_call(id.0[6], id.0[1])
+    }
+
+    /// Returns the transaction's id, which in the model is the encoding without the start of the claim.
     pub(super) fn id(self) -> TransactionId {
-        TransactionId(B256::right_padding_from(&self.encode()))
+        let bytes = self.encode();
+        TransactionId(B256::right_padding_from(&[&bytes[..7], bytes.get(14..).unwrap_or_default()].concat()))
     }
 
     /// Returns the fee bump that an outside tool would sign.
@@ -154,23 +172,28 @@ impl Transaction {
 
     fn encode(self) -> Vec<u8> {
         let [high, low] = self.fee_gwei.to_be_bytes();
-        [&[self.nonce, self.amount, high, low, self.expires.into(), self.salt][..], &self.tag.to_be_bytes()]
-            .concat()
+        let mut bytes = vec![self.nonce, self.amount, high, low, self.expires.into(), self.salt, self.to];
+        bytes.extend(self.claim.into_iter().flat_map(|claim| claim.0));
+        bytes
     }
 
     /// Returns the transaction as a wallet fetches it from a node.
     fn fetched(self) -> Signed {
-        let valid_until =
-            if self.expires { Some(EXPIRY) } else { Some(Height(self.tag)).filter(|tag| tag.0 > 0) };
-        let fees = Fees { max_fee: u128::from(self.fee_gwei) * GWEI, valid_until, ..Fees::default() };
-        let call = transfer_call(self.amount);
+        let max_fee = u128::from(self.fee_gwei) * GWEI;
+        let fees = Fees {
+            max_fee,
+            valid_until: self.expires.then_some(EXPIRY),
+            claim: self.claim,
+            ..Fees::default()
+        };
+        let call = Self::call_of(self.id());
         Signed { id: self.id(), nonce: self.nonce.into(), call, fees, raw: self.encode().into() }
     }
 }
 
 impl Network {
-    pub(super) fn new(has_committee: bool) -> Self {
-        Self { has_committee, ..Self::default() }
+    pub(super) fn new(has_committee: bool, has_rule: bool) -> Self {
+        Self { has_committee, has_rule, ..Self::default() }
     }
 
     pub(super) fn next_nonce(&self) -> u64 {
@@ -190,7 +213,9 @@ impl Network {
     pub(super) fn visible_from(&self, source: Source) -> BTreeSet<TransactionId> {
         let executed = self.chain.iter().map(|block| block.transaction.id());
         match source {
-            Source::Lagging(count) | Source::Boasting(count) => executed.take(count).collect(),
+            Source::Lagging(count) | Source::Boasting(count) | Source::CutOff(count) => {
+                executed.take(count).collect()
+            }
             _ => executed.chain(self.mempool.values().map(|held| held.id())).collect(),
         }
     }
@@ -198,11 +223,6 @@ impl Network {
     /// Returns true if the transaction `id` has succeeded, or its nonce is not settled.
     pub(super) fn may_succeed(&self, id: TransactionId) -> bool {
         nonce_of(id) >= self.settled_count as u64 || self.successes().any(|success| success == id)
-    }
-
-    /// Returns true if a block that held the nonce of the transaction `id` has been dropped.
-    pub(super) fn has_freed_nonce_of(&self, id: TransactionId) -> bool {
-        self.freed_nonces.contains(&(nonce_of(id) as u8))
     }
 
     pub(super) fn pending_nonce(&self) -> u64 {
@@ -251,7 +271,10 @@ impl Network {
     pub(super) fn apply(&mut self, event: ChainEvent) {
         match event {
             ChainEvent::Execute(transaction) | ChainEvent::Fail(transaction) => {
-                let succeeded = matches!(event, ChainEvent::Execute(_));
+                let is_name_used = transaction
+                    .claim
+                    .is_some_and(|claim| self.record_of(claim.name(), self.chain.len()).is_some());
+                let succeeded = matches!(event, ChainEvent::Execute(_)) && !is_name_used;
                 self.height.0 += 1;
                 self.chain.push(Block {
                     transaction,
@@ -266,19 +289,19 @@ impl Network {
                 self.admit(original.bumped());
             }
             ChainEvent::CancelOutside(original) => {
-                self.admit(Transaction { amount: 0, tag: 0, ..original.bumped() });
+                self.admit(Transaction { amount: 0, claim: None, ..original.bumped() });
             }
             ChainEvent::Settle => self.settled_count += 1,
             ChainEvent::LoseMempool => self.mempool.clear(),
             ChainEvent::Reorganise => {
-                self.freed_nonces.extend(self.chain.pop().map(|block| block.transaction.nonce));
+                self.chain.pop();
             }
             ChainEvent::Expire => self.height = EXPIRY,
             ChainEvent::RollBack { kept, regrows } => {
                 let lost = self.chain.split_off(kept);
-                self.released
-                    .extend(lost.iter().filter(|block| block.succeeded).map(|block| block.transaction));
-                self.freed_nonces.extend(lost.iter().map(|block| block.transaction.nonce));
+                let is_replayed =
+                    |block: &&Block| block.succeeded || self.has_rule && block.transaction.claim.is_some();
+                self.released.extend(lost.iter().filter(is_replayed).map(|block| block.transaction));
                 self.mempool.clear();
                 self.settled_count = kept;
                 self.rollbacks += 1;
@@ -288,6 +311,11 @@ impl Network {
             }
         }
         self.forget_dead_transactions();
+    }
+
+    /// Returns the transactions that have failed on the current chain.
+    pub(super) fn failures(&self) -> impl Iterator<Item = TransactionId> {
+        self.chain.iter().filter(|block| !block.succeeded).map(|block| block.transaction.id())
     }
 
     /// Executes the honest mempool in nonce order, and makes all blocks irreversible.
@@ -302,7 +330,15 @@ impl Network {
     pub(super) fn fill_gaps(&mut self) {
         let highest = self.mempool.keys().next_back().copied().unwrap_or_default();
         for nonce in self.chain.len() as u8..highest {
-            self.admit(Transaction { nonce, amount: 0, fee_gwei: 0, expires: false, salt: 0, tag: 0 });
+            self.admit(Transaction {
+                nonce,
+                amount: 0,
+                fee_gwei: 0,
+                expires: false,
+                salt: 0,
+                to: 0,
+                claim: None,
+            });
         }
     }
 
@@ -314,6 +350,7 @@ impl Network {
         let lags = self.chain.len().saturating_sub(2)..=self.chain.len();
         let mut sources = vec![Source::Honest, Source::All];
         sources.extend(lags.clone().map(Source::Lagging));
+        sources.extend(lags.clone().map(Source::CutOff));
         // Missing data can hide a rollback from any wallet.
         if self.rollbacks == 0 {
             sources.extend([Source::Pruned, Source::PrunedAndSlow]);
@@ -348,7 +385,7 @@ impl Network {
                 let sources = [Source::Lagging(0), Source::Pruned, Source::Honest];
                 return sources.map(|source| self.observe(query, source)).concat();
             }
-            Source::Lagging(count) | Source::Boasting(count) => (count, false),
+            Source::Lagging(count) | Source::Boasting(count) | Source::CutOff(count) => (count, false),
             Source::Honest | Source::Pruned | Source::PrunedAndSlow => (self.chain.len(), true),
         };
         let nonce = count as u64;
@@ -365,17 +402,31 @@ impl Network {
             seen.pending.extend(nonce..seen.pending_nonce);
             seen.settled = Some(self.settled_account());
         }
+        let mut mempool = if is_current { self.mempool.clone() } else { BTreeMap::new() };
+        if let Source::CutOff(_) = source {
+            let withheld = self
+                .released
+                .iter()
+                .filter(|held| u64::from(held.nonce) >= nonce && self.mempool.get(&held.nonce) != Some(held));
+            mempool.extend(withheld.map(|held| (held.nonce, *held)));
+            while mempool.contains_key(&(seen.pending_nonce as u8)) {
+                seen.pending.insert(seen.pending_nonce);
+                seen.pending_nonce += 1;
+            }
+        }
+        seen.used_names =
+            query.names.iter().filter_map(|name| Some((*name, self.record_of(*name, count)?))).collect();
         let is_foreign = |transaction: &Transaction| {
             let wanted = query.nonces.get(&transaction.nonce.into());
             wanted.is_none_or(|wanted| !wanted.ids.contains(&transaction.id()))
         };
         if query.needs_mempool || query.needs_mempool_unless_idle {
-            let held = if is_current { self.mempool.values() } else { Default::default() };
+            let held = mempool.values();
             seen.foreign.extend(held.clone().copied().filter(is_foreign).map(Transaction::fetched));
             let describe = |held: &Transaction| Held {
                 nonce: held.nonce.into(),
                 id: held.id(),
-                call: Some(transfer_call(held.amount).digest()),
+                call: Some(Transaction::call_of(held.id()).digest()),
             };
             seen.mempool = Some(held.map(describe).collect());
         }
@@ -397,7 +448,7 @@ impl Network {
             }
             let inclusion = Inclusion {
                 id: block.transaction.id(),
-                call: transfer_call(block.transaction.amount).digest(),
+                call: Transaction::call_of(block.transaction.id()).digest(),
                 height: block.height,
                 block_hash: Some(BlockHash(B256::with_last_byte(block.branch))),
                 succeeded: block.succeeded,
@@ -431,12 +482,20 @@ impl Network {
                 vec![Response::Rejected(ErrorCode::NonceTooLow)]
             }
         };
-        // Under proof of work the user's own nodes do not keep what they reject.
-        if self.has_committee || responses.iter().any(|response| !matches!(response, Response::Rejected(_))) {
-            self.released.insert(transaction);
-        }
+        self.released.insert(transaction);
         self.forget_dead_transactions();
         responses
+    }
+
+    /// Returns the nonce with which `name` has succeeded among the first `count` transactions, if the ledger records that.
+    fn record_of(&self, name: PaymentName, count: usize) -> Option<u64> {
+        if !self.has_rule || is_broken(Mutant::LedgerIgnoresClaims) {
+            return None;
+        }
+        let has_name = |block: &Block| {
+            block.succeeded && block.transaction.claim.is_some_and(|claim| claim.name() == name)
+        };
+        self.chain[..count].iter().position(has_name).map(|nonce| nonce as u64)
     }
 
     fn can_expire(&self) -> bool {

@@ -3,13 +3,10 @@
 use synod_types::{B256, TransactionId};
 
 use crate::payments::engine::{Action, Engine, Input, Sign};
-use crate::payments::error::PaymentError;
 use crate::payments::journal::Journal;
-use crate::payments::list::Entry;
-use crate::payments::list::runs::Scope;
+use crate::payments::name::TagKey;
 use crate::payments::record::{PaymentKey, PaymentRef};
 use crate::payments::store::Store;
-use crate::payments::tag::TagKey;
 
 const READABLE: &str = "the journal is readable";
 
@@ -17,16 +14,14 @@ const READABLE: &str = "the journal is readable";
 pub(super) trait Records {
     fn loaded(&self) -> &Journal;
     fn step(&mut self, engine: &mut Engine, input: Input, signer: Option<&dyn Sign>) -> Action;
-    fn remember_tag_key(&mut self);
+    fn edit(&mut self, change: impl FnOnce(&mut Journal));
     fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef>;
-    fn match_rows(
-        &mut self,
-        run: &str,
-        scope: Scope<'_>,
-        entries: &mut [Entry],
-    ) -> Result<usize, PaymentError>;
+    fn payments_of_run(&mut self, run: &str) -> Vec<PaymentRef>;
     fn report_list(&mut self, rows: &[PaymentKey]);
-    fn report_payment(&mut self, engine: &Engine, key: PaymentKey);
+
+    fn remember_tag_key(&mut self) {
+        self.edit(|journal| journal.account.tag_key = Some(TagKey(B256::ZERO)));
+    }
 }
 
 impl Records for Journal {
@@ -38,29 +33,20 @@ impl Records for Journal {
         engine.step(self, input, signer)
     }
 
-    fn remember_tag_key(&mut self) {
-        self.account.tag_key = Some(TagKey(B256::ZERO));
+    fn edit(&mut self, change: impl FnOnce(&mut Journal)) {
+        change(self);
     }
 
     fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef> {
         self.locate_current(id)
     }
 
-    fn match_rows(
-        &mut self,
-        run: &str,
-        scope: Scope<'_>,
-        entries: &mut [Entry],
-    ) -> Result<usize, PaymentError> {
-        Store::in_memory(self.clone()).match_rows(run, scope, entries)
+    fn payments_of_run(&mut self, run: &str) -> Vec<PaymentRef> {
+        self.all().filter(|payment| self.record(*payment).is_in_run(run)).collect()
     }
 
     fn report_list(&mut self, rows: &[PaymentKey]) {
         self.finish_list(rows);
-    }
-
-    fn report_payment(&mut self, engine: &Engine, key: PaymentKey) {
-        engine.mark_reported_with_warnings(self, key);
     }
 }
 
@@ -73,28 +59,19 @@ impl Records for Store {
         Self::step(self, engine, input, signer).expect(READABLE)
     }
 
-    fn remember_tag_key(&mut self) {
-        self.update(Journal::remember_tag_key).expect(READABLE);
+    fn edit(&mut self, change: impl FnOnce(&mut Journal)) {
+        self.update(change).expect(READABLE);
     }
 
     fn find_if_still_listed(&mut self, id: TransactionId) -> Option<PaymentRef> {
         self.locate_current(id).expect(READABLE)
     }
 
-    fn match_rows(
-        &mut self,
-        run: &str,
-        scope: Scope<'_>,
-        entries: &mut [Entry],
-    ) -> Result<usize, PaymentError> {
-        Self::match_rows(self, run, scope, entries)
+    fn payments_of_run(&mut self, run: &str) -> Vec<PaymentRef> {
+        Self::payments_of_run(self, run).expect(READABLE)
     }
 
     fn report_list(&mut self, rows: &[PaymentKey]) {
         self.mark_results_shown(rows).expect(READABLE);
-    }
-
-    fn report_payment(&mut self, engine: &Engine, key: PaymentKey) {
-        self.update(|journal| engine.mark_reported_with_warnings(journal, key)).expect(READABLE);
     }
 }

@@ -13,12 +13,14 @@ use crate::payments::mutants::{ACTIVE, Mutant};
 #[derive(Debug, Clone)]
 pub(super) struct Scenario {
     pub(super) has_committee: bool,
+    /// True if the network has the rule `payment_names`.
+    pub(super) has_rule: bool,
     /// The commands that the user may issue at any time.
     pub(super) forms: Vec<Form>,
     /// True if the user may also issue the commands that take the id of a listed payment.
     pub(super) uses_ids: bool,
-    /// True if the user may pass `--retry-now` although no hint has offered it.
-    pub(super) retries_unadvised: bool,
+    /// True if the user may pass `--reopen`.
+    pub(super) reopens: bool,
     pub(super) waits: &'static [Wait],
     pub(super) homes: usize,
     /// True if the first wallet may lose its journal, or restore an old one.
@@ -57,7 +59,7 @@ impl Scenario {
         let loses_journals = self.loses_journals && random.below(3) == 0;
         let scenario = Self { forms, homes, loses_journals, ..self.clone() };
         let commands = random.between(2, self.commands.into());
-        let mut world = World::new(self.has_committee);
+        let mut world = World::new(self.has_committee, self.has_rule);
         let mut events = Vec::new();
         while world.command.is_some() || u64::from(world.command_count) < commands {
             let event = scenario.random_event(&world, &mut random);
@@ -80,9 +82,6 @@ impl Scenario {
         };
         let best = events.iter().map(score).max();
         events.retain(|event| Some(score(event)) == best);
-        if events.contains(&Event::Follow) && random.below(2) == 0 {
-            return Event::Follow;
-        }
         if events.contains(&Event::Retry) && random.below(3) > 0 {
             return Event::Retry;
         }
@@ -104,7 +103,7 @@ impl Model for Scenario {
     type Action = Event;
 
     fn init_states(&self) -> Vec<World> {
-        vec![World::new(self.has_committee)]
+        vec![World::new(self.has_committee, self.has_rule)]
     }
 
     fn actions(&self, world: &World, events: &mut Vec<Event>) {
@@ -118,17 +117,21 @@ impl Model for Scenario {
         if self.loses_journals && world.fault_count < self.faults && world.homes[0].slots().next().is_some() {
             events.extend([Event::BackUp, Event::Restore]);
         }
-        if world.advice.is_some() {
-            events.push(Event::Follow);
-        }
         for home in 0..self.homes {
             let with_ids = if self.uses_ids { world.forms_with_ids(home) } else { Vec::new() };
             for form in self.forms.iter().copied().chain(with_ids) {
                 for wait in self.waits.iter().copied() {
-                    let line = CommandLine { home, form, wait, retries_now: false };
+                    let line = CommandLine { home, form, wait, reopens: false };
                     events.push(Event::Begin(line));
-                    if self.retries_unadvised && form.takes_retry_now() {
-                        events.push(Event::Begin(CommandLine { retries_now: true, ..line }));
+                    if self.reopens
+                        && form.name().is_some()
+                        && world
+                            .user
+                            .intentions
+                            .iter()
+                            .any(|intention| intention.cancelled_in.contains(&home))
+                    {
+                        events.push(Event::Begin(CommandLine { reopens: true, ..line }));
                     }
                 }
             }

@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use synod_types::TransactionId;
 
-use super::advice::{Advice, advised_line};
 use super::commands::{Command, CommandLine, Form, listing, persist};
 use super::invariants::Violation;
 use super::network::{ChainEvent, Delivery, Network, Source, Transaction};
 use super::user::User;
 use crate::payments::engine::{Action, Input, Notice};
 use crate::payments::journal::Journal;
-use crate::payments::record::Status;
+use crate::payments::unresolved::PaymentState;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct World {
@@ -21,17 +20,17 @@ pub(super) struct World {
     /// An earlier state of the first wallet's journal.
     backup: Option<Journal>,
     /// The transactions that the running command could learn of from its last query.
-    pub(super) visible: Option<BTreeSet<TransactionId>>,
+    pub(super) visible: BTreeSet<TransactionId>,
     pub(super) user: User,
     pub(super) command: Option<Command>,
-    /// The advice of the last command, or the advice that the running command follows.
-    pub(super) advice: Option<Advice>,
     /// The account's next nonce on the chain when the running command began.
     pub(super) nonce_at_start: u64,
     /// True if a reorganisation has happened during the running command.
     has_reorganised: bool,
-    /// True if the chain has changed since a command last queried the nodes.
-    has_unseen_change: bool,
+    /// True if the running command has queried a lagging node, or if the chain has been reorganised during it.
+    pub(super) has_seen_stale_chain: bool,
+    /// The references and lists that the user has requested.
+    named_forms: Vec<Form>,
     pub(super) command_count: u8,
     pub(super) fault_count: u8,
     /// True after any fault, timeout or cancellation.
@@ -40,8 +39,6 @@ pub(super) struct World {
     pub(super) is_disturbed: bool,
     /// True once a wallet has had to rely on a pruned node.
     pub(super) has_lacked_blocks: bool,
-    /// True if the only further faults during the running command are replacements by an outside tool.
-    is_sheltered: bool,
     /// The first invariant that an event has broken.
     pub(super) violation: Option<Violation>,
 }
@@ -49,8 +46,6 @@ pub(super) struct World {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Event {
     Begin(CommandLine),
-    /// The user runs the command that the last hint offers.
-    Follow,
     Observe(Source),
     Deliver(Delivery),
     Retry,
@@ -67,22 +62,18 @@ pub(super) enum Event {
 impl Event {
     pub(super) fn is_fault(self) -> bool {
         match self {
-            Self::Begin(_) | Self::Follow | Self::Retry | Self::Timeout | Self::Report => false,
+            Self::Begin(_) | Self::Retry | Self::Timeout | Self::Report => false,
             Self::Observe(source) => source != Source::Honest,
             Self::Deliver(delivery) => delivery != Delivery::Honest,
             Self::Chain(event) => !matches!(event, ChainEvent::Execute(_) | ChainEvent::Settle),
             Self::Crash | Self::BackUp | Self::Restore => true,
         }
     }
-
-    fn is_outside_replacement(self) -> bool {
-        matches!(self, Self::Chain(ChainEvent::BumpOutside(_) | ChainEvent::CancelOutside(_)))
-    }
 }
 
 impl World {
-    pub(super) fn new(has_committee: bool) -> Self {
-        Self { network: Network::new(has_committee), ..Self::default() }
+    pub(super) fn new(has_committee: bool, has_rule: bool) -> Self {
+        Self { network: Network::new(has_committee, has_rule), ..Self::default() }
     }
 
     /// Returns the possible events, except the start of a command.
@@ -100,19 +91,16 @@ impl World {
             events.push(Event::Crash);
         }
         events.extend(self.network.events().into_iter().map(Event::Chain));
-        events.retain(|event| !self.is_sheltered || !event.is_fault() || event.is_outside_replacement());
         events
     }
 
     /// Returns the commands that take the id of a listed payment.
     pub(super) fn forms_with_ids(&self, home: usize) -> Vec<Form> {
-        let journal = &self.homes[home];
         let mut forms = Vec::new();
-        for (id, _) in listing(journal) {
-            forms.extend([Form::Bump(id), Form::Cancel(id)]);
-            forms.push(Form::Resume(id));
-            if journal.find(id).is_some_and(|key| matches!(journal.status(key), Status::Ambiguous(_))) {
-                forms.push(Form::Resolve(id));
+        for listed in listing(&self.homes[home]) {
+            forms.extend([Form::Bump(listed.id), Form::Cancel(listed.id), Form::Resume(listed.id)]);
+            if listed.state == PaymentState::Ambiguous {
+                forms.push(Form::Resolve(listed.id));
             }
         }
         forms
@@ -125,29 +113,18 @@ impl World {
         self.has_had_trouble |= event.is_fault() || event == Event::Timeout;
         let mut input = None;
         match event {
-            Event::Begin(line) => {
-                self.advice = None;
-                self.begin(line);
-            }
-            Event::Follow => self.begin(self.advice.expect("the wallet has given advice").line),
+            Event::Begin(line) => self.begin(line),
             Event::Observe(source) => input = Some(self.observe(source)),
             Event::Deliver(delivery) => input = Some(self.deliver(delivery)),
             Event::Retry => input = Some(Input::Retry),
             Event::Timeout => input = Some(Input::Timeout),
             Event::Report => self.finish_command(),
-            Event::Crash => {
-                self.command = None;
-                self.advice = None;
-            }
+            Event::Crash => self.command = None,
             Event::Chain(event) => self.change_chain(event),
-            Event::BackUp => {
-                self.backup = Some(self.homes[0].clone());
-                self.user.back_up();
-            }
+            Event::BackUp => self.backup = Some(self.homes[0].clone()),
             Event::Restore => {
                 self.homes[0] = self.backup.take().unwrap_or_default();
                 self.user.restore();
-                self.advice = None;
             }
         }
         if let Some(input) = &input {
@@ -155,9 +132,8 @@ impl World {
         }
         if self.command.is_none() {
             self.is_disturbed = false;
-            self.is_sheltered = false;
-            self.has_unseen_change = false;
-            self.visible = None;
+            self.has_seen_stale_chain = false;
+            self.visible.clear();
             self.nonce_at_start = 0;
             self.has_reorganised = false;
         }
@@ -166,12 +142,15 @@ impl World {
 
     fn begin(&mut self, line: CommandLine) {
         self.has_had_trouble |= line.form.cancels();
-        // Only two references are told apart without a decision.
+        // An unfinished payment, an edit, or a plain payment of the other home is a good reason to stop.
         let mut elsewhere = self.homes[1 - line.home].slots().flat_map(|slot| &slot.payments);
-        self.has_had_trouble |= match line.form {
-            Form::Reference(..) => elsewhere.any(|payment| payment.reference().is_none()),
-            form => form.list().is_some() && elsewhere.next().is_some(),
-        };
+        let is_edit = |earlier: &Form| earlier.name() == line.form.name() && *earlier != line.form;
+        self.has_had_trouble |= !listing(&self.homes[line.home]).is_empty()
+            || line.form.name().is_some() && elsewhere.any(|payment| payment.origin.is_none())
+            || self.named_forms.iter().any(is_edit);
+        if line.form.name().is_some() && !self.named_forms.contains(&line.form) {
+            self.named_forms.push(line.form);
+        }
         self.nonce_at_start = self.network.next_nonce();
         self.user.begin(line);
         let journal = self.homes[line.home].clone();
@@ -183,14 +162,19 @@ impl World {
         let Some(Command { action: Action::Observe(query), .. }) = &self.command else {
             unreachable!("no command has a query")
         };
-        self.has_unseen_change = false;
+        self.has_seen_stale_chain |=
+            matches!(source, Source::Lagging(_) | Source::CutOff(_) | Source::Boasting(_));
         self.has_lacked_blocks |= source == Source::Pruned;
         let mut visible = self.network.visible_from(source);
         // A list does not look again at the nonces that it has seen used.
         if self.has_reorganised {
-            visible.retain(|id| self.visible.as_ref().is_none_or(|earlier| earlier.contains(id)));
+            visible.retain(|id| self.visible.contains(id));
         }
-        self.visible = Some(visible);
+        // Under the rule, the wallet goes on without the transactions that a node has pruned.
+        if self.network.has_rule && self.has_lacked_blocks {
+            visible.clear();
+        }
+        self.visible = visible;
         let observations = self.network.observe(query, source);
         Input::Observed { observations, is_complete: source != Source::PrunedAndSlow }
     }
@@ -199,26 +183,18 @@ impl World {
         let Some(Command { action: Action::Submit(batch), .. }) = &self.command else {
             unreachable!("no command submits")
         };
-        // Under proof of work, the wallet relies on its own nodes to show a transaction that they have admitted,
-        // or the one that has displaced it.
-        self.is_sheltered |= delivery == Delivery::Duplicated && !self.network.has_committee;
         let before = self.network.mempool();
         let responses =
             batch.iter().map(|raw| self.network.deliver(Transaction::decode(raw), delivery)).collect();
-        self.violation = self
-            .violation
-            .or(self.check_submission(&before))
-            .or(self.check_batch())
-            .or(self.check_for_known_payment());
+        self.violation = self.violation.or(self.check_submission(&before)).or(self.check_submitted_names());
         Input::Submitted(responses)
     }
 
     fn step(&mut self, input: Input) {
         let command = self.command.as_mut().expect("a command is running");
         let first_notice = command.notices.len();
-        command.step(input, &self.network);
-        self.user.observe_command(command, first_notice);
-        self.user.note_races(command, &self.network, self.visible.as_ref());
+        command.step(input);
+        self.user.observe_command(command, first_notice, &self.network, &self.visible);
         let disk = &mut self.homes[command.line.home];
         if command.line.form != Form::Look {
             persist(&mut command.journal, disk);
@@ -234,14 +210,11 @@ impl World {
         let CommandLine { home, form, .. } = command.line;
         let successes = command.print_results();
         self.violation = self.violation.or(self.check_results(&command, &successes));
-        let is_current = !self.is_disturbed && !self.has_unseen_change;
-        self.advice =
-            advised_line(&command, self.network.has_committee).map(|line| Advice { line, is_current });
         if command.printed_receipt().is_some() {
             self.user.believe_earlier_successes(&command);
         }
-        for key in successes {
-            if !self.user.record_reported_success(&command, key) {
+        for (request, key) in successes {
+            if !self.user.record_reported_success(&command, request, key) {
                 self.violation.get_or_insert(Violation::ForeignReceipt);
             }
         }
@@ -255,20 +228,25 @@ impl World {
     }
 
     fn change_chain(&mut self, event: ChainEvent) {
-        self.has_unseen_change = true;
-        if let Some(advice) = &mut self.advice {
-            advice.is_current = false;
-        }
         match event {
             ChainEvent::BumpOutside(original) => {
-                self.user.owners.insert(original.bumped().id(), self.user.owners[&original.id()]);
-                self.user.copy_history(original.id(), original.bumped().id());
-                if self.user.risked.contains(&original.id()) {
-                    self.user.risked.insert(original.bumped().id());
+                let signing = self.user.signings[&original.id()].clone();
+                self.user.signings.insert(original.bumped().id(), signing);
+            }
+            ChainEvent::Reorganise => {
+                self.has_reorganised = self.command.is_some();
+                self.has_seen_stale_chain |= self.has_reorganised;
+            }
+            ChainEvent::RollBack { .. } => {
+                self.user.cancelled.clear();
+                // No wallet can know that a settled failure will succeed. Only the ledger's rule covers that.
+                for id in self.network.failures().filter(|_| self.network.has_rule) {
+                    self.user
+                        .signings
+                        .entry(id)
+                        .and_modify(|signing| signing.is_blind |= signing.version.is_some());
                 }
             }
-            ChainEvent::Reorganise => self.has_reorganised = self.command.is_some(),
-            ChainEvent::RollBack { .. } => self.user.cancelled.clear(),
             _ => {}
         }
         self.network.apply(event);

@@ -9,10 +9,11 @@ use synod_files::keyfile::AccountKey;
 
 use super::Payer;
 use crate::payments::engine::{Request, Settings, Wait};
-use crate::payments::error::{PaymentError, Remedy, amount_and_recipient};
+use crate::payments::equality::EqualPayments;
+use crate::payments::error::{PaymentError, Remedy};
 use crate::payments::record::{PaymentRef, Status};
-use crate::payments::unresolved::{UnresolvedPayment, describe};
-use crate::text::{count, escape_and_quote, escape_and_truncate};
+use crate::payments::unresolved::{Circumstance, UnresolvedPayment, describe};
+use crate::text::count;
 
 /// The result of cancelling payments.
 #[derive(Debug, Default)]
@@ -46,33 +47,6 @@ impl Payer<'_> {
         Err(PaymentError::new(failure, Remedy::CancelRuns(Vec::from_iter(runs))))
     }
 
-    /// Warns that repeating a list would pay those of `payments` that are its rows.
-    pub fn warn_that_rerun_pays_rows(&self, payments: &[PaymentRef]) {
-        let journal = self.journal();
-        let is_cancellable_row = |payment: &&PaymentRef| {
-            let record = journal.record(**payment);
-            record.is_row() && !record.is_superseded && journal.status_of(**payment).may_be_given_up()
-        };
-        let rows: Vec<_> =
-            payments.iter().filter(is_cancellable_row).map(|row| journal.record(*row)).collect();
-        // A row's recorded number is outdated once the file has been edited, so its content identifies it.
-        let advice = match rows[..] {
-            [] => return,
-            [row] if row.note.is_empty() => format!("the row of {}", amount_and_recipient(row)),
-            [row] => {
-                format!(
-                    "the row of {} with the note {}",
-                    amount_and_recipient(row),
-                    escape_and_quote(&escape_and_truncate(&row.note))
-                )
-            }
-            _ => format!("these {} rows", rows.len()),
-        };
-        self.session.node.warn(format!(
-            "repeating a list pays its cancelled rows after all; to prevent that, delete {advice} from the file"
-        ));
-    }
-
     /// Gives up `payments`, and replaces those that can still execute. Without a key, nothing is replaced.
     pub fn cancel(
         &mut self,
@@ -82,14 +56,18 @@ impl Payer<'_> {
     ) -> Result<Cancellation, PaymentError> {
         // Closing an outdated record would call a payment cancelled that goes on with another nonce.
         let is_outdated = |payment: &PaymentRef| {
-            self.journal().record(*payment).is_superseded && self.journal().status_of(*payment).allows_retry()
+            self.journal().record(*payment).is_superseded
+                && self.journal().status_of(*payment).is_finally_unpaid()
         };
         if payments.iter().any(is_outdated) {
             return Err(PaymentError::not_owed());
         }
-        let mut debts = payments.to_vec();
-        debts.retain(|payment| self.journal().is_wanted_and_retryable(*payment));
-        let may_be_paid = self.store.possibly_made_elsewhere(&debts)?;
+        let successes = EqualPayments::successes(self.journal());
+        let is_ambiguous = |payment: &&PaymentRef| {
+            self.journal().is_debt(**payment)
+                && !successes.may_have_made(self.journal().record(**payment)).is_empty()
+        };
+        let may_be_paid: BTreeSet<_> = payments.iter().filter(is_ambiguous).copied().collect();
         let wait = settings.wait;
         let descriptions: Vec<_> =
             payments.iter().map(|payment| describe(self.journal(), *payment)).collect();
@@ -111,14 +89,19 @@ impl Payer<'_> {
                 Wait::Final => inclusion.is_some_and(|inclusion| self.engine.counts_as_settled(inclusion)),
             };
             newest_block = newest_block.max(inclusion.map(|inclusion| inclusion.height));
-            match journal.status_of(*payment) {
+            // A reorganisation or another machine may have made the payment with another record.
+            let current = journal.is_loaded(*payment).then(|| journal.current_record(*payment));
+            let made = current
+                .filter(|_| description.circumstance != Some(Circumstance::Needless))
+                .filter(|current| journal.status_of(*current).is_made());
+            match journal.status_of(made.unwrap_or(*payment)) {
                 _ if may_be_paid.contains(payment) => result.undecided.push(description),
-                status if status.allows_retry() => result.cancelled.push(description),
+                status if status.is_finally_unpaid() => result.cancelled.push(description),
                 Status::Pending | Status::Failed(_) if has_arrived => result.provisional.push(description),
                 Status::Pending | Status::Failed(_) | Status::Ambiguous(_) | Status::Unknown => {
                     result.undecided.push(description);
                 }
-                _ => result.executed.push(describe(journal, *payment)),
+                _ => result.executed.push(describe(journal, made.unwrap_or(*payment))),
             }
         }
         if newest_block.is_some() {

@@ -2,17 +2,15 @@
 
 use serde_json::json;
 use synod_api::codes;
-use synod_api::types::AccountView;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::AccountKey;
-use synod_types::TransactionId;
 use synod_types::address::format_address;
+use synod_types::{B256, Genesis};
 
 use super::Payer;
-use crate::payments::engine::Settings;
 use crate::payments::error::{PaymentError, Remedy};
+use crate::payments::name::TagKey;
 use crate::payments::record::Status;
-use crate::payments::tag::TagKey;
 
 impl Payer<'_> {
     /// Returns true if the last call of [`Self::pay`] has ended because it cannot recognise its reference without
@@ -21,7 +19,7 @@ impl Payer<'_> {
         self.needs_tag_key
     }
 
-    /// Stores the key that derives the tags of the account's references.
+    /// Stores the key that derives the claims of the account's names.
     pub fn remember_tag_key(&mut self, key: &AccountKey) -> Outcome<()> {
         let tag_key = Some(TagKey::derive(key));
         if self.journal().account.tag_key == tag_key {
@@ -30,69 +28,46 @@ impl Payer<'_> {
         self.store.update(|journal| journal.account.tag_key = tag_key)
     }
 
-    /// Returns the paying account as the node reports it. If [`Self::pay`] has just read it, no request is needed.
-    pub fn account(&mut self) -> Outcome<AccountView> {
-        match self.account.take() {
-            Some(account) => Ok(account),
-            None => Ok(self.session.node.account(self.sender)?),
-        }
+    /// Lets a dry run go on without the key. No payment from elsewhere then has any of its names.
+    pub fn ignore_names_from_elsewhere(&mut self) -> Outcome<()> {
+        assert!(!self.is_writer, "a stored journal would keep the wrong key");
+        self.store.update(|journal| journal.account.tag_key = Some(TagKey(B256::ZERO)))
     }
 
-    /// Synchronises the journal, and records the account's executed transactions that it lacks.
-    pub(crate) fn catch_up(&mut self) -> Result<(), PaymentError> {
-        // After a rollback, a stored nonce without a receipt would make every later payment skip nonces.
-        if !self.is_writer {
-            self.session.node.keep_proven_nonces_in_memory();
-        }
+    /// Reads from the genesis, once for each journal, whether the ledger has guarded names from the start.
+    pub(super) fn prepare_for_names(&mut self) -> Outcome<()> {
         self.skip_nonces_of_separate_network()?;
-        self.begin(Settings { prepares_list: true, ..Settings::default() }, Vec::new());
-        self.run(None).map(drop)
+        if self.journal().account.has_read_genesis {
+            return Ok(());
+        }
+        // Without the genesis, payments keep their nonces as they do without the rule.
+        let Ok((nonce, has_rule)) = self.read_genesis() else { return Ok(()) };
+        self.store.update(|journal| {
+            journal.account.has_read_genesis = true;
+            if has_rule {
+                journal.account.under_rule_from = Some(nonce);
+            }
+        })
     }
 
-    /// Synchronises the journal before the payment `id` gets a higher fee. Fails if that payment has a name, which
-    /// another machine may have paid.
-    pub fn synchronise_for_bump(
-        &mut self,
-        id: TransactionId,
-        signing_key: &AccountKey,
-    ) -> Result<(), PaymentError> {
-        let Some(key) = self.journal().find(id).filter(|key| self.journal().payment(*key).origin.is_some())
-        else {
-            return self.synchronise();
+    /// Returns the account's nonce in the genesis, and whether the genesis has the rule `payment_names`.
+    pub(super) fn read_genesis(&self) -> Outcome<(u64, bool)> {
+        let read = |genesis: &Genesis| {
+            (
+                genesis.contracts.get(&self.sender).map_or(0, |account| account.nonce),
+                genesis.has_payment_names(),
+            )
         };
-        self.remember_tag_key(signing_key)?;
-        self.skip_nonces_of_separate_network()?;
-        self.begin(Settings { prepares_bump: Some(key), ..Settings::default() }, Vec::new());
-        self.run(None)?;
-        self.require_all_transactions()?;
-        self.store.load_twins_of(&[key])?;
-        let journal = self.journal();
-        match self.engine.rival_of(journal, key) {
-            Some(other) => Err(PaymentError::may_be_made_elsewhere(journal, key, other)),
-            None => Ok(()),
+        match self.session.node.trusted_genesis() {
+            Some(genesis) => Ok(read(genesis)),
+            None => Ok(read(&self.session.genesis()?)),
         }
-    }
-
-    /// Fails if [`Self::catch_up`] has found a used nonce that no node explains.
-    pub(crate) fn require_all_transactions(&self) -> Result<(), PaymentError> {
-        if self.engine.lacks_transactions() { Err(self.incomplete_journal_error()) } else { Ok(()) }
-    }
-
-    /// Returns true if the node claims that the account has sent a transaction that the journal lacks. The user then
-    /// learns before the simulation and the confirmation whether a name is already paid. The engine checks again later.
-    pub(super) fn may_lack_transactions(&mut self) -> Outcome<bool> {
-        // The engine waits for a node that does not respond.
-        let Ok(account) = self.session.node.account(self.sender) else { return Ok(true) };
-        let end = account.nonce.max(account.pending_nonce);
-        let has_hidden_pending = account.pending_nonce == account.nonce && !account.pending_out.is_zero();
-        self.account = Some(account);
-        Ok(has_hidden_pending || self.store.has_unrecorded_nonce_below(end)?)
     }
 
     pub(super) fn incomplete_journal_error(&self) -> PaymentError {
         let failure = |message: String| Failure::new(Exit::Indeterminate, codes::JOURNAL_INCOMPLETE, message);
         let genesis_nonce = self.genesis_nonce().unwrap_or_default();
-        if self.journal().account.first_unchecked_nonce() >= genesis_nonce {
+        if self.journal().account.recorded_below >= genesis_nonce {
             let mut message =
                 "nothing was sent, because no node shows which transactions have used some of the \
                                account's nonces, and one of them may have made this payment"

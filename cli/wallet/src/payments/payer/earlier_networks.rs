@@ -4,8 +4,7 @@
 //! state came from, so the user must link the networks. A genesis nonce above zero is the only sign.
 //!
 //! Until the user decides, these requests stop with `earlier_network`: a name that was used on the other
-//! network, a list without a run name that has an equal row there, and a plain payment that equals an
-//! unfinished one. Linking copies each payment according to its nonce:
+//! network, and a plain payment that equals an unfinished one. Linking copies each payment according to its nonce:
 //!
 //! - Below the genesis nonce, a payment with a settled receipt is paid. That receipt refers to the old
 //!   network, and is not checked. A payment without one is `unknown` until the user resolves it.
@@ -22,9 +21,7 @@ use crate::home::directory_entries;
 use crate::payments::engine::{Request, RequestKind};
 use crate::payments::error::{PaymentError, Remedy};
 use crate::payments::journal::Journal;
-use crate::payments::list::Entry;
-use crate::payments::list::runs::Scope;
-use crate::payments::record::{Attempt, Ending, Inclusion, Obligation, Payment, PaymentRef, Reporting, Slot};
+use crate::payments::record::{Attempt, Ending, Inclusion, Obligation, PaymentRef, Reporting, Slot};
 use crate::payments::store::Store;
 
 impl Payer<'_> {
@@ -87,26 +84,8 @@ impl Payer<'_> {
         }
     }
 
-    pub(crate) fn check_list_against_earlier_networks(
-        &mut self,
-        scope: Scope<'_>,
-        entries: &[Entry],
-    ) -> Result<(), PaymentError> {
-        if let Scope::Run(name) = scope {
-            return self.require_decision_for_name(name);
-        }
-        self.require_link_decision(|earlier, _| {
-            earlier.has_named_payment(&entries.iter().map(|entry| entry.transfer.into()).collect())
-        })
-    }
-
     pub(super) fn genesis_nonce(&self) -> Outcome<u64> {
-        match self.session.node.genesis_nonce(self.sender) {
-            Some(nonce) => Ok(nonce),
-            None => {
-                Ok(self.session.genesis()?.contracts.get(&self.sender).map_or(0, |account| account.nonce))
-            }
-        }
+        self.read_genesis().map(|(nonce, _)| nonce)
     }
 
     /// Stops asking about the nonces below the genesis nonce, if the user has declared the earlier network unrelated.
@@ -115,18 +94,21 @@ impl Payer<'_> {
         let mut decisions = account.earlier_networks.values();
         let is_separate = decisions.len() > 0 && decisions.all(|is_linked| !is_linked);
         // The first payment of an account without a genesis nonce spares later commands the download of the genesis.
-        if !is_separate || account.first_unchecked_nonce() > 0 || self.store.slot(0)?.is_some() {
+        if !is_separate || account.recorded_below > 0 || self.store.slot(0)?.is_some() {
             return Ok(());
         }
         let genesis_nonce = self.genesis_nonce().unwrap_or_default();
-        self.store.update(|journal| journal.account.recorded_below = genesis_nonce)
+        self.store.update(|journal| {
+            journal.account.recorded_below = genesis_nonce;
+            journal.account.lacks_transactions |= genesis_nonce > 0;
+        })
     }
 
     fn is_linked(&self, network: &str) -> bool {
         self.journal().account.earlier_networks.get(network) == Some(&true)
     }
 
-    fn require_decision_for_name(&mut self, name: &str) -> Result<(), PaymentError> {
+    pub(super) fn require_decision_for_name(&mut self, name: &str) -> Result<(), PaymentError> {
         self.require_link_decision(|earlier, _| {
             Ok(earlier.run_named(name)?.is_some() || !earlier.journal().unpaid_in_run(name).is_empty())
         })
@@ -192,12 +174,7 @@ impl Payer<'_> {
 /// Copies an earlier network's journal. The nonces below `genesis_nonce` were used there. The later payments
 /// are not part of the state, and their transactions are invalid here.
 fn copy_earlier_journal(journal: &mut Journal, earlier: &Journal, genesis_nonce: u64) {
-    let identity = |payment: &Payment| {
-        (payment.origin.as_ref().map(|origin| origin.run.to_lowercase()), payment.call.digest())
-    };
-    let named =
-        journal.all().map(|payment| journal.record(payment)).filter(|payment| payment.origin.is_some());
-    let begun: BTreeSet<_> = named.map(identity).collect();
+    let begun: BTreeSet<_> = journal.all().filter_map(|payment| journal.record(payment).name()).collect();
     for slot in earlier.slots().take_while(|slot| slot.nonce < genesis_nonce) {
         journal.edit(slot.nonce, |own| copy_used_nonce(own, slot));
     }
@@ -207,15 +184,21 @@ fn copy_earlier_journal(journal: &mut Journal, earlier: &Journal, genesis_nonce:
         let was_paid = record.obligation == Obligation::Untracked
             && earlier.status_of(payment).is_paid()
             && !record.call.is_empty();
-        if !(record.is_wanted() || was_paid) || begun.contains(&identity(record)) {
+        let is_cancelled_name =
+            record.is_cancelled() && record.origin.is_some() && !earlier.status_of(payment).is_made();
+        if !(record.is_wanted() || was_paid || is_cancelled_name)
+            || record.name().is_some_and(|name| begun.contains(&name))
+        {
             continue;
         }
-        let Payment { call, origin, note, purpose, created_at, is_repeated, .. } = record.clone();
-        let reporting = if origin.is_some() { Reporting::ByName } else { Reporting::Awaited };
-        let mut debt =
-            Payment { call, origin, note, purpose, created_at, is_repeated, reporting, ..Payment::default() };
-        debt.mark_owed();
-        if debt.is_wanted() {
+        let mut debt = earlier.continuation_of(payment);
+        debt.reporting = if debt.origin.is_some() { Reporting::ByName } else { Reporting::Awaited };
+        debt.recorded_at_nonce = debt.recorded_at_nonce.map(|nonce| nonce.min(genesis_nonce));
+        debt.first_record = None;
+        if !is_cancelled_name {
+            debt.mark_owed();
+        }
+        if debt.obligation != Obligation::Untracked {
             journal.add_unsigned(debt);
         }
     }
@@ -224,12 +207,12 @@ fn copy_earlier_journal(journal: &mut Journal, earlier: &Journal, genesis_nonce:
     account
         .earlier_networks
         .extend(earlier.account.earlier_networks.clone().into_iter().filter(|(_, is_linked)| *is_linked));
-    account.dismissed_below =
-        Some(account.dismissed_below().max(earlier.account.dismissed_below().min(genesis_nonce)));
+    account.dismissed_below = account.dismissed_below.max(earlier.account.dismissed_below.min(genesis_nonce));
+    account.lacks_transactions |= earlier.account.lacks_transactions;
     account.compares_salvaged |= earlier.account.compares_salvaged;
     account.is_incomplete |= earlier.account.is_incomplete;
     // The other nonces below the genesis nonce need a record, because no node of this network can explain them.
-    let checked_below = earlier.account.first_unchecked_nonce().min(genesis_nonce);
+    let checked_below = earlier.account.recorded_below.min(genesis_nonce);
     account.recorded_below = account.recorded_below.max(checked_below);
 }
 

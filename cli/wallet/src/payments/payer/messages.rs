@@ -17,9 +17,10 @@ use crate::payments::diagnosis::DelayDiagnosis;
 use crate::payments::draft::Unsigned;
 use crate::payments::engine::{Notice, RequestKind, Stop};
 use crate::payments::error::{
-    PaymentError, Remedy, amount_and_recipient, describe_equal_payment, describe_origin, rejection_failure,
+    PaymentError, Remedy, amount_and_recipient, describe_payment, rejection_failure,
 };
 use crate::payments::record::{Inclusion, Origin, PaymentKey, Status};
+use crate::payments::stops::Stopped;
 use crate::tables::format_row_ranges;
 use crate::text::{date, escape_and_quote, escape_line, progress_bar};
 
@@ -29,8 +30,6 @@ impl Payer<'_> {
     pub(super) fn print_notices(&self, notices: Vec<Notice>, will_restart: bool) {
         let journal = self.journal();
         let warn = |warning: String| self.session.node.warn(warning);
-        let mut replaced = Vec::new();
-        let mut retried = Vec::new();
         for notice in notices {
             match notice {
                 Notice::Resumed(_) if will_restart || !self.engine.is_resumed(0) => {}
@@ -41,47 +40,19 @@ impl Payer<'_> {
                         journal.id(key)
                     ));
                 }
-                Notice::SharesNonce(key) if !journal.is_rejected(key) => warn(format!(
-                    "this payment shares the nonce of {}, whose result was not shown, so only one of them can \
-                     execute; if that payment stays unpaid and both are the same debt, cancel it afterwards: {}",
-                    describe_equal_payment(journal.payment(key)),
-                    journal.id(key)
-                )),
-                Notice::SharesNonce(key) => warn(format!(
-                    "this payment takes the nonce of {}, which is unpaid and stays owed; if both are the \
-                     same debt, cancel that payment afterwards: {}",
-                    describe_equal_payment(journal.payment(key)),
-                    journal.id(key)
-                )),
-                Notice::RetriedEarly(key) | Notice::ContinuesEarlyRetry(key) => retried.push(key),
-                Notice::Replaced(origin) => replaced.push(origin),
-                Notice::PaysRow(origin) => warn(format!(
-                    "this payment counts as {}, so the run will not pay that row again",
-                    describe_origin(&origin)
-                )),
                 Notice::Releases(keys) => warn(format!(
                     "this command fills a nonce gap, so these earlier payments may now be executed, unless \
                      it replaces them: {}",
                     self.describe_payments(&keys)
                 )),
-                Notice::EqualPending(key) => {
-                    let origin = journal.payment(key).origin.as_ref();
-                    let run = origin
-                        .map(|origin| format!(" of run {}", escape_and_quote(&origin.run)))
-                        .unwrap_or_default();
-                    warn(format!(
-                        "an equal payment{run} is unresolved, and may be made in addition to this one: {}",
-                        journal.id(key)
-                    ));
-                }
                 Notice::MadeEarlier(key) => warn(format!(
                     "{} was made, and is separate from this payment: {}",
-                    describe_equal_payment(journal.payment(key)),
+                    describe_payment(journal.payment(key)),
                     journal.id(key)
                 )),
                 Notice::PaidTwice(first, second) => warn(format!(
-                    "a payment with a reference was made twice ({}), because one machine did not see the other's \
-                     transaction; ask the recipient to return one of them: {}, {}",
+                    "a named payment was made twice ({}), because the ledger did not guard \
+                     its name; ask the recipient to return one of them: {}, {}",
                     amount_and_recipient(journal.payment(second)),
                     journal.id(first),
                     journal.id(second)
@@ -89,12 +60,7 @@ impl Payer<'_> {
                 Notice::Withheld(key) => warn(format!(
                     "this command takes the nonce of {}, which another machine may have made; `synod wallet resume \
                      {}` checks that, and pays it if it is still owed",
-                    describe_equal_payment(journal.payment(key)),
-                    journal.id(key)
-                )),
-                Notice::Needless(key) => warn(format!(
-                    "this reference has a second transaction, which the wallet no longer submits, but which a node \
-                     may still execute; stop it with `synod wallet cancel {}`",
+                    describe_payment(journal.payment(key)),
                     journal.id(key)
                 )),
                 Notice::Resubmitted(key) => {
@@ -114,15 +80,6 @@ impl Payer<'_> {
                 Notice::Dropped(_) if self.engine.settings.confirms_rollback => {}
                 Notice::Dropped(key) => warn(dropped_message(journal, key)),
             }
-        }
-        if !retried.is_empty() {
-            self.output.note(&format_args!(
-                "retrying early, so a reorganisation that revives the first transaction would pay twice: {}",
-                self.describe_payments(&retried)
-            ));
-        }
-        if !replaced.is_empty() {
-            warn(format!("this run replaces, and gives up, {}", rows_by_run(replaced.iter()).join("; ")));
         }
     }
 
@@ -184,6 +141,13 @@ impl Payer<'_> {
         let refusal = |position: usize| {
             self.latest.refusals[position].as_ref().expect("a node rejected the transaction")
         };
+        let stopped = Stopped { engine: &self.engine, journal: self.journal(), sender: self.sender };
+        let nothing_sent = |mut error: PaymentError| {
+            if !self.engine.has_observed() {
+                error.failure = error.failure.with_location("nothing was sent");
+            }
+            error
+        };
         Some(match stop {
             Stop::NeedsKey | Stop::NeedsTagKey => return None,
             Stop::InProgress(key) => {
@@ -192,7 +156,11 @@ impl Payer<'_> {
                     .details(json!({"id": id.to_string()}));
                 PaymentError::new(failure, Remedy::AwaitCommand(id))
             }
-            Stop::ReferenceTaken(payment) => PaymentError::reference_taken(self.journal(), payment),
+            Stop::ReferenceTaken => nothing_sent(stopped.reference_taken()),
+            Stop::GroupExchanged => nothing_sent(stopped.group_exchanged()),
+            Stop::EqualPayment => nothing_sent(stopped.equal_payment()),
+            Stop::Ambiguous => nothing_sent(stopped.ambiguous()),
+            Stop::NameUsed => nothing_sent(stopped.name_used()),
             Stop::Rejected { payment, id, position } => self.rejection_error(payment, id, refusal(position)),
             Stop::Blocked { id, position } => PaymentError::blocked(id, refusal(position)),
             Stop::TooLate => Failure::new(
@@ -202,36 +170,8 @@ impl Payer<'_> {
             )
             .into(),
             Stop::TimedOut { request } => self.timeout_error(request),
-            Stop::EqualsUnfinished(payment) => PaymentError::equals_unfinished(self.journal(), payment),
-            Stop::EqualsUnknown(key) => {
-                let mut error =
-                    PaymentError::of_status(self.journal(), key).expect("the outcome is undetermined");
-                let place = format!(
-                    "nothing was sent, because of {}",
-                    describe_equal_payment(self.journal().payment(key))
-                );
-                error.failure = error.failure.with_location(&place);
-                error
-            }
-            Stop::Replaced(key) => {
-                let id = self.journal().id(key);
-                let message = format!(
-                    "nothing was sent, because this row was cancelled, and {} may have replaced it: {id}",
-                    describe_equal_payment(self.journal().payment(key))
-                );
-                Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
-                    .hint("if the row is owed too, pay it under a new name")
-                    .details(json!({"others": [id.to_string()]}))
-                    .into()
-            }
-            Stop::MayBeRevived(key) => PaymentError::of_revivable_row(self.journal(), key),
             Stop::NotOwed => PaymentError::not_owed(),
-            Stop::Cancelled(key) => {
-                let id = self.journal().id(key).to_string();
-                Failure::new(Exit::Refused, codes::CANCELLED, format!("the payment was cancelled: {id}"))
-                    .details(json!({"id": id}))
-                    .into()
-            }
+            Stop::Cancelled(payment) => stopped.cancelled(payment),
             Stop::RolledBack { id, height } => other_chain_error(
                 self.sender,
                 codes::ROLLED_BACK,
@@ -247,20 +187,6 @@ impl Payer<'_> {
                 height,
             ),
             Stop::JournalIncomplete => self.incomplete_journal_error(),
-            Stop::PaidMeanwhile { payment, other } => {
-                let id = self.journal().id(payment).to_string();
-                let other = self.journal().id(other).to_string();
-                let message = format!(
-                    "the transaction {other} has paid this reference meanwhile, so {id} was not submitted again"
-                );
-                Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
-                    .hint("repeat the request, which shows the receipt and pays nothing")
-                    .details(json!({"id": id, "others": [other]}))
-                    .into()
-            }
-            Stop::MayBeMadeElsewhere { payment, other } => {
-                PaymentError::may_be_made_elsewhere(self.journal(), payment, other)
-            }
         })
     }
 
@@ -274,7 +200,7 @@ impl Payer<'_> {
                 .requests()
                 .any(|request| matches!(request.kind, RequestKind::Signed { .. } | RequestKind::Cancel(_)));
             let slot = journal.slot_of(key);
-            // Under a committee, no lookup follows a rejection, so only its details may show the other transaction.
+            // No lookup follows a rejection, so only its details may show the other transaction.
             let existing =
                 refusal.details.as_ref().and_then(|details| details["existing"].as_str()?.parse().ok());
             let is_outbid = refusal.code == ErrorCode::ReplacementUnderpriced
@@ -378,7 +304,7 @@ impl Payer<'_> {
         let journal = self.journal();
         let slot = journal.slot_of(key);
         if !is_included && let Some(other) = slot.inclusion {
-            return self.diagnose_displacement(key, other);
+            return self.diagnose_displacement(other);
         }
         if !is_included && let Some(rival) = self.engine.foreign_transaction(journal, key.nonce) {
             let reason = format!(
@@ -421,7 +347,7 @@ impl Payer<'_> {
     }
 
     /// Explains that the transaction `other` has used a payment's nonce in a block that is not settled.
-    fn diagnose_displacement(&self, key: PaymentKey, other: Inclusion) -> DelayDiagnosis {
+    fn diagnose_displacement(&self, other: Inclusion) -> DelayDiagnosis {
         let used = format!("the transaction {} has used its nonce in block {}", other.id, other.height);
         let unsettled = format!("{used}, which is not settled yet");
         let (false, Ok(genesis)) = (self.session.network_has_committee(), self.session.genesis()) else {
@@ -433,12 +359,7 @@ impl Payer<'_> {
             _ => unsettled,
         };
         let seconds = blocks.saturating_mul(genesis.pow.spacing_seconds.into());
-        let may_retry_now = self.journal().allows_early_retry(key);
-        DelayDiagnosis::new(
-            codes::DISPLACED,
-            reason,
-            Remedy::AwaitSettlement { blocks, seconds, may_retry_now },
-        )
+        DelayDiagnosis::new(codes::DISPLACED, reason, Remedy::AwaitSettlement { blocks, seconds })
     }
 }
 

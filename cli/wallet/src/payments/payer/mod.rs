@@ -4,13 +4,13 @@
 
 mod cancel;
 mod catching_up;
+mod deciding;
 mod earlier_networks;
 mod messages;
 mod pace;
 mod receipt;
 mod recovery;
 mod waiting;
-mod warnings;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,16 +19,17 @@ use std::time::{Duration, Instant};
 
 use synod_api::client::Answers;
 use synod_api::codes;
-use synod_api::types::{AccountView, Refusal, SubmitView, TransactionStatusView};
+use synod_api::types::{Refusal, SubmitView, TransactionStatusView};
 use synod_client::Checked;
 use synod_client::check::missing_proof_failure;
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::{CallError, Node, is_transient, node_refusal_failure};
 use synod_client::observer::Observer;
 use synod_files::keyfile::AccountKey;
-use synod_types::{Address, Bytes, Height, TransactionId};
+use synod_types::{Address, Bytes, Height, UnixMillis};
 
 pub use self::cancel::Cancellation;
+pub use self::deciding::Verdict;
 use self::pace::BlockPace;
 pub use self::recovery::Salvaged;
 use self::waiting::{ProgressRecord, StallPeriod, WaitReport};
@@ -39,7 +40,7 @@ use super::error::{PaymentError, Remedy};
 use super::journal::Journal;
 use super::nodes::{self, NodeConnection, ParallelRequests};
 use super::observe::{AccountReport, observe};
-use super::record::{Inclusion, PaymentKey, Reporting, Slot, Status};
+use super::record::{PaymentKey, Reporting, Status};
 use super::signing::KeySigner;
 use super::store::Store;
 use crate::home::locks::{self, Claim, NonceLock};
@@ -76,8 +77,6 @@ pub struct Payer<'a> {
     /// The target number of confirmations shown in progress messages, such as the 6 in "2 of 6
     /// confirmations".
     pub wanted_depth: u64,
-    /// Returns the advice for a single payment that waits although it could be retried early. It is shown once.
-    pub early_retry_advice: Option<Box<dyn FnOnce(TransactionId) -> String + 'a>>,
     /// Runs before each submission of a single requested payment, even if an earlier command has signed it.
     pub before_submission: fn(),
     catch_up_timeout: Duration,
@@ -95,8 +94,6 @@ pub struct Payer<'a> {
     observers: ParallelRequests<AccountReport>,
     submitters: ParallelRequests<Answers<SubmitView>>,
     latest: LatestResponses,
-    /// The paying account, if it was read to decide whether the engine must run before the confirmation.
-    account: Option<AccountView>,
     needs_tag_key: bool,
 }
 
@@ -161,7 +158,6 @@ impl<'a> Payer<'a> {
             pace: BlockPace::of_status(&session.status),
             expired_timeout: Duration::ZERO,
             wanted_depth: 1,
-            early_retry_advice: None,
             before_submission: || {},
             catch_up_timeout: CATCH_UP_TIMEOUT,
             store,
@@ -174,7 +170,6 @@ impl<'a> Payer<'a> {
             submitters: ParallelRequests::new(peers.clone()),
             peers,
             latest: LatestResponses::default(),
-            account: None,
             needs_tag_key: false,
         }
     }
@@ -192,11 +187,6 @@ impl<'a> Payer<'a> {
     /// Returns the payment engine, in the state in which the most recent operation left it.
     pub fn engine(&self) -> &Engine {
         &self.engine
-    }
-
-    /// Returns true if the user may have the payment `key` retried before its block is settled.
-    pub fn allows_early_retry(&self, key: PaymentKey) -> bool {
-        !self.session.network_has_committee() && self.journal().allows_early_retry(key)
     }
 
     /// Brings the journal up to date with the chain. Nothing is submitted.
@@ -231,19 +221,16 @@ impl<'a> Payer<'a> {
         if let Some(key) = key {
             self.remember_tag_key(key)?;
         }
-        let is_reference = request.kind == RequestKind::Reference;
-        if is_reference || matches!(request.kind, RequestKind::Resume(_)) {
-            self.skip_nonces_of_separate_network()?;
+        let is_named =
+            request.kind == RequestKind::Reference || matches!(request.kind, RequestKind::Resume(_));
+        if is_named {
+            self.prepare_for_names()?;
         }
-        let has_candidates = self.prepare(&mut request, &mut settings)?;
-        let must_run = has_candidates || key.is_some() || is_reference && self.may_lack_transactions()?;
+        let must_run = self.prepare(&mut request, &mut settings)? || key.is_some() || is_named;
         self.begin(settings, vec![request]);
         let finished = if must_run { self.run(key) } else { Ok(false) };
         self.lock = None;
         if !finished? {
-            if !self.needs_tag_key {
-                self.warn_of_equal_success()?;
-            }
             return Ok(None);
         }
         self.outcome().map(Some)
@@ -259,29 +246,37 @@ impl<'a> Payer<'a> {
         self.outcome()
     }
 
-    /// Pays the rows of a payment list, holding the account lock throughout. Afterwards, [`Engine::payment`]
-    /// returns each row's payment, even if this call failed.
-    pub fn pay_rows(
+    /// Matches or pays the rows of `run`, holding the account lock throughout. Afterwards, [`Engine::payment`] returns each
+    /// row's payment, even if this call failed. Returns false if the engine needs a key.
+    pub(super) fn pay_rows(
         &mut self,
+        run: &str,
         rows: Vec<Request>,
         settings: Settings,
-        key: &AccountKey,
-    ) -> Result<(), PaymentError> {
-        self.remember_tag_key(key)?;
-        self.begin(Settings { is_persistent: true, ..settings }, rows);
-        self.run(Some(key)).map(drop)
+        key: Option<&AccountKey>,
+    ) -> Result<bool, PaymentError> {
+        // After a rollback, a stored nonce without a receipt would make every later payment skip nonces.
+        if !self.is_writer {
+            self.session.node.keep_proven_nonces_in_memory();
+        }
+        self.require_decision_for_name(run)?;
+        self.prepare_for_names()?;
+        self.begin(settings, rows);
+        self.run(key)
     }
 
-    /// Returns the index of each row for which [`Self::pay_rows`] would stop, with the equal transaction's receipt. The
-    /// journal must be synchronised.
-    pub(super) fn predict_stopping_rows(
-        &mut self,
-        rows: Vec<Request>,
-        settings: Settings,
-    ) -> Result<Vec<(usize, Inclusion)>, PaymentError> {
-        let engine = self.engine.with_rows(self.with_network_settings(settings), rows);
-        let foreseen = self.store.predict_executed_twins(engine)?;
-        foreseen.map_err(|stop| self.error_for_stop(stop).expect("a dry run needs no key"))
+    /// Warns of the other payments that paying the matched rows would release.
+    pub fn warn_of_released_payments(&self) {
+        let blocked = self.engine.blocked_payments(self.journal());
+        if !blocked.is_empty() {
+            self.print_notices(vec![Notice::Releases(blocked)], false);
+        }
+    }
+
+    /// Returns the node's clock when the command began. A node of an earlier release may not report it.
+    pub(super) fn now(&self) -> UnixMillis {
+        let clock = self.session.status.clock;
+        if clock.0 > 0 { clock } else { date::now() }
     }
 
     /// Records that the user has seen the results of these payments.
@@ -310,18 +305,16 @@ impl<'a> Payer<'a> {
     }
 
     /// Spells the request's reference as the journal does, and notes in `settings` which equal payments other running
-    /// commands are working on. Returns false if the request certainly needs a newly signed payment.
+    /// commands are working on. Returns false if a plain request certainly needs a newly signed payment.
     fn prepare(&mut self, request: &mut Request, settings: &mut Settings) -> Outcome<bool> {
         if matches!(request.kind, RequestKind::Signed { .. }) {
             return Ok(true);
         }
         self.store.journal_for(request)?;
-        let mut is_known_reference = false;
         if let Some(origin) = &mut request.payment.origin
             && let Some(name) = self.store.run_named(&origin.run)?
         {
             origin.run = name;
-            is_known_reference = true;
         }
         let journal = self.store.journal();
         let is_candidate = |key: &PaymentKey| {
@@ -335,33 +328,14 @@ impl<'a> Payer<'a> {
                 settings.in_progress.insert(*key);
             }
         }
-        let may_stop = journal.slots().flat_map(Slot::keys).any(|key| {
-            journal.payment(key).is_duplicate_of(&request.payment)
-                && (journal.may_have_made(key, &request.payment) || journal.is_in_stopped_run(key))
-        });
-        let own_tag = journal.tag_of_reference(&request.payment);
-        let may_have_tag = request.kind == RequestKind::Reference
-            && journal.slots().flat_map(Slot::keys).any(|key| {
-                let tag = journal.slot_of(key).tag_of(key.index);
-                tag.is_some() && (own_tag.is_none() || tag == own_tag)
-            });
+        let has_equal =
+            journal.all().any(|payment| journal.record(payment).is_duplicate_of(&request.payment));
         // The user must learn before the confirmation which rows the request pays or releases.
         let may_release = journal.unresolved().any(|key| {
             journal.status(key) == Status::Pending
                 && (journal.payment(key).is_row() || journal.is_rejected(key))
         });
-        let may_pay_debt = journal.needing_attention().any(|payment| {
-            journal.is_wanted_and_retryable(payment)
-                && journal.record(payment).is_duplicate_of(&request.payment)
-        });
-        Ok(is_known_reference
-            || !equal.is_empty()
-            || may_stop
-            || may_have_tag
-            || may_release
-            || may_pay_debt
-            || settings.retries_now
-            || matches!(request.kind, RequestKind::Resume(_)))
+        Ok(has_equal || may_release)
     }
 
     fn try_lock_payment(&self, key: PaymentKey) -> Outcome<Option<Claim>> {
@@ -380,27 +354,22 @@ impl<'a> Payer<'a> {
     fn begin(&mut self, settings: Settings, requests: Vec<Request>) {
         self.request_count = requests.len();
         self.needs_tag_key = false;
-        self.engine = Engine::new(self.with_network_settings(settings), requests);
-    }
-
-    /// Completes `settings` with the facts about the network.
-    fn with_network_settings(&self, settings: Settings) -> Settings {
-        let clock = self.session.status.clock;
-        // A node of an earlier release may not report its clock.
-        let now = if clock.0 > 0 { clock } else { date::now() };
-        let charges_fees = self.session.status.base_fee > 0;
-        Settings { has_committee: self.session.network_has_committee(), now, charges_fees, ..settings }
+        let settings = Settings {
+            has_committee: self.session.network_has_committee(),
+            now: self.now(),
+            charges_fees: self.session.status.base_fee > 0,
+            ..settings
+        };
+        self.engine = Engine::new(settings, requests);
     }
 
     fn outcome(&self) -> Result<PaymentKey, PaymentError> {
         let key = self.engine.payment(0).expect("a finished request has a payment");
-        let Some(error) = PaymentError::of_status(self.journal(), key) else { return Ok(key) };
-        let dismissible = self.journal().has_dismissible_twin(key).then_some(self.sender);
-        Err(PaymentError { dismissible, ..error })
+        PaymentError::of_status(self.journal(), key).map_or(Ok(key), Err)
     }
 
     fn is_list(&self) -> bool {
-        self.engine.request(0).is_some_and(|request| matches!(request.kind, RequestKind::Row(_)))
+        self.engine.request(0).is_some_and(|request| request.kind == RequestKind::Row)
     }
 
     /// Runs the payment engine until it finishes. Returns false if it stopped because it must sign a
@@ -461,7 +430,6 @@ impl<'a> Payer<'a> {
                         last_retry = stall.since;
                     }
                     let waited = stall.since.elapsed();
-                    self.offer_early_retry(&mut report);
                     report.show(&self.progress_message(waited), self.expected_seconds(), has_progressed);
                     let [_, _, confirming_height] = counters;
                     let has_waited_for_chain =
@@ -505,7 +473,10 @@ impl<'a> Payer<'a> {
             let dropped: Vec<_> = retracted.map(|key| (key.nonce, self.journal().id(key))).collect();
             Store::record_reported_drops(&self.wallet, &self.session.network, self.sender, &dropped)?;
         }
-        self.print_notices(notices, action == Action::Finish(Err(Stop::NeedsKey)));
+        self.print_notices(
+            notices,
+            matches!(action, Action::Finish(Err(Stop::NeedsKey | Stop::NeedsTagKey))),
+        );
         Ok(action)
     }
 

@@ -3,7 +3,7 @@
 //! After a rollback, a lost payment keeps its nonce while that is unused, so it executes once even if someone
 //! resubmits the old transaction. A new payment may take that nonce, and the lost payment then stays owed.
 //! Under proof of work, a payment whose nonce a reorganisation has freed becomes pending again without a
-//! repair, unless an early retry has superseded it.
+//! repair, unless a retry has superseded it.
 //!
 //! A salvage keeps the damaged file as `ADDRESS.damaged-1`, and records all the account's transactions that the nodes
 //! show. Unlike the transactions that a named payment fetches, those of a salvage also stop equal plain requests.
@@ -25,7 +25,7 @@ use crate::payments::journal::Journal;
 use crate::payments::observe::observe;
 use crate::payments::record::{Obligation, PaymentKey, PaymentRef, Slot};
 use crate::payments::store::Store;
-use crate::payments::unresolved::{UnresolvedPayment, describe};
+use crate::payments::unresolved::{PaymentState, UnresolvedPayment, describe};
 use crate::session::{Session, demand_no_lag};
 use crate::text::date;
 
@@ -77,11 +77,15 @@ impl<'a> Payer<'a> {
         let mut payer = Self::open(session, wallet, sender, output)?;
         payer.store.whole_journal()?;
         payer.synchronise()?;
-        payer.skip_nonces_of_separate_network()?;
+        payer.prepare_for_names()?;
         payer.store.update(enable_checks_against_nameless_payments)?;
         let salvaged = payer.fetch_unrecorded()?;
         let journal = payer.journal();
-        let undecided = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some()).count();
+        let undecided = journal
+            .unresolved_payments()
+            .iter()
+            .filter(|payment| payment.state == PaymentState::Ambiguous)
+            .count();
         Ok((payer, Salvaged { original, undecided, ..salvaged }))
     }
 
@@ -90,24 +94,16 @@ impl<'a> Payer<'a> {
         self.store.update(|journal| {
             let account = &mut journal.account;
             account.recorded_below = account.recorded_below.max(salvaged.missing_below);
+            account.lacks_transactions |= salvaged.missing > 0;
             account.is_incomplete = false;
             account.accepted_missing = 0;
         })
     }
 
-    /// Stops comparing new requests with the transactions so far. A tag still identifies its reference's payment.
+    /// Stops comparing new requests with the transactions so far. A claim still identifies its name's payment.
     pub fn dismiss_salvaged_payments(&mut self, salvaged: &Salvaged) -> Outcome<()> {
         let used_below = salvaged.used_below;
         self.store.update(|journal| {
-            // Once its twin is dismissed, another command would submit a lost name again, which the user has not repeated.
-            let has_twin = |key: &PaymentKey| !journal.twins_of_pending(*key).is_empty();
-            for key in Vec::from_iter(journal.unresolved().filter(has_twin)) {
-                journal.edit(key.nonce, |slot| {
-                    for attempt in slot.attempts.iter_mut().filter(|attempt| attempt.payment == key.index) {
-                        attempt.raw = None;
-                    }
-                });
-            }
             // Salvaged transactions that are still pending count, too.
             let pending = journal.slots_from(used_below).zip(used_below..);
             let pending_count = pending
@@ -115,9 +111,7 @@ impl<'a> Payer<'a> {
                 .count();
             let dismissed_below = used_below + pending_count as u64;
             journal.account.compares_salvaged = false;
-            journal.account.dismissed_below = Some(dismissed_below);
-            // Release 0.8.0 reads only this field.
-            journal.account.explained_below = journal.account.explained_below.max(used_below);
+            journal.account.dismissed_below = dismissed_below;
         })
     }
 
@@ -146,7 +140,10 @@ impl<'a> Payer<'a> {
         let newest_missing = (0..next_nonce).rfind(|nonce| !journal.is_recorded(*nonce));
         salvaged.missing_below = newest_missing.map_or(0, |nonce| nonce + 1);
         let account = &journal.account;
-        let is_accepted = salvaged.missing_below <= account.first_unchecked_nonce()
+        let is_accepted = salvaged.missing_below <= account.recorded_below
+            || (account.recorded_below..next_nonce)
+                .find(|nonce| !journal.is_recorded(*nonce))
+                .is_some_and(|oldest| account.is_under_rule(oldest))
             || salvaged.missing <= account.accepted_missing;
         salvaged.is_incomplete = !is_accepted;
         if salvaged.is_incomplete {
@@ -196,7 +193,7 @@ fn record_observation(journal: &mut Journal, seen: &Observation) -> usize {
         let time = inclusion.and_then(|inclusion| inclusion.block_time).unwrap_or_else(date::now);
         let is_settled = inclusion.is_some_and(|inclusion| inclusion.settled);
         if journal.record_salvaged(transaction, time, is_settled).is_some() {
-            journal.account.start_comparing_salvaged();
+            journal.account.compares_salvaged = true;
             count += 1;
         }
         if let Some(inclusion) = inclusion {
@@ -215,12 +212,13 @@ fn enable_checks_against_nameless_payments(journal: &mut Journal) {
             && payment.origin.is_none()
             && !payment.call.is_empty()
             && payment.call.to != Some(COMMITTEE_ADDRESS);
-        (payment.is_salvaged || is_from_elsewhere) && !journal.status(*key).allows_retry()
+        (payment.is_salvaged && payment.origin.is_none() || is_from_elsewhere)
+            && !journal.status(*key).is_finally_unpaid()
     };
-    let undismissed = journal.slots_from(journal.account.dismissed_below());
+    let undismissed = journal.slots_from(journal.account.dismissed_below);
     let nameless: Vec<_> = undismissed.flat_map(Slot::keys).filter(is_nameless).collect();
     for key in nameless {
-        journal.account.start_comparing_salvaged();
+        journal.account.compares_salvaged = true;
         journal.edit_payment(key, |payment| {
             payment.is_salvaged = true;
             // An earlier payment in the same slot is ambiguous only while this one counts as fetched.

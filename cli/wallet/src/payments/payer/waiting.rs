@@ -147,22 +147,6 @@ impl Payer<'_> {
         self.follows_pace = timeout.is_none() && !self.session.network_has_committee();
     }
 
-    /// Tells the user at once if a single payment only waits for the block that has taken its nonce to be settled.
-    pub(super) fn offer_early_retry(&mut self, report: &mut WaitReport<'_>) {
-        let Some(key) = self.engine.payment(0) else { return };
-        let Some(other) = self.displacing_inclusion() else { return };
-        if self.allows_early_retry(key)
-            && let Some(advice) = self.early_retry_advice.take()
-        {
-            report.note(&format_args!(
-                "the payment was cancelled or displaced in block {}, so this command waits until that block is \
-                 settled; {}",
-                other.height,
-                advice(self.journal().id(key))
-            ));
-        }
-    }
-
     /// Returns the other transaction that has used the nonce of a single payment, in a block that is not settled.
     pub(super) fn displacing_inclusion(&self) -> Option<Inclusion> {
         let key = self.engine.payment(0)?;

@@ -12,8 +12,6 @@ mod call;
 mod slot;
 mod status;
 
-use std::ops::RangeInclusive;
-
 use serde::{Deserialize, Serialize};
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::{Address, TransactionId, UnixMillis};
@@ -21,9 +19,11 @@ use synod_types::{Address, TransactionId, UnixMillis};
 pub use self::call::Call;
 pub use self::slot::{Attempt, Slot};
 pub use self::status::{Inclusion, Status};
+use super::name::{Content, Group, Name, is_same_name};
+use crate::text::date;
 
 /// Identifies a payment in the journal by its nonce and its index among the payments with that nonce.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PaymentKey {
     pub nonce: u64,
     pub index: usize,
@@ -33,7 +33,7 @@ pub struct PaymentKey {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PaymentRef {
     Signed(PaymentKey),
-    /// The serial number of an owed payment without a nonce, such as a row that its list has not reached.
+    /// The serial number of a payment without a nonce, such as a row that its list has not reached.
     Unsigned(u64),
 }
 
@@ -46,7 +46,7 @@ pub struct Payment {
     /// example, repeating a "send all" command changes the amount if the balance has changed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub earlier_calls: Vec<Call>,
-    /// The payment list or idempotency key under which the payment was made, if any.
+    /// The run or the reference under which the payment was made, if any.
     #[serde(default, skip_serializing_if = "is_default")]
     pub origin: Option<Origin>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -57,9 +57,13 @@ pub struct Payment {
     #[serde(default, skip_serializing_if = "is_default")]
     pub purpose: Option<Purpose>,
     pub created_at: UnixMillis,
-    /// For a row, the time of its first record, if an earlier command made that record.
+    /// The account's next nonce on the chain when the payment's name was first recorded. An equal payment that succeeds
+    /// with this nonce or a later one may be the same debt.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub first_created_at: Option<UnixMillis>,
+    pub recorded_at_nonce: Option<u64>,
+    /// For the retry of a plain payment, that payment's first record.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub first_record: Option<PaymentKey>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub reporting: Reporting,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -68,59 +72,41 @@ pub struct Payment {
     /// the user declares that it was a separate payment, so this one is still owed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub disowned: Option<TransactionId>,
-    /// True if the user has asked to pay this list row again (`--again`). This payment then no longer causes
-    /// the row to be skipped as already paid.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub is_repeated: bool,
-    /// True if this payment did not succeed, and was retried as a later payment.
+    /// True if another record stands for the payment, or for its name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_superseded: bool,
-    /// True for a pending list payment that was imported from an older Synod release. Those releases did not
-    /// record rejections, so the nodes may have rejected the payment.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub may_be_rejected: bool,
     /// True if the nodes rejected the payment, and the user then resubmitted it or raised its fee. It still
     /// counts as rejected until the user has seen another result.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_revived: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub obligation: Obligation,
-    /// True if this payment joined the nonce of an earlier, equal payment, because both may be the same debt.
-    /// If the earlier payment executes, the user must decide.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub shares_nonce: bool,
-    /// The transaction of an earlier payment with the same nonce, which the user has declared to be this
-    /// payment, too.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub assigned: Option<TransactionId>,
     /// True if a rollback has removed the payment from the chain, and it has not been signed again.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_lost: bool,
-    /// True if the payment's name is unknown, because this wallet has not signed its first transaction.
+    /// True if the payment's name is unknown, because this wallet has not signed its first transaction, or because an
+    /// earlier release has paid it from a list without `--run`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_salvaged: bool,
     /// True if the wallet has found the payment by itself, when it looked for a name on the chain or in a mempool.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_fetched: bool,
-    /// True if the payment has no name, and has superseded an equal one.
+    /// True for a row that the latest accepted file of its run lacks.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub is_plain_retry: bool,
-    /// Set if the payment got a new nonce while a reorganisation could still revive one of its transactions.
+    pub is_left_out: bool,
+    /// The equal payments that, according to the user, this payment has not made.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub early_retry: Option<EarlyRetry>,
-    /// The nonces of the salvaged transactions that, according to the user, have not made this payment.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub ruled_out: Option<RangeInclusive<u64>>,
+    pub dismissed_for: Vec<Scope>,
 }
 
-/// Links the records of a payment that was retried before its block was settled.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct EarlyRetry {
-    /// The nonce of the payment's first record, and its index among the payments with that nonce.
-    pub first_nonce: u64,
-    pub first_index: usize,
-    /// True for the record that was created last.
-    pub is_latest: bool,
+/// The payments for which one decision about an equal transaction holds.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Scope {
+    PlainPayments,
+    References,
+    /// The rows of the run with this lower-case name.
+    Run(String),
 }
 
 /// Whether the user still wants a payment that has not succeeded. This is independent of the payment's nonce.
@@ -128,7 +114,8 @@ pub struct EarlyRetry {
 #[serde(rename_all = "snake_case")]
 pub enum Obligation {
     /// The record ends with its nonce. This holds for empty transactions, committee changes, transactions that
-    /// were signed elsewhere, and payments that an earlier release has closed.
+    /// were signed elsewhere, and payments that an earlier release has closed. Without a nonce, such a record only
+    /// awaits the user's decision about an ambiguous request.
     #[default]
     Untracked,
     /// The payment is listed until it is paid.
@@ -149,6 +136,19 @@ pub struct Origin {
     pub row: Option<usize>,
     /// The start time of the wallet command that created the payment.
     pub time: Option<UnixMillis>,
+    /// `None` for a reference, and for a row that an earlier release has retried under another record.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub place: Option<Place>,
+}
+
+/// A row's position in its group, and the content of that group.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Place {
+    pub position: u32,
+    pub content: Content,
+    /// True if an earlier release has recorded the group, so that the content covers only amounts and notes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub covers_only_notes: bool,
 }
 
 /// Identifies a payment by the command that requested it, so that a repeated command is recognised even if it
@@ -192,11 +192,28 @@ pub enum Ending {
     /// All transactions signed for the payment expired while its nonce was still unused.
     Expired,
     /// The wallet no longer expects these transactions to execute. For example, the user declared it
-    /// unpaid, or the user's trusted proof-of-work nodes rejected it.
+    /// unpaid, or the ledger has no record of its name.
     Withdrawn,
     /// The payment is assumed to have been made: its nonce is used, but the block that would prove it has
     /// been pruned.
     AssumedPaid,
+}
+
+impl PaymentRef {
+    /// Returns `None` for a payment without a nonce.
+    pub fn key(self) -> Option<PaymentKey> {
+        if let Self::Signed(key) = self { Some(key) } else { None }
+    }
+}
+
+impl Scope {
+    pub(super) fn of(payment: &Payment) -> Self {
+        match &payment.origin {
+            None => Self::PlainPayments,
+            Some(origin) if origin.is_reference() => Self::References,
+            Some(origin) => Self::Run(origin.run.to_lowercase()),
+        }
+    }
 }
 
 impl Payment {
@@ -211,14 +228,37 @@ impl Payment {
         self.obligation == Obligation::Owed && !self.is_superseded
     }
 
-    /// Returns the time at which the user first asked for the payment.
-    pub(super) fn requested_at(&self) -> UnixMillis {
-        self.first_created_at.unwrap_or(self.created_at)
+    /// Returns true if the user has given up the payment, and no later record has reopened or replaced it.
+    pub fn is_cancelled(&self) -> bool {
+        self.obligation == Obligation::GivenUp && !self.is_superseded
     }
 
-    /// Returns true for a row that the user has given up, and that no later record has continued.
-    pub(super) fn is_cancelled_row(&self) -> bool {
-        self.is_row() && self.obligation == Obligation::GivenUp && !self.is_superseded
+    /// Returns `None` for a plain payment, and for a transaction from elsewhere.
+    pub(super) fn name(&self) -> Option<Name> {
+        let origin = self.origin.as_ref()?;
+        Some(Name { run: origin.run.to_lowercase(), row: self.group().map(|group| (group, self.position())) })
+    }
+
+    /// Returns `None` unless the payment is a row.
+    pub fn group(&self) -> Option<Group> {
+        self.is_row().then(|| self.call.amount_sent().into())
+    }
+
+    /// Returns a row's position in its group, and otherwise 0.
+    pub(super) fn position(&self) -> u32 {
+        self.place().position
+    }
+
+    pub(super) fn content(&self) -> Content {
+        match &self.purpose {
+            _ if self.is_row() => self.place().content,
+            Some(purpose) => Content::of(b"request", purpose.request.as_bytes()),
+            None => Content::of(b"call", self.call.digest().as_slice()),
+        }
+    }
+
+    pub(super) fn place(&self) -> Place {
+        self.origin.as_ref().and_then(|origin| origin.place).unwrap_or_default()
     }
 
     /// Returns true for an empty transaction that only uses up a nonce, such as a cancellation.
@@ -230,22 +270,6 @@ impl Payment {
     /// with such a payment. It neither owes nor lists it, because another machine may still be working on it.
     pub(super) fn is_foreign(&self) -> bool {
         self.is_fetched && self.origin.is_none()
-    }
-
-    /// Returns the payment's reference, unless the payment is a row or has no name.
-    pub(super) fn reference(&self) -> Option<&str> {
-        let origin = self.origin.as_ref().filter(|origin| origin.is_reference())?;
-        Some(&origin.run)
-    }
-
-    /// Returns true for a superseded record whose transaction could still succeed when the payment was retried.
-    pub fn may_be_revived(&self) -> bool {
-        self.is_superseded && self.early_retry.is_some()
-    }
-
-    /// Returns true if the user has declared that the salvaged transaction with `nonce` is another payment.
-    pub(super) fn rules_out(&self, nonce: u64) -> bool {
-        self.ruled_out.as_ref().is_some_and(|nonces| nonces.contains(&nonce))
     }
 
     /// Returns true if the user has asked to send the whole balance of SYN.
@@ -310,21 +334,14 @@ impl Purpose {
 }
 
 impl Origin {
-    /// Returns true for a single payment with an idempotency key, as opposed to a row of a payment list.
-    pub fn is_single(&self) -> bool {
+    pub fn of_reference(reference: &str) -> Self {
+        Self { run: reference.to_owned(), row: Some(1), time: Some(date::now()), ..Self::default() }
+    }
+
+    /// Returns true for a single payment with a reference, as opposed to a row.
+    pub fn is_reference(&self) -> bool {
         self.list.is_empty() && self.row.is_some()
     }
-
-    /// Returns true for a reference of the CLI or of the library. The library stores its reference as the
-    /// list's digest, too.
-    pub fn is_reference(&self) -> bool {
-        self.is_single() || self.row == Some(1) && is_same_name(&self.list, &self.run)
-    }
-}
-
-/// Compares two names of payment batches (runs), ignoring case.
-pub fn is_same_name(one: &str, other: &str) -> bool {
-    one == other || one.to_lowercase() == other.to_lowercase()
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

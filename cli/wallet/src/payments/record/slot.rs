@@ -1,13 +1,13 @@
 //! Everything that the journal holds about one nonce: its payments, and the transactions that were signed for them.
 
 use serde::{Deserialize, Serialize};
-use synod_types::hash::sha256;
-use synod_types::{Bytes, Gas, TransactionId};
+use synod_types::claim::{Claim, PaymentName};
+use synod_types::{Bytes, TransactionId};
 
 use super::{Ending, Inclusion, Obligation, Payment, PaymentKey, Reporting, Status, is_default};
 use crate::payments::fees::Fees;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::tag::Tag;
+use crate::payments::name::Tag;
 
 /// Everything that the wallet knows about one nonce of an account.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -57,19 +57,17 @@ impl Slot {
             };
         };
         let owner = self.attempt_with_id(inclusion.id).map(|attempt| attempt.payment);
-        // A failure that an early retry has superseded must not hold the payment's name until it is settled.
-        let is_closed =
-            payment.is_superseded && payment.ending == Some(Ending::Withdrawn) && !inclusion.succeeded;
-        if !is_closed && (owner == Some(index) || payment.assigned == Some(inclusion.id)) {
+        // If the user has assigned a transaction to another payment, both payments have it.
+        if self.attempts_of(index).any(|attempt| attempt.id == inclusion.id) {
             return inclusion.status();
         }
         if matches!(payment.ending, Some(Ending::Expired | Ending::Withdrawn)) {
             return Status::Unpaid;
         }
-        // Fetching a transaction does not show that it was a separate payment, unless it has another reference's tag.
+        // Fetching a transaction does not show that it was a separate payment, unless both have names.
         let is_from_elsewhere = owner.is_none_or(|owner| {
-            let tags = self.tag_of(owner).zip(self.tag_of(index));
-            owner > index && self.payments[owner].is_fetched && tags.is_none_or(|(other, own)| other == own)
+            let are_named = self.carries_name(owner) && self.carries_name(index);
+            owner > index && self.payments[owner].is_fetched && !are_named
         });
         let may_be_fee_bump = is_from_elsewhere
             && inclusion.succeeded
@@ -87,16 +85,6 @@ impl Slot {
         if may_be_fee_bump && !is_broken(Mutant::EqualTransactionFreesNonce) {
             return Status::Ambiguous(inclusion);
         }
-        let may_be_same_debt = payment.shares_nonce
-            && inclusion.succeeded
-            && payment.disowned != Some(inclusion.id)
-            && owner.is_some_and(|owner| owner < index && self.payments[owner].is_duplicate_of(payment));
-        if may_be_same_debt && is_broken(Mutant::NewNameTakesReceipt) {
-            return inclusion.status();
-        }
-        if may_be_same_debt {
-            return Status::Ambiguous(inclusion);
-        }
         // A reorganisation can still bring the payment back until the other transaction is settled.
         if inclusion.settled || is_broken(Mutant::UnsettledBlockFreesNonce) {
             Status::Unpaid
@@ -110,6 +98,8 @@ impl Slot {
     pub fn is_unresolved(&self, index: usize) -> bool {
         let payment = &self.payments[index];
         match self.status(index) {
+            Status::Pending if payment.is_superseded => self.inclusion.is_none(),
+            status if payment.is_superseded && !status.has_succeeded() => false,
             Status::Unpaid | Status::Failed(_) if payment.is_wanted() => {
                 !is_broken(Mutant::DebtEndsWithNonce)
             }
@@ -132,10 +122,7 @@ impl Slot {
     /// reorganisation could still undo its transaction. Such records are loaded whenever the journal is
     /// opened.
     pub fn is_open(&self) -> bool {
-        let is_unsettled = match self.inclusion {
-            Some(inclusion) => !inclusion.settled,
-            None => !self.is_carried_over && self.payments.iter().any(Payment::may_be_revived),
-        };
+        let is_unsettled = self.inclusion.is_some_and(|inclusion| !inclusion.settled);
         is_unsettled || (0..self.payments.len()).any(|index| self.is_unresolved(index))
     }
 
@@ -146,7 +133,8 @@ impl Slot {
 
     /// Returns true if a payment whose name is unknown has used the nonce, or still may.
     pub(in crate::payments) fn has_nameless_payment(&self) -> bool {
-        self.keys().any(|key| self.payments[key.index].is_salvaged && !self.status(key.index).allows_retry())
+        self.keys()
+            .any(|key| self.payments[key.index].is_salvaged && !self.status(key.index).is_finally_unpaid())
     }
 
     /// Returns true if the last result that the user saw for the payment at `index` was a rejection by the
@@ -162,7 +150,9 @@ impl Slot {
     pub fn current_attempt(&self) -> Option<&Attempt> {
         self.attempts.iter().rfind(|attempt| {
             let payment = &self.payments[attempt.payment];
-            let is_wanted = payment.ending.is_none() && payment.obligation != Obligation::GivenUp;
+            let is_wanted = payment.ending.is_none()
+                && payment.obligation != Obligation::GivenUp
+                && !payment.is_superseded;
             is_wanted && !attempt.is_rejected && !self.is_only_observed(attempt)
         })
     }
@@ -170,19 +160,6 @@ impl Slot {
     /// Returns true for a transaction of another machine that this wallet has recorded, but never submits.
     pub(in crate::payments) fn is_only_observed(&self, attempt: &Attempt) -> bool {
         attempt.raw.is_none() && self.payments[attempt.payment].is_foreign()
-    }
-
-    /// Returns the id that stands for the payment at `index` if it has joined this nonce without a transaction.
-    pub(in crate::payments) fn placeholder_id(&self, index: usize) -> TransactionId {
-        let payment = &self.payments[index];
-        let place = [self.nonce, index as u64, payment.created_at.0].map(u64::to_be_bytes);
-        TransactionId(sha256(&[b"placeholder", place.as_flattened(), payment.call.digest().as_slice()]))
-    }
-
-    /// Returns true if a transaction was signed for the payment at `index`.
-    pub(in crate::payments) fn has_transaction(&self, index: usize) -> bool {
-        !self.payments[index].shares_nonce
-            || self.attempts_of(index).any(|attempt| attempt.id != self.placeholder_id(index))
     }
 
     /// Marks or unmarks all transactions of the payment at `index` as rejected.
@@ -205,9 +182,35 @@ impl Slot {
             .expect("a payment has a transaction")
     }
 
+    /// Returns the claim of the payment at `index`, if any of its transactions carries one.
+    pub(in crate::payments) fn claim_of(&self, index: usize) -> Option<Claim> {
+        self.attempts_of(index).find_map(|attempt| attempt.fees.claim)
+    }
+
+    /// Returns true if the chain shows that the payment at `index` has a name.
+    pub(in crate::payments) fn carries_name(&self, index: usize) -> bool {
+        self.claim_of(index).is_some() || self.tag_of(index).is_some()
+    }
+
+    /// Returns the name that the nonce's transaction has claimed, if it has succeeded.
+    pub(in crate::payments) fn used_name(&self) -> Option<PaymentName> {
+        let inclusion = self.inclusion.filter(|inclusion| inclusion.succeeded)?;
+        Some(self.attempt_with_id(inclusion.id)?.fees.claim?.name())
+    }
+
     /// Returns the tag of the reference for which the payment at `index` was signed, if its transactions carry one.
     pub(in crate::payments) fn tag_of(&self, index: usize) -> Option<Tag> {
         self.attempts_of(index).find_map(|attempt| attempt.fees.tag())
+    }
+
+    /// Returns the highest fee cap and the highest tip of the nonce's transactions, which a replacement must outbid.
+    pub fn highest_fees(&self) -> Fees {
+        let mut highest = Fees::default();
+        for attempt in &self.attempts {
+            highest.max_fee = highest.max_fee.max(attempt.fees.max_fee);
+            highest.max_tip = highest.max_tip.max(attempt.fees.max_tip);
+        }
+        highest
     }
 
     /// Finds the transaction `id` among those recorded for this nonce.
@@ -223,9 +226,9 @@ impl Slot {
 
     /// Returns true if every recorded transaction belongs to an existing payment, and every payment has at
     /// least one transaction. The other methods of `Slot` rely on this invariant.
-    pub(in crate::payments) fn is_consistent(&self) -> bool {
-        self.attempts.iter().all(|attempt| attempt.payment < self.payments.len())
-            && (0..self.payments.len()).all(|index| self.attempts_of(index).next().is_some())
+    pub(in crate::payments) fn are_consistent(payment_count: usize, attempts: &[Attempt]) -> bool {
+        attempts.iter().all(|attempt| attempt.payment < payment_count)
+            && (0..payment_count).all(|index| attempts.iter().any(|attempt| attempt.payment == index))
     }
 
     /// Adds a payment for this nonce. Every payment needs at least one transaction, so the caller must then
@@ -234,15 +237,6 @@ impl Slot {
         self.payments.reserve_exact(1);
         self.payments.push(payment);
         PaymentKey { nonce: self.nonce, index: self.payments.len() - 1 }
-    }
-
-    /// Adds a payment that shares this nonce with an equal one, and has no transaction yet.
-    pub(in crate::payments) fn add_shared_payment(&mut self, payment: Payment, gas_limit: Gas) -> PaymentKey {
-        let key = self.add_payment(Payment { shares_nonce: true, ..payment });
-        let id = self.placeholder_id(key.index);
-        let fees = Fees { gas_limit, ..Fees::default() };
-        self.add_attempt(Attempt { payment: key.index, id, fees, raw: None, is_rejected: true });
-        key
     }
 
     /// Records `attempt` as the newest transaction for this nonce, replacing any earlier record of the same

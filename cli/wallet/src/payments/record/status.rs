@@ -54,7 +54,7 @@ pub enum Status {
     /// wallet does not retry the payment.
     Unclear(Inclusion),
     /// The payment's nonce was used by a transaction that has the same recipient, value and data, but was
-    /// signed elsewhere or under another name. The wallet cannot tell whether that was a separate payment.
+    /// signed elsewhere. The wallet cannot tell whether that was a separate payment.
     Ambiguous(Inclusion),
     /// The payment's nonce has been used, but no node returns the transaction that used it, for example
     /// because the block was pruned.
@@ -113,9 +113,13 @@ impl Status {
         self.inclusion().is_some_and(|inclusion| inclusion.succeeded)
     }
 
-    /// Returns true if the payment definitely did not succeed and never will, so that it is safe to retry
-    /// with a new nonce.
-    pub fn allows_retry(self) -> bool {
+    /// Returns true if the payment has succeeded, even without moving tokens, or is assumed to have.
+    pub fn is_made(self) -> bool {
+        self.has_succeeded() || self.is_paid()
+    }
+
+    /// Returns true if the payment's transactions have not succeeded, and never will.
+    pub fn is_finally_unpaid(self) -> bool {
         match self {
             Self::Unpaid => true,
             // A reorganisation can execute the failed transaction again, with success. A retry would then pay

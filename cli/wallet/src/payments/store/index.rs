@@ -12,16 +12,18 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use alloy_primitives::FixedBytes;
 use serde::{Deserialize, Serialize};
+use synod_client::failure::Outcome;
 use synod_files::write::{Durability, replace_with};
 use synod_types::Address;
 use synod_types::hash::sha256;
 
+use super::log::{JournalFile, damaged_journal_error};
 use super::summary::RunSummaries;
 use crate::payments::journal::AccountState;
+use crate::payments::name::RunMac;
 use crate::payments::record::{Call, Payment, Slot};
-use crate::payments::tag::Tag;
-use crate::tokens::asset::Transfer;
 
 const PAGE_ENTRIES: u64 = 256;
 const ENTRY_BYTES: u64 = 16;
@@ -40,24 +42,17 @@ pub(super) struct Key(u64);
 pub(super) type IndexEntry = (Key, u64);
 
 /// A summary of the payment journal up to the byte offset `position`. When the journal is opened, only the
-/// lines after that offset are replayed.
+/// lines after that offset are replayed. Earlier releases cannot parse a checkpoint, so they stop at the journal's header.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct IndexCheckpoint {
     pub(super) position: u64,
     pub(super) fingerprint: Option<u32>,
-    /// The byte offsets of the journal records whose payments are unresolved or not yet irreversible. Release
-    /// 0.5.0 does not know this field's name. It therefore reads the whole journal, and stops at a newer record.
+    /// The byte offsets of the journal records whose payments are unresolved or not yet irreversible.
     #[serde(rename = "open_records", alias = "open")]
     pub(super) open: Vec<u64>,
     /// `None` in an index of release 0.5.0.
     pub(super) account: Option<AccountState>,
-    /// The transfers that an unfinished `--again` command has started to pay again.
-    pub(super) repeating: Vec<Transfer>,
     pub(super) entry_count: u64,
-    /// False if a release up to 0.7.0 has written the index, which then lacks entries for [`Key::unnamed_call`],
-    /// [`Key::cancelled`] and [`Key::unknown_name`].
-    #[serde(default)]
-    pub(super) has_all_keys: bool,
 }
 
 /// An open index file.
@@ -83,19 +78,9 @@ impl Key {
         Self::hashed(&[b"run", name.to_lowercase().as_bytes()])
     }
 
-    /// Returns the index key for finding the payments made from the list file with this digest.
-    pub(super) fn list(digest: &str) -> Self {
-        Self::hashed(&[b"list", digest.as_bytes()])
-    }
-
-    /// Returns the index key for finding list payments with the same recipient, value and data as `call`.
+    /// Returns the index key for finding the payments with the same recipient, value and data as `call`.
     pub(super) fn call(call: &Call) -> Self {
         Self::hashed(&[b"call", call.digest().as_slice()])
-    }
-
-    /// Returns the index key for finding the payments without a name that equal `call`.
-    pub(super) fn unnamed_call(call: &Call) -> Self {
-        Self::hashed(&[b"plain", call.digest().as_slice()])
     }
 
     /// Returns the index key for finding salvaged payments that equal `call`.
@@ -103,22 +88,32 @@ impl Key {
         Self::hashed(&[b"salvaged", call.digest().as_slice()])
     }
 
-    /// Returns the index key for finding the rows of a run, or the rows with a call, that were cancelled without a nonce.
-    pub(super) fn cancelled(run_or_call: Self) -> Self {
-        Self::hashed(&[b"cancelled", &run_or_call.0.to_be_bytes()])
+    /// Returns the index key for finding the names of a run that were cancelled without a nonce.
+    pub(super) fn cancelled(run: &str) -> Self {
+        Self::hashed(&[b"cancelled", run.to_lowercase().as_bytes()])
     }
 
-    /// Returns the index key for finding the payments whose transactions carry `tag`.
-    pub(super) fn tag(tag: Tag) -> Self {
-        Self::hashed(&[b"tag", &tag.to_height().0.to_be_bytes()])
+    /// Returns the index key for finding the payments from elsewhere whose claims belong to a run.
+    pub(super) fn claimed_run(run: RunMac) -> Self {
+        Self::hashed(&[b"claimed run", run.0.as_slice()])
     }
 
-    /// Returns the index key for finding the payments that carry a tag, but whose references are unknown.
-    pub(super) fn unknown_tag() -> Self {
-        Self::hashed(&[b"unknown tag"])
+    /// Returns the index key for finding the payments from elsewhere whose tags have this MAC.
+    pub(super) fn tag(mac: FixedBytes<7>) -> Self {
+        Self::hashed(&[b"tag", mac.as_slice()])
     }
 
-    /// Returns the index key for finding the nonces whose transactions have no known name.
+    /// Returns the index key for finding the transactions that have claimed a name, and have succeeded.
+    pub(super) fn used_name() -> Self {
+        Self::hashed(&[b"used name"])
+    }
+
+    /// Returns the index key for finding the payments from elsewhere that carry a claim or a tag.
+    pub(super) fn foreign_name() -> Self {
+        Self::hashed(&[b"foreign name"])
+    }
+
+    /// Returns the index key for finding the salvaged payments that carry no name.
     pub(super) fn unknown_name() -> Self {
         Self::hashed(&[b"nameless"])
     }
@@ -148,38 +143,46 @@ impl Key {
 /// Appends to `entries` all index entries for the journal record `slot`, which is stored at byte `offset`.
 pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u64) {
     entries.push((Key::nonce(slot.nonce), offset));
-    if slot.inclusion.is_some() && !slot.is_recorded() || slot.has_nameless_payment() {
-        entries.push((Key::unknown_name(), slot.nonce));
+    if slot.used_name().is_some() {
+        entries.push((Key::used_name(), slot.nonce));
     }
     for (index, payment) in slot.payments.iter().enumerate() {
-        if let Some(tag) = slot.tag_of(index) {
-            entries.push((Key::tag(tag), slot.nonce));
-            if payment.origin.is_none() {
-                entries.push((Key::unknown_tag(), slot.nonce));
-            }
-        }
-        if payment.is_salvaged {
-            entries.push((Key::salvaged(&payment.call), slot.nonce));
-        }
-        let Some(origin) = &payment.origin else {
-            entries.push((Key::unnamed_call(&payment.call), slot.nonce));
-            continue;
-        };
-        let run = Key::run(&origin.run);
         let call = Key::call(&payment.call);
-        let recipient = Key::similar_recipient(payment.call.amount_sent().to);
-        entries.extend(
-            [run, call, Key::run_and_call(run, call), Key::list(&origin.list), recipient]
-                .map(|key| (key, slot.nonce)),
-        );
+        let mut keys = vec![call];
+        if payment.is_salvaged && (!payment.is_fetched || !slot.carries_name(index)) {
+            keys.extend([Key::unknown_name(), Key::salvaged(&payment.call)]);
+        }
+        if let Some(origin) = &payment.origin {
+            let run = Key::run(&origin.run);
+            keys.extend([
+                run,
+                Key::run_and_call(run, call),
+                Key::similar_recipient(payment.call.amount_sent().to),
+            ]);
+        } else if slot.carries_name(index) {
+            keys.push(Key::foreign_name());
+            keys.extend(slot.claim_of(index).map(|claim| Key::claimed_run(RunMac::of(claim))));
+            keys.extend(slot.tag_of(index).map(|tag| Key::tag(tag.mac)));
+        }
+        entries.extend(keys.into_iter().map(|key| (key, slot.nonce)));
     }
 }
 
-/// Appends to `entries` the index entries for a cancelled `row` without a nonce, which is stored at byte `offset`.
-pub(super) fn add_cancelled_row(entries: &mut Vec<IndexEntry>, row: &Payment, offset: u64) {
-    entries.push((Key::cancelled(Key::call(&row.call)), offset));
-    if let Some(origin) = &row.origin {
-        entries.push((Key::cancelled(Key::run(&origin.run)), offset));
+/// Returns the index entry for a cancelled name without a nonce, whose record is stored at byte `offset`.
+pub(super) fn cancelled_entry(payment: &Payment, offset: u64) -> Option<IndexEntry> {
+    Some((Key::cancelled(&payment.origin.as_ref()?.run), offset))
+}
+
+impl IndexCheckpoint {
+    /// Fails if the journal was truncated or replaced. It may then lack payments, which would be made again.
+    pub(super) fn require_same_journal(&self, log: &JournalFile) -> Outcome<()> {
+        if log.fingerprint(self.position) == self.fingerprint {
+            return Ok(());
+        }
+        Err(damaged_journal_error(
+            log.path(),
+            "the journal has lost or changed payments that its index knows",
+        ))
     }
 }
 

@@ -11,6 +11,7 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use synod_api::codes;
 use synod_api::types::text;
 use synod_client::failure::{Failure, Outcome};
@@ -35,7 +36,7 @@ pub(super) const MIGRATING_LINE: &str = "{\"this account needs synod 0.5 or late
 pub(super) const MIGRATED_LINE: &str = "{\"its payments are in wallet/payments\":[]}";
 
 /// The batch (run) name given to list payments imported from release 0.3.0, which did not name its batches.
-const BEFORE_RUNS: &str = "before-runs";
+pub(super) const BEFORE_RUNS: &str = "before-runs";
 /// The maximum size, in bytes, of a payment file in the legacy `outbox/` directory. It allows for the largest
 /// transaction in hex, plus metadata.
 const RECORD_LIMIT: usize = 300 * 1024;
@@ -44,7 +45,8 @@ const RECORD_LIMIT: usize = 300 * 1024;
 #[derive(Default)]
 pub(super) struct LegacyRecords {
     pub(super) slots: BTreeMap<u64, Slot>,
-    pub(super) repeating: BTreeSet<Transfer>,
+    /// The rows that the user has chosen to pay once more, by nonce and call.
+    repeated: BTreeSet<(u64, Call)>,
 }
 
 #[derive(Deserialize)]
@@ -54,7 +56,7 @@ pub(super) enum LegacyListEvent {
     Taken(Vec<UsedNonce>),
     Freed(Vec<u64>),
     Again(BTreeSet<Transfer>),
-    Finished(BTreeSet<Transfer>),
+    Finished(IgnoredAny),
 }
 
 #[derive(Deserialize)]
@@ -113,11 +115,10 @@ impl LegacyRecords {
         let mut later = BTreeSet::new();
         for slot in records.slots.values_mut().rev() {
             for index in 0..slot.payments.len() {
-                let was_not_made = slot.status(index).allows_retry();
+                let was_not_made = slot.status(index).is_finally_unpaid();
                 let payment = &mut slot.payments[index];
                 let Some(origin) = &payment.origin else { continue };
                 let has_later = !later.insert((origin.run.clone(), origin.row, payment.call.digest()));
-                payment.may_be_rejected = slot.inclusion.is_none();
                 if slot.inclusion.is_some_and(|inclusion| !inclusion.settled) {
                     // Earlier releases kept such a row as paid after its block was pruned.
                     payment.reporting = Reporting::Reported;
@@ -187,33 +188,33 @@ impl LegacyRecords {
                 }
             }
             LegacyListEvent::Again(transfers) => {
-                for payment in self.slots.values_mut().flat_map(|slot| &mut slot.payments) {
-                    payment.is_repeated |= transfers.contains(&payment.call.amount_sent());
+                for slot in self.slots.values() {
+                    let rows = slot.payments.iter().filter(|row| transfers.contains(&row.call.amount_sent()));
+                    self.repeated.extend(rows.map(|row| (slot.nonce, row.call.clone())));
                 }
-                self.repeating.extend(transfers);
             }
-            LegacyListEvent::Finished(transfers) => {
-                self.repeating.retain(|transfer| !transfers.contains(transfer));
-            }
+            LegacyListEvent::Finished(_) => {}
         }
     }
 
     fn add_row(&mut self, row: SignedRow) {
+        let place = (row.nonce, row.transfer.into());
+        let was_repeated = self.repeated.remove(&place);
+        self.repeated.extend(row.is_repeated.then_some(place));
         let slot = self.slot(row.nonce);
         let index = find_or_add_payment(slot, row.transfer.into());
         let fees =
-            Fees { max_fee: row.max_fee, max_tip: row.max_tip, gas_limit: Gas(row.gas), valid_until: None };
+            Fees { max_fee: row.max_fee, max_tip: row.max_tip, gas_limit: Gas(row.gas), ..Fees::default() };
         slot.add_attempt(Attempt { payment: index, id: row.id, fees, raw: None, is_rejected: false });
         let payment = &mut slot.payments[index];
         // A row stays in its run when release 0.3.0, which knows no runs, signs it again.
-        let earlier = if payment.is_repeated { None } else { payment.origin.take() };
+        let earlier = if was_repeated { None } else { payment.origin.take() };
         let origin = row.origin.filter(|origin| !origin.run.is_empty()).or(earlier);
         let origin = origin.unwrap_or_else(|| Origin { run: BEFORE_RUNS.to_owned(), ..Origin::default() });
         let is_filler = payment.call.is_empty() && origin.row.is_none();
         payment.created_at = origin.time.unwrap_or_default();
         payment.origin = if is_filler { None } else { Some(origin) };
         payment.note = row.note;
-        payment.is_repeated = row.is_repeated;
     }
 
     fn add_inclusion(&mut self, used: &UsedNonce) {

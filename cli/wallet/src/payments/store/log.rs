@@ -1,24 +1,27 @@
 //! Reads and writes the payment journal's file. Each line holds one record, as a CRC-32 in eight hex digits, a
 //! space and JSON.
 //!
+//! - The first record is a header, at which earlier releases stop.
 //! - A `slot` record holds all payments and transactions of one nonce.
-//! - An `unsigned` record holds an owed payment without a nonce or, under the highest serial number, a row that was
-//!   cancelled without one.
+//! - An `unsigned` record holds a payment without a nonce.
 //! - A `group` record makes the following records count only together.
 //!
 //! Lines are only appended, and the newest line for a nonce supersedes the earlier ones. A crash can only
 //! truncate the last write, which is then dropped whole. Any other damage stops the wallet, because it could
 //! not tell which payments were made.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use serde::de::DeserializeOwned;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
+use synod_files::write::{Existing, sync_folder, write_private};
 
-use crate::payments::journal::JournalRecord;
+use super::length;
+use crate::payments::journal::{Journal, JournalRecord};
 use crate::payments::record::Slot;
 
 /// The maximum length of a line in the payment journal, in bytes. A line holds all transactions for one
@@ -26,6 +29,24 @@ use crate::payments::record::Slot;
 const LINE_LIMIT: u64 = 256 * 1024 * 1024;
 /// The length of a line's checksum and of the space after it.
 const PREFIX: usize = 9;
+
+/// A record of the current format, or of an earlier one.
+pub(super) trait Line: DeserializeOwned {
+    /// For a record that begins a group, returns the number of records in that group.
+    fn group_size(&self) -> Option<usize>;
+    fn is_consistent(&self) -> bool;
+}
+
+impl Line for JournalRecord<'static> {
+    fn group_size(&self) -> Option<usize> {
+        if let Self::Group(size) = self { Some(*size) } else { None }
+    }
+
+    fn is_consistent(&self) -> bool {
+        let Self::Slot(slot) = self else { return true };
+        Slot::are_consistent(slot.payments.len(), &slot.attempts)
+    }
+}
 
 /// An open journal file.
 #[derive(Debug)]
@@ -62,16 +83,16 @@ impl JournalFile {
 
     /// Reads the journal records that have not been read yet, and passes each to `apply` with its byte
     /// offset.
-    pub(super) fn read_new(&mut self, mut apply: impl FnMut(u64, JournalRecord<'_>)) -> Outcome<()> {
+    pub(super) fn read_new<R: Line>(&mut self, mut apply: impl FnMut(u64, R)) -> Outcome<()> {
         let mut reader = BufReader::new(&self.file);
         reader.seek(SeekFrom::Start(self.position)).map_err(|error| self.failure(&error))?;
         let mut end = self.position;
         let mut group = Vec::new();
         let mut group_size = 1;
-        while let Some((record, length)) = self.read_line(&mut reader, end)? {
-            match record {
-                JournalRecord::Group(size) => group_size = size,
-                record => group.push((end, record)),
+        while let Some((record, length)) = self.read_line::<R>(&mut reader, end)? {
+            match record.group_size() {
+                Some(size) => group_size = size,
+                None => group.push((end, record)),
             }
             end += length;
             if group.len() >= group_size {
@@ -86,7 +107,7 @@ impl JournalFile {
     }
 
     /// Passes every intact record of a damaged journal to `apply`.
-    pub(super) fn read_intact(&self, mut apply: impl FnMut(JournalRecord<'_>)) -> Outcome<()> {
+    pub(super) fn read_intact<R: Line>(&self, mut apply: impl FnMut(R)) -> Outcome<()> {
         let mut reader = BufReader::new(&self.file);
         loop {
             let mut line = Vec::new();
@@ -99,8 +120,8 @@ impl JournalFile {
             }
             // Zeros may have replaced the previous line's end.
             for json in line.trim_ascii_end().split(|byte| *byte == 0).filter_map(checked_json) {
-                match serde_json::from_slice(json) {
-                    Ok(JournalRecord::Slot(slot)) if !slot.is_consistent() => {}
+                match serde_json::from_slice::<R>(json) {
+                    Ok(record) if !record.is_consistent() => {}
                     Ok(record) => apply(record),
                     Err(error) => return Err(self.unknown_record_error(&error)),
                 }
@@ -126,7 +147,7 @@ impl JournalFile {
         }
     }
 
-    pub(super) fn record_at(&self, offset: u64) -> Outcome<JournalRecord<'static>> {
+    pub(super) fn record_at<R: Line>(&self, offset: u64) -> Outcome<R> {
         let mut reader = BufReader::with_capacity(2_048, &self.file);
         reader.seek(SeekFrom::Start(offset)).map_err(|error| self.failure(&error))?;
         self.read_line(&mut reader, offset)?
@@ -174,11 +195,7 @@ impl JournalFile {
 
     /// Reads the next journal record, and returns it with the length of its line. Returns `None` at the end
     /// of the file, or if the last line is truncated.
-    fn read_line(
-        &self,
-        reader: &mut impl BufRead,
-        offset: u64,
-    ) -> Outcome<Option<(JournalRecord<'static>, u64)>> {
+    fn read_line<R: Line>(&self, reader: &mut impl BufRead, offset: u64) -> Outcome<Option<(R, u64)>> {
         let mut line = Vec::new();
         reader.take(LINE_LIMIT).read_until(b'\n', &mut line).map_err(|error| self.failure(&error))?;
         let is_last = line.pop_if(|last| *last == b'\n').is_none() && (line.len() as u64) < LINE_LIMIT;
@@ -193,8 +210,8 @@ impl JournalFile {
                 Err(damage("does not match its checksum"))
             };
         };
-        match serde_json::from_slice(json) {
-            Ok(JournalRecord::Slot(slot)) if !slot.is_consistent() => Err(damage("contradicts itself")),
+        match serde_json::from_slice::<R>(json) {
+            Ok(record) if !record.is_consistent() => Err(damage("contradicts itself")),
             Ok(record) => Ok(Some((record, line.len() as u64 + 1))),
             Err(error) => Err(self.unknown_record_error(&error)),
         }
@@ -212,6 +229,44 @@ impl JournalFile {
     fn failure(&self, error: &io::Error) -> Failure {
         disk_error(&self.path, error)
     }
+}
+
+/// Returns true if the file at `path` begins as a journal of the current format does.
+pub(super) fn has_header(path: &Path) -> bool {
+    let mut header = Vec::new();
+    push_line(&mut header, &JournalRecord::Header);
+    let header = header.trim_ascii_end();
+    let mut found = vec![0; header.len()];
+    File::open(path).and_then(|file| file.read_exact_at(&mut found, 0)).is_ok() && found == header
+}
+
+/// Replaces the file at `path` with the loaded records of `journal`, durably and as a whole.
+pub(super) fn replace(path: &Path, journal: &Journal) -> Outcome<()> {
+    let mut bytes = Vec::new();
+    for record in journal.all_records() {
+        push_line(&mut bytes, &record);
+    }
+    // The index and the length describe the old file, and would make the new one look damaged.
+    let index = path.with_extension("index");
+    if index.exists() {
+        fs::remove_file(&index).map_err(|error| Failure::file(&index, &error))?;
+    }
+    length::replace(path, 0)?;
+    write_private(path, &bytes, Existing::Replace).map_err(|error| disk_error(path, &error))?;
+    length::replace(path, bytes.len() as u64)
+}
+
+/// Copies the journal at `path` durably to a file whose extension is `label` and a number, and returns that file's path.
+pub(super) fn keep_copy(path: &Path, label: &str) -> Outcome<PathBuf> {
+    let copy = || {
+        let mut names = (1..u32::MAX).map(|number| path.with_extension(format!("{label}-{number}")));
+        let copy = names.find(|name| !name.exists()).ok_or(io::ErrorKind::AlreadyExists)?;
+        fs::copy(path, &copy)?;
+        File::open(&copy)?.sync_all()?;
+        sync_folder(path.parent().expect("the journal is in a directory"))?;
+        Ok(copy)
+    };
+    copy().map_err(|error| Failure::file(path, &error))
 }
 
 /// Builds the error for a journal's file that the disk fails to read or write.

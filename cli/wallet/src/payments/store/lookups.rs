@@ -1,15 +1,13 @@
-//! Loads finished payments through the journal's index. These functions are private to the store, whose `steps`,
-//! `rows` and `queries` call them.
+//! Loads finished payments through the journal's index. These functions are private to the store, whose `steps`
+//! and `queries` call them.
 
 use std::collections::BTreeSet;
 
 use synod_client::failure::Outcome;
-use synod_types::UnixMillis;
 
 use super::Store;
 use super::index::Key;
-use crate::payments::engine::WINDOW;
-use crate::payments::record::{Call, Payment, PaymentKey, Slot};
+use crate::payments::record::{Call, Payment, Slot};
 
 /// The number of nonces, beyond the open ones, among which a payment is searched by its id.
 const RECENT_SLOTS: usize = 2_000;
@@ -33,15 +31,28 @@ impl Store {
         Ok(())
     }
 
-    /// Loads the rows of a run, or the rows with a call, that were cancelled before they got a nonce.
-    pub(super) fn load_cancelled_rows(&mut self, run_or_call: Key) -> Outcome<()> {
-        self.discard_outdated_index()?;
+    /// Loads all records of a run or a reference, including those from elsewhere. If the journal lacks the key to
+    /// recognise these, one payment from elsewhere with a name is enough to show that the key is needed.
+    pub(super) fn load_run(&mut self, run: &str) -> Outcome<()> {
+        self.load_matching(Key::run(run), |_| false)?;
         let mut bound = u64::MAX;
-        while let Some(offset) = self.value_before(Key::cancelled(run_or_call), bound)? {
+        while let Some(offset) = self.value_before(Key::cancelled(run), bound)? {
             self.load_offset(offset)?;
             bound = offset;
         }
-        Ok(())
+        let Some(key) = self.journal.account.tag_key else {
+            return self.load_matching(Key::foreign_name(), |_| true);
+        };
+        self.load_matching(Key::claimed_run(key.run_mac(run)), |_| false)?;
+        self.load_matching(Key::tag(key.tag_mac(run)), |_| false)
+    }
+
+    /// Loads the newest success of a name below the first nonce that may be missing.
+    pub(super) fn load_earlier_name(&mut self) -> Outcome<()> {
+        match self.value_before(Key::used_name(), self.journal.account.recorded_below)? {
+            Some(nonce) => self.load_nonce(nonce),
+            None => Ok(()),
+        }
     }
 
     /// Loads the journal's record for `nonce` from disk, if there is one.
@@ -83,37 +94,25 @@ impl Store {
         })
     }
 
-    /// Loads the payments that were recorded at or after `time`.
-    pub(super) fn load_since(&mut self, time: UnixMillis) -> Outcome<()> {
-        self.load_below(u64::MAX, is_before(time))
-    }
-
-    /// Loads the payments with `call` that were recorded at or after `time`.
-    pub(super) fn load_equal_since(&mut self, call: &Call, time: UnixMillis) -> Outcome<()> {
-        self.discard_outdated_index()?;
-        self.load_matching(Key::call(call), is_before(time))?;
-        self.load_matching(Key::unnamed_call(call), is_before(time))
-    }
-
-    /// Loads all records of the payments that were retried early, and are not settled yet.
-    pub(super) fn load_unsettled_retries(&mut self) -> Outcome<()> {
-        let retries = self
-            .journal
-            .open_slots()
-            .flat_map(|slot| &slot.payments)
-            .filter_map(|payment| payment.early_retry);
-        match retries.map(|retry| retry.first_nonce).min() {
-            Some(nonce) => self.load_from(nonce),
-            None => Ok(()),
+    /// Loads the equal payments that may have made one of the unpaid, loaded payments that `fit`.
+    pub(super) fn load_equal_to_unpaid(&mut self, fits: impl Fn(&Payment) -> bool) -> Outcome<()> {
+        if self.index.is_none() {
+            return Ok(());
         }
-    }
-
-    /// Loads the salvaged payments that the user must compare with the ambiguous ones.
-    pub(super) fn load_equal_to_ambiguous(&mut self) -> Outcome<()> {
         let journal = &self.journal;
-        let ambiguous = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some());
-        let payments: Vec<_> = ambiguous.map(|key| journal.payment(key).clone()).collect();
-        self.load_equal_salvaged(&payments)
+        let unpaid = journal.all().filter(|payment| !journal.status_of(*payment).is_made());
+        let records = unpaid.map(|payment| journal.record(payment));
+        let records: Vec<_> =
+            records.filter(|record| !record.is_superseded && fits(record)).cloned().collect();
+        for record in &records {
+            match record.recorded_at_nonce {
+                // The index finds payments only by their calls.
+                Some(first) if record.purpose.is_some() => self.load_from(first)?,
+                Some(first) => self.load_matching(Key::call(&record.call), |slot| slot.nonce < first)?,
+                None => {}
+            }
+        }
+        self.load_equal_salvaged(&records)
     }
 
     /// Loads the salvaged payments that equal one of `payments`, and that the user has not dismissed.
@@ -121,8 +120,7 @@ impl Store {
         &mut self,
         payments: impl IntoIterator<Item = &'a Payment>,
     ) -> Outcome<()> {
-        self.discard_outdated_index()?;
-        let first = self.journal.account.dismissed_below();
+        let first = self.journal.account.dismissed_below;
         if self.value_before(Key::unknown_name(), u64::MAX)?.is_none_or(|newest| newest < first) {
             return Ok(());
         }
@@ -137,24 +135,6 @@ impl Store {
         calls
             .into_iter()
             .try_for_each(|call| self.load_matching(Key::salvaged(call), |slot| slot.nonce < first))
-    }
-
-    /// Loads the payments that carry the tag of the reference of `payment`. If the journal lacks the key to derive that
-    /// tag, one successful payment with an unknown tag is enough to show that the key is needed.
-    pub(super) fn load_tagged(&mut self, payment: &Payment) -> Outcome<()> {
-        if payment.reference().is_none() {
-            return Ok(());
-        }
-        match self.journal.tag_of_reference(payment) {
-            Some(tag) => self.load_matching(Key::tag(tag), |_| false),
-            None => self.load_matching(Key::unknown_tag(), |slot| {
-                slot.keys().any(|PaymentKey { index, .. }| {
-                    let has_unknown_tag =
-                        slot.payments[index].origin.is_none() && slot.tag_of(index).is_some();
-                    has_unknown_tag && slot.status(index).has_succeeded()
-                })
-            }),
-        }
     }
 
     /// Loads the rows that a stopped run has worked on. If `call` is given, only equal rows are loaded.
@@ -183,16 +163,5 @@ impl Store {
             bound = key;
         }
         Ok(())
-    }
-}
-
-/// Returns a test for slots in descending order, which holds once no further slot can have been recorded at or after
-/// `time`. A new payment can take the nonce of a rejected row, below the older rows that followed that row.
-fn is_before(time: UnixMillis) -> impl FnMut(&Slot) -> bool {
-    let mut first_older = None;
-    move |slot| {
-        // An empty transaction may have no time.
-        let newest = slot.payments.iter().map(|payment| payment.created_at).max().unwrap_or_default();
-        newest.0 > 0 && newest < time && *first_older.get_or_insert(slot.nonce) - slot.nonce > WINDOW
     }
 }

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Opening a store reads only the open slots and the lines after the index's checkpoint, so its cost does not grow with the
-//! journal. Only the store loads finished slots: `steps` does so for the engine, `rows` for the matching of a list, and `queries`
+//! journal. Only the store loads finished slots: `steps` does so for the engine, and `queries`
 //! for everything else. Several commands may use one journal at once: [`Store::update`] locks the file, and reads the lines of
 //! the others before it changes anything.
 //!
@@ -22,8 +22,6 @@ mod lookups;
 mod migration;
 mod queries;
 mod rebuild;
-mod repeats;
-mod rows;
 mod steps;
 mod summary;
 #[cfg(test)]
@@ -39,16 +37,17 @@ use synod_types::address::format_address;
 use synod_types::{Address, TransactionId};
 
 use self::index::{IndexCheckpoint, IndexEntry, JournalIndex, Key};
+use self::legacy::LegacyRecords;
 use self::length::SyncedLength;
 use self::log::JournalFile;
 use self::migration::LegacyMigration;
 pub use self::summary::{RunSummaries, RunSummary};
-use super::journal::{CANCELLED_SERIAL, Journal, JournalRecord};
-use super::record::{Slot, Status};
+use self::upgrade::OldJournal;
+use super::journal::{Journal, JournalRecord};
+use super::record::{Obligation, PaymentRef, Slot, Status};
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
 use crate::home::{create_private_directory, directory_entries};
-use crate::tokens::asset::Transfer;
 
 /// The number of unindexed bytes at the end of the payment journal above which the index is rewritten.
 const UNINDEXED_BYTES: u64 = 64 * 1024;
@@ -68,12 +67,8 @@ pub struct Store {
     /// Maps each loaded nonce to the byte offset of its newest record in the journal file.
     offsets: BTreeMap<u64, u64>,
     unsigned_offsets: UnsignedOffsets,
-    /// The byte offset of [`JournalRecord::EarlyRetries`], if the journal has that record.
-    marker_offset: Option<u64>,
     /// If set, the journal's records for this nonce and all higher nonces are loaded in memory.
     loaded_from: Option<u64>,
-    /// The transfers that an unfinished `--again` command has started to pay again.
-    repeating: BTreeSet<Transfer>,
 }
 
 /// The byte offsets of the records without a nonce.
@@ -81,7 +76,7 @@ pub struct Store {
 struct UnsignedOffsets {
     /// The newest record of each owed payment, by serial number.
     owed: BTreeMap<u64, u64>,
-    /// The index entries for the cancelled rows after the index's checkpoint.
+    /// The index entries for the cancelled names after the index's checkpoint.
     cancelled: Vec<IndexEntry>,
 }
 
@@ -111,12 +106,8 @@ impl Store {
     /// never written to disk.
     pub fn read(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
         let (path, migration) = journal_paths(wallet, network, sender);
-        let is_migrated = migration.is_finished(&path)?;
-        let mut store = if path.exists() { Self::load(&path, false)? } else { Self::default() };
-        if !is_migrated {
-            store.import(migration.read(network)?)?;
-        }
-        Ok(store)
+        let legacy = if migration.is_finished(&path)? { None } else { Some(migration.read(network)?) };
+        Self::read_file(&path, legacy, false)
     }
 
     /// Returns the first account whose payment journal satisfies the predicate `fits`. A damaged journal
@@ -156,44 +147,34 @@ impl Store {
         open
     }
 
-    /// Opens an account's payment journal read-only, like [`Self::read`]. If the account still uses the
-    /// legacy format, its list payments are skipped, because reading them can take seconds.
-    pub fn read_without_legacy_lists(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
+    /// Opens an account's payment journal read-only, like [`Self::read`]. If an earlier release has written it, its
+    /// finished payments may be missing, because upgrading them can take seconds.
+    pub fn read_open_payments(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
         let (path, migration) = journal_paths(wallet, network, sender);
-        if migration.is_finished(&path)? {
-            return Self::load(&path, false);
-        }
-        let mut store = Self::default();
-        store.import(migration.read_outbox(network, legacy::LegacyRecords::default())?)?;
-        Ok(store)
+        let is_migrated = migration.is_finished(&path)?;
+        let legacy = (!is_migrated).then(|| migration.read_outbox(network, LegacyRecords::default()));
+        Self::read_file(&path, legacy.transpose()?, true)
     }
 
     /// Opens an account's journal for writing, and migrates the records of earlier releases at the first use.
     pub fn open(wallet: &Path, network: &Network, sender: Address, _lock: &NonceLock) -> Outcome<Self> {
         let (path, migration) = journal_paths(wallet, network, sender);
-        if migration.is_finished(&path)? {
-            return Self::load(&path, true);
+        if !migration.is_finished(&path)? {
+            migration.lock_out_earlier_releases()?;
+            create_private_directory(path.parent().expect("the journal is in a directory"))?;
+            upgrade::upgrade_file(&path, Some(migration.read(network)?))?;
+            migration.finish()?;
         }
-        migration.lock_out_earlier_releases()?;
-        let directory = path.parent().expect("the journal is in a directory");
-        create_private_directory(directory)?;
-        let mut store = Self::load(&path, true)?;
-        synod_files::write::sync_folder(directory).map_err(|error| Failure::file(directory, &error))?;
-        store.import(migration.read(network)?)?;
-        migration.finish()?;
-        Ok(store)
+        Self::open_file(&path)
     }
 
     /// Opens an account's journal of another network, read-only. Of releases up to 0.4.0, only the named
     /// payments are read.
     pub(super) fn read_other_network(wallet: &Path, network: &str, sender: Address) -> Outcome<Self> {
         let (path, migration) = journal_paths_on(wallet, network, sender);
-        if migration.is_finished(&path)? {
-            return Self::load(&path, false);
-        }
-        let mut store = Self::default();
-        store.import(legacy::LegacyRecords::from_list_journal(&migration.list)?)?;
-        Ok(store)
+        let is_migrated = migration.is_finished(&path)?;
+        let legacy = (!is_migrated).then(|| LegacyRecords::from_list_journal(&migration.list));
+        Self::read_file(&path, legacy.transpose()?, false)
     }
 
     /// Records that the user is told that these transactions, given with their nonces, were dropped. This
@@ -208,7 +189,7 @@ impl Store {
         if dropped.is_empty() || !migration.is_finished(&path)? {
             return Ok(());
         }
-        let mut store = Self::load(&path, true)?;
+        let mut store = Self::open_file(&path)?;
         for (nonce, _) in dropped {
             store.load_nonce(*nonce)?;
         }
@@ -228,7 +209,43 @@ impl Store {
     /// Applies `change` to the payment journal. A writable store first reads any records that other processes
     /// have appended, and syncs the result to disk before returning.
     pub fn update<T>(&mut self, change: impl FnOnce(&mut Journal) -> T) -> Outcome<T> {
-        self.write(change, None)
+        let lock = match &self.log {
+            Some(log) if self.is_writable => Some(log.lock()?),
+            _ => None,
+        };
+        // Another command may have recorded payments meanwhile. Without them, this change could overwrite
+        // their slots, and the append would cut off their lines.
+        if lock.is_some() {
+            self.read_new_lines()?;
+        }
+        let result = change(&mut self.journal);
+        let records = self.journal.take_changes();
+        let log = match &mut self.log {
+            Some(log) if lock.is_some() => log,
+            _ => return Ok(result),
+        };
+        // After a failed write, memory is ahead of the disk. Without a path, no index is written from it.
+        let index_path = std::mem::take(&mut self.index_path);
+        let synced_length = match &mut self.synced_length {
+            Some(length) => length,
+            missing => missing.insert(SyncedLength::open(log.path())?),
+        };
+        if !records.is_empty() {
+            for (record, offset) in records.iter().zip(log.append(&records)?) {
+                if let JournalRecord::Slot(slot) = record {
+                    self.offsets.insert(slot.nonce, offset);
+                }
+                self.unsigned_offsets.track(record, offset);
+            }
+        }
+        // This also covers lines that a killed command wrote without syncing them.
+        if self.synced < log.position {
+            log.sync()?;
+            self.synced = log.position;
+            synced_length.record(log.position)?;
+        }
+        self.index_path = index_path;
+        Ok(result)
     }
 
     /// Reads the records that other commands have appended since the journal was last read.
@@ -240,8 +257,9 @@ impl Store {
     /// stored in the index are updated with the newer records in memory.
     pub fn run_summaries(&mut self) -> Outcome<RunSummaries> {
         let mut runs = self.summaries_of_slots()?;
-        for payment in self.journal.unsigned() {
-            summary::add(&mut runs, self.journal.record(payment), Status::Unpaid);
+        let unsigned = self.journal.unsigned().map(|payment| self.journal.record(payment));
+        for record in unsigned.filter(|record| record.is_wanted()) {
+            summary::add(&mut runs, record, Status::Unpaid);
         }
         Ok(runs)
     }
@@ -270,6 +288,33 @@ impl Store {
         Ok(runs)
     }
 
+    /// Returns a store without a file, whose journal is wholly in memory.
+    pub(super) fn in_memory(journal: Journal) -> Self {
+        let mut store = Self::default();
+        store.journal = journal;
+        store
+    }
+
+    /// Opens a journal of any release for writing.
+    fn open_file(path: &Path) -> Outcome<Self> {
+        if !log::has_header(path) {
+            upgrade::upgrade_file(path, None)?;
+        }
+        Self::load(path, true)
+    }
+
+    /// Reads a journal of any release, together with the `legacy` records that it lacks.
+    fn read_file(path: &Path, legacy: Option<LegacyRecords>, skips_finished: bool) -> Outcome<Self> {
+        if legacy.is_none() && log::has_header(path) {
+            return Self::load(path, false);
+        }
+        let mut old = OldJournal::default();
+        if path.exists() {
+            old = OldJournal::read(&mut JournalFile::open(path, false)?, skips_finished)?;
+        }
+        Ok(Self::in_memory(old.upgrade(legacy)))
+    }
+
     fn load(path: &Path, is_writable: bool) -> Outcome<Self> {
         let mut store = Self::default();
         store.index_path = path.with_extension("index");
@@ -278,15 +323,8 @@ impl Store {
         let expected_length = length::read(path);
         let log = store.log.insert(JournalFile::open(path, is_writable)?);
         if let Some(JournalIndex { checkpoint, .. }) = &store.index {
-            // A journal that was truncated or replaced may lack payments, which would then be made again.
-            if log.fingerprint(checkpoint.position) != checkpoint.fingerprint {
-                return Err(log::damaged_journal_error(
-                    path,
-                    "the journal has lost or changed payments that its index knows",
-                ));
-            }
+            checkpoint.require_same_journal(log)?;
             log.position = checkpoint.position;
-            store.repeating.extend(&checkpoint.repeating);
             if let Some(account) = &checkpoint.account {
                 store.journal.load(JournalRecord::Account(Cow::Borrowed(account)));
             }
@@ -296,87 +334,8 @@ impl Store {
         }
         store.read_new_lines()?;
         expected_length.check(store.log.as_ref().expect("the journal is open"), path)?;
-        if is_writable {
-            store.discard_outdated_index()?;
-        }
         store.is_writable = is_writable;
-        if store.journal.has_old_format() {
-            store.update(|_| ())?;
-        }
         Ok(store)
-    }
-
-    /// Imports payment records from older Synod releases into the journal. Importing the same records twice
-    /// has no further effect.
-    fn import(&mut self, records: legacy::LegacyRecords) -> Outcome<()> {
-        for nonce in records.slots.keys() {
-            self.load_nonce(*nonce)?;
-        }
-        let merge = |journal: &mut Journal| {
-            for (nonce, old) in records.slots {
-                journal.edit(nonce, |slot| legacy::merge(slot, old));
-            }
-            upgrade::mark_open_payments_owed(journal);
-        };
-        let repeating = Some(Vec::from_iter(records.repeating)).filter(|rows| !rows.is_empty());
-        self.write(merge, repeating.map(JournalRecord::RepeatBegun))
-    }
-
-    /// Applies `change` to the in-memory journal. If the store is writable, appends the modified records and
-    /// then the optional `record` to the journal file, and syncs it.
-    fn write<T>(
-        &mut self,
-        change: impl FnOnce(&mut Journal) -> T,
-        record: Option<JournalRecord<'_>>,
-    ) -> Outcome<T> {
-        let lock = match &self.log {
-            Some(log) if self.is_writable => Some(log.lock()?),
-            _ => None,
-        };
-        // Another command may have recorded payments meanwhile. Without them, this change could overwrite
-        // their slots, and the append would cut off their lines.
-        if lock.is_some() {
-            self.read_new_lines()?;
-        }
-        if self.journal.has_old_format() {
-            upgrade::mark_open_payments_owed(&mut self.journal);
-        }
-        let result = change(&mut self.journal);
-        if let Some(record) = &record {
-            track_repeats(&mut self.repeating, record);
-        }
-        let mut records = self.journal.take_changes();
-        records.extend(record);
-        let log = match &mut self.log {
-            Some(log) if lock.is_some() => log,
-            _ => return Ok(result),
-        };
-        // After a failed write, memory is ahead of the disk. Without a path, no index is written from it.
-        let index_path = std::mem::take(&mut self.index_path);
-        let synced_length = match &mut self.synced_length {
-            Some(length) => length,
-            missing => missing.insert(SyncedLength::open(log.path())?),
-        };
-        if !records.is_empty() {
-            for (record, offset) in records.iter().zip(log.append(&records)?) {
-                match record {
-                    JournalRecord::Slot(slot) => {
-                        self.offsets.insert(slot.nonce, offset);
-                    }
-                    JournalRecord::EarlyRetries => self.marker_offset = Some(offset),
-                    _ => {}
-                }
-                self.unsigned_offsets.track(record, offset);
-            }
-        }
-        // This also covers lines that a killed command wrote without syncing them.
-        if self.synced < log.position {
-            log.sync()?;
-            self.synced = log.position;
-            synced_length.record(log.position)?;
-        }
-        self.index_path = index_path;
-        Ok(result)
     }
 
     fn read_new_lines(&mut self) -> Outcome<()> {
@@ -388,12 +347,7 @@ impl Store {
                     self.journal.load(JournalRecord::Slot(slot));
                 }
             }
-            JournalRecord::EarlyRetries => {
-                self.marker_offset = Some(offset);
-                self.journal.load(JournalRecord::EarlyRetries);
-            }
             record => {
-                track_repeats(&mut self.repeating, &record);
                 self.unsigned_offsets.track(&record, offset);
                 self.journal.load(record);
             }
@@ -402,15 +356,20 @@ impl Store {
 
     fn load_offset(&mut self, offset: u64) -> Outcome<()> {
         let record = self.log.as_ref().expect("an index has a journal").record_at(offset)?;
+        // A record that is in memory is at least as new.
         match &record {
             JournalRecord::Slot(slot) if self.journal.slot(slot.nonce).is_none() => {
-                self.offsets.insert(slot.nonce, offset)
+                self.offsets.insert(slot.nonce, offset);
             }
-            JournalRecord::Unsigned(CANCELLED_SERIAL, _) => None,
-            JournalRecord::Unsigned(serial, _) => self.unsigned_offsets.owed.insert(*serial, offset),
-            JournalRecord::EarlyRetries => self.marker_offset.replace(offset),
+            JournalRecord::Unsigned(serial, payment)
+                if !self.journal.is_loaded(PaymentRef::Unsigned(*serial)) =>
+            {
+                if payment.obligation != Obligation::GivenUp {
+                    self.unsigned_offsets.owed.insert(*serial, offset);
+                }
+            }
             _ => return Ok(()),
-        };
+        }
         self.journal.load(record);
         Ok(())
     }
@@ -431,18 +390,9 @@ impl Store {
         }
     }
 
-    /// Stops using an index of an earlier release. A writable store then builds a new one when it is dropped.
-    fn discard_outdated_index(&mut self) -> Outcome<()> {
-        if self.index.as_ref().is_some_and(|index| !index.checkpoint.has_all_keys) {
-            self.discard_index()?;
-        }
-        Ok(())
-    }
-
     /// Stops using a damaged index, and loads the whole payment journal into memory instead.
     fn discard_index(&mut self) -> Outcome<()> {
         self.index = None;
-        self.repeating.clear();
         if let Some(log) = &mut self.log {
             log.position = 0;
         }
@@ -468,13 +418,9 @@ impl Store {
                 .open_slots()
                 .map(|slot| self.offsets[&slot.nonce])
                 .chain(self.unsigned_offsets.owed.values().copied())
-                // Without this offset, the index would let release 0.6.0 skip the record that must stop it.
-                .chain(self.marker_offset)
                 .collect(),
             account: Some(self.journal.account.clone()),
-            repeating: self.repeating.iter().copied().collect(),
             entry_count: 0,
-            has_all_keys: true,
         };
         let written = JournalIndex::write(&self.index_path, self.index.as_ref(), entries, &runs, checkpoint);
         if written.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::InvalidData) {
@@ -487,16 +433,9 @@ impl Store {
 
 #[cfg(test)]
 impl Store {
-    /// Returns a store without a file, whose journal is wholly in memory.
-    pub(super) fn in_memory(journal: Journal) -> Self {
-        let mut store = Self::default();
-        store.journal = journal;
-        store
-    }
-
     /// Writes `journal` and its index to a new file, and opens that read-only. Only the open payments are loaded.
-    pub(super) fn create_indexed(path: &Path, mut journal: Journal) -> Outcome<Self> {
-        JournalFile::open(path, true)?.append(&journal.all_records())?;
+    pub(super) fn create_indexed(path: &Path, journal: &Journal) -> Outcome<Self> {
+        log::replace(path, journal)?;
         Self::load(path, false)?.write_index()?;
         Self::load(path, false)
     }
@@ -533,8 +472,9 @@ fn directories(wallet: &Path, network: &str) -> [PathBuf; 3] {
 impl UnsignedOffsets {
     fn track(&mut self, record: &JournalRecord<'_>, offset: u64) {
         match record {
-            JournalRecord::Unsigned(CANCELLED_SERIAL, row) => {
-                index::add_cancelled_row(&mut self.cancelled, row, offset);
+            JournalRecord::Unsigned(serial, payment) if payment.obligation == Obligation::GivenUp => {
+                self.owed.remove(serial);
+                self.cancelled.extend(index::cancelled_entry(payment, offset));
             }
             JournalRecord::Unsigned(serial, _) => {
                 self.owed.insert(*serial, offset);
@@ -546,17 +486,5 @@ impl UnsignedOffsets {
             }
             _ => {}
         }
-    }
-}
-
-fn track_repeats(repeating: &mut BTreeSet<Transfer>, record: &JournalRecord<'_>) {
-    match record {
-        JournalRecord::RepeatBegun(transfers) => repeating.extend(transfers),
-        JournalRecord::RepeatFinished(transfers) => {
-            for transfer in transfers {
-                repeating.remove(transfer);
-            }
-        }
-        _ => {}
     }
 }

@@ -1,17 +1,17 @@
 //! Finds finished payments. Each query loads what it needs, so its result does not depend on earlier queries.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 
 use synod_client::failure::Outcome;
-use synod_types::{Address, TransactionId, UnixMillis};
+use synod_types::{Address, TransactionId};
 
 use super::Store;
 use super::index::Key;
 use crate::payments::journal::Journal;
-use crate::payments::list::RunPayment;
-use crate::payments::record::{Call, Payment, PaymentKey, PaymentRef, Slot, Status};
+use crate::payments::record::{PaymentKey, PaymentRef, Slot};
 use crate::payments::unresolved::UnresolvedPayment;
+use crate::tokens::asset::Transfer;
 
 /// The maximum number of earlier payments to load when checking one recipient for lookalike addresses.
 const NEWEST_ROWS: usize = 8;
@@ -30,7 +30,7 @@ impl Store {
 
     /// Returns the payments that need attention, in nonce order.
     pub fn unresolved_payments(&mut self) -> Outcome<Vec<UnresolvedPayment>> {
-        self.load_equal_to_ambiguous()?;
+        self.load_equal_to_unpaid(|_| true)?;
         Ok(self.journal.unresolved_payments())
     }
 
@@ -45,7 +45,17 @@ impl Store {
         if self.journal.locate(id).is_none() {
             self.load_recently_finished()?;
         }
-        self.load_unsettled_retries()?;
+        if let Some(superseded) = self
+            .journal
+            .locate(id)
+            .map(|found| self.journal.record(found))
+            .filter(|record| record.is_superseded)
+        {
+            match superseded.origin.clone() {
+                Some(origin) => self.load_run(&origin.run)?,
+                None => self.load_recently_finished()?,
+            }
+        }
         Ok(self.journal.locate_current(id))
     }
 
@@ -60,45 +70,54 @@ impl Store {
         self.load_matching(Key::run(name), |slot| {
             slot.payments.iter().any(|payment| payment.is_in_run(name))
         })?;
-        let mut payments = self.journal.slots().rev().flat_map(|slot| &slot.payments);
+        let mut payments = self.journal.all().rev().map(|payment| self.journal.record(payment));
         let origin =
             payments.find(|payment| payment.is_in_run(name)).and_then(|payment| payment.origin.as_ref());
         Ok(origin.map(|origin| origin.run.clone()))
     }
 
-    /// Returns all records of a run, including the superseded ones.
+    /// Returns all records of a run, including the superseded and cancelled ones.
     pub fn payments_of_run(&mut self, name: &str) -> Outcome<Vec<PaymentRef>> {
-        self.load_matching(Key::run(name), |_| false)?;
+        self.load_run(name)?;
         Ok(self.journal.all().filter(|payment| self.journal.record(*payment).is_in_run(name)).collect())
     }
 
-    /// Returns the signed rows of a run that are open, or whose results its last command has not shown.
-    pub(crate) fn unfinished_rows(&mut self, run: &str) -> Outcome<Vec<PaymentKey>> {
+    /// Returns the rows of a run that are listed, or whose results its last command has not shown.
+    pub(crate) fn unfinished_rows(&mut self, run: &str) -> Outcome<Vec<PaymentRef>> {
         let name = self.run_named(run)?.unwrap_or_default();
         self.load_stopped_run(&name, None)?;
         let journal = &self.journal;
-        let rows = journal.slots().flat_map(Slot::keys).filter(|key| journal.payment(*key).is_in_run(run));
-        Ok(rows.filter(|key| journal.is_open(*key) || journal.is_in_stopped_run(*key)).collect())
+        let unseen = journal.slots().flat_map(Slot::keys).filter(|key| journal.is_in_stopped_run(*key));
+        let rows: BTreeSet<_> = journal.open_payments().chain(unseen.map(PaymentRef::Signed)).collect();
+        Ok(rows.into_iter().filter(|row| journal.record(*row).is_in_run(run)).collect())
     }
 
-    /// Returns, in nonce order, the signed payments that were recorded at or after `time`.
-    pub(crate) fn payments_since(&mut self, time: UnixMillis) -> Outcome<Vec<PaymentKey>> {
-        self.load_since(time)?;
-        let keys = self.journal.slots().flat_map(Slot::keys);
-        Ok(keys.filter(|key| self.journal.payment(*key).created_at >= time).collect())
-    }
-
-    /// Returns those of [`Self::payments_since`] that have one of `calls`, without loading the others.
-    pub(crate) fn equal_payments_since(
-        &mut self,
-        calls: &BTreeSet<Call>,
-        time: UnixMillis,
-    ) -> Outcome<Vec<PaymentKey>> {
-        for call in calls {
-            self.load_equal_since(call, time)?;
+    /// Records that a list has shown the results of these rows.
+    pub fn mark_results_shown(&mut self, rows: &[PaymentKey]) -> Outcome<()> {
+        for run in self.journal.runs_of(rows) {
+            self.load_stopped_run(&run, None)?;
         }
-        let fits = |payment: &Payment| payment.created_at >= time && calls.contains(&payment.call);
-        Ok(self.journal.slots().flat_map(Slot::keys).filter(|key| fits(self.journal.payment(*key))).collect())
+        self.update(|journal| journal.finish_list(rows))
+    }
+
+    /// Returns the latest run other than `run` that has paid a row, at least for each of `transfers`.
+    pub(crate) fn latest_paying_runs(
+        &mut self,
+        run: &str,
+        transfers: impl Iterator<Item = Transfer>,
+    ) -> Outcome<HashMap<Transfer, String>> {
+        let paid_row = |slot: &Slot| {
+            let is_paid_row = |key: &PaymentKey| {
+                let payment = &slot.payments[key.index];
+                payment.is_row() && !payment.is_in_run(run) && slot.status(key.index).is_paid()
+            };
+            let row = &slot.payments[slot.keys().find(is_paid_row)?.index];
+            Some((row.call.amount_sent(), row.origin.as_ref()?.run.clone()))
+        };
+        for transfer in transfers.filter(|_| self.index.is_some()).collect::<Vec<_>>() {
+            self.load_matching(Key::call(&transfer.into()), |slot| paid_row(slot).is_some())?;
+        }
+        Ok(self.journal.slots().filter_map(paid_row).collect())
     }
 
     /// Returns, in nonce order, the signed payments that are open or have at least the given nonce.
@@ -106,49 +125,6 @@ impl Store {
         self.load_from(nonce)?;
         let keys = self.journal.slots().flat_map(Slot::keys);
         Ok(keys.filter(|key| key.nonce >= nonce || self.journal.is_open(*key)).collect())
-    }
-
-    /// Returns the records of each payment that was retried early and is not settled yet, in nonce order.
-    pub(crate) fn unsettled_retry_groups(&mut self) -> Outcome<Vec<Vec<PaymentKey>>> {
-        self.load_unsettled_retries()?;
-        Ok(self.journal.families())
-    }
-
-    /// Returns true if a row or a payment with a reference has this call.
-    pub(crate) fn has_named_payment(&mut self, calls: &BTreeSet<Call>) -> Outcome<bool> {
-        for call in calls {
-            self.load_matching(Key::call(call), |_| true)?;
-        }
-        let mut records = self.journal.all().map(|payment| self.journal.record(payment));
-        Ok(records.any(|record| record.origin.is_some() && calls.contains(&record.call)))
-    }
-
-    /// Loads the payments from elsewhere that equal one of the pending ones among `keys`, or carry its tag.
-    pub(crate) fn load_twins_of(&mut self, keys: &[PaymentKey]) -> Outcome<()> {
-        let pending = keys.iter().filter(|key| self.journal.status(**key) == Status::Pending);
-        let records: Vec<_> = pending.map(|key| self.journal.payment(*key).clone()).collect();
-        records.iter().try_for_each(|record| self.load_tagged(record))?;
-        self.load_equal_salvaged(&records)
-    }
-
-    /// Returns those of `payments` that an equal salvaged transaction may have made.
-    pub(crate) fn possibly_made_elsewhere(
-        &mut self,
-        payments: &[PaymentRef],
-    ) -> Outcome<BTreeSet<PaymentRef>> {
-        let records: Vec<_> = payments.iter().map(|payment| self.journal.record(*payment).clone()).collect();
-        self.load_equal_salvaged(&records)?;
-        let journal = &self.journal;
-        let mut salvaged: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.payment(*key).is_salvaged) {
-            salvaged.entry(&journal.payment(key).call).or_default().push(key);
-        }
-        let may_be_made = |payment: &PaymentRef| {
-            let record = journal.record(*payment);
-            let mut equal = salvaged.get(&record.call).into_iter().flatten();
-            equal.any(|other| journal.may_have_made(*other, record) && !journal.is_ruled_out(*other, record))
-        };
-        Ok(payments.iter().copied().filter(may_be_made).collect())
     }
 
     /// Returns recipients of rows and references, including the newest ones that resemble an address in `wanted`.
@@ -165,7 +141,9 @@ impl Store {
                 })?;
             }
         }
-        Ok(RunPayment::all(&self.journal).map(|payment| payment.transfer.to))
+        let named =
+            self.journal.slots().flat_map(|slot| &slot.payments).filter(|payment| payment.origin.is_some());
+        Ok(named.map(|payment| payment.call.amount_sent().to))
     }
 
     /// Records that this wallet has used `nonces` for empty transactions outside the journal, so that no payment needs
@@ -181,15 +159,7 @@ impl Store {
 
     /// Stores that the nonces that the journal explains so far need no further check.
     pub(crate) fn skip_recorded_nonces(&mut self) -> Outcome<()> {
-        self.load_from(self.journal.account.first_unchecked_nonce())?;
+        self.load_from(self.journal.account.recorded_below)?;
         self.update(Journal::skip_recorded_nonces)
-    }
-
-    /// Returns true if a transaction that the journal lacks may have used a nonce below `end`.
-    pub(crate) fn has_unrecorded_nonce_below(&mut self, end: u64) -> Outcome<bool> {
-        let first = self.journal.account.first_unchecked_nonce();
-        self.load_from(first)?;
-        let is_own = |slot: &Slot| slot.is_recorded() || slot.inclusion.is_none() && slot.is_open();
-        Ok(!(first..end).all(|nonce| self.journal.slot(nonce).is_some_and(is_own)))
     }
 }

@@ -6,20 +6,18 @@ use std::fs;
 
 use serde_json::json;
 use synod_files::keyfile::AccountKey;
-use synod_types::{B256, Gas, SecretKey, TransactionId, U256, UnixMillis};
+use synod_types::{B256, Gas, SecretKey, TransactionId, U256};
 use tempfile::TempDir;
 
 use super::*;
 use crate::home::locks;
 use crate::payments::draft::Unsigned;
 use crate::payments::fees::Fees;
-use crate::payments::list::Entry;
-use crate::payments::list::runs::Scope;
 use crate::payments::record::{
-    Attempt, EarlyRetry, Inclusion, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status,
+    Attempt, Inclusion, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status,
 };
 use crate::payments::signing;
-use crate::payments::tag::TagKey;
+use crate::tokens::asset::Transfer;
 
 const NETWORK: Network = Network { chain_id: 7, genesis_hash: B256::ZERO, testnet: true };
 const SENDER: Address = Address::repeat_byte(9);
@@ -62,7 +60,7 @@ impl Home {
         fs::create_dir_all(list.parent().unwrap()).unwrap();
         fs::write(list, format!("{signed}\n{taken}\n{{\"signed\":[{{\"non")).unwrap();
         for (nonce, directory) in [(2, outbox.clone()), (3, outbox.join("refused"))] {
-            let fees = Fees { max_fee: 2, max_tip: 1, gas_limit: Gas(21_000), valid_until: None };
+            let fees = Fees { max_fee: 2, max_tip: 1, gas_limit: Gas(21_000), ..Fees::default() };
             let key = AccountKey::Native(SecretKey::from_seed(&[1; 32]));
             let signed =
                 signing::sign(Unsigned::new(SENDER, nonce, transfer(nonce).into(), &fees), &NETWORK, &key)
@@ -98,41 +96,6 @@ fn add_rows(store: &mut Store, nonces: std::ops::Range<u64>, run: &str, is_paid:
 
 fn nonces(store: &Store) -> Vec<u64> {
     store.journal().slots().map(|slot| slot.nonce).collect()
-}
-
-/// A journal of 0.8.0 has no tag key, and `wallet submit` has no private key to derive it from.
-#[test]
-fn without_the_tag_key_a_failed_payment_does_not_hide_one_that_may_have_paid_the_reference() {
-    let tag_key = TagKey(B256::repeat_byte(1));
-    let mut journal = Journal::default();
-    for (nonce, reference, succeeded) in [(0, "rent", true), (1, "other", false)] {
-        journal.edit(nonce, |slot| {
-            let fees = Fees { valid_until: Some(tag_key.tag(reference).to_height()), ..Fees::default() };
-            slot.add_payment(Payment { call: transfer(nonce).into(), ..Payment::default() });
-            slot.add_attempt(Attempt { payment: 0, id: id(nonce), fees, raw: None, is_rejected: false });
-            slot.inclusion =
-                Some(Inclusion { id: id(nonce), succeeded, settled: true, ..Inclusion::default() });
-        });
-    }
-    journal.edit(2, |slot| {
-        let origin = Some(Origin { run: "rent".to_owned(), row: Some(1), ..Origin::default() });
-        slot.add_payment(Payment { call: transfer(2).into(), origin, ..Payment::default() });
-        slot.add_attempt(Attempt {
-            payment: 0,
-            id: id(2),
-            fees: Fees::default(),
-            raw: None,
-            is_rejected: false,
-        });
-    });
-    let home = Home::new();
-    let mut store = Store::create_indexed(&home.0.path().join("journal"), journal).unwrap();
-    assert_eq!(nonces(&store), [2]);
-
-    let pending = PaymentKey { nonce: 2, index: 0 };
-    store.load_twins_of(&[pending]).unwrap();
-    assert_eq!(nonces(&store), [0, 1, 2]);
-    assert!(store.journal().carries_reference_of(PaymentKey { nonce: 0, index: 0 }, pending));
 }
 
 #[test]
@@ -231,7 +194,6 @@ fn the_migration_keeps_every_record_whenever_it_is_killed() {
         Store::read(Home::of_earlier_release().0.path(), &NETWORK, SENDER).unwrap().journal().clone();
     let key = |nonce| PaymentKey { nonce, index: 0 };
     assert!(expected.status(key(0)).is_paid() && expected.payment(key(0)).is_in_run("before-runs"));
-    assert_eq!([0, 1].map(|nonce| expected.payment(key(nonce)).may_be_rejected), [false, true]);
     assert_eq!(expected.payment(key(0)).note, "März");
     assert_eq!([1, 2, 3].map(|nonce| expected.status(key(nonce))), [Status::Pending; 3]);
     assert_eq!([2, 3].map(|nonce| expected.is_rejected(key(nonce))), [false, true]);
@@ -306,44 +268,6 @@ fn a_rebuilt_journal_has_the_intact_records_and_keeps_the_original() {
 }
 
 #[test]
-fn the_marker_of_early_retries_is_written_once_and_survives_the_index_and_a_rebuild() {
-    let home = Home::with_history();
-    let path = home.paths().0;
-    let marker_count = || fs::read_to_string(&path).unwrap().matches("needs synod 0.7").count();
-    let retry_early = |nonce| {
-        let retry = Some(EarlyRetry { first_nonce: 0, first_index: 0, is_latest: true });
-        let mut store = home.open().unwrap();
-        store.load_nonce(nonce).unwrap();
-        let key = PaymentKey { nonce, index: 0 };
-        store.update(|journal| journal.edit_payment(key, |payment| payment.early_retry = retry)).unwrap();
-    };
-    assert_eq!(marker_count(), 0);
-    retry_early(1);
-    for first in [700, 1_000] {
-        add_rows(&mut home.open().unwrap(), first..first + 300, "May", true);
-        // Of the indexed records, release 0.6.0 always reads these.
-        let store = home.open().unwrap();
-        let log = store.log.as_ref().unwrap();
-        let checkpoint = &store.index.as_ref().unwrap().checkpoint;
-        assert_eq!(checkpoint.position, log.position);
-        assert!(
-            checkpoint
-                .open
-                .iter()
-                .any(|offset| matches!(log.record_at(*offset), Ok(JournalRecord::EarlyRetries)))
-        );
-    }
-    retry_early(2);
-    assert_eq!(marker_count(), 1);
-
-    let mut damaged = fs::read(&path).unwrap();
-    damaged[5_000] ^= 1;
-    fs::write(&path, &damaged).unwrap();
-    Store::rebuild(home.0.path(), &NETWORK, SENDER, &locks::unshared_lock(home.0.path())).unwrap().unwrap();
-    assert_eq!(marker_count(), 1);
-}
-
-#[test]
 fn unsigned_rows_and_stopped_runs_survive_the_index() {
     let home = Home::new();
     let mut store = home.open().unwrap();
@@ -409,7 +333,7 @@ fn the_migration_does_not_reopen_a_rejected_payment_that_a_list_has_made() {
 fn a_cancelled_unsigned_row_is_found_through_the_index_but_not_loaded_on_opening() {
     let home = Home::new();
     let mut store = home.open().unwrap();
-    let origin = Origin { run: "May".to_owned(), list: "file".to_owned(), row: Some(2), time: None };
+    let origin = Origin { run: "May".to_owned(), list: "file".to_owned(), row: Some(2), ..Origin::default() };
     let row = Payment {
         call: transfer(700).into(),
         origin: Some(origin),
@@ -421,70 +345,10 @@ fn a_cancelled_unsigned_row_is_found_through_the_index_but_not_loaded_on_opening
     add_rows(&mut store, 0..300, "April", true);
     drop(store);
 
-    for (scope, was_cancelled) in [(Scope::Run("May"), true), (Scope::All, true), (Scope::Run("June"), false)]
-    {
+    for (run, count) in [("MAY", 1), ("June", 0)] {
         let mut store = home.open().unwrap();
-        assert_eq!(store.journal().all().count() + store.journal().cancelled_unsigned_rows().count(), 0);
-        let run = if let Scope::Run(run) = scope { run } else { "unnamed" };
-        let mut entries = [Entry::new(2, transfer(700), String::new(), 0)];
-        store.match_rows(run, scope, &mut entries).unwrap();
-        assert_eq!(entries[0].was_cancelled, was_cancelled, "{scope:?}");
+        assert_eq!(store.journal().all().count(), 0);
+        let rows = store.payments_of_run(run).unwrap();
+        assert_eq!(rows.iter().filter(|row| store.journal().record(**row).is_cancelled()).count(), count);
     }
-}
-
-#[test]
-fn a_recent_payment_is_found_even_if_older_rows_have_higher_nonces() {
-    let home = Home::new();
-    let mut store = home.open().unwrap();
-    add_rows(&mut store, 0..300, "March", true);
-    let date_rows = |journal: &mut Journal| {
-        for nonce in 0..300 {
-            let created_at = UnixMillis(if nonce == 100 { 2 } else { 1 });
-            journal.edit_payment(PaymentKey { nonce, index: 0 }, |payment| payment.created_at = created_at);
-        }
-    };
-    store.update(date_rows).unwrap();
-    drop(store);
-    let expected = [PaymentKey { nonce: 100, index: 0 }];
-    assert_eq!(home.open().unwrap().payments_since(UnixMillis(2)).unwrap(), expected);
-    let mut store = home.open().unwrap();
-    assert_eq!(store.equal_payments_since(&[transfer(100).into()].into(), UnixMillis(2)).unwrap(), expected);
-    assert_eq!(nonces(&store), [100]);
-}
-
-#[test]
-fn a_finished_slot_with_a_foreign_transaction_stays_unexplained() {
-    let home = Home::new();
-    let mut store = home.open().unwrap();
-    add_rows(&mut store, 0..300, "March", true);
-    let use_nonce_elsewhere = |slot: &mut Slot| slot.inclusion.as_mut().unwrap().id = id(999);
-    store.update(|journal| journal.edit(100, use_nonce_elsewhere)).unwrap();
-    drop(store);
-    let mut store = home.open().unwrap();
-    assert!(!store.has_unrecorded_nonce_below(100).unwrap());
-    assert!(store.has_unrecorded_nonce_below(101).unwrap());
-}
-
-#[test]
-fn an_index_of_an_earlier_release_is_not_trusted_and_is_rebuilt() {
-    let home = Home::new();
-    let mut store = home.open().unwrap();
-    add_rows(&mut store, 0..300, "March", true);
-    let key = PaymentKey { nonce: 100, index: 0 };
-    store.update(|journal| journal.edit_payment(key, |payment| payment.origin = None)).unwrap();
-    drop(store);
-    let mut store = home.open().unwrap();
-    let checkpoint = std::mem::take(&mut store.index.as_mut().unwrap().checkpoint);
-    let checkpoint = IndexCheckpoint { has_all_keys: false, ..checkpoint };
-    let index_path = std::mem::take(&mut store.index_path);
-    JournalIndex::write(&index_path, None, Vec::new(), &RunSummaries::new(), checkpoint).unwrap();
-    drop(store);
-
-    let calls = BTreeSet::from([transfer(100).into()]);
-    let mut reader = Store::read(home.0.path(), &NETWORK, SENDER).unwrap();
-    assert_eq!(reader.equal_payments_since(&calls, UnixMillis(0)).unwrap(), [key]);
-    drop(home.open().unwrap());
-    let mut store = home.open().unwrap();
-    assert_eq!(store.equal_payments_since(&calls, UnixMillis(0)).unwrap(), [key]);
-    assert_eq!(nonces(&store), [100]);
 }

@@ -1,0 +1,198 @@
+//! Records the user's decisions about payments whose outcome the wallet cannot determine.
+
+use std::collections::BTreeSet;
+
+use synod_api::codes;
+use synod_client::failure::Failure;
+use synod_types::TransactionId;
+
+use super::Payer;
+use crate::payments::equality::{EqualPayments, EqualTransaction};
+use crate::payments::error::PaymentError;
+use crate::payments::journal::{Decision, Journal};
+use crate::payments::record::{Ending, Payment, PaymentRef, Status};
+use crate::payments::unresolved::{UnresolvedPayment, describe, not_found_error};
+use crate::text::escape_and_quote;
+
+/// A decision about one payment that is ready to be recorded.
+#[derive(Debug, Clone)]
+pub struct Verdict {
+    /// The payment as it was listed. For [`Decision::Paid`], its `other` transaction has made it.
+    pub payment: UnresolvedPayment,
+    record: PaymentRef,
+    decision: Decision,
+    /// The equal transaction that has made the payment, or all those that have not.
+    equal: Vec<EqualTransaction>,
+}
+
+impl Payer<'_> {
+    /// Prepares the decision about the payment `id`. The `id` may also be that of an equal transaction. With
+    /// [`Decision::Paid`], `transaction` chooses among several equal ones.
+    pub fn prepare_decision(
+        &mut self,
+        id: TransactionId,
+        transaction: Option<TransactionId>,
+        decision: Decision,
+    ) -> Result<Verdict, PaymentError> {
+        self.synchronise()?;
+        let journal = self.journal();
+        let successes = EqualPayments::successes(journal);
+        let record = find_undecided(journal, &successes, id)?;
+        let mut verdict = Verdict::new(journal, &successes, record, decision);
+        let named = transaction.or(Some(id).filter(|id| verdict.equal.iter().any(|equal| equal.id == *id)));
+        if decision == Decision::Paid
+            && !verdict.choose(|equal| named.is_none_or(|named| named == equal.id))
+            && let Some(named) = named
+                .filter(|named| verdict.payment.other != Some(*named) || !verdict.payment.equal.is_empty())
+        {
+            let message =
+                format!("{named} is not one of the equal transactions that may have made this payment");
+            return Err(Failure::usage(codes::NOTHING_TO_RESOLVE, message).into());
+        }
+        Ok(verdict)
+    }
+
+    /// Prepares one decision for all rows of a run. With [`Decision::Paid`], each row gets its newest equal transaction.
+    pub fn prepare_run_decision(
+        &mut self,
+        run: &str,
+        decision: Decision,
+    ) -> Result<Vec<Verdict>, PaymentError> {
+        self.synchronise()?;
+        let rows = self.store.unfinished_rows(run)?;
+        let journal = self.journal();
+        let successes = EqualPayments::successes(journal);
+        let mut verdicts: Vec<_> =
+            rows.into_iter().map(|row| Verdict::new(journal, &successes, row, decision)).collect();
+        if decision == Decision::NotPaid {
+            return Ok(verdicts);
+        }
+
+        let mut nonces = BTreeSet::new();
+        for verdict in &mut verdicts {
+            verdict.choose(|equal| nonces.insert(equal.key.nonce));
+        }
+        // If the run was paid only in part, its other rows equal the transactions of an earlier month.
+        let span = nonces.last().zip(nonces.first()).map_or(0, |(last, first)| last - first + 1);
+        if span != nonces.len() as u64 {
+            let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
+            return Err(Failure::failed(codes::MIXED_ROWS, message).into());
+        }
+        Ok(verdicts)
+    }
+
+    /// Records a prepared decision about one payment. Returns the id under which that payment is still listed, if it is.
+    pub fn decide(&mut self, verdict: &Verdict) -> Result<Option<TransactionId>, PaymentError> {
+        let unreachable = verdict.record.key().filter(|key| self.engine.is_nonce_too_far_ahead(*key));
+        let decided = self.store.update(|journal| match unreachable {
+            Some(key) if verdict.decision == Decision::NotPaid => {
+                journal.give_up(verdict.record);
+                journal.set_ending(key, Ending::Withdrawn);
+                Some(verdict.record)
+            }
+            _ => verdict.apply(journal),
+        })?;
+        let Some(decided) = decided else {
+            let status = self.journal().status_of(verdict.record).label();
+            let message =
+                format!("the payment needs no decision, because it is {status}: {}", verdict.payment.id);
+            return Err(Failure::usage(codes::NOTHING_TO_RESOLVE, message).into());
+        };
+        // Once a plain payment is shown, its record no longer tells this decision from the wallet's own assumption.
+        self.store.skip_recorded_nonces()?;
+        let journal = self.journal();
+        Ok(journal.needing_attention().any(|listed| listed == decided).then(|| journal.id_of(decided)))
+    }
+
+    /// Records the prepared decisions about the rows of `run`. Returns the ids of the rows that needed one.
+    pub fn decide_run(
+        &mut self,
+        run: &str,
+        verdicts: &[Verdict],
+    ) -> Result<Vec<TransactionId>, PaymentError> {
+        let ids = self.store.update(|journal| {
+            let mut ids = Vec::new();
+            for verdict in verdicts {
+                if let PaymentRef::Signed(key) = verdict.record
+                    && verdict.decision == Decision::Paid
+                    && journal.is_in_stopped_run(key)
+                    && journal.status(key).is_paid()
+                {
+                    journal.edit_payment(key, Payment::mark_unreported);
+                }
+                ids.extend(verdict.apply(journal).map(|_| verdict.payment.id));
+            }
+            ids
+        })?;
+        if ids.is_empty() {
+            let message = format!("no row of run {} needs this decision", escape_and_quote(run));
+            return Err(Failure::usage(codes::NOTHING_TO_RESOLVE, message).into());
+        }
+        Ok(ids)
+    }
+}
+
+impl Verdict {
+    pub(in crate::payments) fn new(
+        journal: &Journal,
+        successes: &EqualPayments<'_>,
+        record: PaymentRef,
+        decision: Decision,
+    ) -> Self {
+        let is_unpaid = journal.status_of(record).may_be_given_up() && !journal.record(record).is_superseded;
+        let equal = if is_unpaid { successes.may_have_made(journal.record(record)) } else { Vec::new() };
+        let payment = UnresolvedPayment { equal: equal.clone(), ..describe(journal, record) };
+        Self { payment, record, decision, equal }
+    }
+
+    /// Keeps only the newest equal transaction that `fits`. Returns false if there is none.
+    pub(in crate::payments) fn choose(&mut self, fits: impl FnMut(&EqualTransaction) -> bool) -> bool {
+        let chosen = self.equal.iter().copied().find(fits);
+        self.equal = Vec::from_iter(chosen);
+        if let Some(chosen) = chosen {
+            self.payment.set_other(chosen);
+        }
+        chosen.is_some()
+    }
+
+    /// Returns the payment's record after the decision, or `None` if the payment needed none.
+    pub(in crate::payments) fn apply(&self, journal: &mut Journal) -> Option<PaymentRef> {
+        if !journal.is_loaded(self.record) {
+            return None;
+        }
+        match (self.decision, &self.equal[..]) {
+            (decision, []) => journal.resolve(self.record.key()?, decision).then_some(self.record),
+            (Decision::Paid, [other, ..]) => {
+                Some(PaymentRef::Signed(journal.assign_transaction(self.record, other.key)))
+            }
+            (Decision::NotPaid, others) => {
+                for other in others {
+                    journal.dismiss(other.key, self.record);
+                }
+                if !journal.record(self.record).is_cancelled() {
+                    journal.edit_record(self.record, Payment::mark_owed);
+                }
+                Some(self.record)
+            }
+        }
+    }
+}
+
+/// Finds the payment that the equal transaction `id` has made ambiguous, or else the payment with that id.
+fn find_undecided(
+    journal: &Journal,
+    successes: &EqualPayments<'_>,
+    id: TransactionId,
+) -> Result<PaymentRef, Failure> {
+    let has_equal = |payment: &PaymentRef| match journal.status_of(*payment) {
+        Status::Ambiguous(other) => other.id == id,
+        status if status.may_be_given_up() => {
+            successes.may_have_made(journal.record(*payment)).iter().any(|equal| equal.id == id)
+        }
+        _ => false,
+    };
+    match Vec::from_iter(journal.needing_attention().filter(has_equal))[..] {
+        [payment] => Ok(payment),
+        _ => journal.locate(id).ok_or_else(|| not_found_error(id)),
+    }
+}
