@@ -115,7 +115,7 @@ codes! {
         STILL_PENDING = "still_pending", "the payment is still pending, and may be made later";
         PAYMENT_IN_PROGRESS = "payment_in_progress", "another command is making the same payment";
         EQUAL_PAYMENT = "equal_payment", "the payment may repeat an earlier one, so nothing was sent";
-        REFERENCE_TAKEN = "reference_taken", "the reference belongs to a different payment";
+        REFERENCE_TAKEN = "reference_taken", "the reference, or a recipient's rows in a run, belong to a different payment";
         OUTCOME_UNKNOWN = "outcome_unknown",
             "the payment may have been made, or may still be made, but its outcome is not known";
         OUTCOME_UNCLEAR = "outcome_unclear", "the transaction succeeded, but nothing shows that the tokens arrived";
@@ -127,7 +127,7 @@ codes! {
         NONCE_SHARED = "nonce_shared", "another pending payment has the same nonce";
         UNKNOWN_TRANSACTION = "unknown_transaction",
             "the transaction is not known, or belongs to no unresolved payment of the wallet";
-        CANCELLED = "cancelled", "the payment was cancelled while the command was waiting";
+        CANCELLED = "cancelled", "the payment was cancelled, and the command has not reopened it";
         NOT_CANCELLED = "not_cancelled", "the payment may be made despite the cancellation";
         TOO_LATE = "too_late", "the payment was made before it could be cancelled";
         WOULD_RELEASE = "would_release", "the cancellation would fill a nonce gap, and so release other payments";
@@ -165,7 +165,6 @@ codes! {
         FOREIGN_UNIT = "foreign_unit", "an amount or a column may name another asset or unit";
         FILE_TOO_LONG = "file_too_long", "the file exceeds the size limit";
         TOO_MANY_ROWS = "too_many_rows", "the file has too many rows";
-        RUN_PENDING = "run_pending", "an earlier run is not finished";
         UNKNOWN_RUN = "unknown_run", "no run has the name";
         SEVERAL_RUNS = "several_runs", "several accounts have a run with the name";
         MIXED_ROWS = "mixed_rows", "the rows need separate decisions";

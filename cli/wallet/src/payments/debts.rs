@@ -66,9 +66,13 @@ impl Journal {
 
     /// Finds a loaded payment by the id under which it is listed, or by any of its transactions.
     pub fn locate(&self, id: TransactionId) -> Option<PaymentRef> {
-        self.find(id)
-            .map(PaymentRef::Signed)
-            .or_else(|| self.unsigned().find(|payment| self.id_of(*payment) == id))
+        let Some(signed_for) = self.find(id) else {
+            return self.unsigned().find(|payment| self.id_of(*payment) == id);
+        };
+        // The user may have assigned the transaction to another payment, which is then listed under its id.
+        let slot = self.slot_of(signed_for);
+        let listed = slot.keys().rfind(|key| slot.is_unresolved(key.index) && self.id(*key) == id);
+        Some(PaymentRef::Signed(listed.unwrap_or(signed_for)))
     }
 
     /// Returns true if the payment is wanted, and needs a new nonce.

@@ -481,8 +481,11 @@ impl Engine {
         let cancelled = slot.attempt_with_id(original.id).filter(|attempt| attempt.payment != own.index);
         cancelled.is_some_and(|attempt| {
             let record = PaymentRef::Signed(PaymentKey { index: attempt.payment, ..*own });
-            slot.status(attempt.payment).inclusion().is_some()
-                || journal.status_of(journal.current_record(record)).has_succeeded()
+            // Once the user has seen another transaction succeed, this one is only a needless copy.
+            let has_unseen_success = journal.current_record(record).key().is_some_and(|current| {
+                journal.status(current).has_succeeded() && journal.slot_of(current).is_unresolved(current.index)
+            });
+            slot.status(attempt.payment).inclusion().is_some() || has_unseen_success
         })
     }
 

@@ -39,7 +39,7 @@ impl Engine {
         }
         let records = self.records_of_run(journal)?;
         self.require_own_namespace(journal, &records)?;
-        if !self.has_observed {
+        if self.settings.is_whole_file && !self.has_observed {
             self.require_no_exchanged_group(journal, &records, &requests)?;
         }
 
@@ -49,6 +49,7 @@ impl Engine {
             replaced.extend(self.match_group(journal, indexes, records));
         }
         self.stop_at_conflicts(Stop::ReferenceTaken)?;
+        self.require_no_group_from_elsewhere(journal, &records, &requests)?;
         self.require_known_names(journal)?;
         self.compare_with_equal_payments(journal)?;
 
@@ -110,39 +111,40 @@ impl Engine {
         records: &Records,
         requests: &BTreeMap<Option<Group>, Vec<usize>>,
     ) -> Result<(), Stop> {
-        let lacking_groups = records.iter().filter(|(group, _)| !requests.contains_key(group));
-        let mut lacking = None;
-        let mut paid_elsewhere = None;
-        for (_, payments) in lacking_groups {
-            let due = payments.iter().copied().find(|payment| is_due_or_made(journal, *payment));
-            if payments.iter().all(|payment| journal.record(*payment).origin.is_none()) {
-                paid_elsewhere = paid_elsewhere.or(due);
-            } else if self.settings.is_whole_file {
-                lacking = lacking.or(due);
-            }
-        }
-        let Some(lacking) = paid_elsewhere.or(lacking) else { return Ok(()) };
-
-        // Another machine has not seen what this wallet owes, so its file may have replaced those rows.
-        let is_part_of_run = |payment: &PaymentRef| match paid_elsewhere {
-            Some(_) => {
-                payment.key().is_some_and(|key| journal.status(key).is_made() || self.is_held(journal, key))
-            }
-            None => is_due_or_made(journal, *payment),
+        let due_record = |group: &Option<Group>| {
+            let mut own = records.get(group)?.iter().filter(|payment| journal.record(**payment).origin.is_some());
+            own.find(|payment| is_due_or_made(journal, **payment)).copied()
         };
-        let mut conflicts = Vec::new();
+        let mut lacking = records.keys().filter(|group| !requests.contains_key(group));
+        let Some(lacking) = lacking.find_map(due_record) else { return Ok(()) };
         for (group, indexes) in requests {
-            let known = records.get(group).map_or_default(Vec::as_slice);
+            let mut known = records.get(group).into_iter().flatten();
             let stays_cancelled =
-                !self.settings.reopens && known.iter().any(|payment| journal.record(*payment).is_cancelled());
-            if !known.iter().any(is_part_of_run)
-                && !stays_cancelled
-                && !is_broken(Mutant::ExchangedGroupIsPaid)
-            {
-                conflicts.extend(indexes.iter().map(|index| (*index, lacking)));
+                !self.settings.reopens && known.any(|payment| journal.record(*payment).is_cancelled());
+            if due_record(group).is_none() && !stays_cancelled && !is_broken(Mutant::ExchangedGroupIsPaid) {
+                self.conflicts.extend(indexes.iter().map(|index| (*index, lacking)));
             }
         }
-        self.conflicts = conflicts;
+        self.stop_at_conflicts(Stop::GroupExchanged)
+    }
+
+    /// Stops the unsent rows if another machine pays a group of the run that this wallet has never accepted. That machine
+    /// has not seen what this wallet owes, so its group may have replaced one of these.
+    fn require_no_group_from_elsewhere(
+        &mut self,
+        journal: &Journal,
+        records: &Records,
+        requests: &BTreeMap<Option<Group>, Vec<usize>>,
+    ) -> Result<(), Stop> {
+        let unknown = records.iter().filter(|(group, payments)| {
+            !requests.contains_key(group) && payments.iter().all(|payment| journal.record(*payment).origin.is_none())
+        });
+        if let Some(lacking) = unknown.flat_map(|(_, payments)| payments).next()
+            && !is_broken(Mutant::ExchangedGroupIsPaid)
+        {
+            let unsent = (0..self.jobs.len()).filter(|index| self.may_send(journal, *index));
+            self.conflicts = unsent.map(|index| (index, *lacking)).collect();
+        }
         self.stop_at_conflicts(Stop::GroupExchanged)
     }
 
@@ -165,8 +167,18 @@ impl Engine {
             others.iter().copied().filter(holds_group).max_by_key(|other| journal.status_of(*other).is_made())
             && !is_broken(Mutant::OtherContentIsIgnored)
         {
-            self.conflicts.extend(indexes.iter().map(|index| (*index, holder)));
-            return Vec::new();
+            let success_of = |index: &usize| {
+                let candidates = by_position.get(&self.jobs[*index].request.payment.position())?;
+                candidates.iter().find(|own| journal.status_of(**own).is_made())?.key()
+            };
+            // The user must still be able to see the receipts of what this request has paid.
+            let Some(successes) = indexes.iter().map(success_of).collect::<Option<Vec<_>>>() else {
+                self.conflicts.extend(indexes.iter().map(|index| (*index, holder)));
+                return Vec::new();
+            };
+            let other_success = holder.key().filter(|key| journal.status(*key).has_succeeded());
+            self.notices.extend(other_success.map(|other| Notice::PaidTwice(other, successes[0])));
+            others.clear();
         }
 
         // An edit can move a cancelled row to any position, so its cancellation then covers the whole group.

@@ -240,7 +240,7 @@ impl World {
             ChainEvent::RollBack { .. } => {
                 self.user.cancelled.clear();
                 // No wallet can know that a settled failure will succeed. Only the ledger's rule covers that.
-                for id in self.network.failures().filter(|_| self.network.has_rule) {
+                for id in self.network.failures() {
                     self.user
                         .signings
                         .entry(id)
