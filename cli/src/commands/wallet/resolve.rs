@@ -117,7 +117,7 @@ impl Resolve {
         let transaction =
             self.transaction.as_ref().map(|id| id.resolve_full_id(context, &session)).transpose()?;
         let wallet = context.wallet_directory()?;
-        let sender = match Store::find(&wallet, &session.network, |journal| journal.locate(id).is_some())? {
+        let sender = match Store::find_payment(&wallet, &session.network, id)? {
             Some((sender, _)) => Some(sender),
             // The user may have passed the id of the competing transaction instead.
             None => session.node.checked_transaction(id)?.value.transaction.map(|other| other.sender),

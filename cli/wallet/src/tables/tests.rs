@@ -319,3 +319,10 @@ fn a_row_that_begins_with_any_comment_mark_is_rejected() {
     }
     assert_eq!(amounts("id;to;amount\n;@a;5\n--;@b;7\nREMY;@b;8", None), ["5", "7", "8"]);
 }
+
+#[test]
+fn a_row_keeps_its_further_cells_except_those_that_count_the_rows() {
+    let cells = |text: &str| Vec::from_iter(read_with(text, None).unwrap().into_iter().map(|row| row.cells));
+    assert_eq!(cells("no,to,amount,note\n2,@a,5,rent\n1,@b,6,food\n"), [["rent"], ["food"]]);
+    assert_eq!(cells("invoice,to,amount\n17,@a,5\n18,@b,6\n"), [["17"], ["18"]]);
+}

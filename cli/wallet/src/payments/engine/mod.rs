@@ -483,7 +483,8 @@ impl Engine {
             let record = PaymentRef::Signed(PaymentKey { index: attempt.payment, ..*own });
             // Once the user has seen another transaction succeed, this one is only a needless copy.
             let has_unseen_success = journal.current_record(record).key().is_some_and(|current| {
-                journal.status(current).has_succeeded() && journal.slot_of(current).is_unresolved(current.index)
+                journal.status(current).has_succeeded()
+                    && journal.slot_of(current).is_unresolved(current.index)
             });
             slot.status(attempt.payment).inclusion().is_some() || has_unseen_success
         })

@@ -112,7 +112,8 @@ impl Engine {
         requests: &BTreeMap<Option<Group>, Vec<usize>>,
     ) -> Result<(), Stop> {
         let due_record = |group: &Option<Group>| {
-            let mut own = records.get(group)?.iter().filter(|payment| journal.record(**payment).origin.is_some());
+            let mut own =
+                records.get(group)?.iter().filter(|payment| journal.record(**payment).origin.is_some());
             own.find(|payment| is_due_or_made(journal, **payment)).copied()
         };
         let mut lacking = records.keys().filter(|group| !requests.contains_key(group));
@@ -137,7 +138,8 @@ impl Engine {
         requests: &BTreeMap<Option<Group>, Vec<usize>>,
     ) -> Result<(), Stop> {
         let unknown = records.iter().filter(|(group, payments)| {
-            !requests.contains_key(group) && payments.iter().all(|payment| journal.record(*payment).origin.is_none())
+            !requests.contains_key(group)
+                && payments.iter().all(|payment| journal.record(*payment).origin.is_none())
         });
         if let Some(lacking) = unknown.flat_map(|(_, payments)| payments).next()
             && !is_broken(Mutant::ExchangedGroupIsPaid)

@@ -34,6 +34,8 @@ impl Payer<'_> {
         transaction: Option<TransactionId>,
         decision: Decision,
     ) -> Result<Verdict, PaymentError> {
+        // A cancelled name is not loaded yet, although its reopening may need the decision.
+        self.store.locate_current(id)?;
         self.synchronise()?;
         let journal = self.journal();
         let successes = EqualPayments::successes(journal);

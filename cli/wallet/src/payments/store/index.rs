@@ -88,9 +88,9 @@ impl Key {
         Self::hashed(&[b"salvaged", call.digest().as_slice()])
     }
 
-    /// Returns the index key for finding the names of a run that were cancelled without a nonce.
-    pub(super) fn cancelled(run: &str) -> Self {
-        Self::hashed(&[b"cancelled", run.to_lowercase().as_bytes()])
+    /// Returns the index key for finding the names that were cancelled without a nonce, in one run or in all.
+    pub(super) fn cancelled(run: Option<&str>) -> Self {
+        Self::hashed(&[b"cancelled", run.unwrap_or_default().to_lowercase().as_bytes()])
     }
 
     /// Returns the index key for finding the payments from elsewhere whose claims belong to a run.
@@ -168,9 +168,11 @@ pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u6
     }
 }
 
-/// Returns the index entry for a cancelled name without a nonce, whose record is stored at byte `offset`.
-pub(super) fn cancelled_entry(payment: &Payment, offset: u64) -> Option<IndexEntry> {
-    Some((Key::cancelled(&payment.origin.as_ref()?.run), offset))
+/// Returns the index entries for a cancelled name without a nonce, whose record is stored at byte `offset`.
+pub(super) fn cancelled_entries(payment: &Payment, offset: u64) -> impl Iterator<Item = IndexEntry> {
+    let keys =
+        payment.origin.iter().flat_map(|origin| [Key::cancelled(Some(&origin.run)), Key::cancelled(None)]);
+    keys.map(move |key| (key, offset))
 }
 
 impl IndexCheckpoint {

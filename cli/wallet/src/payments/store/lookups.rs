@@ -35,11 +35,7 @@ impl Store {
     /// recognise these, one payment from elsewhere with a name is enough to show that the key is needed.
     pub(super) fn load_run(&mut self, run: &str) -> Outcome<()> {
         self.load_matching(Key::run(run), |_| false)?;
-        let mut bound = u64::MAX;
-        while let Some(offset) = self.value_before(Key::cancelled(run), bound)? {
-            self.load_offset(offset)?;
-            bound = offset;
-        }
+        self.load_cancelled(Some(run), usize::MAX)?;
         let Some(key) = self.journal.account.tag_key else {
             return self.load_matching(Key::foreign_name(), |_| true);
         };
@@ -87,6 +83,7 @@ impl Store {
 
     /// Loads the newest finished payments, whose ids a hint may have named.
     pub(super) fn load_recently_finished(&mut self) -> Outcome<()> {
+        self.load_cancelled(None, RECENT_SLOTS)?;
         let mut count = 0;
         self.load_below(u64::MAX, |_| {
             count += 1;
@@ -148,6 +145,17 @@ impl Store {
     pub(super) fn load_unreported_equal_payments(&mut self, call: &Call) -> Outcome<()> {
         for run in Vec::from_iter(self.journal.account.stopped_runs.keys().cloned()) {
             self.load_stopped_run(&run, Some(call))?;
+        }
+        Ok(())
+    }
+
+    /// Loads the newest `count` names that were cancelled without a nonce, in one run or in all.
+    fn load_cancelled(&mut self, run: Option<&str>, count: usize) -> Outcome<()> {
+        let mut bound = u64::MAX;
+        for _ in 0..count {
+            let Some(offset) = self.value_before(Key::cancelled(run), bound)? else { break };
+            self.load_offset(offset)?;
+            bound = offset;
         }
         Ok(())
     }

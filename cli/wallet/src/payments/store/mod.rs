@@ -27,6 +27,8 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod upgrade;
+#[cfg(test)]
+mod upgrade_tests;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -474,7 +476,7 @@ impl UnsignedOffsets {
         match record {
             JournalRecord::Unsigned(serial, payment) if payment.obligation == Obligation::GivenUp => {
                 self.owed.remove(serial);
-                self.cancelled.extend(index::cancelled_entry(payment, offset));
+                self.cancelled.extend(index::cancelled_entries(payment, offset));
             }
             JournalRecord::Unsigned(serial, _) => {
                 self.owed.insert(*serial, offset);

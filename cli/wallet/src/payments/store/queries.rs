@@ -82,14 +82,18 @@ impl Store {
         Ok(self.journal.all().filter(|payment| self.journal.record(*payment).is_in_run(name)).collect())
     }
 
-    /// Returns the rows of a run that are listed, or whose results its last command has not shown.
+    /// Returns the rows of a run that are listed or cancelled, or whose results its last command has not shown.
     pub(crate) fn unfinished_rows(&mut self, run: &str) -> Outcome<Vec<PaymentRef>> {
-        let name = self.run_named(run)?.unwrap_or_default();
-        self.load_stopped_run(&name, None)?;
+        let mut rows = self.payments_of_run(run)?;
+        self.load_equal_to_unpaid(|row| row.is_in_run(run))?;
         let journal = &self.journal;
-        let unseen = journal.slots().flat_map(Slot::keys).filter(|key| journal.is_in_stopped_run(*key));
-        let rows: BTreeSet<_> = journal.open_payments().chain(unseen.map(PaymentRef::Signed)).collect();
-        Ok(rows.into_iter().filter(|row| journal.record(*row).is_in_run(run)).collect())
+        let listed: BTreeSet<_> = journal.open_payments().collect();
+        rows.retain(|row| {
+            listed.contains(row)
+                || journal.record(*row).is_cancelled()
+                || row.key().is_some_and(|key| journal.is_in_stopped_run(key))
+        });
+        Ok(rows)
     }
 
     /// Records that a list has shown the results of these rows.

@@ -19,21 +19,21 @@ use crate::payments::record::{
 use crate::payments::signing;
 use crate::tokens::asset::Transfer;
 
-const NETWORK: Network = Network { chain_id: 7, genesis_hash: B256::ZERO, testnet: true };
-const SENDER: Address = Address::repeat_byte(9);
+pub(super) const NETWORK: Network = Network { chain_id: 7, genesis_hash: B256::ZERO, testnet: true };
+pub(super) const SENDER: Address = Address::repeat_byte(9);
 
-struct Home(TempDir);
+pub(super) struct Home(pub(super) TempDir);
 
 impl Home {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
 
-    fn open(&self) -> Outcome<Store> {
+    pub(super) fn open(&self) -> Outcome<Store> {
         Store::open(self.0.path(), &NETWORK, SENDER, &locks::unshared_lock(self.0.path()))
     }
 
-    fn paths(&self) -> (PathBuf, LegacyMigration) {
+    pub(super) fn paths(&self) -> (PathBuf, LegacyMigration) {
         journal_paths(self.0.path(), &NETWORK, SENDER)
     }
 
@@ -74,7 +74,7 @@ impl Home {
     }
 }
 
-fn id(nonce: u64) -> TransactionId {
+pub(super) fn id(nonce: u64) -> TransactionId {
     TransactionId(U256::from(nonce).into())
 }
 
@@ -289,36 +289,6 @@ fn unsigned_rows_and_stopped_runs_survive_the_index() {
 }
 
 #[test]
-fn the_upgrade_from_0_5_owes_only_open_payments_whenever_it_is_killed() {
-    let mut old = Store::default();
-    add_rows(&mut old, 0..2, "run", true);
-    add_rows(&mut old, 2..4, "run", false);
-    old.journal.edit(1, |slot| slot.inclusion.as_mut().unwrap().succeeded = false);
-    let mut bytes = Vec::new();
-    for slot in old.journal().slots() {
-        log::push_line(&mut bytes, &JournalRecord::Slot(Cow::Borrowed(slot)));
-    }
-    let home = Home::new();
-    let path = home.paths().0;
-    drop(home.open().unwrap());
-    fs::write(&path, &bytes).unwrap();
-    fs::remove_file(path.with_extension("length")).unwrap();
-    drop(home.open().unwrap());
-
-    let upgraded = fs::read(&path).unwrap();
-    for length in (bytes.len()..upgraded.len()).step_by(97) {
-        fs::write(&path, &upgraded[..length]).unwrap();
-        length::replace(&path, 0).unwrap();
-        let store = home.open().unwrap();
-        let owed = store.journal().all().filter(|payment| store.journal().record(*payment).is_wanted());
-        assert_eq!(
-            Vec::from_iter(owed),
-            [2, 3].map(|nonce| PaymentRef::Signed(PaymentKey { nonce, index: 0 }))
-        );
-    }
-}
-
-#[test]
 fn the_migration_does_not_reopen_a_rejected_payment_that_a_list_has_made() {
     let home = Home::of_earlier_release();
     let row =
@@ -341,10 +311,12 @@ fn a_cancelled_unsigned_row_is_found_through_the_index_but_not_loaded_on_opening
         ..Payment::default()
     };
     let row = store.update(|journal| journal.add_unsigned(row)).unwrap();
+    let id = store.journal().id_of(row);
     store.update(|journal| journal.give_up(row)).unwrap();
     add_rows(&mut store, 0..300, "April", true);
     drop(store);
 
+    assert_eq!(home.open().unwrap().locate_current(id).unwrap(), Some(row));
     for (run, count) in [("MAY", 1), ("June", 0)] {
         let mut store = home.open().unwrap();
         assert_eq!(store.journal().all().count(), 0);
