@@ -241,8 +241,8 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
             let cancel = unpaid
                 .map_or_default(|id| format!("cancel the unpaid ones (`synod wallet cancel {id}`), and "));
             format!(
-                "restore or delete that recipient's rows, which `synod wallet runs {}` shows; or {cancel}pay what is \
-                 still owed under a new --run name",
+                "restore or delete that recipient's rows, which `synod wallet runs {}` shows, and keep any row numbers \
+                 consecutive; or {cancel}pay what is still owed under a new --run name",
                 shell_quote(run)
             )
         }
@@ -256,6 +256,12 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
                 shell_quote(run)
             )
         }
+        Remedy::UseOtherFile => {
+            "another machine pays this run, so use its file, and only add rows for new recipients; \
+                                 or pay only what is still owed under a new --run name"
+                .to_owned()
+        }
+        Remedy::RenameRun => "choose a --run name that is not a reference".to_owned(),
         Remedy::FreeReference(None) => "for a separate payment, use a new reference".to_owned(),
         Remedy::FreeReference(Some(id)) => format!(
             "to replace that payment, run `synod wallet cancel {id} --wait final`, and repeat this command with \

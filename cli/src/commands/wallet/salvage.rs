@@ -7,6 +7,7 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_wallet::payments::payer::{Payer, Salvaged};
+use synod_wallet::payments::unresolved::PaymentState;
 
 use crate::context::Context;
 use crate::node_flags::with_node_flags;
@@ -65,7 +66,9 @@ impl Salvage {
         if is_finished {
             payer.dismiss_salvaged_payments(&salvaged)?;
         }
-        let Salvaged { original, fetched, missing, undecided, is_incomplete, .. } = salvaged;
+        let Salvaged { original, fetched, missing, is_incomplete, .. } = salvaged;
+        let undecided =
+            payer.unresolved().iter().filter(|payment| payment.state == PaymentState::Ambiguous).count();
         let original = original.map(|path| path.display().to_string());
         let compares = payer.journal().compares_salvaged();
         let report = Report { original, fetched, missing, undecided, compares, is_finished };

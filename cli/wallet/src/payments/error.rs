@@ -55,6 +55,10 @@ pub enum Remedy {
     RestoreRows { run: String, unpaid: Option<TransactionId> },
     /// Put the rows that the file lacks back, cancel an `unpaid` one, or use a new run name.
     RestoreGroup { run: String, unpaid: Option<TransactionId>, has_other_token: bool },
+    /// Use the file with which another machine has paid the run, or a new run name.
+    UseOtherFile,
+    /// Use a run name that is no reference.
+    RenameRun,
     /// Use another reference, or cancel this unpaid payment and reopen its reference.
     FreeReference(Option<TransactionId>),
     /// Look at this committee change, which another machine has submitted under the reference.

@@ -104,7 +104,7 @@ impl<'a> List<'a> {
         for (index, entry) in self.entries.iter_mut().enumerate() {
             entry.payment = engine.payment(index);
             entry.is_recorded = engine.record_of(index).is_some();
-            entry.is_skipped = entry.payment.is_some();
+            entry.is_skipped = entry.payment.is_some_and(|key| self.payer.journal().status(key).is_made());
             entry.is_cancelled = engine.is_cancelled(index);
             entry.is_reopened = engine.is_reopened(index);
             self.is_new_run &= !entry.is_recorded;
@@ -122,7 +122,9 @@ impl<'a> List<'a> {
         for (index, entry) in self.entries.iter_mut().enumerate().filter(|_| engine.has_observed()) {
             let payment = engine.payment(index);
             let is_from_elsewhere = payment.is_some_and(|key| self.payer.journal().payment(key).is_fetched);
-            entry.is_skipped = entry.is_skipped && payment == entry.payment || is_from_elsewhere;
+            if payment != entry.payment {
+                entry.is_skipped = is_from_elsewhere;
+            }
             entry.payment = payment;
         }
         result.map(drop)
@@ -181,10 +183,11 @@ pub(super) fn name_rows(journal: &Journal, origin: &Origin, rows: Vec<Row>) -> V
     for (index, row) in rows.iter().enumerate() {
         groups.entry(transfer_of(row).into()).or_default().push(index);
     }
-    let records = journal.all().map(|payment| journal.record(payment));
-    let migrated = records.filter(|record| {
-        record.place().covers_only_notes && !record.is_superseded && record.is_in_run(&origin.run)
-    });
+    let records =
+        || journal.all().map(|payment| journal.record(payment)).filter(|row| row.is_in_run(&origin.run));
+    // The file may have rows that its earlier command has skipped, so every equal payment makes a new row ambiguous.
+    let has_skipped_rows = records().flat_map(|row| &row.origin).any(Origin::is_in_unnamed_run);
+    let migrated = records().filter(|row| row.place().covers_only_notes && !row.is_superseded);
     let migrated: BTreeMap<_, _> = migrated.map(|record| (record.group(), record.content())).collect();
 
     let mut places = vec![Place::default(); rows.len()];
@@ -216,6 +219,7 @@ pub(super) fn name_rows(journal: &Journal, origin: &Origin, rows: Vec<Row>) -> V
         note: row.note,
         recipient_name: row.name,
         created_at,
+        recorded_at_nonce: has_skipped_rows.then_some(0),
         ..Payment::default()
     };
     rows.into_iter().zip(places).map(record).collect()

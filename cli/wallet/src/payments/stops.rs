@@ -10,7 +10,7 @@ use super::engine::{Engine, RequestKind};
 use super::equality::EqualPayments;
 use super::error::{PaymentError, Remedy, amount_and_recipient, describe_payment};
 use super::journal::Journal;
-use super::record::{Payment, PaymentRef, Status};
+use super::record::{Origin, Payment, PaymentRef, Status};
 use crate::tables::format_row_ranges;
 use crate::text::{date, escape_and_quote};
 
@@ -30,11 +30,10 @@ impl Stopped<'_> {
         let record = self.journal.record(other);
         let id = self.journal.id_of(other);
         let is_change = record.is_foreign() && record.call.committee_change().is_some();
+        let is_reference = record.origin.as_ref().is_some_and(Origin::is_reference);
         let subject = match request.group() {
             None => "this reference belongs to".to_owned(),
-            Some(_) if record.origin.as_ref().is_some_and(|origin| origin.is_reference()) => {
-                "the name of this run belongs to".to_owned()
-            }
+            Some(_) if is_reference => "the name of this run belongs to".to_owned(),
             Some(_) => format!("the recipient of {} has other rows in this run, such as", self.rows()),
         };
         let message = format!("{subject} {} ({}): {id}", describe_payment(record), self.summary(other));
@@ -43,6 +42,8 @@ impl Stopped<'_> {
         let unpaid = self.journal.status_of(other).may_be_given_up().then_some(id);
         let remedy = match request.group() {
             _ if is_change => Remedy::InspectChange(id),
+            Some(_) if is_reference => Remedy::RenameRun,
+            Some(_) if record.origin.is_none() => Remedy::UseOtherFile,
             Some(_) => Remedy::RestoreRows { run: self.run(), unpaid },
             None => Remedy::FreeReference(unpaid),
         };
@@ -54,17 +55,21 @@ impl Stopped<'_> {
         let record = self.journal.record(other);
         let id = self.journal.id_of(other);
         let message = format!(
-            "the file adds {} to run {}, but lacks {} ({}), so an address or the token may have changed: {id}",
+            "the file would pay {} in run {}, but lacks {} ({}), so an address or the token may have changed: {id}",
             self.rows(),
             escape_and_quote(&self.run()),
             describe_payment(record),
             self.summary(other)
         );
         let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message);
-        let remedy = Remedy::RestoreGroup {
-            run: self.run(),
-            unpaid: self.journal.status_of(other).may_be_given_up().then_some(id),
-            has_other_token: request.call.amount_sent().token != record.call.amount_sent().token,
+        let remedy = if record.origin.is_none() {
+            Remedy::UseOtherFile
+        } else {
+            Remedy::RestoreGroup {
+                run: self.run(),
+                unpaid: self.journal.status_of(other).may_be_given_up().then_some(id),
+                has_other_token: request.call.amount_sent().token != record.call.amount_sent().token,
+            }
         };
         PaymentError::new(failure.details(self.details(json!({"run": self.run()}))), remedy)
     }
@@ -85,7 +90,8 @@ impl Stopped<'_> {
         let may_repeat = !request.is_row() && !is_resumed;
         let is_finishable = record.is_wanted() || self.journal.status_of(other).is_made();
         let remedy = if is_finishable {
-            let run = record.origin.as_ref().filter(|_| record.is_row() && request.is_row());
+            let run =
+                record.origin.as_ref().filter(|_| record.is_row() && !record.is_left_out && request.is_row());
             let is_made = self.journal.status_of(other).is_made();
             Remedy::FinishEqual { id, run: run.map(|origin| origin.run.clone()), is_made, may_repeat }
         } else {

@@ -27,7 +27,7 @@ use synod_types::hash::sha256;
 use synod_wallet::home::locks::{self, Claim};
 use synod_wallet::names::Signer;
 use synod_wallet::payments::engine::{Settings, Wait, filler_recipient};
-use synod_wallet::payments::error::PaymentError;
+use synod_wallet::payments::error::{PaymentError, Remedy};
 use synod_wallet::payments::list::{Entry, List};
 use synod_wallet::payments::name::parse_name;
 use synod_wallet::payments::record::Status;
@@ -303,7 +303,13 @@ impl<'a> Paying<'a> {
         let output = &self.payment.context.output;
         let match_rows = |list: &mut List<'_>| {
             let _progress = output.progress("comparing the rows with earlier payments");
-            list.match_rows(self.command.reopen).map_err(failure_with_hint)
+            list.match_rows(self.command.reopen).map_err(|error| match *error.remedy {
+                // A dry run records nothing, so the ids of its rows are valid nowhere else.
+                Remedy::Decide { .. } if self.command.dry_run => error
+                    .failure
+                    .hint("repeat the command without --dry-run; it stops here, too, and lets you decide"),
+                _ => failure_with_hint(error),
+            })
         };
         if match_rows(list)? {
             return Ok(None);

@@ -21,6 +21,8 @@ use crate::payments::record::{Ending, Payment, PaymentKey, PaymentRef, Slot, Sta
 
 /// The maximum number of nonces that one query fetches. Each batch is stored before the next is requested.
 const FETCH_BATCH: usize = 2_000;
+/// The maximum number of later positions in its group that are looked up with a row. Long lists look up fewer.
+const MOST_LATER_POSITIONS: usize = 16;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct FetchState {
@@ -331,15 +333,16 @@ impl Engine {
         }
     }
 
-    /// Returns the name of the request at `index`, and for a row also the next one, which a longer group would have.
+    /// Returns the name of the request at `index`, and for a row also the next ones, which a longer group would have.
     fn names_of(&self, journal: &Journal, index: usize) -> Vec<PaymentName> {
         let (Some(key), Some(mut name)) = (journal.account.tag_key, self.jobs[index].request.payment.name())
         else {
             return Vec::new();
         };
         let mut names = vec![key.payment_name(&name)];
-        if let Some((_, position)) = &mut name.row {
-            *position = position.saturating_add(1);
+        let Some((group, position)) = name.row else { return names };
+        for step in 1..=(FETCH_BATCH / self.jobs.len()).clamp(1, MOST_LATER_POSITIONS) {
+            name.row = Some((group, position.saturating_add(step as u32)));
             names.push(key.payment_name(&name));
         }
         names

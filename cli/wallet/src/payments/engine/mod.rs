@@ -194,7 +194,7 @@ impl Engine {
     }
 
     /// Returns all payment requests of the command.
-    pub(super) fn requests(&self) -> impl Iterator<Item = &Request> {
+    pub(super) fn requests(&self) -> impl Iterator<Item = &Request> + Clone {
         self.jobs.iter().map(|job| &job.request)
     }
 

@@ -129,7 +129,7 @@ impl Engine {
         self.stop_at_conflicts(Stop::GroupExchanged)
     }
 
-    /// Stops the unsent rows if another machine pays a group of the run that this wallet has never accepted. That machine
+    /// Stops the unsent rows if another machine pays a group of the run that this wallet neither owes nor has paid. That machine
     /// has not seen what this wallet owes, so its group may have replaced one of these.
     fn require_no_group_from_elsewhere(
         &mut self,
@@ -137,11 +137,12 @@ impl Engine {
         records: &Records,
         requests: &BTreeMap<Option<Group>, Vec<usize>>,
     ) -> Result<(), Stop> {
-        let unknown = records.iter().filter(|(group, payments)| {
-            !requests.contains_key(group)
-                && payments.iter().all(|payment| journal.record(*payment).origin.is_none())
-        });
-        if let Some(lacking) = unknown.flat_map(|(_, payments)| payments).next()
+        let is_foreign = |payment: &&PaymentRef| journal.record(**payment).origin.is_none();
+        let is_accepted = |payment: &PaymentRef| !is_foreign(&payment) && is_due_or_made(journal, *payment);
+        let unknown = records
+            .iter()
+            .filter(|(group, payments)| !requests.contains_key(group) && !payments.iter().any(is_accepted));
+        if let Some(lacking) = unknown.flat_map(|(_, payments)| payments).find(is_foreign)
             && !is_broken(Mutant::ExchangedGroupIsPaid)
         {
             let unsent = (0..self.jobs.len()).filter(|index| self.may_send(journal, *index));

@@ -172,7 +172,11 @@ impl User {
         self.intentions[paid].reported_in.insert(line.home);
         let id = journal.id(key);
         let has_own_name = wanted.origin.is_none() || self.named(wanted) == Some(paid);
-        has_own_name && Transaction::call_of(id) == wanted.call && self.is_signed_for(paid, id)
+        // Without a salt, both homes can sign the same transaction for two plain payments.
+        let is_shared = wanted.origin.is_none()
+            && !engine.is_resumed(request)
+            && self.signings.get(&id).is_some_and(|signing| signing.journal.home != line.home);
+        has_own_name && !is_shared && Transaction::call_of(id) == wanted.call && self.is_signed_for(paid, id)
     }
 
     /// Notes which transactions a finished command has reported as finally cancelled.

@@ -10,7 +10,7 @@ use super::Payer;
 use crate::payments::equality::{EqualPayments, EqualTransaction};
 use crate::payments::error::PaymentError;
 use crate::payments::journal::{Decision, Journal};
-use crate::payments::record::{Ending, Payment, PaymentRef, Status};
+use crate::payments::record::{Ending, Obligation, Payment, PaymentRef, Status};
 use crate::payments::unresolved::{UnresolvedPayment, describe, not_found_error};
 use crate::text::escape_and_quote;
 
@@ -171,7 +171,14 @@ impl Verdict {
                 for other in others {
                     journal.dismiss(other.key, self.record);
                 }
-                if !journal.record(self.record).is_cancelled() {
+                let record = journal.record(self.record);
+                if self.record.key().is_none()
+                    && record.is_row()
+                    && record.obligation == Obligation::Untracked
+                {
+                    // The row's file was never accepted, so the run must not seem to owe only this row.
+                    journal.supersede(self.record);
+                } else if !record.is_cancelled() {
                     journal.edit_record(self.record, Payment::mark_owed);
                 }
                 Some(self.record)

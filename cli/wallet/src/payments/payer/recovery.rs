@@ -25,7 +25,7 @@ use crate::payments::journal::Journal;
 use crate::payments::observe::observe;
 use crate::payments::record::{Obligation, PaymentKey, PaymentRef, Slot};
 use crate::payments::store::Store;
-use crate::payments::unresolved::{PaymentState, UnresolvedPayment, describe};
+use crate::payments::unresolved::{UnresolvedPayment, describe};
 use crate::session::{Session, demand_no_lag};
 use crate::text::date;
 
@@ -41,8 +41,6 @@ pub struct Salvaged {
     pub fetched: usize,
     /// The number of used nonces for which neither the journal nor a node has the transaction.
     pub missing: u64,
-    /// The number of payments that already wait for the user's decision.
-    pub undecided: usize,
     /// True if unknown names stop, because the user has not accepted the risk of the missing transactions.
     pub is_incomplete: bool,
     /// The nonce above the newest missing transaction.
@@ -80,13 +78,7 @@ impl<'a> Payer<'a> {
         payer.prepare_for_names()?;
         payer.store.update(enable_checks_against_nameless_payments)?;
         let salvaged = payer.fetch_unrecorded()?;
-        let journal = payer.journal();
-        let undecided = journal
-            .unresolved_payments()
-            .iter()
-            .filter(|payment| payment.state == PaymentState::Ambiguous)
-            .count();
-        Ok((payer, Salvaged { original, undecided, ..salvaged }))
+        Ok((payer, Salvaged { original, ..salvaged }))
     }
 
     /// Lets unknown names pay, although the journal may have lost their payments.

@@ -22,6 +22,11 @@ pub use self::status::{Inclusion, Status};
 use super::name::{Content, Group, Name, is_same_name};
 use crate::text::date;
 
+/// The run of the rows that were paid before release 0.4.0.
+pub(super) const BEFORE_RUNS: &str = "before-runs";
+/// The number of digits of a list's digest in the name that earlier releases gave to a list without `--run`.
+const DIGEST_LENGTH: usize = 6;
+
 /// Identifies a payment in the journal by its nonce and its index among the payments with that nonce.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PaymentKey {
@@ -341,6 +346,14 @@ impl Origin {
     /// Returns true for a single payment with a reference, as opposed to a row.
     pub fn is_reference(&self) -> bool {
         self.list.is_empty() && self.row.is_some()
+    }
+
+    /// Returns true if an earlier release has named the run, because its list had no `--run`. Such a list skipped the rows
+    /// that any other had paid.
+    pub(super) fn is_in_unnamed_run(&self) -> bool {
+        let digest = self.list.get(..DIGEST_LENGTH);
+        // A second run of the same file had a number after the digest.
+        self.run.rsplit('-').take(2).any(|word| Some(word) == digest) || self.run == BEFORE_RUNS
     }
 }
 

@@ -23,7 +23,9 @@ use crate::home::directory_entries;
 use crate::home::network::Network;
 use crate::payments::engine::Signed;
 use crate::payments::fees::Fees;
-use crate::payments::record::{Attempt, Call, Inclusion, Origin, Payment, Purpose, Reporting, Slot};
+use crate::payments::record::{
+    Attempt, BEFORE_RUNS, Call, Inclusion, Origin, Payment, Purpose, Reporting, Slot,
+};
 use crate::payments::signing;
 use crate::tokens::asset::Transfer;
 use crate::tokens::effect::Effect;
@@ -35,8 +37,6 @@ pub(super) const MARKER_FILE: &str = "do-not-remove--this-account-needs-synod-0.
 pub(super) const MIGRATING_LINE: &str = "{\"this account needs synod 0.5 or later\":[]}";
 pub(super) const MIGRATED_LINE: &str = "{\"its payments are in wallet/payments\":[]}";
 
-/// The batch (run) name given to list payments imported from release 0.3.0, which did not name its batches.
-pub(super) const BEFORE_RUNS: &str = "before-runs";
 /// The maximum size, in bytes, of a payment file in the legacy `outbox/` directory. It allows for the largest
 /// transaction in hex, plus metadata.
 const RECORD_LIMIT: usize = 300 * 1024;

@@ -101,7 +101,15 @@ impl Store {
         let records = unpaid.map(|payment| journal.record(payment));
         let records: Vec<_> =
             records.filter(|record| !record.is_superseded && fits(record)).cloned().collect();
-        for record in &records {
+        self.load_equal(records.iter())
+    }
+
+    /// Loads the equal payments that may have made one of `records`.
+    pub(super) fn load_equal<'a>(
+        &mut self,
+        records: impl Iterator<Item = &'a Payment> + Clone,
+    ) -> Outcome<()> {
+        for record in records.clone() {
             match record.recorded_at_nonce {
                 // The index finds payments only by their calls.
                 Some(first) if record.purpose.is_some() => self.load_from(first)?,
@@ -109,7 +117,7 @@ impl Store {
                 None => {}
             }
         }
-        self.load_equal_salvaged(&records)
+        self.load_equal_salvaged(records)
     }
 
     /// Loads the salvaged payments that equal one of `payments`, and that the user has not dismissed.

@@ -56,7 +56,7 @@ impl Store {
                 self.load_equal_salvaged(&record)?;
             }
             Some(request) if request.kind != RequestKind::Row => self.load_for_single(request)?,
-            _ => self.load_equal_salvaged(engine.requests().map(|request| &request.payment))?,
+            _ => self.load_equal(engine.requests().map(|request| &request.payment))?,
         }
         if let Some(run) = &run {
             self.load_run(run)?;

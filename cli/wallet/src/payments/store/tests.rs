@@ -13,9 +13,7 @@ use super::*;
 use crate::home::locks;
 use crate::payments::draft::Unsigned;
 use crate::payments::fees::Fees;
-use crate::payments::record::{
-    Attempt, Inclusion, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status,
-};
+use crate::payments::record::{Attempt, Inclusion, Obligation, Origin, Payment, PaymentKey, Status};
 use crate::payments::signing;
 use crate::tokens::asset::Transfer;
 

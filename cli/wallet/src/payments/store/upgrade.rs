@@ -19,7 +19,7 @@ use synod_types::hash::sha256;
 use synod_types::{TransactionId, UnixMillis};
 
 use super::index::JournalIndex;
-use super::legacy::{self, BEFORE_RUNS, LegacyRecords};
+use super::legacy::{self, LegacyRecords};
 use super::length;
 use super::log::{self, JournalFile, Line};
 use crate::payments::equality::EqualPayments;
@@ -32,8 +32,6 @@ use crate::payments::record::{
 
 /// The serial number under which earlier releases stored every row that was cancelled without a nonce.
 const CANCELLED_SERIAL: u64 = u64::MAX;
-/// The number of digits of a list's digest in the name that earlier releases gave to a list without `--run`.
-const DIGEST_LENGTH: usize = 6;
 
 /// A record of any release since 0.5.0. The names are those at which still earlier releases had to stop.
 #[derive(Deserialize)]
@@ -396,19 +394,8 @@ fn keep_one_record_of_each_reference(journal: &mut Journal) {
 /// Counts the rows of lists without `--run` as transactions without a name. A script that relied on skipping them now
 /// passes a new run name, which would otherwise pay them again.
 fn mark_unnamed_runs(journal: &mut Journal) {
-    let origins = || {
-        journal
-            .all()
-            .map(|payment| journal.record(payment))
-            .filter(|row| row.is_row())
-            .flat_map(|row| &row.origin)
-    };
-    let unnamed = origins().filter(|origin| {
-        let digest = origin.list.get(..DIGEST_LENGTH);
-        // A second run of the same file had a number after the digest.
-        let has_digest = origin.run.rsplit('-').take(2).any(|word| Some(word) == digest);
-        origin.place.is_none() && (has_digest || origin.run == BEFORE_RUNS)
-    });
+    let origins = journal.all().flat_map(|payment| &journal.record(payment).origin);
+    let unnamed = origins.filter(|origin| origin.place.is_none() && origin.is_in_unnamed_run());
     let unnamed: BTreeSet<_> = unnamed.map(|origin| origin.run.clone()).collect();
     let is_unnamed = |key: &PaymentKey| {
         journal.payment(*key).origin.as_ref().is_some_and(|origin| unnamed.contains(&origin.run))

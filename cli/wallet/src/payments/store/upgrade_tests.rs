@@ -65,6 +65,18 @@ fn home_of_any_release(records: &[Value]) -> Home {
     home
 }
 
+fn file_row(amount: u64, note: &str) -> Row {
+    Row {
+        number: 1,
+        to: ANNA,
+        token: None,
+        amount: U256::from(amount),
+        note: note.to_owned(),
+        name: String::new(),
+        cells: vec![note.to_owned(), "invoice 17".to_owned()],
+    }
+}
+
 fn states(home: &Home) -> Vec<PaymentState> {
     home.open().unwrap().unresolved_payments().unwrap().iter().map(|payment| payment.state).collect()
 }
@@ -147,17 +159,9 @@ fn old_rows_are_compared_by_amounts_and_notes_without_the_cancelled_ones() {
     ]);
     let store = home.open().unwrap();
     let matches = |amount: u64, note: &str| {
-        let row = Row {
-            number: 1,
-            to: ANNA,
-            token: None,
-            amount: U256::from(amount),
-            note: note.to_owned(),
-            name: String::new(),
-            cells: vec![note.to_owned(), "invoice 17".to_owned()],
-        };
         let origin = Origin { run: "March".to_owned(), ..Origin::default() };
-        name_rows(store.journal(), &origin, vec![row])[0].place() == store.journal().payment(key(0)).place()
+        name_rows(store.journal(), &origin, vec![file_row(amount, note)])[0].place()
+            == store.journal().payment(key(0)).place()
     };
     assert_eq!([matches(1, "rent"), matches(2, "rent"), matches(1, "bonus")], [true, false, false]);
 }
@@ -170,4 +174,18 @@ fn only_rows_that_were_paid_without_a_run_name_count_as_nameless() {
     let home = home_with(&Vec::from_iter(rows));
     let store = home.open().unwrap();
     assert_eq!([0, 1, 2].map(|nonce| store.journal().payment(key(nonce)).is_salvaged), [true, true, false]);
+}
+
+#[test]
+fn a_row_that_a_list_without_a_run_name_may_have_skipped_is_ambiguous() {
+    let home = home_with(&[
+        paid(0, payment(1, &json!({"origin": origin("January", 1)}))),
+        paid(1, payment(2, &json!({"origin": origin("salaries-012345", 2)}))),
+    ]);
+    let store = home.open().unwrap();
+    let is_ambiguous = |run: &str| {
+        let origin = Origin { run: run.to_owned(), ..Origin::default() };
+        store.journal().may_have_made(key(0), &name_rows(store.journal(), &origin, vec![file_row(1, "")])[0])
+    };
+    assert_eq!(["salaries-012345", "February"].map(is_ambiguous), [true, false]);
 }
