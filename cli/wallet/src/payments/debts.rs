@@ -80,6 +80,12 @@ impl Journal {
         self.record(payment).is_wanted() && self.allows_retry(payment)
     }
 
+    /// Returns true for a request that has stopped before its confirmation, and has a record only so that the user can
+    /// decide about it.
+    pub(super) fn is_unconfirmed(&self, payment: PaymentRef) -> bool {
+        payment.key().is_none() && self.record(payment).obligation == Obligation::Untracked
+    }
+
     /// Returns true if a payment that a rollback had undone was executed again without the user's doing.
     pub(super) fn was_reexecuted_after_rollback(&self, key: PaymentKey) -> bool {
         let payment = self.payment(key);

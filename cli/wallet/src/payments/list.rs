@@ -232,7 +232,15 @@ pub(super) fn accepted_rows(journal: &Journal, records: &[PaymentRef]) -> impl I
         let is_made = journal.status_of(*payment).is_made() && !record.is_superseded;
         record.is_row() && !record.is_left_out && (record.is_wanted() || is_made)
     };
-    let rows = records.iter().copied().filter(is_accepted).map(|row| journal.continuation_of(row));
+    let mut rows: Vec<_> = records.iter().copied().filter(is_accepted).collect();
+    // A group has one content. If another version is paid, the engine stops the owed one.
+    rows.sort_by_key(|row| journal.status_of(*row).is_made());
+    let mut contents = BTreeMap::new();
+    rows.retain(|row| {
+        let row = journal.record(*row);
+        *contents.entry(row.group()).or_insert(row.content()) == row.content()
+    });
+    let rows = rows.into_iter().map(|row| journal.continuation_of(row));
     rows.map(|row| Payment { obligation: Obligation::Untracked, reporting: Reporting::ByName, ..row })
 }
 

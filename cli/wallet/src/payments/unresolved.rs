@@ -102,7 +102,7 @@ impl Journal {
                     payment.set_other(newest);
                 }
                 // The record only awaited a decision, which it no longer needs.
-                None if listed.key().is_none() && !record.is_wanted() => continue,
+                None if self.is_unconfirmed(listed) => continue,
                 None => {}
             }
             payments.push(payment);

@@ -186,16 +186,25 @@ impl Engine {
 
         // An edit can move a cancelled row to any position, so its cancellation then covers the whole group.
         let is_cancelled = |payment: &PaymentRef| journal.record(*payment).is_cancelled();
-        let is_edited =
-            by_position.values().flatten().all(|payment| journal.record(*payment).origin.is_none());
+        let is_accepted = |payment: &PaymentRef| {
+            journal.record(*payment).origin.is_some() && !journal.is_unconfirmed(*payment)
+        };
+        let is_edited = !by_position.values().flatten().any(is_accepted);
         let cancelled = if is_edited { others.iter().copied().find(is_cancelled) } else { None };
+        // An edit does not make the debt new, so an equal payment since its first version may have paid it.
+        let first_recorded = others.iter().filter_map(|other| journal.record(*other).recorded_at_nonce).min();
         if !is_edited {
             others.retain(|other| !is_cancelled(other));
         }
 
         for index in indexes.iter().copied() {
-            let candidates = by_position.remove(&self.jobs[index].request.payment.position());
-            let record = self.choose_record(journal, index, &candidates.unwrap_or_default());
+            let wanted = &mut self.jobs[index].request.payment;
+            wanted.recorded_at_nonce = wanted.recorded_at_nonce.into_iter().chain(first_recorded).min();
+            let mut candidates = by_position.remove(&wanted.position()).unwrap_or_default();
+            if cancelled.is_some() && !self.settings.reopens {
+                candidates.retain(|candidate| !journal.is_unconfirmed(*candidate));
+            }
+            let record = self.choose_record(journal, index, &candidates);
             self.attach_record(journal, index, record.or(cancelled));
         }
         others.retain(|other| journal.record(*other).origin.is_some());
@@ -376,7 +385,7 @@ impl Engine {
     /// rows after a rejected one would be neither paid nor listed.
     fn record_debt(&mut self, journal: &mut Journal, index: usize, earlier: Option<PaymentRef>) {
         let mut record = self.first_record(index);
-        if let Some(earlier) = self.jobs[index].debt {
+        if let Some(earlier) = earlier {
             record.recorded_at_nonce = journal.record(earlier).recorded_at_nonce;
         }
         record.mark_owed();

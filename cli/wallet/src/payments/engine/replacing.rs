@@ -13,6 +13,9 @@ impl Engine {
     /// Returns the pending transaction of a different payment that a replacement of `key` would evict.
     pub fn evicted_by_replacing(&self, journal: &Journal, key: PaymentKey) -> Option<TransactionId> {
         let slot = journal.slot_of(key);
+        if slot.inclusion.is_some() {
+            return None;
+        }
         // If the payment's own transaction is in a mempool, the other payment has not taken its place.
         if !self.is_held(journal, key)
             && let Some(offer) = slot.current_attempt()

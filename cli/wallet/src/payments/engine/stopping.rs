@@ -32,13 +32,13 @@ impl Engine {
         let successes = EqualPayments::successes(journal);
         let mut ambiguous = Vec::new();
         for index in unsent {
-            let record =
-                self.record_of(index).map_or(&self.jobs[index].request.payment, |own| journal.record(own));
+            let own = self.record_with_content(journal, index);
+            let record = own.map_or(&self.jobs[index].request.payment, |own| journal.record(own));
             ambiguous.extend(successes.may_have_made(record).first().map(|other| (index, other.key)));
         }
         for (index, other) in ambiguous {
             // The user needs an id for the decision. This record is no debt yet, because nobody has confirmed it.
-            if self.record_of(index).is_none() {
+            if self.record_with_content(journal, index).is_none() {
                 self.jobs[index].debt = Some(journal.add_unsigned(self.first_record(index)));
             }
             self.conflicts.push((index, PaymentRef::Signed(other)));
@@ -49,6 +49,13 @@ impl Engine {
     pub(super) fn stop_at_conflicts(&mut self, stop: Stop) -> Result<(), Stop> {
         self.conflicts.sort_unstable();
         if self.conflicts.is_empty() { Ok(()) } else { Err(stop) }
+    }
+
+    /// Returns the record of the request at `index`, unless that is a cancelled version of its name with other content.
+    fn record_with_content(&self, journal: &Journal, index: usize) -> Option<PaymentRef> {
+        let wanted = &self.jobs[index].request.payment;
+        self.record_of(index)
+            .filter(|own| wanted.origin.is_none() || journal.record(*own).content() == wanted.content())
     }
 
     /// Pairs each of the `unsent` requests that needs a nonce with an equal payment that it may not pass.

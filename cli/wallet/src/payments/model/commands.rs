@@ -34,7 +34,7 @@ pub(super) enum Form {
     /// A plain payment with `--valid-until`.
     SendExpiring(u8),
     SendAgain(u8),
-    /// A plain payment for an unpaid reference, which may be cancelled or belong to the other home.
+    /// A plain payment for an unpaid name, which may be cancelled or have another amount.
     ByHand(u8),
     Reference(&'static str, u8),
     /// A run, and the recipient and amount of each row.

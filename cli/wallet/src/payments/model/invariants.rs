@@ -54,9 +54,13 @@ impl World {
             if user.cancelled.contains(id) {
                 return Some(Violation::CancelledButExecuted);
             }
-            if let Some(violation) =
-                successes[..position].iter().find_map(|(_, other)| self.check_pair(one, other))
-            {
+            // No wallet can connect a payment by hand with a name that has another amount.
+            let is_comparable = |(other_id, other): &&(TransactionId, &Signing)| {
+                one.version.is_some() && other.version.is_some()
+                    || Transaction::call_of(*id) == Transaction::call_of(*other_id)
+            };
+            let mut earlier = successes[..position].iter().filter(is_comparable);
+            if let Some(violation) = earlier.find_map(|(_, other)| self.check_pair(one, other)) {
                 return Some(violation);
             }
         }

@@ -253,16 +253,23 @@ fn each_mutant_breaks_an_invariant() {
 /// Narrows the user's choices for the mutants that unrestricted walks reach only rarely.
 fn forms_for(mutant: Mutant) -> Option<Vec<Form>> {
     Some(match mutant {
-        Mutant::ExpiryIgnoresNonce => vec![Form::SendExpiring(1), Form::Send(1), Form::SendExpiring(2)],
-        Mutant::UnsettledFailureFreesNonce | Mutant::RuleIsAssumed | Mutant::RevivalIsIgnored => {
-            vec![INVOICE]
+        Mutant::ExpiryIgnoresNonce => vec![Form::SendExpiring(1)],
+        Mutant::UnsettledBlockFreesNonce
+        | Mutant::NoGapFilling
+        | Mutant::RetractionIsForgotten
+        | Mutant::RevivalIsIgnored => {
+            vec![Form::Send(1), INVOICE]
         }
+        Mutant::UnsettledFailureFreesNonce | Mutant::RuleIsAssumed => vec![INVOICE],
         Mutant::AgainClosesUnknownPayment | Mutant::AgainClosesStalePaymentEarly => PLAIN_AND_AGAIN.to_vec(),
         Mutant::CancelLowestFirst => {
             vec![Form::List("march", &[(BEN, 2), (BEN, 3), (ANNA, 1)]), Form::CancelRuns(&["march"])]
         }
+        Mutant::ReleasesSilently => vec![MARCH, Form::Send(3)],
+        Mutant::RetryEvicts => vec![MARCH, Form::List("april", &[(BEN, 3), (ANNA, 2)])],
         Mutant::ReferenceCountsAsShown => vec![Form::Send(1), INVOICE],
-        Mutant::LaterPaymentIsIgnored | Mutant::NamelessPaymentIsIgnored => vec![INVOICE, Form::ByHand(1)],
+        Mutant::LaterPaymentIsIgnored => vec![INVOICE, Form::ByHand(1)],
+        Mutant::NamelessPaymentIsIgnored => vec![Form::Send(1), Form::Reference(ADDED_REFERENCE, 1)],
         Mutant::ResubmitsOtherNames => vec![INVOICE, Form::Reference("invoice-2", 2), Form::Send(3)],
         Mutant::PendingTransactionsAreIgnored
         | Mutant::MissingTransactionIsIgnored

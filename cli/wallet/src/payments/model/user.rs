@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_types::TransactionId;
 
-use super::commands::{ADDED_REFERENCE, Command, CommandLine, Form, listing, person_at};
+use super::commands::{ADDED_REFERENCE, ANNA, Command, CommandLine, Form, listing, person_at};
 use super::network::{Network, Transaction};
 use crate::payments::engine::Notice;
 use crate::payments::equality::EqualPayments;
@@ -74,6 +74,10 @@ impl Intention {
     pub(super) fn is_row(&self) -> bool {
         self.name.as_ref().is_some_and(|name| name.row.is_some())
     }
+
+    fn is_for_anna(&self) -> bool {
+        self.name.as_ref().is_some_and(|name| name.row.is_none_or(|(person, _)| person == ANNA))
+    }
 }
 
 impl User {
@@ -81,12 +85,16 @@ impl User {
     pub(super) fn begin(&mut self, line: CommandLine) {
         let is_retried = |intention: &Intention| {
             let is_known_here = intention.owed_in.contains(&line.home);
+            let is_known_or_cancelled = is_known_here || intention.cancelled_in.contains(&line.home);
             let is_plain = intention.name.is_none();
             let fits = match line.form {
-                Form::Send(_) | Form::SendExpiring(_) => {
-                    is_known_here || is_plain && intention.cancelled_in.contains(&line.home)
+                Form::Send(_) | Form::SendExpiring(_) => is_known_here || is_plain && is_known_or_cancelled,
+                // The amount may be a correction, which the name's next request repeats.
+                Form::ByHand(_) => {
+                    return is_known_or_cancelled
+                        && intention.is_for_anna()
+                        && intention.reported_in.is_empty();
                 }
-                Form::ByHand(_) => !is_plain && !intention.is_row(),
                 Form::Reference(ADDED_REFERENCE, _) => is_plain && is_known_here,
                 _ => false,
             };

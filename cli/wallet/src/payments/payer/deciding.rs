@@ -10,7 +10,7 @@ use super::Payer;
 use crate::payments::equality::{EqualPayments, EqualTransaction};
 use crate::payments::error::PaymentError;
 use crate::payments::journal::{Decision, Journal};
-use crate::payments::record::{Ending, Obligation, Payment, PaymentRef, Status};
+use crate::payments::record::{Ending, Payment, PaymentRef, Status};
 use crate::payments::unresolved::{UnresolvedPayment, describe, not_found_error};
 use crate::text::escape_and_quote;
 
@@ -172,11 +172,15 @@ impl Verdict {
                     journal.dismiss(other.key, self.record);
                 }
                 let record = journal.record(self.record);
-                if self.record.key().is_none()
-                    && record.is_row()
-                    && record.obligation == Obligation::Untracked
+                let is_earlier_version = |other: PaymentRef| {
+                    journal.record(other).is_wanted()
+                        && record.origin.is_some()
+                        && journal.record(other).name() == record.name()
+                };
+                if journal.is_unconfirmed(self.record)
+                    && (record.is_row() || journal.open_payments().any(is_earlier_version))
                 {
-                    // The row's file was never accepted, so the run must not seem to owe only this row.
+                    // Only its own command can accept a whole file, or replace what a name has owed so far.
                     journal.supersede(self.record);
                 } else if !record.is_cancelled() {
                     journal.edit_record(self.record, Payment::mark_owed);

@@ -298,11 +298,11 @@ impl Payment {
     }
 
     pub(super) fn give_up(&mut self) {
-        self.obligation = Obligation::GivenUp;
-        // If the row executes anyway, it must not disappear from the listing.
-        if self.is_row() {
+        // If the payment executes anyway, it must not disappear from the listing.
+        if self.is_row() || self.obligation == Obligation::Owed {
             self.mark_unreported();
         }
+        self.obligation = Obligation::GivenUp;
     }
 
     /// Notes that the user has yet to see the payment's outcome.

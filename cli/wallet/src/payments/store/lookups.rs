@@ -43,6 +43,18 @@ impl Store {
         self.load_matching(Key::tag(key.tag_mac(run)), |_| false)
     }
 
+    /// Loads every payment that may have made an unpaid name of `run`, even with edited content. The run must be loaded.
+    pub(super) fn load_since_unpaid_names(&mut self, run: &str) -> Outcome<()> {
+        let journal = &self.journal;
+        let unpaid = journal.all().filter(|payment| !journal.status_of(*payment).is_made());
+        let records = unpaid.map(|payment| journal.record(payment));
+        let current = records.filter(|record| record.is_in_run(run) && !record.is_superseded);
+        match current.filter_map(|record| record.recorded_at_nonce).min() {
+            Some(first) => self.load_from(first),
+            None => Ok(()),
+        }
+    }
+
     /// Loads the newest success of a name below the first nonce that may be missing.
     pub(super) fn load_earlier_name(&mut self) -> Outcome<()> {
         match self.value_before(Key::used_name(), self.journal.account.recorded_below)? {

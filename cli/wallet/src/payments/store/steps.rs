@@ -10,7 +10,7 @@ use super::Store;
 use crate::payments::engine::{Action, Engine, Input, Observation, Request, RequestKind, Sign};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Payment, Slot};
+use crate::payments::record::Slot;
 
 impl Store {
     /// Passes one input to the engine, and makes the journal's changes durable before it returns the next action.
@@ -61,12 +61,11 @@ impl Store {
         if let Some(run) = &run {
             self.load_run(run)?;
             self.load_earlier_name()?;
+            self.load_since_unpaid_names(run)?;
         }
-        let is_requested = |record: &Payment| match &run {
-            Some(run) => record.is_in_run(run),
-            None => record.origin.is_none() && record.is_wanted(),
-        };
-        self.load_equal_to_unpaid(is_requested)?;
+        if run.is_none() {
+            self.load_equal_to_unpaid(|record| record.origin.is_none() && record.is_wanted())?;
+        }
 
         // The engine may have to decide whether it submits the names of earlier commands again.
         let journal = &self.journal;

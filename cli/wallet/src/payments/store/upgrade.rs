@@ -341,7 +341,9 @@ fn convert_links(journal: &mut Journal, key: PaymentKey, links: &Links) {
             payment.ending = None;
         }
         if links.shares_nonce {
-            payment.recorded_at_nonce.get_or_insert(key.nonce);
+            for twin in slot.payments.iter_mut().filter(|twin| twin.is_wanted()) {
+                twin.recorded_at_nonce.get_or_insert(key.nonce);
+            }
         }
         if let Some(id) = links.assigned {
             slot.attempts.retain(|attempt| attempt.id != placeholder);

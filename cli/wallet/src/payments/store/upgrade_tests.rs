@@ -132,6 +132,10 @@ fn a_payment_that_shared_a_nonce_is_ambiguous_once_its_twin_has_succeeded() {
     ];
     assert_eq!(states(&home_with(&[slot(0, &twins, Some(true), true)])), [PaymentState::Ambiguous]);
     assert_eq!(states(&home_with(&[slot(0, &twins, Some(false), true)])), [PaymentState::Unpaid; 2]);
+
+    let mut plain_first = slot(0, &[payment(1, &json!({})), twins[1].clone()], Some(true), true);
+    plain_first["slot"]["inclusion"]["id"] = json!(id(100));
+    assert_eq!(states(&home_with(&[plain_first])), [PaymentState::Ambiguous]);
 }
 
 #[test]
