@@ -132,7 +132,7 @@ class Network:
             member.stop()
         Path("payments.csv").write_text("to,amount\n" + "".join(f"{one},1\n" for one in addresses(1000)))
         for payer in PAYERS:
-            line = f"{MEMBER_SYNOD} wallet pay payments.csv --from {payer} --yes --wait submitted --rpc 8545 --json"
+            line = f"{MEMBER_SYNOD} wallet pay payments.csv --from {payer} --run load --yes --wait submitted --rpc 8545 --json"
             command = [*self.first.prefix, *line.split()]
             # On a busy machine the node may respond too late, and repeating the command resumes the run.
             until(f"{payer} has submitted", partial(succeeds, command), 120)

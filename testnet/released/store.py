@@ -224,13 +224,13 @@ def store_committee(home: Home, data_format: int) -> dict[str, Any]:
         home.run("testnet", "down")
 
 
-def retry_cancelled_payment(home: Home) -> None:
+def retry_cancelled_payment(home: Home, data_format: int) -> None:
     """Leaves a payment in the journal that was retried before the block with its cancellation had settled."""
     payment = ["wallet", "send", "--from", "alice", "--to", payee(7), "7", "--yes", "--reference", "invoice-8"]
     home.run(*payment, "--wait", "submitted")
     home.run("wallet", "cancel", "--run", "invoice-8", "--wait", "submitted")
     home.mine(1)
-    home.run(*payment, "--retry-now", "--wait", "submitted")
+    home.run(*payment, "--reopen" if data_format >= 9 else "--retry-now", "--wait", "submitted")
     home.mine(5)
     home.run(*payment)
 
@@ -250,7 +250,7 @@ def store_mined(home: Home, data_format: int) -> dict[str, Any]:
         wait_until("the chain to grow", lambda: home.height() >= MINED_BLOCKS)
     with home.node():
         if data_format >= 7:
-            retry_cancelled_payment(home)
+            retry_cancelled_payment(home, data_format)
         values = read_values(home, data_format, [["synod_account", payee(6)]], set())
         if data_format >= 7:
             # No other recorded command reads the payment journals.

@@ -50,9 +50,18 @@ pub fn person(number: u8) -> Address {
 
 impl WalletFixture {
     pub fn open(is_mined: bool) -> Self {
+        Self::open_with(is_mined, &[])
+    }
+
+    /// Opens a network without the rule `payment_names`, on which only the wallet keeps a name from paying twice.
+    pub fn open_without_names(is_mined: bool) -> Self {
+        Self::open_with(is_mined, &["--no-payment-names"])
+    }
+
+    fn open_with(is_mined: bool, flags: &[&str]) -> Self {
         let ordering: &[&str] =
             if is_mined { &["pow", "--mine", "0", "--spacing", "60"] } else { &["paxos"] };
-        let (net, _) = Net::up(&[&["--nodes", "1", "--no-sync", "--ordering"], ordering].concat());
+        let (net, _) = Net::up(&[&["--nodes", "1", "--no-sync", "--ordering"], ordering, flags].concat());
         net.json(&["testnet", "down"]);
         let rpc = net.rpc(0);
         let proxy = FalsifyingProxy::in_front_of(rpc.clone());
@@ -190,6 +199,24 @@ impl WalletFixture {
         let error = serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take();
         assert_eq!(error["code"], code);
         error
+    }
+
+    /// Runs a command while the node rejects the payments to one person, and returns the error.
+    #[track_caller]
+    pub fn run_rejected(&self, line: &str, to: u8) -> Value {
+        self.set_proxy_mode(ProxyMode::Rejects(person(to)));
+        let error = self.expect_error_code(line, "insufficient_funds");
+        self.set_proxy_mode(ProxyMode::Forwards);
+        error
+    }
+
+    /// Runs a command whose transactions the node accepts and loses, and returns the result.
+    #[track_caller]
+    pub fn run_lost(&self, line: &str) -> Value {
+        self.set_proxy_mode(ProxyMode::Loses);
+        let result = self.json(&format!("{line} --wait submitted"));
+        self.set_proxy_mode(ProxyMode::Forwards);
+        result
     }
 
     /// Runs the command in an error's hint that contains `word`.

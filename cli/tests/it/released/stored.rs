@@ -223,16 +223,23 @@ fn run(home: &Home, url: &str, command: &[impl AsRef<str>]) -> Value {
     home.run(&words.collect::<Vec<_>>()).json()
 }
 
-/// Repeats a recorded payment command. A payment without a reference stops once the recording is more than a day old,
-/// and is then finished as the error's hint says.
+/// Repeats a recorded payment command. A payment without a name may stop, and is then finished as the error's hint says.
 fn repeat_payment(home: &Home, url: &str, command: &[String]) {
-    let words: Vec<_> = command.iter().map(String::as_str).chain(["--json", "--rpc", url]).collect();
-    let repeated = home.run(&words);
+    let mut words: Vec<_> = command.iter().map(String::as_str).collect();
+    let attempt = |words: &[&str]| home.run(&[words, &["--json", "--rpc", url]].concat());
+    if words.contains(&"pay") && !words.contains(&"--run") {
+        words.extend(["--run", "march"]);
+        assert_eq!(attempt(&words).error_code(5), "outcome_ambiguous");
+        run(home, url, &["wallet", "resolve", "--run", "march", "--paid"]);
+    }
+
+    let repeated = attempt(&words);
     let is_plain_payment = words.contains(&"send") && !words.contains(&"--reference");
     if !is_plain_payment || repeated.code == 0 {
         repeated.json();
         return;
     }
+    // The recording is more than a day old.
     let error = repeated.error(5);
     assert_eq!(error["code"], "equal_payment", "{error}");
     run(home, url, &["wallet", "resume", error["details"]["id"].as_str().unwrap()]);

@@ -85,10 +85,14 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
     assert!(raw.contains("this is 12e-18 GLD"), "{raw}");
 
     let refused = write(&net, "refused.csv", "to;amount\nseller;1\ngold;1\n");
-    let refused = ran(net.synod(&["wallet", "pay", &refused, "--from", "dev0", "--token", "gold"]));
+    let refused =
+        ran(net.synod(&["wallet", "pay", &refused, "--from", "dev0", "--token", "gold", "--run", "bonus"]));
     assert!(refused.code == 3 && refused.stderr.contains("row 3: this would fail"), "{refused:?}");
     let list = write(&net, "bonus.csv", "to;amount;note\nSeller;2,5 GLD;=bonus\ndev1;1;\n");
-    assert_eq!(net.json(&["wallet", "pay", &list, "--from", "dev0", "--token", "gold"])["paid"], 2);
+    assert_eq!(
+        net.json(&["wallet", "pay", &list, "--from", "dev0", "--token", "gold", "--run", "bonus"])["paid"],
+        2
+    );
     // A contract that pays its balance to the seller, as an escrow does.
     let payer = format!("0x601d8060095f395ff35f5f5f5f4773{}5af100", &SELLER[2..]);
     net.json(&["contract", "deploy", &payer, "--value", "50", "--name", "payer", "--from", "dev0"]);
@@ -165,7 +169,7 @@ fn pay_with_kills(rows: u64, kills: u64) {
     let text: String = (1..=rows).map(|row| format!("{},{row} gwei\n", recipient(row))).collect();
     let list = write(&net, "list.csv", &text);
     let rpc = net.rpc(1);
-    let pay = ["wallet", "pay", &list, "--from", "dev0", "--rpc", &rpc];
+    let pay = ["wallet", "pay", &list, "--from", "dev0", "--run", "march", "--rpc", &rpc];
     let begun = Instant::now();
     successful_output(&net, &[&pay[..], &["--dry-run"]].concat());
     let mut longest = begun.elapsed();

@@ -1,11 +1,10 @@
-//! Tests `wallet bump` of a payment that shares its nonce with a gap filler, a cancellation or another payment.
+//! Tests `wallet bump` of a payment that competes for its nonce with a gap filler, a cancellation or another payment.
 
 use std::sync::mpsc;
 
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Refusal};
 use synod_types::test_accounts::dev_accounts;
-use synod_types::{B256, Bytes, Transaction};
 
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 use crate::support::{Home, call_rpc};
@@ -19,14 +18,14 @@ fn submit(fixture: &WalletFixture, home: &Home, line: &str) -> Value {
     fixture.run_unmined(home, &format!("{line} --wait submitted --json")).json()
 }
 
-/// Stops a list at its first row, and pays the second row by hand. The first row's nonce then gets a gap filler.
+/// Stops a list at its first row, and repeats it without that row. The first row's nonce then gets a gap filler.
 /// Returns the first row.
 fn fill_nonce_of_rejected_row(fixture: &WalletFixture) -> Value {
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     fixture.expect_error_code(&fixture.write_list_command("march", &[0, 1]), "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let row = fixture.listed_payments().remove(0);
-    let paid = submit(fixture, &fixture.home, &fixture.send_command(1));
+    let paid = submit(fixture, &fixture.home, &fixture.write_list_command("march", &[1]));
     assert!(paid["warnings"].to_string().contains("filled with empty transactions"), "{paid}");
     row
 }
@@ -50,22 +49,18 @@ fn keep_submissions(fixture: &WalletFixture, response: Result<Value, Refusal>) -
     kept
 }
 
-/// Bumps a payment without mining, and returns the error, which must have this `code`.
+/// Checks that the wallet refuses to bump a payment that the user has cancelled.
 #[track_caller]
-fn refused_bump(fixture: &WalletFixture, payment: &Value, code: &str) -> Value {
+fn assert_bump_is_refused(fixture: &WalletFixture, payment: &Value) {
     let line = format!("wallet bump {} --wait submitted --json", id(payment));
-    let ended = fixture.run_unmined(&fixture.home, &line);
-    let error = serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take();
-    assert_eq!(error["code"], code);
-    error
+    assert_eq!(fixture.run_unmined(&fixture.home, &line).error_code(3), "not_owed");
 }
 
 #[test]
 fn a_bump_does_not_cancel_an_owed_row_whose_gap_filler_is_pending() {
     let fixture = WalletFixture::open(true);
     let row = fill_nonce_of_rejected_row(&fixture);
-    let refused = refused_bump(&fixture, &row, "nonce_shared");
-    fixture.run_hinted_command(&refused, "resume");
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&row)));
     fixture.settle();
     assert_eq!(fixture.balances(), [1, 1, 0]);
 }
@@ -79,8 +74,7 @@ fn a_bump_does_not_cancel_an_owed_row_whose_gap_filler_was_rolled_back() {
     fixture.json(&fixture.send_command(2));
     fixture.roll_back();
     fixture.json("wallet reconcile");
-    let refused = refused_bump(&fixture, &row, "nonce_shared");
-    fixture.run_hinted_command(&refused, "resume");
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&row)));
     assert_eq!(fixture.balances_once_executed()[0], 1);
 }
 
@@ -99,10 +93,8 @@ fn a_bump_does_not_cancel_a_payment_that_was_requested_again_after_its_cancellat
     let rent = fixture.send_command(0) + " --reference rent";
     let payment = submit(&fixture, &fixture.home, &rent);
     submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
-    assert_eq!(fixture.run_unmined(&fixture.home, &format!("{rent} --timeout 1")).code, 5);
-    let refused = refused_bump(&fixture, &payment, "nonce_shared");
-    fixture.settle();
-    fixture.run_hinted_command(&refused, "resume");
+    assert_eq!(fixture.run_unmined(&fixture.home, &format!("{rent} --reopen --timeout 1")).code, 5);
+    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&payment)));
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
@@ -126,7 +118,7 @@ fn a_bump_does_not_undo_a_cancellation_that_another_machine_has_outbid() {
     fixture.set_proxy_mode(ProxyMode::Loses);
     submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    refused_bump(&fixture, &bumped_elsewhere, "nonce_shared");
+    assert_bump_is_refused(&fixture, &bumped_elsewhere);
 }
 
 #[test]
@@ -148,26 +140,25 @@ fn a_bump_does_not_outbid_a_rejected_cancellation_that_a_node_holds() {
     fixture.run_unmined(&fixture.home, &format!("wallet cancel {} --json", id(&payment))).error(3);
     fixture.set_proxy_mode(ProxyMode::Forwards);
     call_rpc(&fixture.rpc, "synod_submit", json!([kept.try_recv().unwrap()])).unwrap();
-    refused_bump(&fixture, &payment, "nonce_shared");
+    assert_bump_is_refused(&fixture, &payment);
     assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 
 #[test]
-fn a_bump_revives_neither_an_unpaid_nor_a_cancelled_row() {
+fn a_bump_does_not_revive_a_cancelled_row() {
     let fixture = WalletFixture::open(true);
     let march = fixture.write_list_command("march", &[0]);
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     fixture.expect_error_code(&march, "insufficient_funds");
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let row = fixture.listed_payments().remove(0);
-    refused_bump(&fixture, &row, "unknown_transaction");
     fixture.json(&format!("wallet cancel {}", id(&row)));
-    refused_bump(&fixture, &row, "not_owed");
+    assert_bump_is_refused(&fixture, &row);
     assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 
 #[test]
-fn a_bump_of_a_rejected_bump_continues_a_cheaper_cancellation() {
+fn a_bump_of_a_rejected_bump_does_not_undo_a_cheaper_cancellation() {
     let fixture = WalletFixture::open(true);
     let payment = submit(&fixture, &fixture.home, &fixture.send_command(0));
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
@@ -175,7 +166,7 @@ fn a_bump_of_a_rejected_bump_continues_a_cheaper_cancellation() {
     let rejected = fixture.run_unmined(&fixture.home, &bump).error(3)["details"]["refused"].take();
     fixture.set_proxy_mode(ProxyMode::Forwards);
     submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
-    submit(&fixture, &fixture.home, &format!("wallet bump {}", rejected.as_str().unwrap()));
+    assert_bump_is_refused(&fixture, &json!({"id": rejected}));
     assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 
@@ -189,30 +180,7 @@ fn a_bump_of_the_equal_reference_of_another_machine_leaves_an_own_reference_owed
     let other = submit(&fixture, &Home::new(), &(fixture.send_command(0) + " --reference other"));
     submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&other)));
     fixture.settle();
+    fixture.run_hinted_command(&fixture.expect_error_code(&own, "outcome_ambiguous"), "--not-paid");
     fixture.json(&own);
     assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
-}
-
-#[test]
-fn a_bump_keeps_its_own_tag_if_an_equal_reference_shares_the_nonce() {
-    let fixture = WalletFixture::open(true);
-    let kept = keep_submissions(&fixture, Ok(json!({"id": B256::ZERO, "outcome": "pending"})));
-    let first = fixture.send_command(0) + " --reference first";
-    submit(&fixture, &fixture.home, &first);
-    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&first, "insufficient_funds");
-    fixture.set_proxy_mode(ProxyMode::Loses);
-    let second = submit(&fixture, &fixture.home, &(fixture.send_command(0) + " --reference second"));
-    assert_eq!(second["nonce"], 0);
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    let first_bytes = kept.try_recv().unwrap();
-    let first = call_rpc(&fixture.rpc, "synod_submit", json!([first_bytes])).unwrap();
-
-    let bumped = submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&first)));
-    let lookup = call_rpc(&fixture.rpc, "synod_transaction", json!([id(&bumped)])).unwrap();
-    let tag = |raw: &Value| {
-        let bytes: Bytes = raw.as_str().unwrap().parse().unwrap();
-        Transaction::from_bytes(&bytes).unwrap().body().valid_until
-    };
-    assert_eq!(tag(&lookup["transaction"]["raw"]), tag(&first_bytes));
 }

@@ -295,7 +295,9 @@ fn a_node_without_readable_proofs_is_skipped_or_its_results_are_marked_unchecked
         assert_eq!(at_both(read).json()["checked"], true);
     }
     std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},2 wei\n")).unwrap();
-    for payment in [send_command("dev1"), format!("wallet pay {} --from dev2", world.file("list.csv"))] {
+    for payment in
+        [send_command("dev1"), format!("wallet pay {} --from dev2 --run may", world.file("list.csv"))]
+    {
         assert!(world.run_via_proxy(&payment).error(3)["message"].to_string().contains("not checked"));
         assert_eq!(at_both(&payment).json()["checked"], true);
     }
@@ -541,37 +543,14 @@ fn false_responses_cannot_raise_a_fee_scale_a_token_amount_or_add_a_member() {
     );
     assert_eq!(world.run_via_proxy("validator order paxos").error_code(6), "answer_refuted");
     std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},1 wei\n")).unwrap();
-    assert_eq!(world.run_via_proxy(&format!("wallet pay {} --from dev0", world.file("list.csv"))).code, 0);
+    assert_eq!(
+        world.run_via_proxy(&format!("wallet pay {} --from dev0 --run may", world.file("list.csv"))).code,
+        0
+    );
     // No block has this base fee yet, and none is of this epoch.
     world.proxy.respond_with(|call| call.forward());
     world.run_via_proxy("validator set base_fee_floor=500gwei").json();
     assert_eq!(world.run_directly(&send_command("dev1")).json()["warnings"], Value::Null);
-}
-
-#[test]
-fn a_payment_by_hand_pays_a_rejected_row_and_fills_the_gap() {
-    let world = World::new();
-    let (keep, kept) = sync_channel(8);
-    world.proxy.respond_with(move |call| match call.method {
-        "synod_submit" => {
-            keep.send(call.params.clone()).unwrap();
-            refusal_with(ErrorCode::FeeTooLow)
-        }
-        _ => call.forward(),
-    });
-    std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},10 wei\n{SHOP},1 wei\n")).unwrap();
-    let list = format!("wallet pay {} --from dev1 --run may", world.file("list.csv"));
-    assert_eq!(world.run_via_proxy(&list).error_code(3), "fee_too_low");
-    assert_eq!(world.run_directly(&(send_command("dev1") + " --tip 2gwei")).json()["nonce"], 1);
-    for params in kept.try_iter() {
-        assert_eq!(
-            call_rpc(&world.net.rpc(0), "synod_submit", params).unwrap_err().code,
-            ErrorCode::NonceTooLow
-        );
-    }
-    assert_eq!(world.run_directly(&list).json()["paid"], 1);
-    assert_eq!(world.run_directly("wallet runs").json()["runs"][0]["results"], json!({"paid": 2}));
-    assert_eq!(world.shop_balance(), 12);
 }
 
 #[test]

@@ -37,19 +37,6 @@ fn the_hint_for_a_failed_write_after_the_receipt_does_not_repeat_the_payment() {
     assert!(hint.contains("synod wallet resume") && !hint.contains("same command"), "{hint}");
 }
 
-#[test]
-fn the_hint_for_a_failed_write_after_the_results_does_not_repeat_the_list() {
-    let node = FakeNode::start();
-    let home = Home::connected_to(&node);
-    let list = home.folder().join("list.csv");
-    std::fs::write(&list, "to,amount\ndev1,1\n").unwrap();
-    let pay = ["wallet", "pay", list.to_str().unwrap(), "--json", "--from", "dev0", "--again"];
-    let hint = hint_after_a_failed_last_write(&home, &pay);
-    assert!(hint.contains("leave out --again"), "{hint}");
-    home.run(&pay[..6]).json();
-    assert_eq!(node.submission_count(), 3);
-}
-
 /// Runs a command three times. In the third run, the disk fills up during the journal's last record. Returns its hint.
 fn hint_after_a_failed_last_write(home: &Home, arguments: &[&str]) -> String {
     let [first_size, second_size] = [(); 2].map(|()| {

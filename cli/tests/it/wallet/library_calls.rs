@@ -69,7 +69,7 @@ fn impossible_fee_options_pay_nothing() {
         pay_invoice(&open().with_tip(3 * GWEI).with_max_fee(GWEI)).unwrap_err().code(),
         "tip_above_fee"
     );
-    assert_eq!(pay_invoice(&open().with_gas_limit(20_999)).unwrap_err().code(), "gas_too_low");
+    assert_eq!(pay_invoice(&open().with_gas_limit(25_299)).unwrap_err().code(), "gas_too_low");
     assert!(fixture.listed_payments().is_empty());
     assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }

@@ -15,12 +15,13 @@ fn a_statement_of_one_token_has_one_row_for_a_payment_with_the_lists_name() {
     ]);
     let pay = |name: &str| {
         let text = format!("Name,Wallet,Amount (base units),Note\n{name},{},7,wage\n", person(0));
-        net.json(&["wallet", "pay", &write(&net, "pay.csv", &text), "--from", "dev5", "--token", "gold"])
+        let list = write(&net, "pay.csv", &text);
+        ran(net
+            .synod(&["wallet", "pay", &list, "--from", "dev5", "--token", "gold", "--run", "may", "--json"]))
     };
-    let paid = pay("Ann Lee");
-    assert_eq!(paid["rows"][0]["amount"], "7");
-    // The name is no part of the digest, so the list resumes its run.
-    assert_eq!(pay("Ann Miller")["run"], paid["run"]);
+    assert_eq!(pay("Ann Lee").json()["rows"][0]["amount"], "7");
+    // The name is part of the row's content.
+    assert_eq!(pay("Ann Miller").error_code(2), "reference_taken");
 
     let statement = ran(net.synod(&["wallet", "history", "dev5", "--csv", "--token", "gold"])).stdout;
     let rows: Vec<_> = statement.lines().filter(|row| row.ends_with(",wage")).collect();

@@ -8,6 +8,7 @@ use synod_api::types::{ErrorCode, Refusal};
 use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::{Address, Bytes, Gas, Transaction, U256};
 
+use super::groups::pay;
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 use crate::support::{Home, call_rpc};
 
@@ -28,9 +29,11 @@ fn lose_wallet(fixture: &WalletFixture) {
     std::fs::remove_dir_all(fixture.home.folder().join("wallet")).unwrap();
 }
 
-fn valid_until(fixture: &WalletFixture, payment: &Value) -> Value {
-    call_rpc(&fixture.rpc, "synod_transaction", json!([payment["id"]])).unwrap()["transaction"]["valid_until"]
-        .take()
+/// Returns the access list of a payment's transaction, which holds its claim.
+fn access_list(fixture: &WalletFixture, payment: &Value) -> Value {
+    let lookup = call_rpc(&fixture.rpc, "synod_transaction", json!([payment["id"]])).unwrap();
+    let raw: Bytes = lookup["transaction"]["raw"].as_str().unwrap().parse().unwrap();
+    json!(Transaction::from_bytes(&raw).unwrap().body().access_list)
 }
 
 #[test]
@@ -82,23 +85,23 @@ fn a_reference_is_awaited_even_behind_a_nonce_gap() {
 }
 
 #[test]
-fn the_tag_follows_a_bump_and_a_resumed_retry_but_not_a_cancellation() {
+fn the_claim_follows_a_bump_and_a_resumed_retry_but_not_a_cancellation() {
     let fixture = WalletFixture::open(true);
     let rent = reference_command(&fixture, 0, "rent");
     let unmined =
         |line: &str| fixture.run_unmined(&fixture.home, &format!("{line} --wait submitted --json")).json();
     let first = unmined(&rent);
-    let tag = valid_until(&fixture, &first);
-    assert!(tag.as_str().unwrap().parse::<u64>().unwrap() >= 1 << 56, "{tag}");
+    let claim = access_list(&fixture, &first);
+    assert_ne!(claim, json!([]));
     let bumped = unmined(&format!("wallet bump {}", first["id"].as_str().unwrap()));
-    assert_eq!(valid_until(&fixture, &bumped), tag);
+    assert_eq!(access_list(&fixture, &bumped), claim);
     let cancellation =
         submit_elsewhere(&fixture, &format!("wallet cancel {}", bumped["id"].as_str().unwrap()));
-    assert_eq!(valid_until(&fixture, &cancellation), Value::Null);
+    assert_eq!(access_list(&fixture, &cancellation), json!([]));
     fixture.settle();
 
     let retried = fixture.json(&format!("wallet resume {}", bumped["id"].as_str().unwrap()));
-    assert_eq!(valid_until(&fixture, &retried), tag);
+    assert_eq!(access_list(&fixture, &retried), claim);
     assert_eq!(json_elsewhere(&fixture, &rent)["id"], retried["id"]);
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
@@ -120,8 +123,8 @@ fn an_owed_reference_that_another_machine_has_paid_is_not_resumed_as_a_payment()
 }
 
 #[test]
-fn a_reference_that_two_machines_have_paid_unseen_is_reported() {
-    let fixture = WalletFixture::open(false);
+fn without_the_rule_a_reference_that_two_machines_have_paid_unseen_is_reported() {
+    let fixture = WalletFixture::open_without_names(false);
     let rent = reference_command(&fixture, 0, "rent");
     // This wallet signs the reference for nonce 1, but a node withholds both its transactions.
     let withheld = Arc::new(std::sync::Mutex::new(Value::Null));
@@ -146,45 +149,95 @@ fn a_reference_that_two_machines_have_paid_unseen_is_reported() {
 }
 
 #[test]
-fn a_run_stops_after_the_loss_of_the_journal_until_its_transactions_are_dismissed_for_good() {
-    let fixture = WalletFixture::open(false);
-    // With this many transactions, the wallet asks for one proof for each block.
-    fixture.json(&fixture.write_list_command("february", &[3; 12]));
-    let march = fixture.write_list_command("march", &[0, 1]);
-    fixture.json(&march);
-    lose_wallet(&fixture);
-    assert_eq!(fixture.json(&format!("{march} --dry-run"))["rows"][0]["result"], "ambiguous");
-    let stopped = fixture.expect_error_code(&march, "outcome_ambiguous");
-    fixture.run_hinted_command(&stopped, "--paid");
-    fixture.json(&march);
-    assert_eq!(fixture.balances_once_executed(), [1, 1, 0]);
+fn two_homes_pay_each_row_of_a_run_once() {
+    for fixture in [WalletFixture::open(true), WalletFixture::open_without_names(false)] {
+        // With this many transactions, the wallet asks for one proof for each block.
+        json_elsewhere(&fixture, &pay(&fixture, "february", &[(3, 1, ""); 12]));
+        let rows = [(0, 1, ""), (0, 1, ""), (1, 1, "")];
+        fixture.run_lost(&pay(&fixture, "march", &rows));
+        json_elsewhere(&fixture, &pay(&fixture, "march", &rows[..2]));
 
-    json_elsewhere(&fixture, &fixture.send_command(2));
-    // The reference fetches the equal transaction, which must not stop the plain payment.
-    fixture.json(&reference_command(&fixture, 1, "travel"));
-    fixture.json(&fixture.send_command(2));
-    let stopped = fixture.expect_error_code(&reference_command(&fixture, 2, "bonus"), "outcome_ambiguous");
-    fixture.run_hinted_command(&stopped, "--finish");
+        let march = pay(&fixture, "march", &rows);
+        fixture.json(&march);
+        assert_eq!(json_elsewhere(&fixture, &march)["skipped"], 3);
+        assert_eq!(fixture.balances_once_executed(), [2, 1, 0]);
+        fixture.settle();
+        assert!(fixture.listed_payments().is_empty());
+    }
+}
+
+#[test]
+fn a_used_name_without_its_transaction_stops_but_an_unused_name_is_paid() {
+    let fixture = WalletFixture::open(false);
+    let lines = [reference_command(&fixture, 0, "rent"), pay(&fixture, "march", &[(1, 1, "")])];
+    for line in &lines {
+        json_elsewhere(&fixture, line);
+    }
+    fixture.set_proxy_mode(ProxyMode::HidesHistory);
+    for line in [&lines[0], &lines[1], &format!("{} --dry-run", lines[1])] {
+        fixture.expect_error_code(line, "outcome_unknown");
+    }
+    fixture.json(&reference_command(&fixture, 2, "travel"));
+
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    assert_eq!(fixture.json(&lines[0])["resumed"], true);
+    assert_eq!(fixture.json(&lines[1])["skipped"], 1);
+    assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
+}
+
+#[test]
+fn a_transaction_without_a_name_is_dismissed_for_all_references_for_one_run_or_for_good() {
+    let fixture = WalletFixture::open(false);
     json_elsewhere(&fixture, &fixture.send_command(0));
-    fixture.json("wallet salvage --from dev1");
-    fixture.json(&fixture.write_list_command("april", &[2]));
-    fixture.expect_error_code(&fixture.write_list_command("may", &[0]), "outcome_ambiguous");
-    assert_eq!(fixture.balances_once_executed(), [2, 2, 3]);
+    let dismiss_and_pay = |line: &str, word: &str| {
+        let hint = fixture.expect_error_code(line, "outcome_ambiguous");
+        fixture.run_hinted_command(&hint, word);
+        fixture.json(line);
+    };
+    dismiss_and_pay(&reference_command(&fixture, 0, "first"), "--not-paid");
+    fixture.json(&reference_command(&fixture, 0, "second"));
+    dismiss_and_pay(&fixture.write_list_command("march", &[0]), "--not-paid");
+    dismiss_and_pay(&fixture.write_list_command("april", &[0]), "--finish");
+    fixture.json(&fixture.write_list_command("may", &[0]));
+    fixture.json(&fixture.send_command(0));
+    assert_eq!(fixture.balances_once_executed(), [7, 0, 0]);
+
+    json_elsewhere(&fixture, &fixture.send_command(0));
+    fixture.expect_error_code(&fixture.write_list_command("june", &[0]), "outcome_ambiguous");
+}
+
+#[test]
+fn a_dry_run_without_the_password_says_that_it_cannot_tell_which_rows_are_paid() {
+    let fixture = WalletFixture::open(false);
+    let import = "wallet import owner --kind ethereum --password-file password --from-file owner.key";
+    let march = pay(&fixture, "march", &[(0, 1, "")]).replace("dev1", "owner");
+    let laptop = Home::new();
+    for home in [&fixture.home, &laptop] {
+        std::fs::write(home.folder().join("owner.key"), "17".repeat(32)).unwrap();
+        assert_eq!(fixture.run_in(home, import).code, 0);
+    }
+    fixture.json("wallet send --from dev1 --to owner 5");
+    assert_eq!(fixture.run_in(&laptop, &format!("{march} --password-file password")).code, 0);
+
+    let preview = fixture.json(&format!("{march} --dry-run"));
+    assert!(preview["warnings"].to_string().contains("cannot tell which rows"), "{preview}");
+    assert_eq!(fixture.json(&format!("{march} --password-file password"))["skipped"], 1);
 }
 
 #[test]
 fn a_pending_row_is_not_submitted_again_after_another_machine_has_paid_it() {
-    for (decision, balances) in [("wallet cancel", [0, 1, 0]), ("--not-paid", [0, 2, 0])] {
+    for (decision, balances) in [("--paid", [0, 1, 0]), ("--not-paid", [0, 2, 0])] {
         let fixture = WalletFixture::open(false);
         fixture.set_proxy_mode(ProxyMode::Loses);
         fixture.json(&(fixture.write_list_command("march", &[0, 1]) + " --wait submitted"));
         fixture.set_proxy_mode(ProxyMode::Forwards);
         json_elsewhere(&fixture, &fixture.send_command(1));
 
-        let stopped = fixture.expect_error_code(&fixture.write_list_command("march", &[1]), "equal_payment");
+        let stopped =
+            fixture.expect_error_code(&fixture.write_list_command("march", &[1]), "outcome_ambiguous");
         let id = stopped["details"]["id"].as_str().unwrap();
-        fixture.expect_error_code(&format!("wallet resume {id}"), "equal_payment");
-        fixture.expect_error_code(&format!("wallet bump {id}"), "equal_payment");
+        fixture.expect_error_code(&format!("wallet resume {id}"), "outcome_ambiguous");
+        fixture.expect_error_code(&format!("wallet bump {id}"), "outcome_ambiguous");
         fixture.run_hinted_command(&stopped, decision);
         if decision == "--not-paid" {
             fixture.json(&format!("wallet resume {id}"));
@@ -203,9 +256,9 @@ fn no_other_command_submits_a_lost_reference_that_another_machine_has_paid() {
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let paid = json_elsewhere(&fixture, &rent);
 
-    fixture.expect_error_code(&format!("wallet bump {}", lost["id"].as_str().unwrap()), "equal_payment");
     let warnings = fixture.json(&fixture.send_command(2))["warnings"].to_string();
     assert!(warnings.contains("another machine may have made"), "{warnings}");
+    assert_eq!(fixture.json(&format!("wallet bump {}", lost["id"].as_str().unwrap()))["id"], paid["id"]);
     assert_eq!(fixture.json(&rent)["id"], paid["id"]);
     assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
 }
@@ -214,7 +267,7 @@ fn no_other_command_submits_a_lost_reference_that_another_machine_has_paid() {
 fn a_lost_reference_is_not_submitted_again_while_the_transaction_that_may_have_paid_it_is_pending_or_hidden()
 {
     for is_hidden in [false, true] {
-        let fixture = WalletFixture::open(true);
+        let fixture = WalletFixture::open_without_names(true);
         let rent = reference_command(&fixture, 0, "rent");
         fixture.set_proxy_mode(ProxyMode::Loses);
         fixture.json(&(fixture.send_command(1) + " --wait submitted"));
@@ -235,25 +288,6 @@ fn a_lost_reference_is_not_submitted_again_while_the_transaction_that_may_have_p
 }
 
 #[test]
-fn a_lost_reference_is_not_submitted_again_if_only_one_of_the_two_transactions_has_a_tag() {
-    const UNTAGGED: &str = "--valid-until 1000000";
-    for (flag_here, flag_elsewhere) in [(UNTAGGED, ""), ("", UNTAGGED)] {
-        let fixture = WalletFixture::open(false);
-        let rent = reference_command(&fixture, 0, "rent");
-        fixture.set_proxy_mode(ProxyMode::Loses);
-        fixture.json(&(fixture.send_command(1) + " --wait submitted"));
-        let lost = fixture.json(&format!("{rent} {flag_here} --wait submitted"));
-        fixture.set_proxy_mode(ProxyMode::Forwards);
-        json_elsewhere(&fixture, &format!("{rent} {flag_elsewhere}"));
-
-        fixture.expect_error_code(&format!("wallet bump {}", lost["id"].as_str().unwrap()), "equal_payment");
-        fixture.json("wallet salvage --from dev1 --finish");
-        fixture.json(&reference_command(&fixture, 2, "other"));
-        assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
-    }
-}
-
-#[test]
 fn a_lost_reference_is_submitted_again_if_the_other_machine_has_paid_something_else() {
     let fixture = WalletFixture::open(false);
     json_elsewhere(&fixture, &fixture.send_command(2));
@@ -266,7 +300,7 @@ fn a_lost_reference_is_submitted_again_if_the_other_machine_has_paid_something_e
 
 #[test]
 fn a_payment_that_is_only_assumed_to_be_made_does_not_explain_its_nonce() {
-    let fixture = WalletFixture::open(false);
+    let fixture = WalletFixture::open_without_names(false);
     let rent = reference_command(&fixture, 0, "rent");
     fixture.set_proxy_mode(ProxyMode::Loses);
     fixture.json(&(fixture.send_command(1) + " --wait submitted"));
@@ -289,7 +323,7 @@ fn a_request_for_all_coins_does_not_get_the_receipt_of_an_amount() {
 
 #[test]
 fn dismissing_the_transactions_does_not_accept_those_that_no_node_shows() {
-    let fixture = WalletFixture::open(false);
+    let fixture = WalletFixture::open_without_names(false);
     fixture.json(&fixture.send_command(1));
     json_elsewhere(&fixture, &fixture.send_command(0));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
@@ -309,9 +343,9 @@ fn a_dry_run_that_has_fetched_transactions_leaves_nothing_behind_for_a_rollback(
 }
 
 #[test]
-fn a_name_stops_until_any_node_explains_every_nonce() {
+fn without_the_rule_a_name_stops_until_any_node_explains_every_nonce() {
     for is_mined in [false, true] {
-        let fixture = WalletFixture::open(is_mined);
+        let fixture = WalletFixture::open_without_names(is_mined);
         let rent = reference_command(&fixture, 0, "rent");
         let paid = json_elsewhere(&fixture, &rent);
         fixture.set_proxy_mode(ProxyMode::HidesHistory);
@@ -328,7 +362,7 @@ fn a_name_stops_until_any_node_explains_every_nonce() {
 
 #[test]
 fn the_risk_of_missing_transactions_is_accepted_once_and_only_for_those() {
-    let fixture = WalletFixture::open(false);
+    let fixture = WalletFixture::open_without_names(false);
     json_elsewhere(&fixture, &fixture.send_command(2));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     let stopped = fixture.expect_error_code(&reference_command(&fixture, 0, "march"), "journal_incomplete");
@@ -410,21 +444,25 @@ fn a_nonce_that_an_authorization_has_used_needs_no_decision() {
     let send =
         format!("wallet send --from owner --to {} 1wei --reference rent --password-file password", person(0));
     assert_eq!(fixture.json(&send)["nonce"], 3);
-    // An Ethereum transaction has no tag.
+    // An Ethereum transaction carries a claim, too.
     lose_wallet(&fixture);
     fixture.json(import);
-    fixture.expect_error_code(&send, "outcome_ambiguous");
+    assert_eq!(fixture.json(&send)["nonce"], 3);
 }
 
 #[test]
-fn a_reference_that_is_added_to_the_repeat_of_an_unshown_payment_shares_its_nonce() {
+fn a_reference_that_is_added_to_the_repeat_of_an_unshown_payment_stops_unless_it_is_separate() {
     let fixture = WalletFixture::open(true);
     let timed_out = fixture.run_unmined(&fixture.home, &(fixture.send_command(0) + " --timeout 1"));
     assert_eq!(timed_out.code, 5);
     let rent = reference_command(&fixture, 0, "rent");
-    fixture.run_hinted_command(&fixture.expect_error_code(&rent, "outcome_ambiguous"), "--paid");
-    assert_eq!(fixture.json(&rent)["nonce"], 0);
-    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+    fixture.expect_error_code(&rent, "equal_payment");
+    fixture.settle();
+    fixture.expect_error_code(&rent, "equal_payment");
+    for _ in 0..2 {
+        assert_eq!(fixture.json(&format!("{rent} --again"))["nonce"], 1);
+    }
+    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]

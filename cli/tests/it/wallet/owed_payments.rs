@@ -22,20 +22,18 @@ fn id(payment: &Value) -> &str {
 }
 
 #[test]
-fn a_manual_payment_counts_as_its_owed_row_and_a_new_run_needs_a_decision_on_equal_rows() {
-    for (is_mined, decision, expected) in [(false, "--not-paid", [2, 2, 2]), (true, "--paid", [2, 1, 1])] {
+fn an_owed_row_stops_an_equal_send_and_needs_a_decision_once_that_was_made_anyway() {
+    for (is_mined, decision, expected) in [(false, "--not-paid", [2, 1, 1]), (true, "--paid", [1, 1, 1])] {
         let fixture = with_stopped_run(is_mined);
-        let warnings = fixture.json(&fixture.send_command(0))["warnings"].to_string();
-        assert!(warnings.contains("counts as row 2") && warnings.contains("rows 3-4"), "{warnings}");
+        fixture.expect_error_code(&fixture.send_command(0), "equal_payment");
+        let warnings = fixture.json(&(fixture.send_command(0) + " --again"))["warnings"].to_string();
+        assert!(warnings.contains("rows 3-4"), "{warnings}");
         fixture.settle();
         fixture.expect_error_code(&fixture.send_command(1), "equal_payment");
 
-        let april = fixture.write_list_command("april", &[0, 1, 2]);
-        let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
-        assert_eq!(fixture.balances_once_executed(), [1, 1, 1]);
-        fixture.run_hinted_command(&stopped, decision);
-        fixture.json(&april);
-        fixture.json(&fixture.write_list_command("march", &[0, 1, 2]));
+        let march = fixture.write_list_command("march", &[0, 1, 2]);
+        fixture.run_hinted_command(&fixture.expect_error_code(&march, "outcome_ambiguous"), decision);
+        fixture.json(&march);
         assert_eq!(fixture.balances_once_executed(), expected);
         assert!(fixture.listed_payments().is_empty());
     }
@@ -103,8 +101,9 @@ fn a_repeat_after_a_mined_cancellation_says_how_long_it_must_wait() {
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json(&format!("wallet cancel {}", id(&pending["details"])));
     let hint = fixture.expect_error_code(&send, "outcome_unknown")["hint"].to_string();
-    assert!(hint.contains("more blocks") && hint.contains("--retry-now") && hint.contains("twice"), "{hint}");
-    fixture.json(&(fixture.send_command(0) + " --retry-now"));
+    assert!(hint.contains("more blocks"), "{hint}");
+    fixture.settle();
+    fixture.json(&fixture.send_command(0));
     assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
@@ -116,7 +115,7 @@ fn a_cancelled_deployment_can_be_repeated_under_its_name() {
     fixture.json(&format!("{deploy} --wait submitted"));
     fixture.set_proxy_mode(ProxyMode::Forwards);
     fixture.json("wallet cancel --run release");
-    assert_eq!(fixture.json(deploy)["name"], "one");
+    assert_eq!(fixture.json(&format!("{deploy} --reopen"))["name"], "one");
     fixture.expect_error_code(&format!("{deploy}-2"), "name_taken");
 }
 
@@ -134,6 +133,8 @@ fn a_program_learns_that_its_waiting_payment_was_cancelled() {
         operator.cancel(&key, operator.payments(key.address()).unwrap()[0].id).unwrap();
         assert_eq!(waiting.join().unwrap().unwrap_err().kind(), ErrorKind::Cancelled);
     });
+    let repeated = program.pay_once(&key, "invoice", person(0), U256::from(1));
+    assert_eq!(repeated.unwrap_err().kind(), ErrorKind::Cancelled);
     assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 
@@ -154,7 +155,6 @@ fn an_outdated_id_cancels_nothing_and_resuming_undoes_no_cancellation() {
     fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     let first = fixture.expect_error_code(&invoice, "insufficient_funds")["details"]["refused"].take();
     fixture.json(&fixture.send_command(1));
-    fixture.expect_error_code(&(fixture.send_command(2) + " --reference invoice"), "reference_taken");
     fixture.set_proxy_mode(ProxyMode::Loses);
     let second = fixture.json(&invoice);
     fixture.expect_error_code(&format!("wallet cancel {}", first.as_str().unwrap()), "not_owed");
@@ -162,16 +162,4 @@ fn an_outdated_id_cancels_nothing_and_resuming_undoes_no_cancellation() {
     fixture.json(&format!("wallet cancel {} --wait submitted", id(&second)));
     assert_eq!(fixture.listed_payments()[0]["state"], "cancelling");
     fixture.expect_error_code(&format!("wallet resume {}", id(&second)), "not_owed");
-}
-
-#[test]
-fn a_list_without_a_name_pays_its_owed_row_although_an_older_run_has_paid_an_equal_one() {
-    let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.write_list_command("march", &[0]));
-    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.write_list_command("april", &[0]), "insufficient_funds");
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.json(&fixture.send_command(1));
-    fixture.json("wallet pay april.csv --from dev1");
-    assert_eq!(fixture.balances_once_executed(), [2, 1, 0]);
 }

@@ -8,13 +8,16 @@ use synod_types::amount::SYN;
 
 use crate::support::deadline::WaitInTime;
 use crate::support::node::{FakeNode, SubmitFault, genesis};
+use crate::support::wallet_fixture::person;
 use crate::support::{Home, Ran, ran};
 
 const TO: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
 const PAY: [&str; 6] = ["wallet", "pay", "list.csv", "--from", "dev0", "--json"];
 
+/// Writes a list in which each amount has its own recipient.
 fn write_list(home: &Home, amounts: &[u128]) {
-    let rows: String = amounts.iter().map(|amount| format!("{TO},{amount},note {amount}\n")).collect();
+    let row = |amount: &u128| format!("{},{amount},note {amount}\n", person(*amount as u8 % 100));
+    let rows: String = amounts.iter().map(row).collect();
     std::fs::write(home.folder().join("list.csv"), format!("to,amount,note\n{rows}")).unwrap();
 }
 
@@ -26,7 +29,13 @@ fn node_and_home_with_list(amounts: &[u128]) -> (FakeNode, Home) {
 }
 
 fn pay(home: &Home, more: &[&str]) -> Ran {
-    home.run(&[&PAY, more].concat())
+    home.run(&arguments(more))
+}
+
+/// Returns the command with `more` flags. Its run is `march` unless they name another.
+fn arguments<'a>(more: &[&'a str]) -> Vec<&'a str> {
+    let run: &[&str] = if more.contains(&"--run") { &[] } else { &["--run", "march"] };
+    [&PAY, run, more].concat()
 }
 
 /// The amounts of all payments so far, in whole coins, rising.
@@ -39,51 +48,36 @@ fn paid_amounts(node: &FakeNode) -> Vec<u128> {
 /// Kills the command when the node has taken `taken` of its transactions. The others are signed, and lost.
 fn kill_after_submissions(node: &FakeNode, home: &Home, taken: usize, more: &[&str]) {
     node.set_submit_faults(&[vec![SubmitFault::Normal; taken], vec![SubmitFault::Hold]].concat());
-    let mut child = home.start(&[&PAY, more].concat());
+    let mut child = home.start(&arguments(more));
     node.wait_for_hold();
     child.kill().unwrap();
     child.wait().unwrap();
     node.release();
 }
 
-fn row_counts(result: &Value) -> [&Value; 3] {
-    [&result["paid"], &result["skipped"], &result["again"]]
+fn row_counts(result: &Value) -> [&Value; 2] {
+    [&result["paid"], &result["skipped"]]
 }
 
 #[test]
-fn already_paid_rows_are_skipped_in_any_order_or_file_unless_again_is_given() {
+fn a_run_skips_its_paid_rows_in_any_order_and_another_run_pays_them_again() {
     let (node, home) = node_and_home_with_list(&[1, 2, 2]);
     let preview = pay(&home, &["--dry-run"]).json();
     assert_eq!((&preview["total"], &preview["repeated_rows"]), (&json!((5 * SYN).to_string()), &json!([4])));
-    assert_eq!((&preview["rows"][0]["to"], node.submission_count()), (&json!(TO), 0));
-    assert_eq!(row_counts(&pay(&home, &[]).json()), [3, 0, 0]);
+    assert_eq!((&preview["rows"][0]["to"], node.submission_count()), (&json!(person(1).to_string()), 0));
+    assert_eq!(row_counts(&pay(&home, &[]).json()), [3, 0]);
 
-    std::fs::write(home.folder().join("list.csv"), format!("2;{TO}\n3;{TO}\n2,00;{TO}\n1;{TO}\n2;{TO}"))
-        .unwrap();
-    let output = home.run(&PAY[..5]);
+    write_list(&home, &[2, 3, 2, 1]);
+    let output = home.run(&[&PAY[..5], &["--run", "march"]].concat());
     assert!(output.stderr.contains("3 rows paid before, and skipped"), "{output:?}");
-    assert_eq!(paid_amounts(&node), [1, 2, 2, 2, 3]);
+    assert_eq!(paid_amounts(&node), [1, 2, 2, 3]);
 
     write_list(&home, &[1, 4]);
-    assert_eq!(row_counts(&pay(&home, &["--again", "--out", "out.csv"]).json()), [2, 0, 1]);
-    assert_eq!(row_counts(&pay(&home, &["--again", "--out", "out.csv"]).json()), [2, 0, 2]);
-    assert_eq!(paid_amounts(&node), [1, 1, 1, 2, 2, 2, 3, 4, 4]);
+    assert_eq!(row_counts(&pay(&home, &["--run", "april", "--out", "out.csv"]).json()), [2, 0]);
+    assert_eq!(paid_amounts(&node), [1, 1, 2, 2, 3, 4]);
     let out = std::fs::read_to_string(home.folder().join("out.csv")).unwrap();
-    assert!(out.lines().nth(2).unwrap().starts_with(&format!("3,{TO},,4,note 4,paid,0x")), "{out}");
-    assert_eq!(pay(&home, &["--again", "--out", "list.csv"]).error_code(1), "file");
-}
-
-#[test]
-fn the_suggested_command_for_skipped_rows_does_not_repeat_a_row_whose_amount_was_edited() {
-    let (node, home) = node_and_home_with_list(&[10, 20]);
-    let march = pay(&home, &[]).json()["run"].as_str().unwrap().to_owned();
-    write_list(&home, &[10, 25]);
-    pay(&home, &[]).json();
-    write_list(&home, &[10, 25, 7]);
-    let advice = pay(&home, &[]).json()["pay_skipped"]["command"].as_str().unwrap().to_owned();
-    let followed = home.run(&Vec::from_iter(advice.split(' ').skip(1))).json();
-    assert_eq!(paid_amounts(&node), [7, 10, 10, 20, 25]);
-    assert_eq!(followed["equal_rows"], json!({march: [2]}));
+    assert!(out.lines().nth(2).unwrap().starts_with(&format!("3,{},,4,note 4,paid,0x", person(4))), "{out}");
+    assert_eq!(pay(&home, &["--out", "list.csv"]).error_code(1), "file");
 }
 
 #[test]
@@ -98,46 +92,34 @@ fn nothing_is_paid_if_a_row_is_invalid_or_funds_or_confirmation_are_missing() {
     let home = Home::connected_to(&node);
     write_list(&home, &[1]);
     home.run(&["wallet", "new", "alice", "--json"]).json();
-    let asked = home.run(&["wallet", "pay", "list.csv", "--from", "alice"]);
-    assert!(asked.code == 2 && asked.stderr.contains(TO) && asked.stderr.contains("--yes"), "{asked:?}");
+    let asked = home.run(&["wallet", "pay", "list.csv", "--from", "alice", "--run", "march"]);
+    assert!(
+        asked.code == 2 && asked.stderr.contains(&person(1).to_string()) && asked.stderr.contains("--yes"),
+        "{asked:?}"
+    );
     assert_eq!(node.submission_count(), 0);
 }
 
 #[test]
-fn repeating_a_killed_command_finishes_the_list_also_with_again() {
+fn repeating_a_killed_command_finishes_the_list() {
     let (node, home) = node_and_home_with_list(&[1, 2, 3]);
     kill_after_submissions(&node, &home, 1, &[]);
-    assert_eq!(row_counts(&pay(&home, &[]).json()), [2, 1, 0]);
-    kill_after_submissions(&node, &home, 1, &["--again"]);
     kill_after_submissions(&node, &home, 1, &[]);
-    pay(&home, &["--again"]).json();
-    assert_eq!(paid_amounts(&node), [1, 1, 2, 2, 3, 3]);
+    pay(&home, &[]).json();
+    assert_eq!(paid_amounts(&node), [1, 2, 3]);
 }
 
 #[test]
 fn a_row_that_was_signed_and_then_deleted_is_not_paid() {
     let (node, home) = node_and_home_with_list(&[1, 2, 3, 4, 5]);
     kill_after_submissions(&node, &home, 1, &[]);
-    write_list(&home, &[1, 6, 4]);
+    write_list(&home, &[1, 4]);
     pay(&home, &[]).json();
-    // The new row takes one free nonce, and an empty payment the other.
-    assert_eq!(paid_amounts(&node), [0, 1, 4, 6]);
+    // Empty payments take the free nonces.
+    assert_eq!(paid_amounts(&node), [0, 0, 1, 4]);
     write_list(&home, &[1, 2, 3, 4, 5]);
-    node.mine(100);
     pay(&home, &[]).json();
-    assert_eq!(paid_amounts(&node), [0, 1, 2, 3, 4, 5, 6]);
-}
-
-#[test]
-fn a_row_whose_nonce_another_payment_took_is_paid_once_that_is_settled() {
-    let (node, home) = node_and_home_with_list(&[1, 2]);
-    kill_after_submissions(&node, &home, 0, &[]);
-    home.run(&["wallet", "send", "--from", "dev0", "--to", TO, "9", "--json"]).json();
-    assert_eq!(pay(&home, &["--timeout", "1"]).error(5)["details"]["row"], 2);
-    assert_eq!(paid_amounts(&node), [2, 9], "a reorganisation could still bring the first row back");
-    node.mine(100);
-    pay(&home, &[]).json();
-    assert_eq!(paid_amounts(&node), [1, 2, 9]);
+    assert_eq!(paid_amounts(&node), [0, 0, 1, 2, 3, 4, 5]);
 }
 
 #[test]
@@ -159,7 +141,7 @@ fn each_row_is_paid_once_despite_a_lost_mempool_lost_responses_and_a_reorganisat
     let (node, home) = node_and_home_with_list(&[1, 2, 3]);
     node.set_instant_mining(false);
     node.set_submit_faults(&[SubmitFault::ResponseLost, SubmitFault::Busy, SubmitFault::RequestLost]);
-    let child = home.start(&[&PAY[..], &["--wait", "final"]].concat());
+    let child = home.start(&arguments(&["--wait", "final"]));
     node.wait_for_pool(3);
     node.forget_pool();
     node.wait_for_pool(3);
@@ -167,7 +149,7 @@ fn each_row_is_paid_once_despite_a_lost_mempool_lost_responses_and_a_reorganisat
     node.reorganise_everything();
     node.wait_for_pool(3);
     node.mine(100);
-    assert_eq!(row_counts(&ran(child.output_in_time()).json()), [3, 0, 0]);
+    assert_eq!(row_counts(&ran(child.output_in_time()).json()), [3, 0]);
     assert_eq!(node.payments(), [(0, SYN), (1, 2 * SYN), (2, 3 * SYN)]);
 }
 
@@ -178,13 +160,12 @@ fn a_row_is_not_paid_again_after_the_node_prunes_its_block() {
     write_list(&home, &[1, 2, 3]);
     kill_after_submissions(&node, &home, 1, &[]);
     node.prune();
-    // Another machine may have used the second row's nonce for the third row.
-    assert_eq!(pay(&home, &[]).error_code(5), "journal_incomplete");
+    assert_eq!(pay(&home, &[]).error_code(5), "outcome_unknown");
     let listed = home.run(&["wallet", "payments", "--json"]).json();
     assert_eq!(listed["payments"][0]["state"], "unknown");
     home.run(&["wallet", "resolve", listed["payments"][0]["id"].as_str().unwrap(), "--paid", "--json"])
         .json();
-    assert_eq!(row_counts(&pay(&home, &[]).json()), [1, 2, 0]);
+    assert_eq!(row_counts(&pay(&home, &[]).json()), [1, 2]);
     assert_eq!(node.nonce_of(synod_types::test_accounts::dev_accounts()[0].1), 3);
 }
 
@@ -196,7 +177,7 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
     write_list(&home, &[1, 3]);
     assert_eq!(pay(&home, &["--run", "March", "--dry-run"]).error_code(5), "equal_payment");
     let stopped = pay(&home, &["--run", "april", "--force"]).error(5);
-    assert!(stopped["hint"].as_str().unwrap().contains("`synod wallet runs march`"), "{stopped}");
+    assert!(stopped["hint"].as_str().unwrap().contains("`synod wallet resume --run march`"), "{stopped}");
     assert_eq!(
         home.run(&["wallet", "runs", "march", "--json"]).json()["runs"][0]["rows"][1]["result"],
         "pending"
@@ -204,38 +185,30 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
     node.mine(100);
     node.set_instant_mining(true);
     assert_eq!(pay(&home, &["--run", "april", "--dry-run"]).json()["equal_rows"], json!({"march": [2]}));
-    for expected in [[2, 0, 0], [0, 2, 0]] {
+    for expected in [[2, 0], [0, 2]] {
         assert_eq!(row_counts(&pay(&home, &["--run", "april"]).json()), expected);
     }
-
-    // A run that takes over the nonces of an abandoned one does not pay for both.
-    kill_after_submissions(&node, &home, 0, &["--run", "may"]);
-    assert_eq!(pay(&home, &["--run", "june"]).error_code(5), "run_pending");
-    pay(&home, &["--run", "june", "--force"]).json();
-    node.mine(100);
-    assert!(home.unresolved().is_empty(), "the replaced rows are given up");
-    assert_eq!(pay(&home, &["--run", "may"]).error_code(5), "equal_payment");
-    assert_eq!(paid_amounts(&node), [1, 1, 1, 2, 3, 3]);
+    assert_eq!(paid_amounts(&node), [1, 1, 2, 3]);
 }
 
 #[test]
 fn the_results_file_marks_skipped_rows_and_is_not_overwritten_by_a_dry_run() {
-    let (node, home) = node_and_home_with_list(&[1]);
+    let (_node, home) = node_and_home_with_list(&[1]);
     pay(&home, &["--run", "märz"]).json();
     write_list(&home, &[1, 2]);
     let out = |more: &[&str]| {
         pay(&home, &[&["--out", "out.csv"], more].concat()).json();
         std::fs::read_to_string(home.folder().join("out.csv")).unwrap()
     };
-    let record = out(&[]);
+    let record = out(&["--run", "märz"]);
     assert!(
-        record.starts_with('\u{feff}') && record.contains("1,skipped,") && record.contains("2,paid,"),
+        record.starts_with('\u{feff}')
+            && record.matches(",paid,").count() == 2
+            && record.matches(",yes").count() == 1,
         "{record}"
     );
     assert_eq!(out(&["--run", "april", "--dry-run"]), record);
     assert!(out(&["--run", "april"]).starts_with("row,"));
-    kill_after_submissions(&node, &home, 1, &["--again"]);
-    assert!(pay(&home, &["--again"]).json()["warnings"].to_string().contains("only finishes"));
 }
 
 #[test]

@@ -17,31 +17,12 @@ fn has_warning(result: &Value, words: &str) -> bool {
 
 #[test]
 fn finishing_a_salvage_does_not_accept_the_gaps_of_an_incomplete_journal() {
-    let fixture = WalletFixture::open(false);
+    let fixture = WalletFixture::open_without_names(false);
     fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
     fixture.expect_error_code("wallet salvage --from dev1 --finish", "journal_incomplete");
     fixture.expect_error_code(&(fixture.send_command(0) + " --reference rent"), "journal_incomplete");
-}
-
-#[test]
-fn a_cancelled_reference_warns_and_an_owed_row_stops_if_an_equal_payment_has_succeeded_since() {
-    let fixture = WalletFixture::open(false);
-    let rent = fixture.send_command(0) + " --reference rent";
-    let march = fixture.write_list_command("march", &[1, 2]);
-    fixture.json(&fixture.send_command(2));
-    fixture.set_proxy_mode(ProxyMode::Loses);
-    fixture.json(&format!("{rent} --wait submitted"));
-    fixture.json(&format!("{march} --wait submitted"));
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.json("wallet cancel --run rent --release");
-    fixture.json(&fixture.send_command(0));
-    fixture.json(&(fixture.send_command(1) + " --reference by-hand"));
-
-    assert!(has_warning(&fixture.json(&rent), "this payment may be paid twice"));
-    let stop = fixture.expect_error_code(&format!("{march} --dry-run"), "equal_payment");
-    assert!(stop["message"].to_string().contains("by-hand"), "{stop}");
 }
 
 #[test]
@@ -57,46 +38,6 @@ fn released_rows_are_named_before_anything_is_signed() {
     // The draft is the last thing that the user sees before the confirmation.
     let stderr = fixture.run(&fixture.send_command(2)).stderr;
     assert!(stderr.find("row 3 of run").unwrap() < stderr.find("  amount ").unwrap(), "{stderr}");
-}
-
-#[test]
-fn a_trimmed_list_stops_with_or_without_a_run_name() {
-    let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.write_list_command("march", &[0]));
-    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 0]), "insufficient_funds");
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.expect_error_code(&fixture.write_list_command("march", &[0]), "equal_payment");
-    fixture.expect_error_code("wallet pay march.csv --from dev1", "equal_payment");
-    fixture.json(&fixture.write_list_command("march", &[0, 0]));
-    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
-}
-
-#[test]
-fn a_cancelled_row_does_not_get_the_receipt_of_a_deleted_equal_row() {
-    let fixture = WalletFixture::open(false);
-    let pay = |notes: &[&str]| {
-        let rows: String = notes.iter().map(|note| format!("{},1 wei,{note}\n", person(0))).collect();
-        std::fs::write(fixture.home.folder().join("bills.csv"), format!("to,amount,note\n{rows}")).unwrap();
-        "wallet pay bills.csv --from dev1 --run bills"
-    };
-    fixture.json(pay(&["first"]));
-    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(pay(&["first", "second"]), "insufficient_funds");
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture
-        .run_hinted_command(&fixture.expect_error_code(pay(&["second"]), "equal_payment"), "wallet cancel");
-
-    let hint = fixture.expect_error_code(pay(&["second"]), "equal_payment")["hint"].to_string();
-    assert!(hint.contains("first") && hint.contains("back into the file"), "{hint}");
-    fixture.expect_error_code("wallet pay bills.csv --from dev1", "equal_payment");
-    assert_eq!(fixture.json(pay(&["first"]))["skipped"], 1);
-    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
-    assert_eq!(fixture.json(pay(&["second", "first"]))["paid"], 1);
-    for note in ["first", "second"] {
-        assert_eq!(fixture.json(pay(&[note]))["skipped"], 1);
-    }
-    assert_eq!(fixture.balances_once_executed(), [2, 0, 0]);
 }
 
 #[test]
@@ -116,7 +57,7 @@ fn a_send_that_equals_a_cancelled_row_is_not_told_to_resume_it() {
     fixture.json(&(fixture.write_list_command("march", &[0]) + " --wait submitted"));
     fixture.json("wallet cancel --run march --wait submitted");
     let hint = fixture.expect_error_code(&fixture.send_command(0), "equal_payment")["hint"].to_string();
-    assert!(hint.contains("repeat the command that began it") && !hint.contains("resume"), "{hint}");
+    assert!(hint.contains("wait until a settled block") && !hint.contains("resume"), "{hint}");
 }
 
 #[test]
@@ -199,7 +140,7 @@ fn a_rejection_states_its_amounts_in_syn() {
 
 #[test]
 fn the_salvage_hint_does_not_repeat_the_pruned_node() {
-    let fixture = WalletFixture::open(false);
+    let fixture = WalletFixture::open_without_names(false);
     fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
@@ -209,49 +150,12 @@ fn the_salvage_hint_does_not_repeat_the_pruned_node() {
 }
 
 #[test]
-fn a_send_after_a_cancellation_offers_the_early_retry_while_it_waits() {
-    let fixture = WalletFixture::open(true);
-    fixture.set_proxy_mode(ProxyMode::Loses);
-    let line = fixture.send_command(0) + " --timeout 1";
-    let lost = fixture.expect_error_code(&line, "still_pending");
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.json(&format!("wallet cancel {}", id(&lost["details"])));
-    let waited = fixture.run(&line).stderr;
-    let (before_timeout, _) = waited.split_once("error:").unwrap();
-    assert!(before_timeout.contains("press Ctrl-C and repeat the command with --retry-now, at the risk"));
-    assert!(!before_timeout.contains("waiting for a block"), "{waited}");
-}
-
-#[test]
-fn a_changed_amount_warns_only_without_a_run_name() {
+fn the_listing_does_not_call_a_dropped_row_owed() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.write_list_command("march", &[0]));
-    std::fs::write(fixture.home.folder().join("raise.csv"), format!("to,amount\n{},2 wei\n", person(0)))
-        .unwrap();
-    let warns_with = |flags: &str| {
-        has_warning(
-            &fixture.json(&format!("wallet pay raise.csv --from dev1 --dry-run {flags}")),
-            "another amount",
-        )
-    };
-    assert_eq!(["--run april", ""].map(warns_with), [false, true]);
-}
-
-#[test]
-fn the_listing_does_not_call_a_corrected_row_owed() {
-    let fixture = WalletFixture::open(false);
-    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.write_list_command("march", &[0]), "insufficient_funds");
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    assert!(has_warning(
-        &fixture.json(&fixture.write_list_command("march", &[1])),
-        "if you have corrected or dropped"
-    ));
+    fixture.run_rejected(&fixture.write_list_command("march", &[1, 0]), 0);
+    assert!(has_warning(&fixture.json(&fixture.write_list_command("march", &[1])), "if you have dropped"));
     let listing = fixture.run("wallet payments").stdout;
-    assert!(
-        listing.contains("if you have corrected or dropped") && !listing.contains("still owed"),
-        "{listing}"
-    );
+    assert!(listing.contains("dropped") && !listing.contains("still owed"), "{listing}");
 }
 
 #[test]
@@ -263,18 +167,6 @@ fn blocks_on_demand_do_not_stop_a_payment_from_their_account() {
             net.json(&["wallet", "send", "--from", "dev9", "--to", "dev1", "1", "--reference", reference]);
         assert_eq!(paid["nonce"], nonce);
     }
-}
-
-#[test]
-fn a_forced_list_that_stops_for_a_decision_claims_no_payment() {
-    let fixture = WalletFixture::open(false);
-    fixture.set_proxy_mode(ProxyMode::Rejects(person(1)));
-    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 1, 2]), "insufficient_funds");
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    fixture.balances_once_executed();
-    let forced = fixture.run(&(fixture.write_list_command("april", &[0, 1, 2]) + " --force"));
-    assert!(forced.stdout.starts_with("nothing was paid now"), "{forced:?}");
-    assert!(forced.stderr.contains("rows 3-4 stayed unsent"), "{forced:?}");
 }
 
 #[test]

@@ -112,16 +112,17 @@ fn a_payment_that_was_not_reported_is_resumed_even_when_it_is_final_and_others_f
 }
 
 #[test]
-fn an_equal_send_after_a_reported_payment_makes_a_new_payment() {
+fn an_equal_send_after_a_reported_payment_makes_a_new_payment_once_that_has_succeeded() {
     let node = FakeNode::start();
     node.set_instant_mining(false);
     let home = Home::connected_to(&node);
     let submitted = with_arguments(&SEND, &["--wait", "submitted"]);
     home.run(&submitted).json();
+    assert_eq!(home.run(&submitted).error_code(5), "equal_payment");
+    node.mine(0);
     // The command succeeds, although the reader of its output has gone.
-    let (reader, writer) = std::io::pipe().unwrap();
-    drop(reader);
-    assert!(home.command(&submitted).output_to(writer).status.success());
+    assert_eq!(home.run_with_closed_stdout(&submitted).code, 0);
+    node.mine(0);
     assert_eq!(home.run(&submitted).json()["resumed"], false);
     assert_eq!(node.payments(), [(0, PAID), (1, PAID), (2, PAID)]);
 }

@@ -2,17 +2,23 @@
 
 use serde_json::{Value, json};
 
+use super::groups::expect_stop;
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture};
 use crate::support::{Home, call_rpc};
-
-/// The flag that leaves no room for a reference's tag.
-const UNTAGGED: &str = " --valid-until 1000000";
 
 fn zero_the_journal(fixture: &WalletFixture) {
     let entries = |directory| std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let mut files = entries(fixture.home.folder().join("wallet/payments")).flat_map(entries);
     let journal = files.find(|path| path.extension().unwrap() == "journal").unwrap();
     std::fs::write(&journal, vec![0; journal.metadata().unwrap().len() as usize]).unwrap();
+}
+
+/// Pays 1 wei to each person without a name, and then salvages the journal. Returns the transactions' ids.
+fn salvage_plain_payments<const N: usize>(fixture: &WalletFixture, people: [u8; N]) -> [Value; N] {
+    let ids = people.map(|to| fixture.json(&fixture.send_command(to))["id"].take());
+    zero_the_journal(fixture);
+    fixture.json("wallet salvage --from dev1");
+    ids
 }
 
 #[test]
@@ -55,7 +61,6 @@ fn known_references_and_runs_are_blocked_on_a_new_network_until_it_is_linked_or_
         let hash = fixture.json("chain status")["genesis_hash"].take();
         fixture.json(&format!("wallet network --accept {}", hash.as_str().unwrap()));
 
-        fixture.expect_error_code("wallet pay march.csv --from dev1", "earlier_network");
         fixture.expect_error_code(&fixture.send_command(2), "earlier_network");
         fixture.expect_error_code(&unconfirmed, "earlier_network");
         fixture.run_hinted_command(&fixture.expect_error_code(&confirmed, "earlier_network"), decision);
@@ -78,30 +83,31 @@ fn known_references_and_runs_are_blocked_on_a_new_network_until_it_is_linked_or_
 }
 
 #[test]
-fn after_a_salvage_an_equal_request_needs_a_decision() {
+fn after_a_salvage_names_show_their_receipts_and_a_request_that_equals_a_plain_payment_needs_a_decision() {
     let fixture = WalletFixture::open(false);
-    let invoice = fixture.send_command(0) + " --reference invoice" + UNTAGGED;
+    let invoice = fixture.send_command(0) + " --reference invoice";
+    let march = fixture.write_list_command("march", &[1]);
     let paid = fixture.json(&invoice);
-    fixture.json(&fixture.write_list_command("march", &[1]));
+    fixture.json(&march);
+    fixture.json(&fixture.send_command(2));
     zero_the_journal(&fixture);
-    assert_eq!(
-        fixture.run_hinted_command(&fixture.expect_error_code(&invoice, "journal_damaged"), "salvage")["fetched"],
-        2
-    );
+    let damaged = fixture.expect_error_code(&invoice, "journal_damaged");
+    assert_eq!(fixture.run_hinted_command(&damaged, "salvage")["fetched"], 3);
 
-    fixture.run_hinted_command(&fixture.expect_error_code(&invoice, "outcome_ambiguous"), "--paid");
     assert_eq!(fixture.json(&invoice)["id"], paid["id"]);
+    assert_eq!(fixture.json(&march)["skipped"], 1);
+    fixture.expect_error_code(&fixture.send_command(2), "outcome_ambiguous");
     let april = fixture.write_list_command("april", &[0, 1, 2]);
-    fixture.run_hinted_command(&fixture.expect_error_code(&april, "outcome_ambiguous"), "--not-paid");
+    let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
+    assert_eq!(stopped["details"]["rows"], json!([4]));
+    fixture.run_hinted_command(&stopped, "--not-paid");
     fixture.json(&april);
-    assert_eq!(fixture.balances_once_executed(), [2, 2, 1]);
-    fixture.json("wallet salvage --from dev1 --finish");
-    fixture.json(&fixture.write_list_command("may", &[1]));
+    assert_eq!(fixture.balances_once_executed(), [2, 2, 2]);
 }
 
 #[test]
-fn new_references_and_runs_are_blocked_if_a_salvage_cannot_find_the_lost_payments() {
-    let fixture = WalletFixture::open(false);
+fn without_the_rule_new_references_and_runs_are_blocked_if_a_salvage_cannot_find_the_lost_payments() {
+    let fixture = WalletFixture::open_without_names(false);
     fixture.json(&(fixture.send_command(0) + " --reference first"));
     zero_the_journal(&fixture);
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
@@ -116,58 +122,42 @@ fn new_references_and_runs_are_blocked_if_a_salvage_cannot_find_the_lost_payment
 }
 
 #[test]
-fn after_a_salvage_equal_rows_of_different_runs_are_not_resolved_together() {
+fn after_a_salvage_rows_that_equal_scattered_transactions_are_not_resolved_together() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.write_list_command("march", &[0, 1]));
-    fixture.json(&fixture.write_list_command("april", &[0]));
-    zero_the_journal(&fixture);
-    fixture.json("wallet salvage --from dev1");
-
+    salvage_plain_payments(&fixture, [1, 2, 0]);
     let april = fixture.write_list_command("april", &[0, 1]);
     let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
     assert!(!stopped["hint"].to_string().contains("--run april --paid"), "{stopped}");
-    // Row 3 equals only a transaction of March, but the run has paid row 2.
-    assert!(stopped["message"].to_string().contains("row 2 has the newest equal transaction"), "{stopped}");
     fixture.expect_error_code("wallet resolve --run april --paid", "mixed_rows");
     fixture.expect_error_code(&fixture.send_command(1).replace("1wei", "all"), "outcome_ambiguous");
-    fixture.run_hinted_command(&stopped, "--paid");
-    let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
-    assert!(!stopped["hint"].to_string().contains("--run april --paid"), "{stopped}");
-    fixture.run_hinted_command(&stopped, "--run april --not-paid");
+
+    let resolve = format!("wallet resolve {} --paid", stopped["details"]["id"].as_str().unwrap());
+    assert_eq!(fixture.run(&resolve).stderr.matches(" UTC").count(), 2, "both dates are shown");
+    fixture.run_hinted_command(&fixture.expect_error_code(&april, "outcome_ambiguous"), "--not-paid");
     fixture.json(&april);
-    assert_eq!(fixture.balances_once_executed(), [2, 2, 0]);
+    assert_eq!(fixture.balances_once_executed(), [1, 2, 1]);
 }
 
 #[test]
 fn after_a_salvage_one_decision_covers_all_equal_transactions() {
     let fixture = WalletFixture::open(false);
-    let rent = |month: &str| format!("{} --reference {month}{UNTAGGED}", fixture.send_command(0));
-    let [march, april, may] = ["march", "april", "may"].map(|month| fixture.json(&rent(month))["id"].take());
-    zero_the_journal(&fixture);
-    fixture.json("wallet salvage --from dev1");
-    let equal_ids = |stopped: &Value| {
-        Vec::from_iter(
-            stopped["details"]["equal"].as_array().unwrap().iter().map(|equal| equal["id"].clone()),
-        )
+    let rent = |month: &str| format!("{} --reference {month}", fixture.send_command(0));
+    let [march, april, may] = salvage_plain_payments(&fixture, [0; 3]);
+    let equal_ids = |stopped: &Value| -> Value {
+        stopped["details"]["equal"].as_array().unwrap().iter().map(|equal| equal["id"].clone()).collect()
     };
 
-    let june = fixture.expect_error_code(&rent("june"), "outcome_ambiguous");
-    assert_eq!(equal_ids(&june), [may.clone(), april.clone(), march.clone()]);
-    assert_eq!(june["message"].to_string().matches(" UTC").count(), 3);
-    fixture.run_hinted_command(&june, "--not-paid");
-    fixture.json(&rent("june"));
-
     let stopped = fixture.expect_error_code(&rent("march"), "outcome_ambiguous");
+    assert_eq!(equal_ids(&stopped), json!([may, april, march]));
     let resolve = format!("wallet resolve {} --paid", stopped["details"]["id"].as_str().unwrap());
     fixture.expect_error_code(&format!("{resolve} 0x{}", "1".repeat(64)), "nothing_to_resolve");
     fixture.json(&format!("{resolve} {}", &march.as_str().unwrap()[..12]));
     assert_eq!(fixture.json(&rent("march"))["id"], march);
-    assert_eq!(
-        equal_ids(&fixture.expect_error_code(&rent("april"), "outcome_ambiguous")),
-        [may, april.clone()]
-    );
-    fixture.json(&format!("wallet resolve {} --paid", april.as_str().unwrap()));
-    assert_eq!(fixture.json(&rent("april"))["id"], april);
+
+    let june = fixture.expect_error_code(&rent("june"), "outcome_ambiguous");
+    assert_eq!(equal_ids(&june), json!([may, april]));
+    fixture.run_hinted_command(&june, "--not-paid");
+    fixture.json(&rent("june"));
     assert!(fixture.listed_payments().is_empty());
     assert_eq!(fixture.balances_once_executed(), [4, 0, 0]);
 }
@@ -207,17 +197,11 @@ fn a_lost_payment_that_has_executed_after_all_stops_an_equal_send() {
 #[test]
 fn after_a_salvage_one_decision_unblocks_all_rows_of_a_new_list() {
     let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.write_list_command("february", &[0, 1, 2]));
-    zero_the_journal(&fixture);
-    fixture.json("wallet salvage --from dev1");
-
+    salvage_plain_payments(&fixture, [0, 1, 2]);
     let march = fixture.write_list_command("march", &[0, 2]);
-    let preview = fixture.run(&format!("{march} --dry-run")).stdout;
-    assert!(preview.contains("2 rows that may have been paid") && !preview.contains("to pay:"), "{preview}");
+    fixture.expect_error_code(&format!("{march} --dry-run"), "outcome_ambiguous");
     assert!(fixture.listed_payments().is_empty());
-    let stopped = fixture.expect_error_code(&march, "outcome_ambiguous");
-    assert!(stopped["message"].to_string().contains("row 3 has the newest equal transaction"), "{stopped}");
-    assert!(stopped["hint"].to_string().contains("only if no old command will be repeated"), "{stopped}");
+    let stopped = expect_stop(&fixture, &march, "outcome_ambiguous", &[2, 3]);
     fixture.run_hinted_command(&stopped, "--run march --not-paid");
     fixture.json(&march);
     assert_eq!(fixture.balances_once_executed(), [2, 1, 2]);
@@ -231,7 +215,7 @@ fn after_a_salvage_one_decision_unblocks_all_rows_of_a_new_list() {
 
 #[test]
 fn a_dry_run_stops_like_the_real_run_if_the_journal_is_incomplete() {
-    let fixture = WalletFixture::open(false);
+    let fixture = WalletFixture::open_without_names(false);
     fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
@@ -243,8 +227,9 @@ fn a_dry_run_stops_like_the_real_run_if_the_journal_is_incomplete() {
 fn a_transaction_that_the_wallet_has_only_bumped_or_submitted_is_compared_with_a_name() {
     for verb in ["bump", "submit"] {
         let fixture = WalletFixture::open(true);
-        let rent = fixture.send_command(0) + " --reference rent" + UNTAGGED;
-        let stuck = fixture.run_unmined(&Home::new(), &format!("{rent} --wait submitted --json")).json();
+        let rent = fixture.send_command(0) + " --reference rent";
+        let plain = fixture.send_command(0) + " --wait submitted --json";
+        let stuck = fixture.run_unmined(&Home::new(), &plain).json();
         let id = stuck["id"].as_str().unwrap();
         let lookup = fixture.run_unmined(&fixture.home, &format!("chain tx {id} --json")).json();
         let argument = if verb == "bump" { id } else { lookup["transaction"]["raw"].as_str().unwrap() };

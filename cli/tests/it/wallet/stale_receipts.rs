@@ -50,40 +50,10 @@ fn a_late_cancellation_says_that_the_payment_was_made() {
 }
 
 #[test]
-fn a_row_whose_note_was_removed_shows_the_earlier_note() {
-    let fixture = WalletFixture::open(false);
-    let path = |name: &str| fixture.home.folder().join(name);
-    let pay = |note: &str| {
-        std::fs::write(path("bills.csv"), format!("to,amount,note\n{},1 wei,{note}\n", person(0))).unwrap();
-        "wallet pay bills.csv --from dev1 --run march --out paid.csv"
-    };
-    assert!(fixture.json(pay("invoice 17"))["rows"][0]["earlier_note"].is_null());
-    let titles_of_0_7 = "row,to,name,amount,note,result,transaction,block,fee,asset,arrived,run,skipped\n";
-    std::fs::write(path("paid.csv"), titles_of_0_7).unwrap();
-
-    let row = fixture.json(pay(""))["rows"][0].take();
-    assert_eq!([&row["note"], &row["earlier_note"]], ["", "invoice 17"]);
-    let results = std::fs::read_to_string(path("paid.csv")).unwrap();
-    assert!(results.contains(",,paid,") && results.ends_with(",yes,invoice 17\n"), "{results}");
-}
-
-#[test]
-fn a_note_that_is_added_to_a_paid_row_causes_a_warning() {
-    let fixture = WalletFixture::open(false);
-    let march = fixture.write_list_command("march", &[0]);
-    fixture.json(&march);
-    let annotated = format!("to,amount,note\n{},1 wei,rent\n", person(0));
-    std::fs::write(fixture.home.folder().join("march.csv"), annotated).unwrap();
-    let result = fixture.json(&march);
-    assert!(result["skipped"] == 1 && result["warnings"].to_string().contains("has no note"), "{result}");
-}
-
-#[test]
 fn a_named_run_stops_if_it_is_repeated_with_the_token_flag_omitted_or_added() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
     token::deploy(&net, "gold", RETURNS_FALSE);
     let recurring = write(&net, "bonus.csv", &format!("to,amount\n{},3\n{},4\n", person(0), person(1)));
-    let other = write(&net, "other.csv", &format!("to,amount\n{},5\n", person(2)));
     let pay = |file: &str, run: &str, flags: &[&str]| {
         let line = [&["wallet", "pay", file, "--from", "dev5", "--run", run, "--json"], flags].concat();
         crate::support::ran(net.synod(&line))
@@ -92,10 +62,9 @@ fn a_named_run_stops_if_it_is_repeated_with_the_token_flag_omitted_or_added() {
 
     pay(&recurring, "bonus", &gold).json();
     let stopped = pay(&recurring, "bonus", &[]);
-    assert!(stopped.error_code(5) == "equal_payment" && stopped.stderr.contains("with --token gold"));
+    assert!(stopped.error_code(5) == "equal_payment" && stopped.stderr.contains("check --token"));
     assert_eq!(pay(&recurring, "bonus", &gold).json()["skipped"], 2);
-    assert_eq!(pay(&other, "bonus", &[]).json()["paid"], 1);
 
     assert_eq!(pay(&recurring, "coins", &[]).json()["paid"], 2);
-    assert!(pay(&recurring, "coins", &gold).stderr.contains("without --token"));
+    assert!(pay(&recurring, "coins", &gold).stderr.contains("check --token"));
 }

@@ -43,7 +43,8 @@ fn a_list_stops_after_an_unclear_outcome() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
     let token = deploy(&net, "murky", SILENT_WITH_FEE);
     let list = write(&net, "list.csv", &format!("{ANN},10\n").repeat(1_100));
-    let ended = ran(net.synod(&["wallet", "pay", &list, "--from", "dev5", "--token", "murky"]));
+    let ended =
+        ran(net.synod(&["wallet", "pay", &list, "--from", "dev5", "--token", "murky", "--run", "may"]));
     assert!(ended.code == 5 && ended.stderr.contains("1100 stayed unsent"), "{ended:?}");
     // At most a thousand rows are on their way at once.
     assert!(balance(&net, Some(token), ANN, None) <= 9_000);
@@ -55,7 +56,7 @@ fn a_balance_and_a_history_page_do_not_read_all_earlier_payments() {
     let token = deploy(&net, "taxed", KEEPS_A_FEE);
     let rows: String = (0..200).map(|row| format!("{ANN},{},invoice {row}.\n", 10 + row)).collect();
     let list = write(&net, "list.csv", &format!("to,amount,note\n{rows}"));
-    net.json(&["wallet", "pay", &list, "--from", "dev5", "--token", "taxed"]);
+    net.json(&["wallet", "pay", &list, "--from", "dev5", "--token", "taxed", "--run", "may"]);
     assert_history_reads_only_the_notes_that_it_shows(&net);
     net.json(&["contract", "remove", "taxed"]);
     assert_balance_finds_a_token_from_one_transfer(&net, token);
@@ -98,7 +99,7 @@ fn assert_balance_finds_a_token_from_one_transfer(net: &Net, token: Address) {
 
 fn pay(net: &Net, asset: &str, more: &[&str]) -> Ran {
     let list = write(net, "list.csv", &format!("to,amount,token\n{ANN},10,{asset}\n"));
-    ran(net.synod(&[&["wallet", "pay", &list, "--from", "dev5", "--json"], more].concat()))
+    ran(net.synod(&[&["wallet", "pay", &list, "--from", "dev5", "--run", asset, "--json"], more].concat()))
 }
 
 fn no_transaction_that_succeeded_is_repeated(net: &Net) {
@@ -147,8 +148,10 @@ fn a_failure_recorded_by_an_earlier_release_is_reevaluated(net: &Net) {
         format!("{signed}\n{taken}\n"),
     )
     .unwrap();
-    let row = pay(net, "liar", &[]).json()["rows"][0].take();
-    assert_eq!([&row["result"], &row["run"]], ["paid", "before-runs"]);
+    // That release had no runs, so its row counts as a transaction without a name.
+    let list = write(net, "list.csv", &format!("to,amount,token\n{ANN},10,liar\n"));
+    let stopped = ran(net.synod(&["wallet", "pay", &list, "--from", "dev5", "--run", "later", "--json"]));
+    assert_eq!(stopped.error_code(5), "outcome_ambiguous");
     assert_eq!(balance(net, row["token"].as_str().unwrap().parse().ok(), ANN, None), 10);
 }
 

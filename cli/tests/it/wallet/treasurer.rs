@@ -9,7 +9,7 @@
 
 #![allow(clippy::print_stderr, reason = "a failure shows its seed and its commands")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
@@ -20,6 +20,7 @@ use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
 use crate::support::proxy::Proxy;
 use crate::support::token::{self, KEEPS_A_FEE, RETURNS_FALSE, WRAP};
+use crate::support::wallet_fixture::find_quoted_command;
 use crate::support::{Ran, ran};
 use crate::wallet::bookkeeping::{statement, write};
 
@@ -96,45 +97,37 @@ impl Treasurer {
         (self.random >> 33) as usize % end
     }
 
-    /// The first months are plain: coins only, and no names for the runs.
+    /// The first months are plain: coins only, and no failures.
     fn pay_month(&mut self, month: usize) {
         let raised = self.random_below(self.rows.len());
         let is_plain = month < 2;
         self.rows[raised].tens += if is_plain { 1 } else { self.random_below(2) as u128 };
         self.file = format!("month {month}.csv");
         self.save_list();
-        let is_named = !is_plain && self.random_below(3) > 0;
-        let run = if is_named { format!(" --run m{month}") } else { String::new() };
-        let pay = format!("synod wallet pay '{}' --from dev5{run}", self.file);
+        let pay = format!("synod wallet pay '{}' --from dev5 --run m{month}", self.file);
         if !is_plain {
             self.add_row_and_reorder();
             self.succeed(&format!("{pay} --dry-run"));
             self.check_balances();
+            self.interrupt_payment(&pay);
+            self.add_late_row(&pay);
         }
-        let mut earlier = if is_named { Vec::new() } else { self.paid.clone() };
-        let mut was_paid =
-            |row: &Row| earlier.iter().position(|paid| paid == row).map(|at| earlier.remove(at)).is_some();
-        let (skipped, mut due): (Vec<Row>, Vec<Row>) = self.rows.iter().partition(|row| was_paid(row));
-        if !is_plain && !due.is_empty() {
-            self.interrupt_payment(&pay, due.len(), is_named);
+        self.paid.extend(&self.rows);
+        for _ in 0..2 {
+            self.succeed(&pay);
+            self.check_balances();
         }
-        if is_named && self.random_below(2) == 0 {
-            due.push(self.add_row_and_reorder());
-        }
-        let output = self.succeed(&pay);
-        self.paid.extend(&due);
-        self.check_balances();
-
-        // A list that was all paid before this command may be owed once more, and the wallet says how to do that.
-        let is_repeated = !is_named && skipped.is_empty() && output.stdout.contains("nothing was paid now");
-        self.paid.extend(if is_repeated { &due } else { &skipped });
-        for advice in suggested_commands(&output, &pay) {
-            self.succeed(&advice);
-            self.succeed(&advice);
-        }
-        self.check_balances();
-        assert!(skipped.is_empty() || output.stdout.contains("already paid"), "{output:?}");
         self.rows.truncate(6);
+    }
+
+    /// Adds a row to a run that has begun, and takes it back if the run already pays that person in that asset.
+    fn add_late_row(&mut self, pay: &str) {
+        let row = self.add_row_and_reorder();
+        if self.rows[1..].iter().any(|other| (other.person, other.asset) == (row.person, row.asset)) {
+            assert_eq!(self.run(&format!("{pay} --json")).error_code(2), "reference_taken");
+            self.rows.remove(0);
+            self.save_list();
+        }
     }
 
     /// Adds a row, which may equal another, and changes the order.
@@ -160,8 +153,8 @@ impl Treasurer {
     }
 
     /// The command times out or is killed in the middle. Its other transactions arrive late, or never.
-    fn interrupt_payment(&mut self, pay: &str, due: usize, is_named: bool) {
-        let passing = self.random_below(due);
+    fn interrupt_payment(&mut self, pay: &str) {
+        let passing = self.random_below(self.rows.len());
         let arrive_late = self.random_below(2) == 0;
         self.proxy.hold_after(passing);
         if self.random_below(4) == 0 {
@@ -178,11 +171,11 @@ impl Treasurer {
             child.wait().unwrap();
             assert_eq!(impatient.error_code(1), "payment_in_progress");
         }
-        let mistyped = (is_named && self.random_below(2) == 0).then(|| self.run(&format!("{pay}x")));
+        let mistyped = (self.random_below(2) == 0).then(|| self.run(&format!("{pay}x --json")));
         self.proxy.stop_holding(arrive_late);
         if let Some(stopped) = mistyped {
-            assert!(stopped.code == 5 && stopped.stderr.contains("was not started"), "{stopped:?}");
-            self.succeed(&suggested_commands(&stopped, pay).pop_first().unwrap());
+            let hint = stopped.error(5)["hint"].to_string();
+            self.succeed(&format!("synod {}", find_quoted_command(&hint, "resume").unwrap()));
         }
     }
 
@@ -270,11 +263,4 @@ impl Treasurer {
             );
         }
     }
-}
-
-/// The commands that an output spells out; and the user's own with `--again`, if that flag is mentioned.
-fn suggested_commands(output: &Ran, own: &str) -> BTreeSet<String> {
-    let text = [output.stdout.as_str(), &output.stderr].concat();
-    let spelled = text.split(['\n', '`']).map(str::trim).filter(|part| part.starts_with("synod "));
-    spelled.map(str::to_owned).chain(text.contains("--again").then(|| format!("{own} --again"))).collect()
 }

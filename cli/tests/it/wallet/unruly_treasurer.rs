@@ -25,8 +25,6 @@ struct Intention {
     /// The run or the reference.
     name: Option<String>,
     belief: Belief,
-    /// True for a row that has replaced the row of an earlier run by force.
-    is_forced: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,19 +104,19 @@ impl Treasurer {
         self.fixture.set_proxy_mode(handling);
         let wait = self.pick(&["submitted", "included", "included", "final"]);
         let flags = format!("--wait {wait} --timeout 1");
+        let named_flags = format!("{flags} {}", self.pick(&["", "--reopen"]));
         match self.random.below(if self.intentions.is_empty() { 7 } else { 13 }) {
-            0 | 1 => self.pay_list(&flags)?,
+            0 | 1 => self.pay_list(&named_flags)?,
             2 | 3 => {
                 self.month += 1;
-                let force = self.pick(&["", "", "--force"]);
-                self.pay_list(&format!("{flags} {force}"))?;
+                self.pay_list(&flags)?;
             }
             4 => {
                 let name = format!("invoice-{to}-{}", self.random.below(2));
                 let ended = self
                     .fixture
-                    .run(&format!("{} --reference {name} {flags}", self.fixture.send_command(to)));
-                self.record_named_payments(&name, &[to], &ended);
+                    .run(&format!("{} --reference {name} {named_flags}", self.fixture.send_command(to)));
+                self.record_named_payments(&name, &[to], &named_flags, &ended);
             }
             5 => {
                 let again = self.pick(&["", "--again"]);
@@ -146,31 +144,11 @@ impl Treasurer {
         if claims_payment && PEOPLE.map(usize::from).iter().any(|to| after[*to] == before[*to]) {
             return Err("a new run has shown an old receipt".to_owned());
         }
-        if flags.contains("--force") && !has_stopped_early(&ended) {
-            // The new run's rows stand for the old ones, which the wallet names. A run is never repeated after
-            // the next has begun.
-            let replaced = ended.stderr.lines().find(|line| line.contains("gives up")).unwrap_or_default();
-            for to in PEOPLE {
-                let is_replaced = |old: &&mut Intention| {
-                    if old.to != to {
-                        return false;
-                    }
-                    let Some(name) = old.name.as_ref() else { return false };
-                    [format!("row {}", to + 2), "rows 2-3".to_owned()]
-                        .iter()
-                        .any(|rows| replaced.contains(&format!("{rows} of run \"{name}\"")))
-                };
-                if let Some(old) = self.intentions.iter_mut().find(is_replaced) {
-                    old.name = Some(run.clone());
-                    old.is_forced = true;
-                }
-            }
-        }
-        self.record_named_payments(&run, &PEOPLE, &ended);
+        self.record_named_payments(&run, &PEOPLE, flags, &ended);
         Ok(())
     }
 
-    fn record_named_payments(&mut self, name: &str, people: &[u8], ended: &Ran) {
+    fn record_named_payments(&mut self, name: &str, people: &[u8], flags: &str, ended: &Ran) {
         if has_stopped_early(ended) {
             return;
         }
@@ -180,7 +158,9 @@ impl Treasurer {
                 .iter()
                 .position(|intention| intention.to == *to && intention.name.as_deref() == Some(name));
             let index = known.unwrap_or_else(|| self.add_intention(*to, Some(name.to_owned())));
-            self.update_belief(index, ended);
+            if self.intentions[index].belief != Belief::GivenUp || flags.contains("--reopen") {
+                self.update_belief(index, ended);
+            }
         }
     }
 
@@ -190,29 +170,16 @@ impl Treasurer {
         if has_stopped_early(&ended) {
             return None;
         }
-        let find = |fits: &dyn Fn(&Intention) -> bool| {
-            self.intentions.iter().rposition(|intention| intention.to == to && fits(intention))
+        let find = |belief| {
+            let is_plain = |intention: &Intention| intention.to == to && intention.name.is_none();
+            self.intentions.iter().rposition(|intention| is_plain(intention) && intention.belief == belief)
         };
-        let paid_row = ended.stderr.lines().find(|line| line.contains("counts as")).unwrap_or_default();
-        let is_resumed = ended.stderr.contains("resuming");
-        let retried = find(&|intention| intention.name.as_ref().is_some_and(|name| paid_row.contains(name)))
-            .or_else(|| find(&|intention| intention.name.is_none() && intention.belief == Belief::Owed))
-            .or_else(|| find(&|intention| intention.name.is_none() && intention.belief == Belief::GivenUp))
-            .or_else(|| {
-                find(&|intention| {
-                    intention.belief == Belief::Owed
-                        && intention.name.as_ref().is_some_and(|name| name.starts_with("month"))
-                })
-            });
-        let retried = if is_resumed || !flags.contains("--again") { retried } else { None };
-        let index = match retried {
-            Some(index)
-                if is_resumed || self.intentions[index].belief != Belief::GivenUp || !paid_row.is_empty() =>
-            {
-                index
-            }
-            _ => self.add_intention(to, None),
+        let retried = if ended.stderr.contains("resuming") {
+            find(Belief::Owed).or_else(|| find(Belief::GivenUp))
+        } else {
+            find(Belief::Owed).filter(|_| !flags.contains("--again"))
         };
+        let index = retried.unwrap_or_else(|| self.add_intention(to, None));
         self.update_belief(index, &ended);
         Some(index)
     }
@@ -278,13 +245,8 @@ impl Treasurer {
             }
             for payment in listed {
                 let id = payment["id"].as_str().unwrap();
-                let is_same_debt = self
-                    .intentions
-                    .iter()
-                    .any(|intention| intention.is_forced && intention.matches_listed(&payment));
                 let command = if payment["state"] == "ambiguous" {
-                    let decision = if is_same_debt { "--paid" } else { "--not-paid" };
-                    format!("wallet resolve {id} {decision}")
+                    format!("wallet resolve {id} --not-paid")
                 } else if payment["state"] == "cancelling" {
                     format!("wallet cancel {id} --release --timeout 1")
                 } else {
@@ -311,7 +273,7 @@ impl Treasurer {
     }
 
     fn add_intention(&mut self, to: u8, name: Option<String>) -> usize {
-        self.intentions.push(Intention { to, name, belief: Belief::Owed, is_forced: false });
+        self.intentions.push(Intention { to, name, belief: Belief::Owed });
         self.intentions.len() - 1
     }
 
@@ -341,6 +303,6 @@ impl Treasurer {
 /// Returns true if a command says that it has recorded no payment.
 fn has_stopped_early(ended: &Ran) -> bool {
     let error = ended.stderr.lines().find(|line| line.starts_with("error")).unwrap_or_default();
-    error.contains("was not started")
+    ["may be a repeat of", "may have been paid by"].iter().any(|stop| error.contains(stop))
         || error.contains("nothing was sent") && !error.contains("rows are paid")
 }

@@ -45,7 +45,7 @@ fn every_command_that_pays_refuses_an_unsafe_recipient_even_with_force() {
             format!("wallet send --from alice --to {to} 1 --force --yes"),
             format!("wallet send --from alice --to {to} all --force"),
             format!("wallet sign --from alice --to {to} 1 --nonce 0 --max-fee 3gwei --tip 1gwei"),
-            "wallet pay list.csv --from alice --force".to_owned(),
+            "wallet pay list.csv --from alice --run gifts --force".to_owned(),
             "wallet pay list.csv --from alice --dry-run".to_owned(),
             format!("contract send {to} --value 1 --from alice --force"),
             format!("contract send {token} {transfer} --from alice --force"),

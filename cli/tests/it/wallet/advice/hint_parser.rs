@@ -9,8 +9,6 @@ pub(super) enum Step {
     Wait,
     /// Come back after more than a day.
     WaitADay,
-    /// Delete the row with this number from the list's file.
-    DeleteRow(usize),
     /// A command line, without the program's name.
     Run(String),
 }
@@ -67,12 +65,9 @@ impl Reader<'_> {
         let mut steps = Plan::new();
         for (position, part) in offer.split('`').enumerate() {
             if position % 2 == 0 {
-                if part.contains("wait for that") || part.contains("more block") {
+                if ["wait for that", "more block", "wait until"].iter().any(|words| part.contains(words)) {
                     steps.push(Step::Wait);
                 }
-                let row =
-                    part.strip_prefix("delete row ").and_then(|rest| rest.split(' ').next()?.parse().ok());
-                steps.extend(row.map(Step::DeleteRow));
                 steps.extend(self.command_described_by(part).map(Step::Run));
             } else if part.starts_with("synod wallet ") || part.starts_with("synod chain tx ") {
                 let command = part["synod ".len()..].replace(" ID", &format!(" {}", self.id));
@@ -85,8 +80,8 @@ impl Reader<'_> {
 
     fn command_described_by(&self, words: &str) -> Option<String> {
         let contains_any = |phrases: &[&str]| phrases.iter().any(|phrase| words.contains(phrase));
-        if let Some((_, id)) = words.split_once("cancel that payment afterwards: ") {
-            return Some(format!("wallet cancel {id}"));
+        if words.contains("--reopen") {
+            return Some(format!("{} --reopen", self.original));
         }
         if contains_any(&["original command", "repeat its command", "repeat the list", "repeating its list"])
         {
@@ -101,7 +96,7 @@ impl Reader<'_> {
         if contains_any(&["with --rpc"]) {
             return Some(format!("{} --rpc {}", self.line, self.archive));
         }
-        for flag in [" --again", " --retry-now", " --release", " --accept-risk"] {
+        for flag in [" --again", " --release", " --accept-risk"] {
             if words.contains(flag) {
                 return Some(self.line.replace(flag, "") + flag);
             }

@@ -4,7 +4,6 @@
 //! treasurer sees only the output and the recipient's balance, and knows nothing about particular hints.
 
 mod hint_parser;
-mod list_conflicts;
 mod payment_failures;
 mod remedies;
 mod treasurer;

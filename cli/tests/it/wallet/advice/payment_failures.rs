@@ -141,7 +141,7 @@ impl PaymentFailure {
                 vec![Step::Wait, Step::WaitADay, Step::Run("wallet history dev1".to_owned())]
             }
             Self::PaidByHand => {
-                vec![Step::Run(fixture.send_command(0) + " --reference by-hand"), Step::Run(cancel)]
+                vec![Step::Run(fixture.send_command(0) + " --reference by-hand --again"), Step::Run(cancel)]
             }
             Self::Cancelled if !fixture.is_mined => vec![Step::Run(cancel)],
             _ => {

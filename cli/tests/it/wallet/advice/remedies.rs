@@ -13,8 +13,8 @@ use crate::support::{Home, call_rpc};
 
 const HINTS: &str = include_str!("../../../../src/paying/hints.rs");
 
-/// The remedies whose hints edit a list's rows, which the treasurer cannot do. `list_conflicts` follows them instead.
-const FOLLOWED_BY_EDITING: [&str; 2] = ["CancelOrResumeRow", "RestoreRows"];
+/// The remedies whose hints edit a list's rows, which the treasurer cannot do. `groups` follows them instead.
+const FOLLOWED_BY_EDITING: [&str; 2] = ["RestoreGroup", "RestoreRows"];
 
 /// Defines a test for each remedy. The words identify the remedy's hint.
 macro_rules! remedies {
@@ -35,7 +35,9 @@ macro_rules! remedies {
 
 remedies! {
     AwaitRival, "wait for that transaction", nonce_held;
-    ResumeOrCancel, "if that row is still owed", trimmed_list;
+    Reopen, "to pay it after all", cancelled_reference;
+    #[ignore = "long: .ci/long runs it"]
+    AwaitEqual, "has ended that payment", cancelled_row_by_hand;
     #[ignore = "long: .ci/long runs it"]
     AwaitSettlement, "which take about", displaced_second_payment;
     #[ignore = "long: .ci/long runs it"]
@@ -43,11 +45,11 @@ remedies! {
     #[ignore = "long: .ci/long runs it"]
     Resolve, "shows that transaction", equal_transaction_from_elsewhere;
     #[ignore = "long: .ci/long runs it"]
-    ResolveShared, "if that was the same debt", salvaged_payment;
+    Decide, "if that was the same debt", salvaged_payment;
     #[ignore = "long: .ci/long runs it"]
-    ResumeOrRepeat, "to finish that payment", displaced_row_by_hand;
+    FinishEqual, "to finish that payment", displaced_row_by_hand;
     #[ignore = "long: .ci/long runs it"]
-    FreeReference, "if this payment replaces that one", corrected_reference;
+    FreeReference, "to replace that payment", corrected_reference;
     #[ignore = "long: .ci/long runs it"]
     CancelRuns, "to cancel all unpaid rows", cancellation_that_releases;
     #[ignore = "long: .ci/long runs it"]
@@ -55,7 +57,7 @@ remedies! {
     #[ignore = "long: .ci/long runs it"]
     Reconcile, "if the operators have rolled", rollback;
     #[ignore = "long: .ci/long runs it"]
-    Salvage, "check your books", incomplete_journal;
+    Salvage, "check your books, and run", incomplete_journal;
     #[ignore = "long: .ci/long runs it"]
     DecideNetwork, "state came from there", new_network;
     #[ignore = "long: .ci/long runs it"]
@@ -125,7 +127,7 @@ fn a_payment_that_is_rejected_for_a_pending_rival_stays_pending_and_is_paid_once
 #[test]
 fn under_a_committee_a_rival_that_only_the_rejection_shows_gets_no_advice_to_outbid_it() {
     let fixture = WalletFixture::open(false);
-    // The next payment shares the nonce of this rejected one.
+    // The next payment takes the nonce of this rejected one.
     fixture.set_proxy_mode(ProxyMode::Rejects(person(1)));
     fixture.expect_error_code(&fixture.send_command(1), "insufficient_funds");
     fixture.proxy.respond_with(|call| {
@@ -197,17 +199,16 @@ fn nonce_held() -> StoppedCommand {
     PaymentFailure::BumpedElsewhere.provoke(fixture, &line)
 }
 
-fn trimmed_list() -> StoppedCommand {
-    let fixture = WalletFixture::open(false);
-    fixture.json(&fixture.write_list_command("march", &[0]));
-    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
-    fixture.expect_error_code(&fixture.write_list_command("march", &[0, 0]), "insufficient_funds");
-    let line = fixture.write_list_command("both", &[0, 0]).replace("--run both", "--run march");
-    StoppedCommand {
-        line,
-        due: 2,
-        ..run_until_stopped(fixture, |fixture| fixture.write_list_command("march", &[0]))
-    }
+fn cancelled_reference() -> StoppedCommand {
+    let (fixture, id) = with_lost_payment(false, send_with_reference_command);
+    fixture.json(&format!("wallet cancel {id}"));
+    run_until_stopped(fixture, send_with_reference_command)
+}
+
+fn cancelled_row_by_hand() -> StoppedCommand {
+    let (fixture, id) = with_lost_payment(true, |fixture| fixture.write_list_command("march", &[0]));
+    fixture.json(&format!("wallet cancel {id}"));
+    run_until_stopped(fixture, plain_send_command)
 }
 
 fn displaced_second_payment() -> StoppedCommand {
@@ -249,7 +250,6 @@ fn displaced_row_by_hand() -> StoppedCommand {
 
 fn corrected_reference() -> StoppedCommand {
     let (fixture, _) = with_lost_payment(false, |fixture| fixture.send_command(1) + " --reference rent");
-    fixture.run_in(&Home::new(), &fixture.send_command(2));
     run_until_stopped(fixture, send_with_reference_command)
 }
 
@@ -282,7 +282,7 @@ fn rollback() -> StoppedCommand {
 }
 
 fn incomplete_journal() -> StoppedCommand {
-    let fixture = WalletFixture::open(false);
+    let fixture = WalletFixture::open_without_names(false);
     fixture.run_in(&Home::new(), &fixture.send_command(1));
     fixture.set_proxy_mode(ProxyMode::HidesHistory);
     fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");

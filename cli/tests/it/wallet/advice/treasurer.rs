@@ -2,7 +2,7 @@
 //!
 //! The treasurer follows every printed command whose condition is true, in hints, warnings and notes, and sometimes
 //! just repeats the last command. A success counts if a paying command shows it, or if `chain tx` or `history` does so
-//! after a hint or after a day. A cancellation never ends the debt: the treasurer repeats the cancelled command, and
+//! after a hint or after a day. A cancellation never ends the debt: the treasurer repeats or reopens the cancelled command, and
 //! wants the debt paid once. After a plain payment, the same command pays the next debt of the same amount.
 
 use std::collections::BTreeSet;
@@ -31,12 +31,8 @@ const REFUSALS: [&str; 10] = [
 ];
 const TOO_LATE: &str = "cannot be replaced";
 /// The conditions that are never true for this treasurer.
-const FALSE_CONDITIONS: [&str; 4] = [
-    "only if no old command will be repeated",
-    "if such a row is owed too",
-    "if you have corrected or dropped",
-    "if the networks are unrelated",
-];
+const FALSE_CONDITIONS: [&str; 3] =
+    ["if no old list will be repeated", "if you have dropped", "if the networks are unrelated"];
 
 /// A debt to person 0, whose command has just stopped.
 pub(super) struct StoppedCommand {
@@ -71,8 +67,6 @@ struct Treasurer {
     hint_count: usize,
     has_seen_success: bool,
     has_waited_a_day: bool,
-    /// True once the list's last row is deleted.
-    has_empty_list: bool,
     /// The warnings and notes that were followed.
     followed_remarks: BTreeSet<String>,
     /// All transaction ids that the wallet has printed.
@@ -120,7 +114,6 @@ pub(super) fn follow_each_offer(cause: impl Fn() -> StoppedCommand) -> Verdict {
             hint_count: 0,
             has_seen_success: false,
             has_waited_a_day: false,
-            has_empty_list: false,
             followed_remarks: BTreeSet::new(),
             known_ids: ids_in(&error.to_string()).map(str::to_owned).collect(),
             earlier_ids: BTreeSet::new(),
@@ -173,9 +166,6 @@ impl Treasurer {
 
     fn repeat_until_paid(&mut self) -> Verdict {
         while !self.has_seen_success {
-            if self.has_empty_list {
-                return Err("the wallet has advised deleting a row that is owed".to_owned());
-            }
             self.repeat()?;
         }
         Ok(())
@@ -198,8 +188,6 @@ impl Treasurer {
                     self.fixture.advance_clock_hours(25);
                     self.has_waited_a_day = true;
                 }
-                Step::DeleteRow(row) => self.delete_row(*row),
-                Step::Run(line) if self.has_empty_list && *line == self.line => {}
                 Step::Run(line) => {
                     let ended = self.run(line, motive)?;
                     if ended.code != 0 {
@@ -284,16 +272,6 @@ impl Treasurer {
         Ok(ended)
     }
 
-    fn delete_row(&mut self, row: usize) {
-        let file = self.line.split(' ').find(|word| word.ends_with(".csv")).expect("the command pays a list");
-        let path = self.fixture.home.folder().join(file);
-        let text = std::fs::read_to_string(&path).unwrap();
-        let mut lines: Vec<_> = text.split_inclusive('\n').collect();
-        lines.remove(row - 1);
-        self.has_empty_list = lines.len() == 1;
-        std::fs::write(path, lines.concat()).unwrap();
-    }
-
     /// Follows the advice of `wallet payments` until the debts are no longer listed.
     fn pay_what_is_owed(&mut self) -> Verdict {
         loop {
@@ -330,9 +308,6 @@ impl Treasurer {
         offers.retain(|Offer { clause, plan }| {
             if clause.starts_with("for a separate") || clause.starts_with("for a second") {
                 return self.concerns_earlier_debt(message);
-            }
-            if clause.starts_with("to pay sooner") && self.has_seen_success {
-                return false;
             }
             !FALSE_CONDITIONS.iter().any(|condition| clause.starts_with(condition))
                 && !plan.iter().any(is_false_decision)
