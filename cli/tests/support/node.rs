@@ -17,6 +17,7 @@ use synod_api::types::{
 };
 use synod_types::address::parse_address;
 use synod_types::amount::{GWEI, SYN};
+use synod_types::claim::Claim;
 use synod_types::genesis::{Ordering, ProofOfWork};
 use synod_types::rules::Settings;
 use synod_types::transaction::Chain;
@@ -173,6 +174,9 @@ impl FakeNode {
             let included = std::mem::take(&mut state.included);
             for (_, transaction) in included.into_values() {
                 *state.nonces.entry(transaction.sender()).or_default() -= 1;
+                if let Some(record) = name_record(&transaction) {
+                    state.nonces.remove(&record);
+                }
             }
         });
     }
@@ -524,6 +528,10 @@ impl State {
             let nonce = self.nonces.entry(transaction.sender()).or_default();
             if *nonce == transaction.body().nonce {
                 *nonce += 1;
+                // A used name succeeds again, so that the tests notice if the wallet relies on the ledger needlessly.
+                if let Some(record) = name_record(&transaction) {
+                    self.nonces.insert(record, transaction.body().nonce + 1);
+                }
                 self.included.insert(transaction.id(), (self.height, transaction));
             } else {
                 self.pool.push(transaction);
@@ -665,6 +673,11 @@ impl State {
             clock: self.clock,
         }
     }
+}
+
+/// Returns the account that records the transaction's payment name, if it has one.
+fn name_record(transaction: &VerifiedTransaction) -> Option<Address> {
+    Some(Claim::find(&transaction.body().access_list)?.name().record_address(transaction.sender()))
 }
 
 fn submit_response(id: TransactionId, included: Option<(u64, u64)>) -> Answer {

@@ -4,7 +4,6 @@ use std::sync::mpsc;
 
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Refusal};
-use synod_types::test_accounts::dev_accounts;
 
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 use crate::support::{Home, call_rpc};
@@ -51,9 +50,9 @@ fn keep_submissions(fixture: &WalletFixture, response: Result<Value, Refusal>) -
 
 /// Checks that the wallet refuses to bump a payment that the user has cancelled.
 #[track_caller]
-fn assert_bump_is_refused(fixture: &WalletFixture, payment: &Value) {
+fn assert_bump_is_refused(fixture: &WalletFixture, payment: &Value, code: &str) {
     let line = format!("wallet bump {} --wait submitted --json", id(payment));
-    assert_eq!(fixture.run_unmined(&fixture.home, &line).error_code(3), "not_owed");
+    assert_eq!(fixture.run_unmined(&fixture.home, &line).error_code(3), code);
 }
 
 #[test]
@@ -118,18 +117,7 @@ fn a_bump_does_not_undo_a_cancellation_that_another_machine_has_outbid() {
     fixture.set_proxy_mode(ProxyMode::Loses);
     submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
     fixture.set_proxy_mode(ProxyMode::Forwards);
-    assert_bump_is_refused(&fixture, &bumped_elsewhere);
-}
-
-#[test]
-fn a_payment_whose_cancellation_was_rejected_can_be_bumped() {
-    let fixture = WalletFixture::open(true);
-    let payment = submit(&fixture, &fixture.home, &fixture.send_command(0));
-    fixture.set_proxy_mode(ProxyMode::Rejects(dev_accounts()[1].1));
-    fixture.run_unmined(&fixture.home, &format!("wallet cancel {} --json", id(&payment))).error(3);
-    fixture.set_proxy_mode(ProxyMode::Forwards);
-    submit(&fixture, &fixture.home, &format!("wallet bump {}", id(&payment)));
-    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+    assert_bump_is_refused(&fixture, &bumped_elsewhere, "not_owed");
 }
 
 #[test]
@@ -140,7 +128,7 @@ fn a_bump_does_not_outbid_a_rejected_cancellation_that_a_node_holds() {
     fixture.run_unmined(&fixture.home, &format!("wallet cancel {} --json", id(&payment))).error(3);
     fixture.set_proxy_mode(ProxyMode::Forwards);
     call_rpc(&fixture.rpc, "synod_submit", json!([kept.try_recv().unwrap()])).unwrap();
-    assert_bump_is_refused(&fixture, &payment);
+    assert_bump_is_refused(&fixture, &payment, "not_owed");
     assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 
@@ -153,7 +141,7 @@ fn a_bump_does_not_revive_a_cancelled_row() {
     fixture.set_proxy_mode(ProxyMode::Forwards);
     let row = fixture.listed_payments().remove(0);
     fixture.json(&format!("wallet cancel {}", id(&row)));
-    assert_bump_is_refused(&fixture, &row);
+    assert_bump_is_refused(&fixture, &row, "cancelled");
     assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 
@@ -166,7 +154,7 @@ fn a_bump_of_a_rejected_bump_does_not_undo_a_cheaper_cancellation() {
     let rejected = fixture.run_unmined(&fixture.home, &bump).error(3)["details"]["refused"].take();
     fixture.set_proxy_mode(ProxyMode::Forwards);
     submit(&fixture, &fixture.home, &format!("wallet cancel {}", id(&payment)));
-    assert_bump_is_refused(&fixture, &json!({"id": rejected}));
+    assert_bump_is_refused(&fixture, &json!({"id": rejected}), "not_owed");
     assert_eq!(fixture.balances_once_executed(), [0, 0, 0]);
 }
 

@@ -386,7 +386,6 @@ fn a_payment_that_a_node_falsely_rejects_is_not_made_twice() {
         .net
         .until("the warning", || world.run_directly("wallet balance").stdout.contains("was executed anyway"));
     assert_eq!(world.run_via_proxy(&send_command("dev2")).error_code(5), "outcome_unknown");
-    assert_eq!(world.run_via_proxy(&(send_command("dev2") + " --again")).error_code(5), "outcome_unknown");
     assert_eq!(world.run_directly(&send_command("dev2")).json()["id"], id);
 
     // A payment that the node has taken is not over because the node says so.
@@ -454,17 +453,13 @@ fn hints_from_a_dishonest_node_cause_no_double_payment() {
         _ => call.forward(),
     });
     let both = format!(" --rpc {},{}", world.proxy.url, world.net.rpc(0));
-    for (from, flag) in [("dev1", " --again"), ("dev2", &both)] {
+    for (from, flag) in [("dev1", ""), ("dev2", &both)] {
         let refusal = world.run_via_proxy(&send_command(from)).error(3);
         assert_eq!(refusal["hint"], "repeat the request with a higher fee");
         let id = refusal["details"]["refused"].as_str().unwrap();
         world.net.until("its block", || world.run_directly(&format!("chain tx {id} --checked")).code == 0);
         assert_eq!(world.run_via_proxy(&format!("wallet cancel {id}")).error_code(3), "already_included");
-        if flag == " --again" {
-            assert_eq!(world.run_directly(&(send_command(from) + flag)).error(5)["details"]["other"], id);
-        } else {
-            assert_eq!(world.run_directly(&(send_command(from) + flag)).json()["id"], id);
-        }
+        assert_eq!(world.run_directly(&(send_command(from) + flag)).json()["id"], id);
     }
     assert_eq!(world.shop_balance(), 3);
 

@@ -274,14 +274,16 @@ fn a_lost_reference_is_not_submitted_again_while_the_transaction_that_may_have_p
         let lost = fixture.json(&format!("{rent} --wait submitted"));
         fixture.set_proxy_mode(ProxyMode::Forwards);
         submit_elsewhere(&fixture, &rent);
-        let bump = format!("wallet bump {} --wait submitted --json", lost["id"].as_str().unwrap());
+        let bump = format!("wallet bump {} --wait submitted", lost["id"].as_str().unwrap());
         if is_hidden {
             fixture.settle();
             fixture.set_proxy_mode(ProxyMode::HidesHistory);
             fixture.expect_error_code(&rent, "journal_incomplete");
+            fixture.expect_error_code(&bump, "journal_incomplete");
+        } else {
+            let bumped = fixture.run_unmined(&fixture.home, &format!("{bump} --json")).json();
+            assert_eq!(bumped["nonce"], 0, "the other machine's transaction is replaced");
         }
-        let code = if is_hidden { "journal_incomplete" } else { "equal_payment" };
-        assert_eq!(fixture.run_unmined(&fixture.home, &bump).error_code(5), code);
         fixture.json(&fixture.send_command(2));
         assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
     }

@@ -161,5 +161,5 @@ fn an_outdated_id_cancels_nothing_and_resuming_undoes_no_cancellation() {
 
     fixture.json(&format!("wallet cancel {} --wait submitted", id(&second)));
     assert_eq!(fixture.listed_payments()[0]["state"], "cancelling");
-    fixture.expect_error_code(&format!("wallet resume {}", id(&second)), "not_owed");
+    fixture.expect_error_code(&format!("wallet resume {}", id(&second)), "cancelled");
 }

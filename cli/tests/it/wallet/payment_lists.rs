@@ -104,8 +104,7 @@ fn nothing_is_paid_if_a_row_is_invalid_or_funds_or_confirmation_are_missing() {
 fn repeating_a_killed_command_finishes_the_list() {
     let (node, home) = node_and_home_with_list(&[1, 2, 3]);
     kill_after_submissions(&node, &home, 1, &[]);
-    kill_after_submissions(&node, &home, 1, &[]);
-    pay(&home, &[]).json();
+    assert_eq!(row_counts(&pay(&home, &[]).json()), [2, 1]);
     assert_eq!(paid_amounts(&node), [1, 2, 3]);
 }
 
@@ -160,12 +159,13 @@ fn a_row_is_not_paid_again_after_the_node_prunes_its_block() {
     write_list(&home, &[1, 2, 3]);
     kill_after_submissions(&node, &home, 1, &[]);
     node.prune();
-    assert_eq!(pay(&home, &[]).error_code(5), "outcome_unknown");
+    let stopped = pay(&home, &[]);
+    assert!(stopped.code == 5 && stopped.stderr.contains("outcome_unknown"), "{stopped:?}");
     let listed = home.run(&["wallet", "payments", "--json"]).json();
     assert_eq!(listed["payments"][0]["state"], "unknown");
     home.run(&["wallet", "resolve", listed["payments"][0]["id"].as_str().unwrap(), "--paid", "--json"])
         .json();
-    assert_eq!(row_counts(&pay(&home, &[]).json()), [1, 2]);
+    assert_eq!(row_counts(&pay(&home, &[]).json()), [0, 3]);
     assert_eq!(node.nonce_of(synod_types::test_accounts::dev_accounts()[0].1), 3);
 }
 

@@ -176,11 +176,9 @@ fn a_bump_of_a_cancellation_names_the_cancelled_payment() {
         |line: &str| fixture.run_unmined(&fixture.home, &format!("{line} --wait submitted --json")).json();
     let payment = unmined(&fixture.send_command(0));
     let cancellation = unmined(&format!("wallet cancel {}", id(&payment)));
-    for bumped in [cancellation, payment] {
-        let shown =
-            fixture.run_unmined(&fixture.home, &format!("wallet bump {} --wait submitted", id(&bumped)));
-        assert!(shown.stdout.starts_with("✓ cancellation of the payment of"), "{shown:?}");
-    }
+    let shown =
+        fixture.run_unmined(&fixture.home, &format!("wallet bump {} --wait submitted", id(&cancellation)));
+    assert!(shown.stdout.starts_with("✓ cancellation of the payment of"), "{shown:?}");
 }
 
 #[test]

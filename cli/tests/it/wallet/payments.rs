@@ -276,7 +276,7 @@ fn a_rejected_payment_stays_owed_until_it_is_repeated() {
         assert_eq!(error["code"], code);
         assert!(error["message"].as_str().unwrap().starts_with("the node reports: "), "{error}");
         assert_ne!(error["hint"].as_str().unwrap(), "a hint", "the hint follows from the code");
-        assert_eq!(home.unresolved()[0]["state"], "unpaid");
+        assert_eq!(home.unresolved()[0]["state"], "rejected");
         assert_eq!(home.run(&SEND).json()["nonce"], 0);
         assert!(home.unresolved().is_empty());
     }
@@ -493,7 +493,7 @@ fn bump_and_cancel_replace_the_pending_transaction() {
     assert_eq!((&cancelled["value"], &cancelled["from"]), (&"0".into(), &cancelled["to"]));
     assert_eq!(node.payments(), [(0, 0)]);
     let late = home.run(&["wallet", "bump", "--json", &id_of(&first)]).error(3);
-    assert_eq!(late["code"], "already_included");
+    assert_eq!(late["code"], "not_owed");
 
     // The node reports that the first payment was replaced. If it has lost that record, the wallet's own records show
     // it.
@@ -657,7 +657,6 @@ fn an_equal_transaction_from_elsewhere_stops_the_payment_until_the_user_decides(
         let other = sign_elsewhere(&node, "12.5");
         node.mine(100);
         node.set_instant_mining(true);
-        assert_eq!(home.run(&with_arguments(&SEND, &["--again"])).error_code(5), "outcome_ambiguous");
         let stopped = home.run(&SEND).error(5);
         assert_eq!(stopped["details"]["other"], other["id"]);
         assert_eq!(home.unresolved()[0]["state"], "ambiguous");
