@@ -53,7 +53,7 @@ remedies! {
     #[ignore = "long: .ci/long runs it"]
     CancelRuns, "to cancel all unpaid rows", cancellation_that_releases;
     #[ignore = "long: .ci/long runs it"]
-    ListPayments, "with the current ids", outdated_id;
+    ListPayments, "with the current ids", given_up_id;
     #[ignore = "long: .ci/long runs it"]
     Reconcile, "if the operators have rolled", rollback;
     #[ignore = "long: .ci/long runs it"]
@@ -262,12 +262,11 @@ fn cancellation_that_releases() -> StoppedCommand {
     StoppedCommand { line, ..StoppedCommand::run_until_stopped(fixture, &cancel) }
 }
 
-fn outdated_id() -> StoppedCommand {
-    let (fixture, id) = with_lost_payment(false, send_with_reference_command);
-    fixture.run_in(&Home::new(), &fixture.send_command(1));
-    fixture.json(&send_with_reference_command(&fixture));
+fn given_up_id() -> StoppedCommand {
+    let (fixture, id) = with_lost_payment(false, plain_send_command);
+    fixture.json(&format!("wallet cancel {id}"));
     StoppedCommand {
-        line: send_with_reference_command(&fixture),
+        line: plain_send_command(&fixture),
         ..StoppedCommand::run_until_stopped(fixture, &format!("wallet resume {id}"))
     }
 }
