@@ -83,6 +83,8 @@ pub(super) enum Mutant {
     EqualPaymentIsIgnored,
     /// Pays an owed name although an equal payment has succeeded since. Breaks engine rule 4.
     LaterPaymentIsIgnored,
+    /// Treats an edited name as new, so that a payment by hand since its first version is missed. Breaks engine rule 4.
+    EditForgetsEarlierVersion,
     /// Pays a name although an equal transaction without a name has succeeded. Breaks engine rule 4.
     NamelessPaymentIsIgnored,
     /// Pays a name without looking for its record, although transactions are missing. Breaks engine rule 9.
@@ -134,6 +136,7 @@ impl Mutant {
         Self::CancelledNameIsPaid,
         Self::EqualPaymentIsIgnored,
         Self::LaterPaymentIsIgnored,
+        Self::EditForgetsEarlierVersion,
         Self::NamelessPaymentIsIgnored,
         Self::NameIsNotLookedUp,
     ];

@@ -193,6 +193,7 @@ impl Engine {
         let cancelled = if is_edited { others.iter().copied().find(is_cancelled) } else { None };
         // An edit does not make the debt new, so an equal payment since its first version may have paid it.
         let first_recorded = others.iter().filter_map(|other| journal.record(*other).recorded_at_nonce).min();
+        let first_recorded = first_recorded.filter(|_| !is_broken(Mutant::EditForgetsEarlierVersion));
         if !is_edited {
             others.retain(|other| !is_cancelled(other));
         }

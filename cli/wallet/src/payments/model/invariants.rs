@@ -138,8 +138,10 @@ impl World {
                 // The ledger's record of a name outlives its transaction.
                 let is_visible = self.visible.contains(&other)
                     || self.network.has_rule && self.has_same_name(signing, earlier);
+                let is_equal_and_undismissed =
+                    Transaction::call_of(other) == Transaction::call_of(id) && !earlier.is_blind;
                 earlier.intention == signing.intention
-                    && !earlier.is_blind
+                    && (earlier.version.is_some() || is_equal_and_undismissed)
                     && is_visible
                     && nonce_of(other) < self.nonce_at_start
             };
@@ -262,18 +264,24 @@ impl World {
     fn run(&mut self, home: usize, form: Form) -> Result<(), Stop> {
         self.run_until(
             CommandLine { home, form, wait: Wait::Final, reopens: false },
+            Source::Honest,
             Delivery::RejectedAndHonest,
         )
     }
 
-    /// Runs a command to its end, against nodes that respond to queries honestly.
-    pub(super) fn run_until(&mut self, line: CommandLine, delivery: Delivery) -> Result<(), Stop> {
+    /// Runs a command to its end, against nodes that always respond in the same way.
+    pub(super) fn run_until(
+        &mut self,
+        line: CommandLine,
+        source: Source,
+        delivery: Delivery,
+    ) -> Result<(), Stop> {
         self.apply(Event::Begin(line));
         let mut retries = 0..4;
         loop {
             let command = self.command.as_ref().expect("the command is running");
             let event = match command.action {
-                Action::Observe(_) => Event::Observe(Source::Honest),
+                Action::Observe(_) => Event::Observe(source),
                 Action::Submit(_) => Event::Deliver(delivery),
                 Action::Sleep => {
                     self.network.execute_mempool();

@@ -4,6 +4,7 @@
 //! - [`commands`] runs the engine as the CLI does, and [`user`] labels each command with an intention.
 //! - [`world`] defines the events and faults, and [`invariants`] what must hold.
 //! - [`search`] explores small scenarios exhaustively, and large ones with random walks.
+//! - [`witnesses`] scripts the paths to those mutants that the walks reach too rarely.
 //! - [`loading`] repeats the walks on a store that loads finished payments on demand, through [`records`].
 //!
 //! Two wallets share a key, under a committee or under proof of work, with or without the rule `payment_names`. The
@@ -26,8 +27,8 @@
 //!
 //! The faults are crashes between any two effects; Byzantine, lagging, cut-off, pruned and slow nodes; rejections of
 //! transactions that a node keeps; duplicated requests; lost mempools; replacements by an outside tool; failed and expired
-//! transactions; reorganisations; rollbacks; and lost or restored journals. Timeouts are unlimited. The walks must detect
-//! every mutant.
+//! transactions; reorganisations; rollbacks; and lost or restored journals. Timeouts are unlimited. A walk or a script must
+//! detect every mutant.
 //!
 //! | search | in `.ci/system` | in `.ci/long` |
 //! |---|---|---|
@@ -47,6 +48,7 @@ mod network;
 mod records;
 mod search;
 mod user;
+mod witnesses;
 mod world;
 
 use self::commands::{ADDED_REFERENCE, ANNA, BEN, BEN_MOVED, Form};
@@ -230,7 +232,7 @@ fn without_the_ledgers_check_two_machines_pay_a_name_twice() {
 #[ignore = "model checker: .ci/system runs it"]
 fn each_mutant_breaks_an_invariant() {
     let mut survivors = Vec::new();
-    for mutant in Mutant::ALL.iter().copied() {
+    for mutant in Mutant::ALL.iter().copied().filter(|mutant| witnesses::script_for(*mutant).is_none()) {
         let scenarios = NETWORKS.map(|(has_committee, has_rule)| {
             let mut scenario = Scenario { mutant: Some(mutant), ..full_scenario(has_committee, has_rule) };
             scenario.forms = forms_for(mutant).unwrap_or(scenario.forms);
@@ -242,7 +244,7 @@ fn each_mutant_breaks_an_invariant() {
             unmutated.walk(seed).is_none().then_some(failure)
         };
         let walk = |seed| Some((seed, scenarios.iter().find_map(|scenario| is_killed(scenario, seed))?));
-        match (1..=3_000).find_map(walk) {
+        match (1..=1_000).find_map(walk) {
             Some((seed, (violation, _))) => eprintln!("{mutant:?} causes {violation:?} with seed {seed}"),
             None => survivors.push(mutant),
         }
@@ -253,27 +255,10 @@ fn each_mutant_breaks_an_invariant() {
 /// Narrows the user's choices for the mutants that unrestricted walks reach only rarely.
 fn forms_for(mutant: Mutant) -> Option<Vec<Form>> {
     Some(match mutant {
-        Mutant::ExpiryIgnoresNonce => vec![Form::SendExpiring(1)],
-        Mutant::UnsettledBlockFreesNonce
-        | Mutant::NoGapFilling
-        | Mutant::RetractionIsForgotten
-        | Mutant::RevivalIsIgnored => {
-            vec![Form::Send(1), INVOICE]
-        }
+        Mutant::RetractionIsForgotten | Mutant::ReferenceCountsAsShown => vec![Form::Send(1), INVOICE],
         Mutant::UnsettledFailureFreesNonce | Mutant::RuleIsAssumed => vec![INVOICE],
-        Mutant::AgainClosesUnknownPayment | Mutant::AgainClosesStalePaymentEarly => PLAIN_AND_AGAIN.to_vec(),
-        Mutant::CancelLowestFirst => {
-            vec![Form::List("march", &[(BEN, 2), (BEN, 3), (ANNA, 1)]), Form::CancelRuns(&["march"])]
-        }
-        Mutant::ReleasesSilently => vec![MARCH, Form::Send(3)],
-        Mutant::RetryEvicts => vec![MARCH, Form::List("april", &[(BEN, 3), (ANNA, 2)])],
-        Mutant::ReferenceCountsAsShown => vec![Form::Send(1), INVOICE],
-        Mutant::LaterPaymentIsIgnored => vec![INVOICE, Form::ByHand(1)],
-        Mutant::NamelessPaymentIsIgnored => vec![Form::Send(1), Form::Reference(ADDED_REFERENCE, 1)],
-        Mutant::ResubmitsOtherNames => vec![INVOICE, Form::Reference("invoice-2", 2), Form::Send(3)],
-        Mutant::PendingTransactionsAreIgnored
-        | Mutant::MissingTransactionIsIgnored
-        | Mutant::NameIsNotLookedUp => vec![INVOICE, MARCH],
+        Mutant::AgainClosesStalePaymentEarly => PLAIN_AND_AGAIN.to_vec(),
+        Mutant::PendingTransactionsAreIgnored | Mutant::NameIsNotLookedUp => vec![INVOICE, MARCH],
         Mutant::OtherContentIsIgnored | Mutant::ExchangedGroupIsPaid => EDITED_NAMES.to_vec(),
         _ => return None,
     })

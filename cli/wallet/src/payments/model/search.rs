@@ -88,7 +88,7 @@ impl Scenario {
         *random.pick(&events).expect("a command can always start or continue")
     }
 
-    fn violation_in(&self, world: &World) -> Option<Violation> {
+    pub(super) fn violation_in(&self, world: &World) -> Option<Violation> {
         ACTIVE.set(self.mutant);
         let found = world.check();
         if found.is_some() || world.command.is_some() {
