@@ -137,7 +137,12 @@ impl Engine {
         records: &Records,
         requests: &BTreeMap<Option<Group>, Vec<usize>>,
     ) -> Result<(), Stop> {
-        let is_foreign = |payment: &&PaymentRef| journal.record(**payment).origin.is_none();
+        // A row that was cancelled here takes over the other machine's success, but this wallet has not accepted that.
+        let is_foreign = |payment: &&PaymentRef| {
+            let record = journal.record(**payment);
+            record.origin.is_none()
+                || record.is_fetched && record.is_cancelled() && journal.status_of(**payment).is_made()
+        };
         let is_accepted = |payment: &PaymentRef| !is_foreign(&payment) && is_due_or_made(journal, *payment);
         let unknown = records
             .iter()
@@ -187,7 +192,8 @@ impl Engine {
         // An edit can move a cancelled row to any position, so its cancellation then covers the whole group.
         let is_cancelled = |payment: &PaymentRef| journal.record(*payment).is_cancelled();
         let is_accepted = |payment: &PaymentRef| {
-            journal.record(*payment).origin.is_some() && !journal.is_unconfirmed(*payment)
+            let record = journal.record(*payment);
+            record.origin.is_some() && !record.is_superseded && !journal.is_unconfirmed(*payment)
         };
         let is_edited = !by_position.values().flatten().any(is_accepted);
         let cancelled = if is_edited { others.iter().copied().find(is_cancelled) } else { None };

@@ -173,14 +173,14 @@ impl Verdict {
                 }
                 let record = journal.record(self.record);
                 let is_earlier_version = |other: PaymentRef| {
-                    journal.record(other).is_wanted()
+                    other != self.record
                         && record.origin.is_some()
                         && journal.record(other).name() == record.name()
                 };
                 if journal.is_unconfirmed(self.record)
-                    && (record.is_row() || journal.open_payments().any(is_earlier_version))
+                    && (record.is_row() || journal.all().any(is_earlier_version))
                 {
-                    // Only its own command can accept a whole file, or replace what a name has owed so far.
+                    // Only its own command can accept a whole file, or replace an earlier version of a name.
                     journal.supersede(self.record);
                 } else if !record.is_cancelled() {
                     journal.edit_record(self.record, Payment::mark_owed);

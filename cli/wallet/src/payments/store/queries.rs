@@ -45,13 +45,12 @@ impl Store {
         if self.journal.locate(id).is_none() {
             self.load_recently_finished()?;
         }
-        if let Some(superseded) = self
-            .journal
-            .locate(id)
-            .map(|found| self.journal.record(found))
-            .filter(|record| record.is_superseded)
-        {
-            match superseded.origin.clone() {
+        let found = self.journal.locate(id);
+        let may_have_others = |found: &PaymentRef| {
+            self.journal.record(*found).is_superseded || self.journal.is_unconfirmed(*found)
+        };
+        if let Some(found) = found.filter(may_have_others) {
+            match self.journal.record(found).origin.clone() {
                 Some(origin) => self.load_run(&origin.run)?,
                 None => self.load_recently_finished()?,
             }
