@@ -258,7 +258,8 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
         }
         Remedy::UseOtherFile => {
             "another machine pays this run, so use its file, and only add rows for new recipients; \
-                                 or pay only what is still owed under a new --run name"
+                                 or cancel this wallet's unpaid rows of the run, and pay only what is still owed under a \
+                                 new --run name"
                 .to_owned()
         }
         Remedy::RenameRun => "choose a --run name that is not a reference".to_owned(),

@@ -185,3 +185,42 @@ fn resuming_a_run_pays_the_owed_rows_of_its_latest_accepted_file() {
         assert_eq!(fixture.balances_once_executed(), [1, 0, 1]);
     }
 }
+
+/// Leaves run `march` owing 100 wei to the first person, who then gets 10 wei by hand. Returns the corrected list.
+fn correct_a_row_that_was_paid_by_hand(fixture: &WalletFixture) -> String {
+    fixture.run_rejected(&pay(fixture, "march", &[(0, 100, "")]), 0);
+    fixture.json(&format!("wallet send --from dev1 --to {} 10wei", person(0)));
+    pay(fixture, "march", &[(0, 10, "")])
+}
+
+#[test]
+fn a_corrected_row_stops_at_a_payment_by_hand_and_is_decided_only_in_its_new_version() {
+    for (decision, balance) in [("--paid", 10), ("--not-paid", 20)] {
+        let fixture = WalletFixture::open(false);
+        let corrected = correct_a_row_that_was_paid_by_hand(&fixture);
+        expect_stop(&fixture, &corrected, "outcome_ambiguous", &[2]);
+        fixture.json(&format!("wallet resolve --run march {decision}"));
+        assert_eq!(fixture.listed_payments().len(), usize::from(decision == "--not-paid"));
+        fixture.json(&corrected);
+        assert!(fixture.listed_payments().is_empty());
+        assert_eq!(fixture.balances_once_executed(), [balance, 0, 0]);
+    }
+}
+
+#[test]
+fn an_ambiguous_dry_run_offers_no_decision_that_it_has_not_recorded() {
+    let fixture = WalletFixture::open(false);
+    let dry_run = correct_a_row_that_was_paid_by_hand(&fixture) + " --dry-run";
+    let hint = fixture.expect_error_code(&dry_run, "outcome_ambiguous")["hint"].to_string();
+    assert!(hint.contains("without --dry-run") && !hint.contains("resolve"), "{hint}");
+}
+
+#[test]
+fn a_cancelled_row_does_not_hide_that_another_machine_has_paid_its_recipient() {
+    let fixture = WalletFixture::open(false);
+    fixture.run_rejected(&pay(&fixture, "march", &[(0, 100, "")]), 0);
+    fixture.json("wallet cancel --run march");
+    assert_eq!(fixture.run_in(&Home::new(), &pay(&fixture, "march", &[(0, 10, "")])).code, 0);
+    expect_stop(&fixture, &pay(&fixture, "march", &[(1, 10, "")]), "equal_payment", &[2]);
+    assert_eq!(fixture.balances_once_executed(), [10, 0, 0]);
+}

@@ -123,6 +123,14 @@ impl Journal {
         let mut record = self.continuation_of(payment);
         record.call = self.payment(other).call.clone();
         record.mark_owed();
+        // An edited name is paid in its new version, so its earlier one is no longer owed.
+        let is_earlier_version =
+            |earlier: &PaymentRef| self.is_debt(*earlier) && self.record(*earlier).name() == record.name();
+        let is_edit = record.origin.is_some() && self.is_unconfirmed(payment);
+        let earlier_version = if is_edit { self.open_payments().find(is_earlier_version) } else { None };
+        if let Some(earlier) = earlier_version {
+            self.supersede(earlier);
+        }
         self.supersede(payment);
 
         self.edit(other.nonce, |slot| {

@@ -1,6 +1,6 @@
 //! Records the user's decisions about payments whose outcome the wallet cannot determine.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::codes;
 use synod_client::failure::Failure;
@@ -61,8 +61,15 @@ impl Payer<'_> {
         decision: Decision,
     ) -> Result<Vec<Verdict>, PaymentError> {
         self.synchronise()?;
-        let rows = self.store.unfinished_rows(run)?;
+        let mut rows = self.store.unfinished_rows(run)?;
         let journal = self.journal();
+        // If an edited group has stopped, its earlier version must not take the equal transactions.
+        let stopped = rows.iter().filter(|row| journal.is_unconfirmed(**row)).map(|row| journal.record(*row));
+        let contents: BTreeMap<_, _> = stopped.map(|row| (row.group(), row.content())).collect();
+        rows.retain(|row| {
+            let row = journal.record(*row);
+            contents.get(&row.group()).is_none_or(|content| *content == row.content())
+        });
         let successes = EqualPayments::successes(journal);
         let mut verdicts: Vec<_> =
             rows.into_iter().map(|row| Verdict::new(journal, &successes, row, decision)).collect();
