@@ -70,6 +70,8 @@ struct Resolved {
     /// The id under which the payment is still listed after `--paid`.
     #[serde(skip)]
     listed_id: Option<TransactionId>,
+    #[serde(skip)]
+    is_row: bool,
 }
 
 #[derive(Serialize)]
@@ -82,6 +84,7 @@ struct ResolvedRun {
 
 /// The maximum number of rows whose dates are shown, starting with the oldest transaction.
 const MOST_SHOWN: usize = 20;
+const REPEAT_LIST: &str = "repeat the list's command to pay what is still owed";
 const LIST_THEM: &str = "`synod wallet payments` lists the unresolved payments, and what to do about each";
 
 impl Resolve {
@@ -133,6 +136,7 @@ impl Resolve {
             id: payment.id.to_string(),
             paid: self.paid,
             listed_id,
+            is_row: payment.row.is_some(),
             other: payment.other.map(|id| id.to_string()),
         });
         Ok(())
@@ -171,6 +175,9 @@ impl fmt::Display for Resolved {
         if let Some(other) = &self.other {
             write!(formatter, " by {other}")?;
         }
+        if self.is_row {
+            return write!(formatter, "\n  next     {REPEAT_LIST}");
+        }
         let Some(id) = self.listed_id else { return Ok(()) };
         let next = with_node_flags(&format!("finish it with `synod wallet resume {id}`, which pays nothing"));
         write!(formatter, "\n  next     {next}")
@@ -182,6 +189,6 @@ impl fmt::Display for ResolvedRun {
         let rows = count(self.ids.len() as u64, "row");
         let outcome = if self.paid { "paid" } else { "not paid" };
         writeln!(formatter, "✓ recorded {rows} of run {} as {outcome}", quote_if_ambiguous(&self.run))?;
-        write!(formatter, "  next     repeat the list's command to pay what is still owed")
+        write!(formatter, "  next     {REPEAT_LIST}")
     }
 }

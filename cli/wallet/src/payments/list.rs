@@ -15,7 +15,7 @@ use super::error::PaymentError;
 use super::journal::Journal;
 use super::name::{Group, arrange_group};
 use super::payer::Payer;
-use super::record::{Obligation, Origin, Payment, PaymentKey, PaymentRef, Place, Reporting, Status};
+use super::record::{Obligation, Origin, Payment, PaymentKey, PaymentRef, Place, Reporting, Slot, Status};
 use crate::tables::Row;
 use crate::text::date;
 use crate::tokens::asset::Transfer;
@@ -185,8 +185,16 @@ pub(super) fn name_rows(journal: &Journal, origin: &Origin, rows: Vec<Row>) -> V
     }
     let records =
         || journal.all().map(|payment| journal.record(payment)).filter(|row| row.is_in_run(&origin.run));
-    // The file may have rows that its earlier command has skipped, so every equal payment makes a new row ambiguous.
-    let has_skipped_rows = records().flat_map(|row| &row.origin).any(Origin::is_in_unnamed_run);
+    // A list without a run name may have skipped rows. If this run continues one, every equal payment makes a new row
+    // ambiguous.
+    let is_unnamed = |row: &Payment| row.origin.as_ref().is_some_and(Origin::is_in_unnamed_run);
+    let is_assigned = |slot: &Slot| {
+        let made =
+            || slot.keys().filter(|key| slot.status(key.index).is_made()).map(|key| journal.payment(key));
+        made().any(is_unnamed) && made().any(|row| row.is_in_run(&origin.run))
+    };
+    let has_skipped_rows =
+        records().any(is_unnamed) || journal.slots().filter(|slot| slot.payments.len() > 1).any(is_assigned);
     let migrated = records().filter(|row| row.place().covers_only_notes && !row.is_superseded);
     let migrated: BTreeMap<_, _> = migrated.map(|record| (record.group(), record.content())).collect();
 

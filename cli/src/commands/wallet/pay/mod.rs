@@ -259,6 +259,7 @@ impl<'a> Paying<'a> {
         // The missing rows of an invalid list would look like edits.
         if faults.is_empty() {
             warnings.extend(self.match_rows(&mut list)?);
+            results::require_no_undecided_row(&list)?;
         }
         let progress = context.output.progress("checking the rows");
         let mut summary = Summary::new(self, &mut list, &account, ignored)?;
@@ -280,7 +281,7 @@ impl<'a> Paying<'a> {
         if command.dry_run {
             summary.warnings.extend(kept);
             summary.print_as_result(&list)?;
-            return results::require_no_stop(&list);
+            return results::require_no_cancelled_row(&list);
         }
         summary.print_as_notes(&list)?;
         summary.insufficient_funds_failure().map_or(Ok(()), Err)?;

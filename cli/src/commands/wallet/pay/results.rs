@@ -164,14 +164,19 @@ impl<'a> Results<'a> {
     }
 }
 
-/// Fails as [`require_all_rows_succeeded`] will, if that is certain before anything is paid.
-pub(super) fn require_no_stop(list: &List<'_>) -> Outcome<()> {
+/// Stops a list that has a row which may have been paid, before its summary and its confirmation.
+pub(super) fn require_no_undecided_row(list: &List<'_>) -> Outcome<()> {
     let is_undecided = |status| matches!(status, Status::Ambiguous(_) | Status::Unknown);
-    if list.rows_with_status(is_undecided).is_empty() && !list.entries.iter().any(|entry| entry.is_cancelled)
-    {
-        return Ok(());
+    if list.rows_with_status(is_undecided).is_empty() { Ok(()) } else { require_all_rows_succeeded(list) }
+}
+
+/// Ends a dry run with the error that the real command would give for its cancelled rows.
+pub(super) fn require_no_cancelled_row(list: &List<'_>) -> Outcome<()> {
+    if list.entries.iter().any(|entry| entry.is_cancelled) {
+        require_all_rows_succeeded(list)
+    } else {
+        Ok(())
     }
-    require_all_rows_succeeded(list)
 }
 
 /// Returns an error if any row failed, is cancelled, or has an uncertain outcome. The message lists all such rows. Uncertain

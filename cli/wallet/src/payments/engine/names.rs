@@ -408,6 +408,10 @@ impl Engine {
     /// Makes the request for the listed payment `id` ask for that payment's own name and content.
     pub(super) fn attach_listed(&mut self, journal: &Journal, id: TransactionId) -> Result<(), Stop> {
         let current = journal.locate_current(id).ok_or(Stop::NotOwed)?;
+        // Only its file has the other rows of its group.
+        if journal.is_unconfirmed(current) && journal.record(current).is_row() {
+            return Err(Stop::NotOwed);
+        }
         if journal.record(current).is_superseded {
             // Only its own receipt takes a duplicate off the list.
             let duplicate = current.key().filter(|key| journal.is_duplicate(*key)).ok_or(Stop::NotOwed)?;

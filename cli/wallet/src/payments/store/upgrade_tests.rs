@@ -185,11 +185,13 @@ fn a_row_that_a_list_without_a_run_name_may_have_skipped_is_ambiguous() {
     let home = home_with(&[
         paid(0, payment(1, &json!({"origin": origin("January", 1)}))),
         paid(1, payment(2, &json!({"origin": origin("salaries-012345", 2)}))),
+        json!({"unsigned": [0, payment(2, &json!({"origin": origin("Renamed", 2)}))]}),
     ]);
-    let store = home.open().unwrap();
+    let mut store = home.open().unwrap();
+    store.update(|journal| journal.assign_transaction(PaymentRef::Unsigned(0), key(1))).unwrap();
     let is_ambiguous = |run: &str| {
         let origin = Origin { run: run.to_owned(), ..Origin::default() };
         store.journal().may_have_made(key(0), &name_rows(store.journal(), &origin, vec![file_row(1, "")])[0])
     };
-    assert_eq!(["salaries-012345", "February"].map(is_ambiguous), [true, false]);
+    assert_eq!(["salaries-012345", "Renamed", "February"].map(is_ambiguous), [true, true, false]);
 }
