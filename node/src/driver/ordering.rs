@@ -54,6 +54,12 @@ pub trait RecordJournal<R>: Journal + Send + 'static {
     /// # Errors
     /// Fails on an I/O error, after which the node must stop.
     fn write(&mut self, frame: &synod_consensus_core::journal::Frame<R>) -> Result<(), String>;
+
+    /// Records outside the journal how far it is durable, so that a later restore can be noticed. If the journal postpones
+    /// this, it returns the time at which to call again.
+    fn record_progress(&mut self) -> Option<Instant> {
+        None
+    }
 }
 
 /// A summary of the mempool's pending transactions, which tells the consensus protocol when a block is
@@ -240,7 +246,9 @@ where
                 continue;
             }
             let status_at = self.publish_status(&mut paced);
-            let Some(input) = stall::run_as_activity(Activity::Idle, || self.next_input(status_at)) else {
+            let progress_at = self.journal.as_mut().and_then(J::record_progress);
+            let retry_at = status_at.into_iter().chain(progress_at).min();
+            let Some(input) = stall::run_as_activity(Activity::Idle, || self.next_input(retry_at)) else {
                 return;
             };
             self.step(input);
@@ -302,7 +310,7 @@ where
 
     /// Waits for the next input, or returns `None` when the node stops. Results from the node's other threads
     /// have priority, because peers may be waiting for the messages that they trigger.
-    fn next_input(&mut self, status_at: Option<Instant>) -> Option<Input<P>> {
+    fn next_input(&mut self, retry_at: Option<Instant>) -> Option<Input<P>> {
         if self.stop.is_stopping() {
             return None;
         }
@@ -310,7 +318,7 @@ where
             return Some(input);
         }
         let due = self.replica.wake_at().map(|at| self.clock.instant(at));
-        let wake = due.into_iter().chain(status_at).min().map_or_else(never, at);
+        let wake = due.into_iter().chain(retry_at).min().map_or_else(never, at);
         select! {
             recv(self.inbox.answers) -> input => input.ok(),
             recv(self.inbox.network) -> input => input.ok(),

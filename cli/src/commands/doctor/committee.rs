@@ -7,7 +7,7 @@ use synod_api::codes;
 use synod_api::diagnosis::{self, Answer, CommitteeFacts, Witness};
 use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, NoVote, StatusView};
 use synod_client::failure::{Failure, Outcome};
-use synod_types::committee::{Quorums, fault_model};
+use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::Ordering;
 
 use super::{HealthyReport, check_synced_and_ready, concern_failure, data_directories, now_seconds};
@@ -36,6 +36,10 @@ pub(super) fn check_health(
     let status = &answering.status;
     check_synced_and_ready(status)?;
     let mut view = answering.node.validators()?;
+    let evidence = answering.node.evidence().unwrap_or_default();
+    if let Some(fork) = fork_in_evidence(&view.ordering, view.epoch, &evidence) {
+        return Err(concern_failure(&fork));
+    }
     mark_if_not_voting(&mut view, status, true);
     // A member that lost its vote journal appears offline to other members, so use its own status.
     for witness in witnesses {
@@ -60,8 +64,7 @@ pub(super) fn check_health(
             member.clock_ahead_seconds = None;
         }
     }
-    let byzantine_members =
-        byzantine_members(context, &view, status, &answering.node.evidence().unwrap_or_default());
+    let byzantine_members = byzantine_members(context, &view, status, &evidence);
     warnings.splice(
         0..0,
         byzantine_members.iter().map(|(name, misbehaviour)| {
@@ -104,6 +107,27 @@ pub(super) fn check_health(
         Some(index) => Err(concern_failure(&concerns[index])),
         None => Ok(HealthyReport::new(healthy_summary(status))),
     }
+}
+
+/// Returns the fork that the `evidence` reveals in the current `epoch`.
+///
+/// Under an ordering that tolerates only crashes, every contradiction is a signature for each of two blocks at one height.
+/// One such member is enough to make both blocks final. The usual cause is a restored vote journal, so nobody is blamed.
+fn fork_in_evidence(ordering: &str, epoch: u64, evidence: &[EvidenceView]) -> Option<Concern> {
+    let is_mutant = cfg!(test) && synod_types::mutant::active("doctor-blames-restored-member");
+    if Ordering::from_name(ordering).and_then(fault_model) != Some(FaultModel::Crash) || is_mutant {
+        return None;
+    }
+    let is_current =
+        |item: &EvidenceView| matches!(item, EvidenceView::Contradiction(proof) if proof.epoch == epoch);
+    if !evidence.iter().any(is_current) {
+        return None;
+    }
+    let sentence = "members may hold different final blocks: two blocks were signed at one height, as happens after a \
+                    vote journal is restored from a backup";
+    let hint = "compare all members' data directories with `synod chain audit`, and see \"After a fork\" in \
+                docs/recovery.md. If their chains agree, rejoin the member that `synod chain evidence` names";
+    Some(Concern::new(codes::FORK, true, sentence.to_owned(), hint))
 }
 
 /// Returns the members known to have been Byzantine in the current epoch. Each name comes with a description
@@ -213,5 +237,36 @@ fn healthy_summary(status: &StatusView) -> String {
             if waiting == 1 { "1 transaction is".to_owned() } else { format!("{waiting} transactions are") },
             status.waits_for
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_api::types::ContradictionView;
+    use synod_types::{B256, Bytes, Height, mutant};
+
+    use super::*;
+
+    #[test]
+    fn a_contradiction_under_a_crash_ordering_is_a_fork_that_blames_nobody() {
+        let evidence = [EvidenceView::Contradiction(ContradictionView {
+            id: B256::ZERO,
+            epoch: 3,
+            member: 1,
+            name: "oslo".to_owned(),
+            key: None,
+            proves: "attested two blocks at one place".to_owned(),
+            height: Height(6),
+            seen_ms: 0,
+            evidence: Bytes::new(),
+        })];
+        let fork = fork_in_evidence("zab", 3, &evidence).expect("a fork");
+        assert!(fork.code == codes::FORK && !format!("{fork:?}").contains("oslo"), "{fork:?}");
+        assert_eq!(fork_in_evidence("zab", 4, &evidence), None, "a rejoin has ended the epoch");
+        assert_eq!(fork_in_evidence("pbft", 3, &evidence), None, "one faulty member cannot fork this chain");
+        assert_eq!(
+            mutant::with("doctor-blames-restored-member", || fork_in_evidence("zab", 3, &evidence)),
+            None
+        );
     }
 }

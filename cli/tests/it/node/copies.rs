@@ -63,11 +63,32 @@ fn gen_3_a_restored_member_waits_for_the_only_witness_and_counts_as_absent() {
 }
 
 #[test]
+fn gen_3_a_member_that_crashed_and_was_restored_over_its_files_waits() {
+    let net = three_paxos_members();
+    net.json(&["testnet", "stop", "1"]);
+    let backup = copy_of(&net, 1);
+    net.json(&["testnet", "start", "1"]);
+    net.json(&["testnet", "stop", "2"]);
+    net.pay(0);
+    net.json(&["testnet", "stop", "1", "--kill"]);
+    net.json(&["testnet", "down"]);
+    assert!(
+        Command::new("cp").arg("-a").arg(backup.join(".")).arg(net.folder(1)).status().unwrap().success()
+    );
+    net.json(&["testnet", "start", "2"]);
+    net.json(&["testnet", "start", "1"]);
+
+    net.until_fact(1, "no_vote", "copied");
+    net.json(&["testnet", "start", "0"]);
+    net.until_fact(1, "no_vote", "outdated");
+}
+
+#[test]
 fn the_doctor_finds_a_fork_between_chains_of_different_lengths() {
     let net = three_paxos_members();
     // Without its identity, the backup is as undetectable as a disk image.
     restore_beside_lagging_member(&net, |backup| {
-        std::fs::remove_file(backup.join("votes/identity.json")).unwrap();
+        synod_node::driver::forget_journal_identity(backup).unwrap();
     });
     for _ in 0..2 {
         net.json(&["wallet", "send", "--from", "dev3", "--to", "dev4", "1", "--again", "--rpc", &net.rpc(2)]);

@@ -96,7 +96,7 @@ fn gen_3_a_restored_member_is_detected_when_its_peers_start_after_its_timeout() 
     std::fs::remove_dir_all(net.folder(1)).unwrap();
     copy(&backup, &net.folder(1));
     // As after a restore from a disk image, the node cannot tell that it is a copy.
-    std::fs::remove_file(net.folder(1).join("votes/identity.json")).unwrap();
+    synod_node::driver::forget_journal_identity(&net.folder(1)).unwrap();
 
     net.json(&["testnet", "start", "1"]);
     // The protocol starts only when the wait for peers has timed out. Finding no leader, it then probes for a quorum.

@@ -195,7 +195,7 @@ fn after_a_fork_the_recovery_steps_from_doctor_bring_the_member_back() {
     // A majority is restored from disk images while the only witness is down, so nobody can notice.
     testnet(&["down"]);
     for (node, night) in nights.into_iter().enumerate() {
-        std::fs::remove_file(night.join("votes/identity.json")).unwrap();
+        synod_node::driver::forget_journal_identity(&night).unwrap();
         restore(&net, node, night);
         testnet(&["start", &node.to_string()]);
     }

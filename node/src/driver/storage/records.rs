@@ -103,6 +103,11 @@ impl<D: Disk, R: Serialize> DiskRecords<D, R> {
     pub(in crate::driver) fn is_atomic(&self, records: &[R]) -> bool {
         codec::encoded_length(records) <= self.log.largest_payload()
     }
+
+    /// Returns the log's last durable frame, which is what [`Journal::durable_through`] returns after a restart.
+    pub(in crate::driver) fn last_log_frame(&self) -> FrameNumber {
+        FrameNumber(self.log.durable().through().0)
+    }
 }
 
 impl<D: Disk, R> Journal for DiskRecords<D, R> {

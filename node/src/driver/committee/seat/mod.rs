@@ -10,6 +10,7 @@
 //! - `inquiry` queries peers for this member's signatures, and `late_members` waits for members that connect
 //!   late.
 //! - `copies` keeps the node from voting with a copied journal until that copy is known to be current.
+//! - `marker` keeps the file that reveals a restore over the existing journal.
 //! - `attested` tracks the blocks that this process attests, and `imported` checks an archive's certificates.
 //! - `model` tests this code with a simulated operator who makes backups, restores them and rotates keys.
 
@@ -21,6 +22,7 @@ pub(crate) mod imported;
 pub(in crate::driver) mod inquiry;
 pub(crate) mod keys;
 mod late_members;
+mod marker;
 #[cfg(test)]
 mod model;
 pub(crate) mod quarantine;
@@ -364,7 +366,7 @@ impl OwnSeat {
             Err(reason) => return Ok(Err(reason)),
         };
         state.unusable_notes = Some(notes);
-        let Some(stored) = StoredJournal::open_if_intact(&self.0.folder.join(VOTES), self.0.sync)? else {
+        let Some(mut stored) = StoredJournal::open_if_intact(&self.0.folder.join(VOTES), self.0.sync)? else {
             return Ok(Err(NoVote::Missing));
         };
         let Some(header) = stored.header() else { return Ok(Err(NoVote::Missing)) };
@@ -384,7 +386,7 @@ impl OwnSeat {
         }
         state.journal = Some(JournalMetadata { header, notes });
         state.unusable_notes = None;
-        self.check_identity(state, committee, &stored)?;
+        self.check_identity(state, committee, &mut stored)?;
         Ok(Ok((stored, self.facts_of(state, JournalMetadata::new(header, notes)))))
     }
 

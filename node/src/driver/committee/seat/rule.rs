@@ -28,8 +28,14 @@
 //! The operator must always delete `votes/` after a restore, because the node cannot always detect one.
 //!
 //! A copied journal does not vote before the evidence can have arrived ([`super::copies`]). A journal is not
-//! recognised as a copy if it was restored from a disk image or over the existing files, or if no node of release 0.9.0 or
-//! later had started with it before the backup. Neither is the original of a moved directory. Such a node waits for its peers for only a few seconds.
+//! recognised as a copy in the following cases, and the node then waits for its peers for only a few seconds:
+//!
+//! - It was restored from a disk image, or is the original of a moved directory.
+//! - It was restored into a new directory, and no node of release 0.9.0 or later had started with it before the backup.
+//! - It was restored over the existing files by a tool that deleted the [marker](super::marker), and either the backup
+//!   predates the first marker, or the file system has no creation times and reused the marker's inode.
+//! - It was restored over the existing files, and the marker was not renamed after the backup: the node crashed within half a
+//!   second, or ran release 0.9.0.
 //!
 //! In these cases, no evidence reaches the node, or the node cannot recognise it:
 //!

@@ -23,6 +23,7 @@ use synod_log::{LogOptions, Salt};
 use synod_types::Epoch;
 
 use super::inject_write_fault;
+use super::marker::Marker;
 use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::ordering::RecordJournal;
 use crate::driver::storage::disk::{NodeDisk, failed, open_disk};
@@ -61,6 +62,8 @@ enum JournalEntry {
 pub(crate) struct VoteJournal {
     log: DiskRecords<NodeDisk, JournalEntry>,
     header: JournalHeader,
+    /// The file whose name follows the last durable frame. Only a member's journal has one.
+    marker: Option<Marker>,
     /// Records how long the journal's syncs take.
     pub(in crate::driver) syncs: SyncTimes,
 }
@@ -70,6 +73,8 @@ pub(super) struct StoredJournal {
     log: DiskRecords<NodeDisk, JournalEntry>,
     /// The journal's records that have not been superseded, starting with the latest `JournalHeader`.
     records: Vec<JournalEntry>,
+    /// The journal's marker, once it has been checked.
+    pub(super) marker: Option<Marker>,
 }
 
 impl StoredJournal {
@@ -77,7 +82,7 @@ impl StoredJournal {
     pub(in crate::driver) fn open(path: &Path, sync: bool) -> Result<Self, NodeError> {
         let (log, records) =
             DiskRecords::open(open_disk(path, sync)?, LogOptions::votes(Salt(random_bytes()?)), |all| all)?;
-        Ok(Self { log, records: live_entries(records) })
+        Ok(Self { log, records: live_entries(records), marker: None })
     }
 
     /// Opens the vote journal at `path`, or returns `None` if it is damaged. A damaged journal is treated as
@@ -111,7 +116,7 @@ impl StoredJournal {
     /// Resumes the journal's current epoch, and returns the voting records of that epoch.
     pub(in crate::driver) fn resume(self, header: JournalHeader) -> (VoteJournal, Vec<Record>) {
         let records = self.voting_records();
-        (VoteJournal { log: self.log, header, syncs: SyncTimes::default() }, records)
+        (VoteJournal { log: self.log, header, marker: self.marker, syncs: SyncTimes::default() }, records)
     }
 
     /// Resets the journal by writing a new `JournalHeader`, which discards all earlier records.
@@ -120,7 +125,7 @@ impl StoredJournal {
         let number = self.log.durable_through().next();
         let frame = Frame { number, records: vec![JournalEntry::Owner(header)], restates: true };
         self.log.write(&frame).map_err(NodeError::Memory)?;
-        Ok(VoteJournal { log: self.log, header, syncs: SyncTimes::default() })
+        Ok(VoteJournal { log: self.log, header, marker: self.marker, syncs: SyncTimes::default() })
     }
 }
 
@@ -162,6 +167,13 @@ impl VoteJournal {
         frame.records.iter().cloned().map(JournalEntry::Copy).chain([end]).collect()
     }
 
+    /// Renames the marker to the last durable frame without a pause.
+    pub(super) fn advance_marker(&mut self) {
+        if let Some(marker) = &mut self.marker {
+            marker.advance(self.log.last_log_frame());
+        }
+    }
+
     /// Creates an empty journal for a non-voting node in its data directory.
     pub(super) fn of_follower(folder: &Path, sync: bool, epoch: Epoch) -> Result<Self, NodeError> {
         let path = folder.join(FOLLOWER);
@@ -173,6 +185,12 @@ impl VoteJournal {
         StoredJournal::open_if_intact(&path, sync)?
             .map_or_else(anew, Ok)?
             .reset(JournalHeader { incarnation: 0, epoch: Some(epoch) })
+    }
+}
+
+impl Drop for VoteJournal {
+    fn drop(&mut self) {
+        self.advance_marker();
     }
 }
 
@@ -189,6 +207,10 @@ impl RecordJournal<Record> for VoteJournal {
         self.log.write(&Frame { number: frame.number, records, restates: frame.restates })?;
         self.syncs.note(began.elapsed());
         Ok(())
+    }
+
+    fn record_progress(&mut self) -> Option<Instant> {
+        self.marker.as_mut()?.follow(self.log.last_log_frame())
     }
 }
 

@@ -2,17 +2,17 @@
 //!
 //! The identity is the directory's inode and creation time, which no copy preserves. The device number is left out,
 //! because it can change whenever a volume is attached. The first start writes the file, so `synod init` can create
-//! a data directory on another machine. A journal without the file counts as intact.
+//! a data directory on another machine. A journal without the file counts as intact, unless its
+//! [`Marker`] shows a restore.
 
 use std::fmt;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
 
 use serde::{Deserialize, Serialize};
 use synod_types::Height;
 
 use crate::driver::committee::seat::files;
+use crate::driver::committee::seat::marker::{Marker, file_identity};
 use crate::driver::committee::seat::vote_journal::VOTES;
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::failed;
@@ -34,10 +34,7 @@ impl DirectoryIdentity {
     pub fn of_journal(folder: &Path) -> Result<Self, NodeError> {
         let votes = folder.join(VOTES);
         let metadata = votes.metadata().map_err(failed(&votes))?;
-        // Some file systems store no creation time.
-        let created = metadata.created().unwrap_or(UNIX_EPOCH);
-        let created_ns = created.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
-        Ok(Self(format!("{:x}-{created_ns:x}", metadata.ino())))
+        Ok(Self(file_identity(&metadata)))
     }
 }
 
@@ -62,6 +59,11 @@ pub fn unconfirmed_journal_identity(folder: &Path) -> Option<DirectoryIdentity> 
 /// Fails on an I/O error.
 pub fn confirm_journal_identity(folder: &Path, identity: &DirectoryIdentity) -> Result<(), NodeError> {
     let mut note = IdentityNote::read(folder).unwrap_or_default();
+    // If the node has not started here yet, the copied marker would begin another wait.
+    if note.last_seen.as_ref() != Some(identity) {
+        Marker::remove_all(&folder.join(VOTES)).map_err(failed(folder))?;
+        note.has_marker = false;
+    }
     note.confirm(identity);
     note.write(folder)
 }
@@ -72,6 +74,7 @@ pub fn confirm_journal_identity(folder: &Path, identity: &DirectoryIdentity) -> 
 /// # Errors
 /// Fails on an I/O error.
 pub fn forget_journal_identity(folder: &Path) -> std::io::Result<()> {
+    Marker::remove_all(&folder.join(VOTES))?;
     match std::fs::remove_file(note_path(folder)) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
         removed => removed,
@@ -88,6 +91,9 @@ pub(super) struct IdentityNote {
     /// One bit for each recent start, which is set if that start found a new identity. The latest start is bit 0.
     recent_changes: u8,
     pub(super) baseline: Option<CopyBaseline>,
+    /// True once the journal has a durable marker. Release 0.9.0 does not write this field.
+    #[serde(default)]
+    pub(super) has_marker: bool,
 }
 
 /// How far a copied data directory had come when the wait began.
@@ -120,6 +126,10 @@ impl IdentityNote {
     pub(super) fn confirm(&mut self, identity: &DirectoryIdentity) {
         self.confirmed = Some(identity.clone());
         self.baseline = None;
+    }
+
+    pub(super) fn revoke_confirmation(&mut self) {
+        self.confirmed = None;
     }
 
     /// Records that a start has found `identity`.

@@ -1,7 +1,8 @@
 //! Keeps a member from voting with a copy of its vote journal until the copy is known to be current (GEN-3).
 //!
 //! A node cannot tell a moved data directory from a restored backup, which has forgotten votes. Both change the
-//! [`identity`] of `votes/`. The node then *waits*: it follows the chain without voting, and peers count it as absent.
+//! [`identity`] of `votes/`, except for a restore over the existing files, which the [`Marker`] reveals. The node then
+//! *waits*: it follows the chain without voting, and peers count it as absent.
 //! The wait has no timeout, and ends in one of three ways:
 //!
 //! - A peer shows a signature that the copy does not account for. The journal is moved aside, and the member must rejoin.
@@ -31,9 +32,11 @@ use tokio::sync::watch;
 use self::identity::{CopyBaseline, DirectoryIdentity, IdentityNote, confirm_journal_identity};
 use self::rule::Witnesses;
 use super::imported::highest_voted_height;
-use super::vote_journal::StoredJournal;
+use super::marker::Marker;
+use super::vote_journal::{StoredJournal, VOTES};
 use super::{OwnSeat, SeatState, is_mutant, lock};
 use crate::driver::error::NodeError;
+use crate::driver::storage::disk::failed;
 
 /// A vote journal that is a copy, and is not known to be current.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,13 +73,13 @@ impl OwnSeat {
         self.0.has_unstable_identity.load(Ordering::Relaxed)
     }
 
-    /// Compares the identity of `votes/` with the recorded one, and begins or continues the wait if they differ. Call
-    /// this when the epoch of `committee` begins, after the journal has been read.
+    /// Begins or continues the wait if the identity or the marker of `votes/` shows a copy, and gives the journal a valid
+    /// marker. Call this when the epoch of `committee` begins, after the journal has been read.
     pub(super) fn check_identity(
         &self,
         state: &mut SeatState,
         committee: &Committee,
-        stored: &StoredJournal,
+        stored: &mut StoredJournal,
     ) -> Result<(), NodeError> {
         let folder = &self.0.folder;
         let identity = DirectoryIdentity::of_journal(folder)?;
@@ -86,6 +89,18 @@ impl OwnSeat {
             note.count_start(&identity);
         }
         self.0.has_unstable_identity.store(note.is_unstable(), Ordering::Relaxed);
+
+        let last_frame = stored.durable_through();
+        let votes = folder.join(VOTES);
+        let mut markers = Marker::list(&votes).map_err(failed(&votes))?;
+        let has_lost_marker = note.has_marker && markers.is_empty() && !is_mutant("gen-3-marker-optional");
+        let is_restored = has_lost_marker || markers.iter().any(|marker| marker.shows_restore(last_frame));
+        if is_restored && !is_mutant("gen-3-marker-ignored") {
+            note.revoke_confirmation();
+        }
+        if is_restored && is_mutant("gen-3-marker-repaired-first") {
+            Marker::replace_all(&votes, last_frame)?;
+        }
 
         // The only member of a committee has nobody to wait for.
         let no_witnesses = Witnesses::default();
@@ -98,13 +113,12 @@ impl OwnSeat {
             let baseline = match note.baseline {
                 // A journal with further frames has been used since, by a release that does not check the identity.
                 Some(earlier)
-                    if earlier.last_frame == stored.durable_through().0
-                        && !is_mutant("gen-3-copy-baseline-follows") =>
+                    if earlier.last_frame == last_frame.0 && !is_mutant("gen-3-copy-baseline-follows") =>
                 {
                     earlier
                 }
                 _ => CopyBaseline {
-                    last_frame: stored.durable_through().0,
+                    last_frame: last_frame.0,
                     height: state.stored_height.max(highest_voted_height(stored, committee)?),
                 },
             };
@@ -117,6 +131,18 @@ impl OwnSeat {
         if stored_note.as_ref() != Some(&note) {
             note.write(folder)?;
         }
+
+        // The markers may be the only trace of a restore. If they were replaced before the note is durable, a crash
+        // would let the member vote with the restored journal.
+        stored.marker = match markers.pop() {
+            Some(marker) if markers.is_empty() && !is_restored => Some(marker),
+            _ => Some(Marker::replace_all(&votes, last_frame)?),
+        };
+        if !note.has_marker {
+            note.has_marker = true;
+            note.write(folder)?;
+        }
+
         let baseline = note.baseline.map(|baseline| baseline.height).unwrap_or_default();
         let missing_members = no_witnesses.missing_members(committee, self.own_key_in(committee));
         let copy = UnconfirmedCopy { identity, missing_members, epoch: committee.epoch(), baseline };

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use synod_api::types::{NoVote, Remedy};
@@ -38,6 +40,8 @@ pub(crate) struct Machine {
     reached: (Epoch, Height),
     node: Option<Node>,
     keys_made: u8,
+    /// True from a restore over the existing files until the next complete start.
+    is_overwritten: bool,
 }
 
 struct Node {
@@ -51,6 +55,17 @@ pub(super) struct Backup {
     has_unconfirmed_copy: bool,
 }
 
+impl Backup {
+    /// Drops the marker, as a backup tool does if the running node renames that file.
+    pub(super) fn remove_marker(&mut self) {
+        self.files.retain(|name, _| !is_marker(name));
+    }
+}
+
+fn is_marker(path: &Path) -> bool {
+    path.file_stem().is_some_and(|stem| stem == "reached") && path.extension().is_some_and(|end| end != "new")
+}
+
 /// How much of a backup an operator restores.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Restore {
@@ -58,6 +73,8 @@ pub(super) enum Restore {
     All,
     /// The whole disk is restored from an image, so the node cannot tell that its journal is a copy.
     DiskImage,
+    /// All files are copied over the existing directory.
+    InPlace(Overwrite),
     WithoutVotes,
     Keys,
     /// Only the keys are restored, into a data directory that `synod init` has just created.
@@ -66,8 +83,19 @@ pub(super) enum Restore {
 
 impl Restore {
     pub(super) fn has_votes(self) -> bool {
-        matches!(self, Self::All | Self::DiskImage)
+        matches!(self, Self::All | Self::DiskImage | Self::InPlace(_))
     }
+}
+
+/// How a tool restores files over an existing directory.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Overwrite {
+    /// Replaces each file with a new one.
+    Tar,
+    /// Writes into the existing files, as `restic` also does.
+    Cp,
+    /// Writes into the existing files, and deletes those that the backup lacks.
+    RsyncDelete,
 }
 
 /// How a member's keys and journal get into the data directory of a new network.
@@ -97,8 +125,13 @@ fn empty_folder() -> TempDir {
 
 impl Machine {
     pub(crate) fn new() -> Self {
-        let mut machine =
-            Self { folder: empty_folder(), reached: (Epoch(0), Height(0)), node: None, keys_made: 0 };
+        let mut machine = Self {
+            folder: empty_folder(),
+            reached: (Epoch(0), Height(0)),
+            node: None,
+            keys_made: 0,
+            is_overwritten: false,
+        };
         machine.init();
         machine
     }
@@ -160,7 +193,11 @@ impl Machine {
 
     pub(super) fn restore(&mut self, backup: &Backup, how: Restore) {
         self.node = None;
+        if let Restore::InPlace(how) = how {
+            return self.overwrite(backup, how);
+        }
         self.folder = empty_folder();
+        self.is_overwritten = false;
         let has_blocks = how.has_votes() || how == Restore::WithoutVotes;
         self.reached = if has_blocks { backup.reached } else { (Epoch(0), Height(0)) };
         if how == Restore::KeysIntoNewFolder {
@@ -179,6 +216,29 @@ impl Machine {
         }
     }
 
+    fn overwrite(&mut self, backup: &Backup, how: Overwrite) {
+        for name in self.back_up().files.keys() {
+            let is_removed = match how {
+                Overwrite::Tar => backup.files.contains_key(name),
+                Overwrite::Cp => false,
+                Overwrite::RsyncDelete => !backup.files.contains_key(name),
+            };
+            if is_removed {
+                fs::remove_file(self.folder().join(name)).unwrap();
+            }
+        }
+        for (name, bytes) in &backup.files {
+            let path = self.folder().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            let mut options = fs::File::options();
+            let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(path).unwrap();
+            file.write_all(bytes).unwrap();
+        }
+        self.reached = backup.reached;
+        // A backup from before the first marker need not be noticed.
+        self.is_overwritten = backup.files.keys().any(|name| is_marker(name));
+    }
+
     /// Moves the stopped node's data directory to another file system.
     pub(crate) fn move_directory(&mut self) {
         self.restore(&self.back_up(), Restore::All);
@@ -186,7 +246,7 @@ impl Machine {
 
     /// Returns true if the node knows that its journal is a copy, or would notice that at its next start.
     pub(crate) fn has_unconfirmed_copy(&self) -> bool {
-        unconfirmed_journal_identity(self.folder()).is_some()
+        self.is_overwritten || unconfirmed_journal_identity(self.folder()).is_some()
     }
 
     /// Returns true if the journal is an unconfirmed copy that a replacement key may take over. Such a copy still waits
@@ -245,6 +305,7 @@ impl Machine {
         let restates = height.0.is_multiple_of(3);
         let written = records[if restates { 0 } else { records.len() - 1 }..].to_vec();
         journal.write(&Frame { number, records: written, restates }).unwrap();
+        journal.advance_marker();
         Some(attestation)
     }
 
@@ -337,6 +398,7 @@ impl Machine {
         self.stop();
         let seat = OwnSeat::new(self.folder().to_owned(), false, self.keys());
         let opened = seat.enter_epoch(committee, self.reached.1)?;
+        self.is_overwritten = false;
         seat.begin_inquiry(opened.previous_header.map(|_| self.reached.1));
         self.node = Some(Node { seat: seat.clone(), opened });
         self.receive_certificates(committee, shown).map(|()| seat.end_backup_check())

@@ -1,7 +1,7 @@
 //! A randomised model test in which a simulated operator manages one member. It runs the node's real code for
 //! keys, journals and committee changes, without threads or networking.
 //!
-//! The operator makes backups, restores them, moves the data directory, loses the journal, rotates keys, leaves and
+//! The operator makes backups, restores them (also over the existing files), moves the data directory, loses the journal, rotates keys, leaves and
 //! returns, imports archives, and moves to a new network. Steps may be killed between two writes. Peers replay every
 //! attestation that the member ever signed, sometimes only after the member has caught up. The model checks
 //! these properties:
@@ -18,6 +18,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod machine;
+mod overwritten;
 mod restored_committees;
 
 use std::cell::Cell;
@@ -29,7 +30,7 @@ use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Fault
 use synod_types::committee::{CommitteeChange, SignedChange};
 use synod_types::{B256, Epoch, Height, PublicKey, SecretKey};
 
-use self::machine::{Backup, CarryOver, Restore};
+use self::machine::{Backup, CarryOver, Overwrite, Restore};
 pub(super) use self::machine::{Machine, attestation};
 use crate::driver::error::NodeError;
 
@@ -87,6 +88,8 @@ enum Step {
 /// The sequences of steps from which the simulated operator picks at random.
 const TASKS: &[&[Step]] = {
     use Step::*;
+
+    use self::Restore::InPlace;
     &[
         &[Start],
         &[Stop],
@@ -101,6 +104,18 @@ const TASKS: &[&[Step]] = {
         &[Restore(self::Restore::DiskImage), Start, Vote],
         &[Restore(self::Restore::DiskImage), Import, Start],
         &[Start, BackUp, Vote, Restore(self::Restore::All), StartBesideOneMember, StartBesideOneMember, Vote],
+        &[
+            Start,
+            BackUp,
+            Vote,
+            Restore(InPlace(Overwrite::Tar)),
+            StartBesideOneMember,
+            StartBesideOneMember,
+            Vote,
+        ],
+        &[Start, BackUp, Vote, Restore(InPlace(Overwrite::Cp)), StartBesideOneMember, Vote],
+        &[Start, BackUp, Vote, Restore(InPlace(Overwrite::RsyncDelete)), StartBesideOneMember, Vote],
+        &[Restore(InPlace(Overwrite::Tar))],
         &[StartBesideOneMember],
         &[Move],
         &[Move, Start, Vote],
@@ -489,6 +504,8 @@ fn gen_3_the_model_kills_each_mutant() {
         "gen-3-copy-recorded-early",
         "gen-3-copy-baseline-follows",
         "gen-3-copy-offered",
+        "gen-3-marker-ignored",
+        "gen-3-marker-any-identity",
     ] {
         let is_found = synod_types::mutant::with(mutant, || (0..200).any(|seed| run(seed).is_err()));
         assert!(is_found, "{mutant} survives");
