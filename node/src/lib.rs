@@ -51,3 +51,8 @@ pub mod test_time;
 #[cfg(test)]
 mod testing;
 pub mod web;
+
+/// Returns true if a test has enabled the deliberate bug (mutant) `name`.
+fn is_mutant(name: &str) -> bool {
+    cfg!(test) && synod_types::mutant::active(name)
+}

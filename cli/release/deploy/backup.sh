@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Copies the chain from one member to backup/: the genesis, and one archive for the new blocks of each run.
 # An archive gets its name only after it has been verified, and is never replaced, so a failed run loses nothing.
+# Each archive also repeats the last block of the previous one, which shows that the member still has the same chain.
 set -euo pipefail
 cd "$(dirname "$0")"
 usage() {
@@ -15,7 +16,7 @@ member=${2:-synod-0}
 download=backup/download.$$
 
 main() {
-  local first report last
+  local previous first report last
   command -v synod > /dev/null || fail "the synod CLI verifies the backup, but is not on the PATH: install it"
   require_member "$member"
   prepare_member "$member"
@@ -23,11 +24,13 @@ main() {
   trap 'rm -f "$download"' EXIT
   copy_genesis
 
-  first=$(first_missing_block)
-  export_chain blocks "$first"
+  previous=$(last_linked_archive)
+  first=$(($(last_height_of "$previous") + 1))
+  export_chain blocks "$((first > 1 ? first - 1 : 1))"
   report=$(synod chain check "$download" --genesis backup/genesis.json --json) ||
     fail "the blocks from $member did not pass their check, so they were not saved: $report"
-  last=$(sed -n 's/.*"last": *\([0-9][0-9]*\).*/\1/p' <<< "$report")
+  last=$(json_field last "$report")
+  require_same_chain "$previous" "$report"
   if [ "$last" -lt "$first" ]; then
     echo "$member has no block after $((first - 1)), so nothing was added to $PWD/backup"
     return
@@ -46,13 +49,38 @@ copy_genesis() {
 }
 
 # Follows the archives from block 1 on, so that the blocks of a deleted archive are exported again.
-first_missing_block() {
-  local height=1 archives last
+last_linked_archive() {
+  local height=1 archives archive=
   while archives=(backup/blocks-"$height"-to-*.synod) && [ -f "${archives[0]}" ]; do
-    last=${archives[0]##*-to-}
-    height=$((${last%.synod} + 1))
+    archive=${archives[0]}
+    height=$(($(last_height_of "$archive") + 1))
   done
-  echo "$height"
+  echo "$archive"
+}
+
+# Prints the last height in an archive's name, or 0 if the name is empty.
+last_height_of() {
+  local last=${1##*-to-}
+  last=${last%.synod}
+  echo "${last:-0}"
+}
+
+# usage: require_same_chain PREVIOUS_ARCHIVE REPORT_OF_THE_DOWNLOAD
+require_same_chain() {
+  [ -n "$1" ] || return 0
+  local saved saved_hash
+  saved=$(synod chain check "$1" --genesis backup/genesis.json --json) ||
+    fail "$1 did not pass its check. Move it away, and run this again to export its blocks again: $saved"
+  saved_hash=$(json_field last_hash "$saved")
+  [ -n "$saved_hash" ] || fail "the synod CLI is too old to compare the archives: update it"
+  [ "$(json_field first_hash "$2")" = "$saved_hash" ] ||
+    fail "the last block of $1 is not on the chain of $member, so nothing was saved. If $member is catching up, try again" \
+      "later. If the chain was rolled back, move backup/ to a safe place, and run this again to begin a new backup"
+}
+
+# usage: json_field NAME JSON
+json_field() {
+  sed -n 's/.*"'"$1"'": *"\{0,1\}\([0-9a-z]*\).*/\1/p' <<< "$2"
 }
 
 export_chain() {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use synod_log::blocks::Tip;
-use synod_types::{B256, Genesis, Height};
+use synod_types::{B256, BlockHash, Genesis, Height};
 
 use super::verifier::ChainVerifier;
 use super::{Reached, rejected_block_error};
@@ -17,7 +17,12 @@ pub struct ArchiveCheck {
     pub first: Height,
     /// The height of the archive's last verified block. Less than `first` if there is none.
     pub last: Height,
-    /// True if the archive is truncated: it ends inside an entry, or with blocks that no certificate covers.
+    /// The hash of the archive's first block, if that block was verified.
+    pub first_hash: Option<BlockHash>,
+    /// The hash of the archive's last verified block.
+    pub last_hash: Option<BlockHash>,
+    /// True if the archive is truncated: it ends inside an entry, without its end entry, or with blocks that no
+    /// certificate covers.
     pub is_cut: bool,
     /// True if all certificate signatures, or all proof-of-work targets, were verified starting from the
     /// genesis.
@@ -44,14 +49,20 @@ pub fn check_archive(
     let network = genesis.map_or_else(|| archive_network(path), |genesis| Ok(genesis.hash()))?;
     let VerifiedExtent { first, last, is_cut, is_proven, .. } =
         VerifiedExtent::of(ArchiveReader::open(path, network)?, genesis, reached)?;
-    let last = last.map_or(Height(0), |last| last.height);
-    Ok(ArchiveCheck { first: first.unwrap_or(Height(1)), last, is_cut, is_proven })
+    Ok(ArchiveCheck {
+        first: first.map_or(Height(1), |first| first.height),
+        last: last.map_or(Height(0), |last| last.height),
+        first_hash: first.map(|first| first.hash),
+        last_hash: last.map(|last| last.hash),
+        is_cut,
+        is_proven,
+    })
 }
 
 /// The extent of the verified part of an archive.
 #[derive(Clone, Copy, Default)]
 pub(super) struct VerifiedExtent {
-    pub(crate) first: Option<Height>,
+    pub(crate) first: Option<Tip>,
     /// The last verified block. Under a committee, this is the last block that has a certificate.
     pub(crate) last: Option<Tip>,
     /// The file offset just after the entries of the last verified block.
@@ -70,7 +81,8 @@ impl VerifiedExtent {
         let mut next = archive.next()?;
         let (first, mut verifier) = match &next {
             Some(ArchiveEntry::Block(block)) => {
-                (block.height(), ChainVerifier::starting_at_parent_of(block, genesis, None)?)
+                let first = Tip { height: block.height(), hash: block.hash() };
+                (first, ChainVerifier::starting_at_parent_of(block, genesis, None)?)
             }
             Some(ArchiveEntry::Certificate(certificate)) => {
                 return Err(rejected_block_error(certificate.statement.height, "is missing"));

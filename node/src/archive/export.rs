@@ -3,6 +3,9 @@
 //!
 //! Like an import, the export verifies parent links, certificates and proof of work. It executes no
 //! transactions.
+//!
+//! An interrupted export must not leave an archive that looks whole. The end entry is therefore removed durably before the
+//! first block is appended, and is written again only after the last block is durable.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -25,12 +28,13 @@ use super::{Reached, node_error, rejected_block_error};
 use crate::driver::committee::proofs::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::proofs::sealed_certificates::all_in;
 use crate::driver::storage::archive_file::{
-    ArchiveError, ArchiveReader, BLOCK, CERTIFICATE, encode_entry, encode_header, failed,
+    ArchiveError, ArchiveReader, BLOCK, CERTIFICATE, encode_end, encode_entry, encode_header, failed,
 };
 use crate::driver::storage::held;
 use crate::driver::storage::watched::WatchedFiles;
 use crate::home::{is_locked, read_genesis};
 use crate::inspect::logs::{has_lost_blocks, known_height, read_blocks, read_certificates, read_headers};
+use crate::is_mutant;
 
 /// How many times an export re-reads a running node's logs while it waits for the latest blocks and their
 /// finality certificates to be written. Attempts are `CERTIFICATE_PAUSE` apart.
@@ -67,6 +71,8 @@ pub struct Exported {
     pub uncertified: u64,
     /// The number of mined blocks that were omitted because they are not settled yet.
     pub unsettled: u64,
+    /// The number of unsettled blocks that would be settled if the node were not isolated.
+    pub withheld: u64,
 }
 
 /// Creates an archive at `path`, or appends to the existing archive there. The file is durable when the call
@@ -96,10 +102,8 @@ pub fn export_chain(
     let first = if selection.after.is_some() { Height(1) } else { blocks.heights().start };
     let from =
         before.map_or(selection.from.unwrap_or(first).max(Height(1)), |last| Height(last.height.0 + 1));
-    if selection
-        .from
-        .is_some_and(|wanted| wanted.max(Height(1)) != own.and_then(|own| own.first).unwrap_or(from))
-    {
+    let first_in_archive = own.and_then(|own| own.first).map_or(from, |first| first.height);
+    if selection.from.is_some_and(|wanted| wanted.max(Height(1)) != first_in_archive) {
         return Err(ArchiveError::Missing(format!(
             "this archive continues at block {from}: leave out --from, or export to a new file"
         )));
@@ -109,15 +113,16 @@ pub fn export_chain(
         OpenOptions::new().write(true).create(true).truncate(false).open(path).map_err(failed(path))?;
     let _lock = FileLock::try_acquire(&file)
         .map_err(|_| failed(path)(std::io::Error::other("another export is writing it")))?;
-    let mut out =
-        ArchiveWriter::new(file, path, own.map_or(0, |own| own.offset), &genesis).map_err(failed(path))?;
+    let mut out = ArchiveWriter::new(file, path, own, &genesis).map_err(failed(path))?;
     let wanted = selection.to.unwrap_or(Height(u64::MAX));
     let copied = source.write_blocks(from..=wanted, &genesis, &mut out, reached);
-    let last = out.last.unwrap_or(Height(from.0 - 1));
-    // Finish the file before reporting any error, so that the verified blocks are kept.
+    if let Err(error @ ArchiveError::File { .. }) = copied {
+        return Err(error);
+    }
+    let last = out.last.map_or(Height(from.0 - 1), |last| last.height);
+    // Finish the file before reporting a fault of the node's chain, so that the verified blocks can be used.
     let bytes = out.finish().map_err(failed(path))?;
     let problem = match copied {
-        Err(error @ ArchiveError::File { .. }) => return Err(error),
         Err(error) => Some(error.to_string()),
         Ok(()) => {
             let uncovered =
@@ -132,11 +137,12 @@ pub fn export_chain(
     }
     Ok(Exported {
         blocks: last.0 + 1 - from.0,
-        first: own.and_then(|own| own.first).unwrap_or(from),
+        first: first_in_archive,
         last,
         bytes,
         uncertified: if last < wanted { source.settled.0.saturating_sub(last.0) } else { 0 },
         unsettled: source.tip().min(wanted).0.saturating_sub(source.settled.max(last).0),
+        withheld: source.settled_by_chain.min(wanted).0.saturating_sub(source.settled.max(last).0),
     })
 }
 
@@ -148,6 +154,8 @@ struct ExportSource {
     /// The highest block that may be exported. With a validator committee, this is the tip. Under proof of
     /// work, it is the last block that the node reports as settled.
     settled: Height,
+    /// The block that would be `settled` if the node were not isolated.
+    settled_by_chain: Height,
     /// True if the block log is damaged, or ends below a height that the node is known to have reached.
     is_cut: bool,
     /// The first mined block whose header cannot be read. Only the earlier blocks count towards `settled`.
@@ -178,16 +186,18 @@ impl ExportSource {
         let is_cut = blocks.damaged() > 0 || blocks.ends_early() || has_lost_blocks(&blocks, Height(known));
         let ends = stored_ends(folder, genesis);
         let mut settled = Height(tip);
+        let mut settled_by_chain = settled;
         let mut unreadable_header = None;
         if certificates.is_none() {
             let headers = read_headers(folder, &blocks);
             let (_, settlement) = WatchedFiles::open(folder, genesis, &headers);
             settled = ReportedHeights::new(settlement.heights(), held::read(folder, &headers)).get().settled;
+            settled_by_chain = settlement.heights().settled;
             if settlement.height().0 < tip {
                 unreadable_header = Some(Height(settlement.height().0 + 1));
             }
         }
-        Ok(Self { blocks, certificates, ends, settled, is_cut, unreadable_header })
+        Ok(Self { blocks, certificates, ends, settled, settled_by_chain, is_cut, unreadable_header })
     }
 
     fn tip(&self) -> Height {
@@ -216,9 +226,10 @@ impl ExportSource {
         let is_on_chain = match (heights.contains(&from), heights.contains(&before.height)) {
             (true, _) => read(from)?.parent == before.hash,
             (_, true) => read(before.height)?.block.hash == before.hash,
-            // The archive is longer than the chain. A certified block is final, and a damaged log is reported
-            // later. A mined block, however, may have lost to a shorter branch with more work.
-            _ => self.certificates.is_some() || self.is_cut,
+            // The node has just started from a snapshot of that height, and has no block to compare or export.
+            _ if before.height == self.tip() => self.certificates.is_some() || self.is_cut,
+            // The archive is longer than the chain, as after a rollback. A damaged log is reported later.
+            _ => self.is_cut || is_mutant("export-accepts-shorter-chain"),
         };
         if is_on_chain {
             Ok(())
@@ -297,7 +308,7 @@ impl ExportSource {
                 out.write(CERTIFICATE, &own.to_bytes())?;
             }
             if verifier.proven == height {
-                out.last = Some(height);
+                out.last = Some(verifier.tip);
                 out.proven = out.written;
             }
             reached("exporting", height, wanted);
@@ -309,8 +320,8 @@ impl ExportSource {
 struct ArchiveWriter {
     file: BufWriter<File>,
     path: PathBuf,
-    /// The height of the last block that has been written and verified.
-    last: Option<Height>,
+    /// The archive's last verified block.
+    last: Option<Tip>,
     written: u64,
     /// The file offset after the last verified block. The finished archive is truncated here, because no
     /// certificate covers the later blocks.
@@ -318,17 +329,27 @@ struct ArchiveWriter {
 }
 
 impl ArchiveWriter {
-    fn new(mut file: File, path: &Path, offset: u64, genesis: &Genesis) -> std::io::Result<Self> {
-        file.set_len(offset)?;
-        file.seek(SeekFrom::Start(offset))?;
-        if offset == 0 {
-            file.write_all(&encode_header(genesis.hash()))?;
+    /// Prepares to append after the `existing` verified blocks of `file`, which has no end entry until it is finished.
+    fn new(
+        mut file: File,
+        path: &Path,
+        existing: Option<VerifiedExtent>,
+        genesis: &Genesis,
+    ) -> std::io::Result<Self> {
+        let header = encode_header(genesis.hash());
+        // An archive of version 1 would look whole after any entry, so it becomes version 2 before it changes.
+        if existing.is_none() || !is_mutant("export-keeps-version-1") {
+            file.write_all(&header)?;
+            file.sync_all()?;
         }
-        let written = file.stream_position()?;
+        let written = existing.map_or(header.len() as u64, |existing| existing.offset);
+        file.set_len(written)?;
+        file.sync_all()?;
+        file.seek(SeekFrom::Start(written))?;
         Ok(Self {
             file: BufWriter::with_capacity(1 << 20, file),
             path: path.to_owned(),
-            last: None,
+            last: existing.and_then(|existing| existing.last),
             written,
             proven: written,
         })
@@ -341,11 +362,15 @@ impl ArchiveWriter {
     }
 
     fn finish(self) -> std::io::Result<u64> {
-        let file = self.file.into_inner()?;
+        let mut file = self.file.into_inner()?;
         file.set_len(self.proven)?;
         file.sync_all()?;
+
+        file.seek(SeekFrom::Start(self.proven))?;
+        file.write_all(&encode_end(self.last))?;
+        file.sync_all()?;
         sync_folder(std::path::absolute(&self.path)?.parent().unwrap_or(&self.path))?;
-        Ok(self.proven)
+        file.stream_position()
     }
 }
 
@@ -383,5 +408,67 @@ impl CertificateReader {
             );
         }
         self.read.remove(&height)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::cell::Cell;
+    use std::fs;
+
+    use synod_types::mutant;
+
+    use super::*;
+    use crate::archive::{check_archive, import_chain};
+    use crate::bench::growth::prepare_import;
+
+    fn export(folder: &Path, archive: &Path) -> Result<Exported, ArchiveError> {
+        export_chain(folder, archive, &Selection::default(), &|_, _, _| {})
+    }
+
+    fn looks_whole(archive: &Path) -> bool {
+        !check_archive(archive, None, &|_, _, _| {}).unwrap().is_cut
+    }
+
+    #[test]
+    fn an_archive_of_either_version_looks_whole_only_after_an_append_has_finished() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, whole) = prepare_import(folder.path(), 3, 1).unwrap();
+        let [source, archive] = ["source", "part"].map(|name| folder.path().join(name));
+        let looks_whole_meanwhile = |version: u8| {
+            let mut bytes = encode_header(read_genesis(&source).unwrap().hash());
+            bytes[11] = version;
+            if version == 2 {
+                bytes.extend(encode_end(None));
+            }
+            fs::write(&archive, bytes).unwrap();
+            assert!(looks_whole(&archive));
+            let was_whole = Cell::new(false);
+            let observe = |step: &str, _, _| {
+                was_whole.set(was_whole.get() || (step == "exporting" && looks_whole(&archive)));
+            };
+            export_chain(&source, &archive, &Selection::default(), &observe).unwrap();
+            was_whole.get()
+        };
+        for version in [1, 2] {
+            assert!(!looks_whole_meanwhile(version));
+            assert!(looks_whole(&archive) && fs::read(&archive).unwrap() == fs::read(&whole).unwrap());
+        }
+        assert!(mutant::with("export-keeps-version-1", || looks_whole_meanwhile(1)));
+    }
+
+    #[test]
+    fn an_export_from_a_shorter_chain_fails_and_keeps_the_archive() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, archive) = prepare_import(folder.path(), 3, 1).unwrap();
+        let other_folder = tempfile::tempdir().unwrap();
+        let (shorter, part) = prepare_import(other_folder.path(), 1, 1).unwrap();
+        import_chain(&shorter, &[part], &|_, _, _| {}).unwrap();
+
+        let before = fs::read(&archive).unwrap();
+        std::assert_matches!(export(&shorter, &archive), Err(ArchiveError::OtherBranch { .. }));
+        assert!(fs::read(&archive).unwrap() == before);
+        assert!(mutant::with("export-accepts-shorter-chain", || export(&shorter, &archive)).is_ok());
     }
 }

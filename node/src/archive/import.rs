@@ -55,8 +55,8 @@ pub struct Imported {
     pub base_height: Height,
     /// The height of the node's tip after the import.
     pub height: Height,
-    /// True if an archive ends inside an entry, or with blocks that no certificate covers. That trailing part
-    /// was not imported.
+    /// True if an archive ends inside an entry, without its end entry, or with blocks that no certificate covers.
+    /// Its verified blocks were imported.
     pub is_cut: bool,
     /// True if the archives contain blocks older than the node's oldest block, which could not be imported
     /// because the archives do not start at block 1.

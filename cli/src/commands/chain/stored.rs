@@ -45,9 +45,9 @@ pub(crate) struct Check {
 /// The node may keep running. If the archive exists, only the missing blocks are appended, so running the
 /// same command every night maintains a backup of the chain.
 ///
-/// Exit code 6 means that some settled blocks could not be read or verified, or that the archive's last block is
-/// not on the node's chain. Without --from or --after, it also means that the archive cannot restore a chain,
-/// because it lacks block 1. The blocks that were written are kept.
+/// Exit code 6 means that some settled blocks could not be read or verified, that the archive's last block is
+/// not on the node's chain, or that the node is isolated and settles no further blocks. Without --from or --after, it
+/// also means that the archive cannot restore a chain, because it lacks block 1. The blocks that were written are kept.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain export /var/lib/synod chain.synod\n  synod chain export node0 june.synod --after may.synod"
@@ -307,8 +307,24 @@ impl Export {
         }
         let exported = StoredChainReport(exported);
         context.output.result(&exported);
+        require_nothing_withheld(exported.0.withheld)?;
         if is_partial { Ok(()) } else { require_restorable(exported.0.first, &self.folder, &self.archive) }
     }
+}
+
+/// Fails if the node's isolation has kept blocks out of the archive, because a nightly backup would otherwise stop growing
+/// unnoticed.
+fn require_nothing_withheld(withheld: u64) -> Outcome<()> {
+    if withheld == 0 || (cfg!(test) && synod_types::mutant::active("export-hides-isolation")) {
+        return Ok(());
+    }
+    let message = format!(
+        "the archive lacks {}, because the node is isolated and settles no blocks that it has mined alone",
+        count(withheld, "block")
+    );
+    Err(Failure::new(Exit::Verification, codes::INCOMPLETE_ARCHIVE, message).hint(
+        "reconnect the node to a peer; if it is meant to run alone, set p2p.solo = true and restart it. Then export again",
+    ))
 }
 
 /// Fails if an archive that should hold the whole chain has a `first` block above block 1.
@@ -336,9 +352,9 @@ fn other_branch_hint(folder: &Path, archive: &Path, is_longer: bool) -> String {
     };
     let unused = (2..u32::MAX).map(numbered).find(|path| !path.exists()).unwrap_or_default();
     let cause = if is_longer {
-        "if the node is still catching up, repeat this command later. Otherwise a reorganisation has dropped"
+        "if the node is still catching up, repeat this command later. Otherwise a rollback or a reorganisation has dropped"
     } else {
-        "a reorganisation has dropped"
+        "a rollback or a reorganisation has dropped"
     };
     format!(
         "{cause} the archive's last blocks, so export the whole chain to a new file: `synod chain export {} {}`",
@@ -415,5 +431,19 @@ impl fmt::Display for StoredChainReport<Imported> {
             count(newer, "new block"),
             base_height.0 + 1
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_export_fails_with_both_remedies_if_isolation_withholds_blocks() {
+        assert!(require_nothing_withheld(0).is_ok());
+        let failure = require_nothing_withheld(1).expect_err("a block is withheld");
+        let hint = failure.next_step().unwrap_or_default();
+        assert!(hint.contains("reconnect") && hint.contains("p2p.solo"), "{hint}");
+        assert!(synod_types::mutant::with("export-hides-isolation", || require_nothing_withheld(1)).is_ok());
     }
 }

@@ -24,17 +24,22 @@ fn the_import_of_a_truncated_archive_fails_and_keeps_the_complete_blocks() {
         let error = net.error(&[&["chain", "import", text(&copy), text(&cut)], others].concat());
         assert_eq!((error["code"].as_str(), error["exit"].as_u64()), (Some("incomplete_archive"), Some(6)));
     };
-    let last_certificate = archive_entries(&bytes).last().unwrap().len();
+    let [.., certificate, end] = archive_entries(&bytes)[..] else {
+        panic!("the archive has too few entries")
+    };
+    let last_certificate = certificate.len() + end.len();
 
     // Only the archive's header is left.
     import_cut(archive_entries(&bytes).iter().map(|entry| entry.len()).sum(), &[]);
-    import_cut(1, &[]);
+    import_cut(end.len() + 1, &[]);
     // This cut is inside block 3, in the archive that is read first.
     import_cut(last_certificate + 1, &[text(&part)]);
     let completed = net.json(&["chain", "import", text(&copy), text(&whole)]);
     assert_eq!((completed["newer"].as_u64(), completed["height"].as_u64()), (Some(1), Some(3)));
     // This cut is between two entries, and the node has the block before it already.
     import_cut(last_certificate, &[]);
+    // Only the end entry is missing.
+    import_cut(end.len(), &[]);
 }
 
 #[test]

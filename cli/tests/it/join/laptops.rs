@@ -257,7 +257,9 @@ fn an_isolated_miner_settles_no_block_until_it_has_caught_up_with_a_peer_or_is_s
     assert_eq!((settled_heights(), &ann.status()["safe_height"]), ([2; 2], &json!(0)));
     assert_eq!(call_rpc(&ann.rpc(), "synod_block", json!([4])).unwrap()["settled"], false);
     drop(node);
-    assert_eq!(ann.person.home.run(&["chain", "export", "node", "chain.synod", "--json"]).json()["last"], 2);
+    let exported = ann.person.home.run(&["chain", "export", "node", "chain.synod"]);
+    assert!(exported.code == 6 && exported.stderr.contains("lacks 6 blocks"), "{exported:?}");
+    assert_eq!(ann.person.home.run(&["chain", "check", "chain.synod", "--json"]).json()["last"], 2);
     node = ann.start_node();
     assert_eq!(settled_heights(), [2; 2], "after a restart");
 

@@ -3,26 +3,35 @@
 //!
 //! ```text
 //! "SYNODARC"  version u32  genesis hash [32]
-//! each entry: kind u8 (1 block, 2 certificate)  length u32  the canonical bytes  8 bytes of their SHA-256
+//! each entry: kind u8 (1 block, 2 certificate, 3 end)  length u32  the canonical bytes  8 bytes of their SHA-256
 //! ```
+//!
+//! Version 2 closes with an *end entry*, which holds the height (u64) and hash of the last block, or zeros if there is no
+//! block. Without that entry, the archive counts as truncated. Version 1 has no end entry, so a truncation between two entries
+//! goes unnoticed. The files in `epochs/` keep version 1, which older releases can read.
 
 use std::fs::File;
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use synod_consensus_core::committee::Certificate;
+use synod_log::blocks::Tip;
 use synod_types::codec::{self, BLOCK_LIMIT, DecodeError};
 use synod_types::hash::sha256;
 use synod_types::{B256, Block, Height};
 
 use crate::driver::error::NodeError;
+use crate::is_mutant;
 
 const MAGIC: &[u8; 8] = b"SYNODARC";
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
+const VERSION_WITHOUT_END: u32 = 1;
 /// The kind of an entry that holds a block.
 pub const BLOCK: u8 = 1;
 /// The kind of an entry that holds a certificate.
 pub const CERTIFICATE: u8 = 2;
+/// The kind of the end entry.
+const END: u8 = 3;
 
 pub(crate) enum ArchiveEntry {
     Block(Box<Block>),
@@ -41,7 +50,17 @@ impl ArchiveEntry {
 
 /// Encodes the header of an archive.
 pub fn encode_header(genesis: B256) -> Vec<u8> {
-    [&MAGIC[..], &VERSION.to_be_bytes(), genesis.as_slice()].concat()
+    header_of_version(VERSION, genesis)
+}
+
+fn header_of_version(version: u32, genesis: B256) -> Vec<u8> {
+    [&MAGIC[..], &version.to_be_bytes(), genesis.as_slice()].concat()
+}
+
+/// Encodes the end entry of an archive with this `last` block.
+pub(crate) fn encode_end(last: Option<Tip>) -> Vec<u8> {
+    let (height, hash) = last.map_or((0, B256::ZERO), |last| (last.height.0, last.hash.0));
+    encode_entry(END, &[&height.to_be_bytes()[..], hash.as_slice()].concat())
 }
 
 /// Encodes one entry of an archive, with its length and checksum.
@@ -49,23 +68,26 @@ pub fn encode_entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
     [&[kind][..], &(bytes.len() as u32).to_be_bytes(), bytes, &sha256(&[bytes])[..8]].concat()
 }
 
-/// Encodes a small archive entirely in memory.
+/// Encodes a small archive of version 1 entirely in memory.
 pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[ArchiveEntry]) -> Vec<u8> {
     let encoded = entries.iter().flat_map(|archived| match archived {
         ArchiveEntry::Block(block) => encode_entry(BLOCK, &block.to_bytes()),
         ArchiveEntry::Certificate(certificate) => encode_entry(CERTIFICATE, &certificate.to_bytes()),
     });
-    encode_header(genesis).into_iter().chain(encoded).collect()
+    header_of_version(VERSION_WITHOUT_END, genesis).into_iter().chain(encoded).collect()
 }
 
 /// A sequential reader of an archive file.
 pub(crate) struct ArchiveReader {
     path: PathBuf,
     file: BufReader<File>,
-    /// The file offset after the last complete entry that was read.
+    /// The file offset after the last complete block or certificate that was read.
     pub(crate) offset: u64,
-    /// True if the file ended inside an entry, as happens when an export is interrupted.
+    /// True if the file ended inside an entry or without its end entry, as happens when an export is interrupted.
     pub(crate) is_cut: bool,
+    /// True if the archive must have an end entry, which has not been read yet.
+    expects_end: bool,
+    last_block: Option<Tip>,
 }
 
 impl ArchiveReader {
@@ -79,11 +101,21 @@ impl ArchiveReader {
     /// Opens an archive of any network, and also returns its genesis hash.
     pub(crate) fn open_any(path: &Path) -> Result<(Self, B256), ArchiveError> {
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed(path))?);
-        let mut archive = Self { path: path.to_owned(), file, offset: 44, is_cut: false };
+        let mut archive = Self {
+            path: path.to_owned(),
+            file,
+            offset: 44,
+            is_cut: false,
+            expects_end: false,
+            last_block: None,
+        };
         let found = archive.read(44)?;
-        let expected = encode_header(B256::ZERO);
+        let has_version = |version| found.starts_with(&header_of_version(version, B256::ZERO)[..12]);
+        archive.expects_end = has_version(VERSION);
         let problem = match found.len() {
-            44 if found[..12] == expected[..12] => return Ok((archive, B256::from_slice(&found[12..]))),
+            44 if has_version(VERSION) || has_version(VERSION_WITHOUT_END) => {
+                return Ok((archive, B256::from_slice(&found[12..])));
+            }
             44 if found.starts_with(MAGIC) => "a later version of synod wrote this archive: update synod",
             _ if [&[0x1f, 0x8b][..], &[0x28, 0xb5, 0x2f, 0xfd], b"\xfd7zXZ", b"PK"]
                 .iter()
@@ -101,18 +133,36 @@ impl ArchiveReader {
         let head = self.read(5)?;
         let [kind, length @ ..]: [u8; 5] = head[..].try_into().unwrap_or_default();
         let length = u32::from_be_bytes(length) as usize;
+        if kind == END && self.expects_end {
+            return self.read_end(head).map(|()| None);
+        }
         let rest = self.read(length.min(BLOCK_LIMIT) + 8)?;
         if head.len() < 5 || is_truncated(kind, length, &rest) {
-            self.is_cut = !head.is_empty();
+            let lacks_end = self.expects_end && !is_mutant("archive-end-optional");
+            self.is_cut = !head.is_empty() || lacks_end;
             return Ok(None);
         }
         let bytes = rest.split_at_checked(length).filter(|(bytes, sum)| **sum == sha256(&[bytes])[..8]);
         let entry = bytes.and_then(|(bytes, _)| ArchiveEntry::decode(kind, bytes).ok());
-        let entry = entry.ok_or_else(|| {
-            self.unreadable_error(format!("it is damaged at byte {}: use another copy", self.offset))
-        })?;
+        let entry = entry.ok_or_else(|| self.damage_error())?;
+        if let ArchiveEntry::Block(block) = &entry {
+            self.last_block = Some(Tip { height: block.height(), hash: block.hash() });
+        }
         self.offset += 5 + rest.len() as u64;
         Ok(Some(entry))
+    }
+
+    /// Checks that the rest of the file, of which `found` has been read, is the end entry for the last block.
+    fn read_end(&mut self, mut found: Vec<u8>) -> Result<(), ArchiveError> {
+        let expected = encode_end(self.last_block);
+        // Reading more than the entry reveals any bytes after it.
+        found.extend(self.read(expected.len())?);
+        if !expected.starts_with(&found) && !is_mutant("archive-any-end") {
+            return Err(self.damage_error());
+        }
+        self.is_cut = found.len() < expected.len();
+        self.expects_end = self.is_cut;
+        Ok(())
     }
 
     /// Reads up to `length` bytes, or fewer at the end of the file.
@@ -120,6 +170,10 @@ impl ArchiveReader {
         let mut bytes = Vec::with_capacity(length);
         (&mut self.file).take(length as u64).read_to_end(&mut bytes).map_err(failed(&self.path))?;
         Ok(bytes)
+    }
+
+    fn damage_error(&self) -> ArchiveError {
+        self.unreadable_error(format!("it is damaged at byte {}: use another copy", self.offset))
     }
 
     fn unreadable_error(&self, problem: String) -> ArchiveError {
@@ -238,6 +292,32 @@ mod tests {
         let (bytes, offsets) = sample();
         for end in offsets[0]..bytes.len() {
             assert_eq!(is_cut(&bytes[..end]).unwrap(), !offsets.contains(&end), "{end} bytes");
+        }
+    }
+
+    /// Returns the sample as an archive of version 2, and the offset of its end entry.
+    fn sample_with_end() -> (Vec<u8>, usize) {
+        let block = synod_ledger::execution::genesis_block(&synod_ledger::testing::genesis());
+        let end = encode_end(Some(Tip { height: block.height(), hash: block.hash() }));
+        let (bytes, [first_entry, _]) = sample();
+        ([&encode_header(B256::ZERO), &bytes[first_entry..], &end].concat(), bytes.len())
+    }
+
+    #[test]
+    fn an_archive_of_version_2_is_incomplete_wherever_it_is_cut() {
+        let (bytes, _) = sample_with_end();
+        let finds_every_cut = || (44..bytes.len()).all(|end| is_cut(&bytes[..end]).unwrap());
+        assert!(!is_cut(&bytes).unwrap());
+        assert!(finds_every_cut());
+        assert!(!synod_types::mutant::with("archive-end-optional", finds_every_cut));
+    }
+
+    #[test]
+    fn the_end_entry_must_name_the_last_block_and_close_the_file() {
+        let (bytes, end) = sample_with_end();
+        for wrong in [[&bytes[..end], &encode_end(None)].concat(), [&bytes[..], &[0]].concat()] {
+            assert!(is_cut(&wrong).is_err());
+            assert!(synod_types::mutant::with("archive-any-end", || is_cut(&wrong).is_ok()));
         }
     }
 

@@ -55,6 +55,7 @@ use self::rule::{
 };
 use self::vote_journal::{JournalHeader, StoredJournal, VOTES, VoteJournal};
 use crate::driver::error::NodeError;
+use crate::is_mutant;
 
 /// This node's right to vote: its validator keys and the state of its vote journal. Clones share their state.
 #[derive(Clone, Default)]
@@ -463,11 +464,6 @@ fn attestation_position(certificate: &Certificate) -> AttestationPosition {
 
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Returns true if a test has enabled the deliberate bug (mutant) `name`.
-fn is_mutant(name: &str) -> bool {
-    cfg!(test) && synod_types::mutant::active(name)
 }
 
 /// A fault injection point, called before each write to key files and vote journals. The model test simulates
