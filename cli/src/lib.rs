@@ -161,7 +161,8 @@ pub fn run() -> ExitCode {
         Err(exit) => return exit,
     };
     let mut rpc = synod.options.rpc;
-    let access = synod.options.access.with_named_nodes(&rpc);
+    let access =
+        synod.options.access.with_named_nodes(&rpc, node_flags::is_on_command_line("--rpc-token-file"));
     let names_no_node = rpc.iter().all(String::is_empty);
     let prefers_local_node = names_no_node && synod.command.queries_local_node();
     let may_need_local_node =

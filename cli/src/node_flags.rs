@@ -81,6 +81,11 @@ pub(crate) fn save_from_matches(matches: &ArgMatches) {
     COMMAND_LINE.get_or_init(|| CommandLine { flags, is_validator });
 }
 
+/// Returns true if `flag` is among the saved flags.
+pub(crate) fn is_on_command_line(flag: &str) -> bool {
+    COMMAND_LINE.get().is_some_and(|line| line.flags.iter().any(|(name, _)| *name == flag))
+}
+
 /// Adds the saved flags to each command in `hint` that queries a node.
 pub(crate) fn with_node_flags(hint: &str) -> String {
     COMMAND_LINE.get().map_or_else(|| hint.to_owned(), |line| add_flags(hint, line))

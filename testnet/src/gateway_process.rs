@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use synod_network::listen;
 use synod_node::driver::forget_journal_identity;
+use synod_node::rpc::tokens::DefaultTokensFile;
 use synod_node::{home, test_time};
 
 use crate::copying::{LEFT_OUT, Zeros, copy};
@@ -24,8 +25,8 @@ use crate::{node_pid, process};
 
 /// The name of the file that names the image (a copy of all nodes) during a revert.
 pub(crate) const MARKER_FILE: &str = "reverting";
-/// A node's settings, which a revert keeps, because its ports may have changed.
-const SETTINGS_FILE: &str = "node.toml";
+/// The files that a revert keeps: a node's settings, because its ports may have changed, and its access tokens.
+const KEPT_FILES: [&str; 2] = ["node.toml", DefaultTokensFile::NAME];
 
 /// Fails if the network in `root` needs a gateway, and another program has its port. The gateway never moves to
 /// another port, because the tests would then run against that program.
@@ -123,7 +124,7 @@ fn replaced_names(folder: &Path) -> Result<Vec<PathBuf>, TestnetError> {
     let mut names = Vec::new();
     for entry in std::fs::read_dir(folder).map_err(|source| file_error(folder, source))? {
         let name = entry.map_err(|source| file_error(folder, source))?.file_name();
-        if name != SETTINGS_FILE && !LEFT_OUT.iter().any(|kept| name == *kept) {
+        if !KEPT_FILES.iter().chain(&LEFT_OUT).any(|kept| name == *kept) {
             names.push(name.into());
         }
     }

@@ -16,7 +16,7 @@
 //! all nodes have started from the snapshot. If the restore is interrupted before that, the next command on
 //! the network rolls it back.
 
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
@@ -24,8 +24,10 @@ use synod_files::listing;
 use synod_log::blocks::{BlockLog, OpenedBlocks};
 use synod_log::disk::RealDisk;
 use synod_log::{LogOptions, Salt};
+use synod_node::config::Config;
 use synod_node::driver::forget_journal_identity;
 use synod_node::home::GENESIS_FILE;
+use synod_node::rpc::tokens::DefaultTokensFile;
 
 use crate::atomic_replace::{Exchange, sync};
 use crate::copying::{Zeros, copy, ensure_space_for_restore, sizes, sync_folders};
@@ -160,9 +162,10 @@ impl Testnet {
                 copy(&place.join(path), &incoming.join(path), Zeros::Write, scope.is_interrupted)
             })
             .and_then(|()| {
-                // The members are restored together, so none has to wait for the others before it votes.
-                snapshot.nodes.iter().try_for_each(|node| {
-                    let node = incoming.join(self.folder_name()).join(node);
+                snapshot.nodes.iter().try_for_each(|name| {
+                    let node = incoming.join(self.folder_name()).join(name);
+                    keep_current_tokens(&self.root().join(name), &node)?;
+                    // The members are restored together, so none has to wait for the others before it votes.
                     forget_journal_identity(&node).map_err(|source| file_error(&node, source))
                 })
             })
@@ -383,5 +386,53 @@ fn read_chain_height(folder: &Path) -> Option<u64> {
     match BlockLog::open_existing(disk, LogOptions::blocks(Salt(salt))).ok()? {
         OpenedBlocks::Whole(log, _) => Some(log.tip().map_or(0, |tip| tip.height.0)),
         OpenedBlocks::Damaged(_) => None,
+    }
+}
+
+/// Gives the `restored` copy of a data directory the access tokens of the `current` one. A restore would otherwise open
+/// the RPC again, or bring revoked tokens back.
+fn keep_current_tokens(current: &Path, restored: &Path) -> Result<(), TestnetError> {
+    if cfg!(test) && synod_types::mutant::active("restore-drops-tokens") {
+        return Ok(());
+    }
+    // Unreadable settings must not prevent the restore that repairs them.
+    let configured_file =
+        |folder: &Path| Config::read_with_env(&folder.join("node.toml"), |_| None).ok()?.rpc.tokens_file;
+    let configured = configured_file(current);
+    let file = configured.clone().unwrap_or_else(|| current.join(DefaultTokensFile::NAME));
+    let name = file.strip_prefix(current).unwrap_or(&file);
+
+    let is_in_data_directory = name.components().all(|part| matches!(part, Component::Normal(_)));
+    if is_in_data_directory && file.is_file() {
+        copy(&file, &restored.join(name), Zeros::Write, &|| false)?;
+    }
+    if configured.is_some() && configured_file(restored).is_none() {
+        let settings = restored.join("node.toml");
+        Config::text_with_tokens_file(&settings, &name.to_string_lossy())
+            .map_err(std::io::Error::other)
+            .and_then(|text| synod_files::write::replace(&settings, text.as_bytes()))
+            .map_err(|source| file_error(&settings, source))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restored_node_gets_the_current_tokens_and_the_setting_that_names_them() {
+        let restored_tokens = || {
+            let [current, restored] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+            std::fs::write(current.path().join("node.toml"), "[rpc]\ntokens_file = 'callers'\n").unwrap();
+            std::fs::write(current.path().join("callers"), "current").unwrap();
+            std::fs::write(restored.path().join("node.toml"), "").unwrap();
+            keep_current_tokens(current.path(), restored.path()).unwrap();
+            let config = Config::read(&restored.path().join("node.toml")).unwrap();
+            config.rpc.find_tokens_file().map(|file| std::fs::read_to_string(file).unwrap())
+        };
+        assert_eq!(restored_tokens().as_deref(), Some("current"));
+        assert_eq!(synod_types::mutant::with("restore-drops-tokens", restored_tokens), None);
     }
 }

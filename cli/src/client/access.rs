@@ -3,9 +3,9 @@
 //! A token goes only to the node to which the user has assigned it, because that node's operator could use the token
 //! anywhere else. A line `URL TOKEN` names its node. A *lone* token, which has no URL, belongs to:
 //!
-//! 1. the node in `SYNOD_RPC`, if the token file comes from the environment too;
-//! 2. otherwise, the node in `--rpc` or `SYNOD_RPC`;
-//! 3. otherwise, the user's own nodes on this machine.
+//! 1. the node in `--rpc`, if the token file is named on the command line too;
+//! 2. otherwise, the node in `SYNOD_RPC`;
+//! 3. otherwise, the user's own nodes on this machine, as long as the CLI finds them without `--rpc`.
 //!
 //! If such a list has several nodes, the token's node is unknown, and the token is sent to none.
 
@@ -40,6 +40,9 @@ pub(crate) struct Access {
     /// The nodes that the user has named together with the token file.
     #[arg(skip)]
     named_nodes: Vec<Url>,
+    /// The nodes in `--rpc` or `SYNOD_RPC`, which need not be the user's own.
+    #[arg(skip)]
+    selected_nodes: Vec<Url>,
     #[arg(skip)]
     tokens: OnceLock<Outcome<Vec<TokenLine>>>,
     #[arg(skip)]
@@ -50,15 +53,17 @@ pub(crate) struct Access {
 type TokenLine = (Option<Url>, Credentials);
 
 impl Access {
-    /// Notes the nodes in `--rpc` or `SYNOD_RPC`, which decide where a lone token may go.
-    pub(crate) fn with_named_nodes(mut self, rpc: &[String]) -> Self {
-        // `--rpc` overrides `SYNOD_RPC`, and must not take the token that was exported for that variable's node.
-        if self.rpc_token_file == std::env::var_os("SYNOD_RPC_TOKEN_FILE") {
-            self.named_nodes = distinct_urls(std::env::var("SYNOD_RPC").unwrap_or_default().split(','));
-        }
-        if self.named_nodes.is_empty() {
-            self.named_nodes = distinct_urls(rpc.iter().map(String::as_str));
-        }
+    /// Notes the nodes in `--rpc` or `SYNOD_RPC`, which decide where a lone token may go. `has_token_flag` is true if
+    /// the command line names the token file.
+    pub(crate) fn with_named_nodes(mut self, rpc: &[String], has_token_flag: bool) -> Self {
+        self.selected_nodes = distinct_urls(rpc.iter().map(String::as_str));
+        let is_mutant = cfg!(test) && synod_types::mutant::active("exported-token-follows-rpc");
+        // An exported token was not meant for whichever node a later command selects with `--rpc`.
+        self.named_nodes = if has_token_flag || is_mutant {
+            self.selected_nodes.clone()
+        } else {
+            distinct_urls(std::env::var("SYNOD_RPC").unwrap_or_default().split(','))
+        };
         self
     }
 
@@ -122,6 +127,7 @@ impl Access {
         }
         let Some((_, lone)) = lines.iter().find(|(node, _)| node.is_none()) else { return Ok(None) };
         match &self.named_nodes[..] {
+            [] if self.selected_nodes.iter().any(&is_node) => Ok(None),
             [] => Ok(is_default_node.then(|| lone.clone())),
             [only] => Ok(is_node(only).then(|| lone.clone())),
             several if several.iter().any(&is_node) => Err(unassigned_token_failure(&path)),
@@ -200,5 +206,33 @@ fn parse_token_line(line: &str) -> Option<TokenLine> {
             Some((Some(Url::parse(url).ok()?), Credentials::bearer(token)?))
         }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_node_in_rpc_gets_a_lone_token_only_if_the_command_line_names_the_file() {
+        const NODE: &str = "https://other.example";
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), "synod_token_example").unwrap();
+        let gets_token = |has_token_flag| {
+            let access = Access {
+                rpc_token_file: Some(file.path().into()),
+                rpc_ca: None,
+                named_nodes: Vec::new(),
+                selected_nodes: Vec::new(),
+                tokens: OnceLock::new(),
+                roots: OnceLock::new(),
+            };
+            let access = access.with_named_nodes(&[NODE.to_owned()], has_token_flag);
+            access.apply(Url::parse(NODE).unwrap()).unwrap().has_credentials()
+        };
+        assert!(gets_token(true));
+        assert!(!gets_token(false));
+        assert!(synod_types::mutant::with("exported-token-follows-rpc", || gets_token(false)));
     }
 }

@@ -1,8 +1,13 @@
 //! A log file that rotates itself: `node.log`, `node.log.1`, … `node.log.4`.
+//!
+//! Only a regular file is rotated. A pipe, a device or a link such as `/dev/stdout` belongs to someone else, so the node only
+//! appends to it.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
+
+use crate::is_mutant;
 
 /// The size at which a log file is rotated, in bytes.
 const FILE_LIMIT: u64 = 10 * 1024 * 1024;
@@ -15,6 +20,7 @@ pub(super) struct RotatingFile {
     path: PathBuf,
     file: File,
     written: u64,
+    is_regular: bool,
 }
 
 impl RotatingFile {
@@ -25,7 +31,8 @@ impl RotatingFile {
         }
         let file = append_to(path)?;
         let written = file.metadata()?.len();
-        Ok(Self { path: path.to_owned(), file, written })
+        let is_regular = path.symlink_metadata()?.is_file() || is_mutant("log-rotates-links");
+        Ok(Self { path: path.to_owned(), file, written, is_regular })
     }
 
     fn rotate(&mut self) -> io::Result<()> {
@@ -56,6 +63,9 @@ fn append_to(path: &Path) -> io::Result<File> {
 /// Each call to `write` must contain one whole log line.
 impl Write for RotatingFile {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if !self.is_regular {
+            return self.file.write_all(line).map(|()| line.len());
+        }
         if self.written > 0 && self.written + line.len() as u64 > FILE_LIMIT {
             self.rotate()?;
         }
@@ -102,6 +112,21 @@ mod tests {
             ["node.log", "node.log.1", "node.log.2", "node.log.3", "node.log.4"]
         );
         assert!(std::fs::metadata(&path).unwrap().len() <= FILE_LIMIT);
+    }
+
+    #[test]
+    fn a_link_is_never_rotated() {
+        let keeps_link = || {
+            let folder = tempfile::tempdir().unwrap();
+            let link = folder.path().join("node.log");
+            std::os::unix::fs::symlink("output", &link).unwrap();
+            let mut file = RotatingFile::open(&link).unwrap();
+            file.write_all(&vec![b'x'; FILE_LIMIT as usize]).unwrap();
+            file.write_all(b"kept\n").unwrap();
+            link.is_symlink() && std::fs::read(folder.path().join("output")).unwrap().ends_with(b"kept\n")
+        };
+        assert!(keeps_link());
+        assert!(!synod_types::mutant::with("log-rotates-links", keeps_link));
     }
 
     #[test]

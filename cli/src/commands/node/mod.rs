@@ -69,7 +69,7 @@ pub(crate) struct NodeCommand {
     /// testnet up`)
     #[arg(long, hide = true)]
     unlock_test_accounts: bool,
-    /// Log to this file instead of standard error; it is rotated at 10 MiB, and the last five files are kept
+    /// Log to this file instead of standard error; a regular file is rotated at 10 MiB, and the last five are kept
     #[arg(long, value_name = "FILE")]
     log_file: Option<PathBuf>,
     /// Act as a Byzantine member of a local test network (internal, for `synod testnet attack`)

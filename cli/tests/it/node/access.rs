@@ -135,6 +135,31 @@ fn a_tokens_file_is_enforced_from_its_appearance_until_a_restart_without_it() {
 }
 
 #[test]
+fn the_restore_of_a_test_network_keeps_the_current_tokens() {
+    let (net, _) = Net::up(&["--nodes", "1", "--ordering", "paxos"]);
+    let config = net.folder(0).join("node.toml").display().to_string();
+    let status_with = |token: &str| {
+        let url = net.rpc(0).replace("//", &format!("//{token}@"));
+        support::ran(net.synod(&["chain", "status", "--json", "--rpc", &url]))
+    };
+    let new_token = || {
+        let made = net.json(&["node", "token", "bob", "--replace", "--config", &config]);
+        made["token"].as_str().unwrap().to_owned()
+    };
+    net.json(&["testnet", "snapshot", "open"]);
+    let revoked = new_token();
+    net.json(&["testnet", "snapshot", "closed"]);
+    let current = new_token();
+
+    for snapshot in ["open", "closed"] {
+        net.json(&["testnet", "restore", snapshot]);
+        assert_eq!(net.error(&["chain", "status"])["code"], "unauthorized");
+        assert_eq!(status_with(&revoked).error_code(1), "unauthorized");
+        status_with(&current).json();
+    }
+}
+
+#[test]
 fn a_token_without_a_url_goes_only_to_the_one_node_that_was_named_with_it() {
     let node = TokenProtectedNode::new();
     let home = Home::new();
@@ -150,7 +175,8 @@ fn a_token_without_a_url_goes_only_to_the_one_node_that_was_named_with_it() {
     let exported = [file, ("SYNOD_RPC", &own)];
 
     run("status", &exported).json();
-    run(&format!("status --rpc {other}"), &[file]).json();
+    run(&format!("status --rpc {other} --rpc-token-file token"), &[file]).json();
+    assert_eq!(run(&format!("status --rpc {other}"), &[file]).error_code(1), "unauthorized");
     assert_eq!(run(&format!("audit {other} {}", node.file("")), &[file]).error_code(1), "unauthorized");
     assert_eq!(run(&format!("status --rpc {other}"), &exported).error_code(1), "unauthorized");
     for command in ["diff", "audit"] {
