@@ -165,7 +165,7 @@ fn a_row_is_not_paid_again_after_the_node_prunes_its_block() {
     assert_eq!(listed["payments"][0]["state"], "unknown");
     home.run(&["wallet", "resolve", listed["payments"][0]["id"].as_str().unwrap(), "--paid", "--json"])
         .json();
-    assert_eq!(row_counts(&pay(&home, &[]).json()), [0, 3]);
+    assert_eq!(row_counts(&pay(&home, &[]).json()), [1, 2]);
     assert_eq!(node.nonce_of(synod_types::test_accounts::dev_accounts()[0].1), 3);
 }
 
