@@ -59,8 +59,8 @@ pub fn unconfirmed_journal_identity(folder: &Path) -> Option<DirectoryIdentity> 
 /// Fails on an I/O error.
 pub fn confirm_journal_identity(folder: &Path, identity: &DirectoryIdentity) -> Result<(), NodeError> {
     let mut note = IdentityNote::read(folder).unwrap_or_default();
-    // If the node has not started here yet, the copied marker would begin another wait.
-    if note.last_seen.as_ref() != Some(identity) {
+    // The markers that have shown the copy would begin another wait.
+    if !note.confirms(identity) {
         Marker::remove_all(&folder.join(VOTES)).map_err(failed(folder))?;
         note.has_marker = false;
     }

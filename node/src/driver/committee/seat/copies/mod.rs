@@ -73,8 +73,8 @@ impl OwnSeat {
         self.0.has_unstable_identity.load(Ordering::Relaxed)
     }
 
-    /// Begins or continues the wait if the identity or the marker of `votes/` shows a copy, and gives the journal a valid
-    /// marker. Call this when the epoch of `committee` begins, after the journal has been read.
+    /// Begins or continues the wait if the identity or the marker of `votes/` shows a copy, and otherwise gives the journal a
+    /// valid marker. Call this when the epoch of `committee` begins, after the journal has been read.
     pub(super) fn check_identity(
         &self,
         state: &mut SeatState,
@@ -133,12 +133,14 @@ impl OwnSeat {
         }
 
         // The markers may be the only trace of a restore. If they were replaced before the note is durable, a crash
-        // would let the member vote with the restored journal.
+        // would let the member vote with the restored journal. A second restore overwrites that note, so they also stay
+        // until the wait ends.
         stored.marker = match markers.pop() {
+            _ if is_restored && is_copy && !is_mutant("gen-3-marker-repaired-while-waiting") => None,
             Some(marker) if markers.is_empty() && !is_restored => Some(marker),
             _ => Some(Marker::replace_all(&votes, last_frame)?),
         };
-        if !note.has_marker {
+        if stored.marker.is_some() && !note.has_marker {
             note.has_marker = true;
             note.write(folder)?;
         }

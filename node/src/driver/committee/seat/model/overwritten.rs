@@ -76,6 +76,25 @@ fn gen_3_no_crash_or_restart_ends_the_wait_after_a_restore_in_place() {
 }
 
 #[test]
+fn gen_3_a_repeated_restore_does_not_end_the_wait_but_a_confirmation_does() {
+    let waits_twice = || {
+        let (mut machine, committee) = voting_member();
+        let mut backup = machine.back_up();
+        backup.remove_marker();
+        machine.vote(&committee, Height(2)).unwrap();
+        let waits = [(); 2].map(|()| {
+            machine.restore(&backup, Restore::InPlace(Overwrite::Tar));
+            waits_after_start(&mut machine, &committee)
+        });
+        machine.confirm_move().unwrap();
+        assert!(!waits_after_start(&mut machine, &committee));
+        waits == [true; 2]
+    };
+    assert!(waits_twice());
+    assert!(!mutant::with("gen-3-marker-repaired-while-waiting", waits_twice));
+}
+
+#[test]
 fn gen_3_a_crash_while_the_first_marker_is_created_causes_no_wait() {
     for writes in 0..8 {
         let mut machine = Machine::new();
