@@ -1,4 +1,4 @@
-//! Fuzzes the wallet's payment journal, its index, and the journal of releases up to 0.4.0.
+//! Fuzzes the wallet's payment journal, its index, and the journals of earlier releases.
 
 use std::hint::black_box;
 use std::path::PathBuf;
@@ -23,6 +23,8 @@ use crate::scratch_file;
 const NETWORK: Network = Network { chain_id: 7, genesis_hash: B256::ZERO, testnet: true };
 const SENDER: Address = Address::repeat_byte(9);
 const RUN: &str = "March";
+/// The first record of a journal. Without it, the wallet upgrades the journal.
+const HEADER: &str = "this account needs synod 0.10 or later";
 /// The wallet writes an index once the journal is longer than this.
 const UNINDEXED_BYTES: usize = 64 * 1024;
 const CHECKSUM_BYTES: usize = 4;
@@ -31,10 +33,12 @@ const PAGE_BYTES: usize = 256 * 16;
 
 /// Builds the target.
 pub fn decoders() -> Vec<Decoder> {
+    let earlier_records = lines(&earlier_records());
     let records = lines(&records());
     vec![
         journal("journal", with_checksums(&records), <[u8]>::to_vec),
         journal("journal with correct checksums", records, with_checksums),
+        journal("journal of release 0.9.0", earlier_records, with_checksums),
         index(),
         legacy_journal(),
     ]
@@ -141,13 +145,14 @@ impl Wallet {
 
     /// Replaces the journal with `slots`, and reads it.
     fn write_and_read_back(&self, slots: &[Slot]) -> Vec<Slot> {
-        let records: Vec<_> = slots.iter().map(|slot| json!({"slot": slot})).collect();
+        let mut records = vec![json!(HEADER)];
+        records.extend(slots.iter().map(|slot| json!({"slot": slot})));
         scratch_file::write(&self.journal(), &with_checksums(&lines(&records)));
         self.read().expect("the wallet reads the slots that it has accepted")
     }
 }
 
-/// Returns the records of a paid row, a pending payment with a fee bump, and a repeated list.
+/// Returns the records of a paid row, a pending payment with a fee bump, and a payment without a nonce.
 fn records() -> Vec<Value> {
     let attempt = |number: u8| Attempt {
         payment: 0,
@@ -180,14 +185,24 @@ fn records() -> Vec<Value> {
     let pending =
         Slot { nonce: 1, payments: vec![single], attempts: vec![attempt(2), attempt(3)], ..Slot::default() };
     vec![
+        json!(HEADER),
         json!({"slot": paid}),
-        json!({"group, which needs synod 0.6 or later": 2}),
+        json!({"group": 2}),
         json!({"unsigned": [0, pending.payments[0]]}),
         json!({"slot": pending}),
         json!({"unsigned_closed": [1]}),
-        json!({"repeat_begun": [transfer(None)]}),
-        json!({"repeat_finished": []}),
     ]
+}
+
+/// Returns the records as release 0.9.0 has written them, with the links that the upgrade converts.
+fn earlier_records() -> Vec<Value> {
+    let mut records = records().split_off(1);
+    let linked = &mut records[3]["slot"]["payments"][0];
+    linked["shares_nonce"] = json!(true);
+    linked["ruled_out"] = json!({"start": 0, "end": 1});
+    linked["early_retry"] = json!({"first_nonce": 0, "first_index": 0, "is_latest": true});
+    records.push(json!({"repeat_begun": [transfer(None)]}));
+    records
 }
 
 fn transfer(token: Option<Address>) -> Transfer {
@@ -195,7 +210,13 @@ fn transfer(token: Option<Address>) -> Transfer {
 }
 
 fn origin() -> Origin {
-    Origin { run: RUN.to_owned(), list: "digest".to_owned(), row: Some(2), time: Some(UnixMillis(1)) }
+    Origin {
+        run: RUN.to_owned(),
+        list: "digest".to_owned(),
+        row: Some(2),
+        time: Some(UnixMillis(1)),
+        place: None,
+    }
 }
 
 fn lines(values: &[Value]) -> Vec<u8> {

@@ -92,6 +92,7 @@ fn samples(mark: Mark) -> Vec<Vec<u8>> {
         amount: U256::from(amount),
         note: String::new(),
         name: String::new(),
+        cells: Vec::new(),
     };
     let written = table_of(&[row(None, 1_250_000_000_000_000_000), row(Some(GOLD), 7_500_000)], mark);
     let utf16 = format!("\u{feff}{written}").encode_utf16().flat_map(u16::to_le_bytes).collect();
