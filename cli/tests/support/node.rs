@@ -677,7 +677,7 @@ impl State {
 
 /// Returns the account that records the transaction's payment name, if it has one.
 fn name_record(transaction: &VerifiedTransaction) -> Option<Address> {
-    Some(Claim::find(&transaction.body().access_list)?.name().record_address(transaction.sender()))
+    Some(Claim::find(transaction.body().access_list)?.name().record_address(transaction.sender()))
 }
 
 fn submit_response(id: TransactionId, included: Option<(u64, u64)>) -> Answer {
