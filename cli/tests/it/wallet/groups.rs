@@ -208,6 +208,19 @@ fn a_corrected_row_stops_at_a_payment_by_hand_and_is_decided_only_in_its_new_ver
 }
 
 #[test]
+fn a_decision_goes_to_the_version_that_has_stopped_last() {
+    let fixture = WalletFixture::open(false);
+    let corrected = correct_a_row_that_was_paid_by_hand(&fixture);
+    fixture.expect_error_code(&corrected, "outcome_ambiguous");
+    fixture.json(&format!("wallet send --from dev1 --to {} 100wei", person(0)));
+    let restored = pay(&fixture, "march", &[(0, 100, "")]);
+    fixture.expect_error_code(&restored, "outcome_ambiguous");
+    fixture.json("wallet resolve --run march --paid");
+    assert_eq!(fixture.json(&restored)["skipped"], 1);
+    assert_eq!(fixture.balances_once_executed(), [110, 0, 0]);
+}
+
+#[test]
 fn an_ambiguous_dry_run_offers_no_decision_that_it_has_not_recorded() {
     let fixture = WalletFixture::open(false);
     let dry_run = correct_a_row_that_was_paid_by_hand(&fixture) + " --dry-run";

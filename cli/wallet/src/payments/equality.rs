@@ -123,13 +123,19 @@ impl Journal {
         let mut record = self.continuation_of(payment);
         record.call = self.payment(other).call.clone();
         record.mark_owed();
-        // An edited name is paid in its new version, so its earlier one is no longer owed.
-        let is_earlier_version =
-            |earlier: &PaymentRef| self.is_debt(*earlier) && self.record(*earlier).name() == record.name();
-        let is_edit = record.origin.is_some() && self.is_unconfirmed(payment);
-        let earlier_version = if is_edit { self.open_payments().find(is_earlier_version) } else { None };
-        if let Some(earlier) = earlier_version {
-            self.supersede(earlier);
+        // An edited name is paid in its new version, so its earlier one is no longer owed. In a larger group, only the
+        // file shows which row that is.
+        if let Some(origin) = record.origin.as_ref().filter(|_| self.is_unconfirmed(payment)) {
+            let is_earlier_version = |earlier: &PaymentRef| {
+                let other = self.record(*earlier);
+                self.is_debt(*earlier)
+                    && other.is_in_run(&origin.run)
+                    && other.group() == record.group()
+                    && other.content() != record.content()
+            };
+            if let [earlier] = Vec::from_iter(self.open_payments().filter(is_earlier_version))[..] {
+                self.supersede(earlier);
+            }
         }
         self.supersede(payment);
 

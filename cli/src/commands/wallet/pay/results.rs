@@ -241,7 +241,7 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
         (unmoved, "moved no tokens, although the transaction succeeded"),
         (failed, "failed in a block; the fee was still paid"),
         (cancelled, "stayed cancelled"),
-        (unpaid, "stayed unsent, and will be paid if you repeat the command"),
+        (unpaid, "stayed unsent"),
     ];
     let parts = parts
         .iter()

@@ -164,6 +164,10 @@ impl Engine {
         records: &[PaymentRef],
     ) -> Vec<PaymentRef> {
         let (mut by_position, mut others) = self.sort_by_content(journal, indexes, records);
+        // A version that has only stopped is abandoned, and must not get the decision about this one.
+        for abandoned in Vec::from_iter(others.extract_if(.., |other| journal.is_unconfirmed(*other))) {
+            journal.supersede(abandoned);
+        }
         // Once all rows are signed, stopping prevents nothing, and only a success is worth reporting.
         let may_sign = !self.has_observed || indexes.iter().any(|index| self.jobs[*index].payment.is_none());
         let holds_group = |other: &PaymentRef| {
@@ -207,11 +211,19 @@ impl Engine {
         for index in indexes.iter().copied() {
             let wanted = &mut self.jobs[index].request.payment;
             wanted.recorded_at_nonce = wanted.recorded_at_nonce.into_iter().chain(first_recorded).min();
+            let recorded_at = wanted.recorded_at_nonce;
             let mut candidates = by_position.remove(&wanted.position()).unwrap_or_default();
             if cancelled.is_some() && !self.settings.reopens {
                 candidates.retain(|candidate| !journal.is_unconfirmed(*candidate));
             }
             let record = self.choose_record(journal, index, &candidates);
+            // The engine compares the record, which may be newer than the debt that the request continues.
+            if let Some(record) = record.filter(|record| !journal.status_of(*record).is_made())
+                && recorded_at.is_some()
+                && recorded_at < journal.record(record).recorded_at_nonce
+            {
+                journal.edit_record(record, |record| record.recorded_at_nonce = recorded_at);
+            }
             self.attach_record(journal, index, record.or(cancelled));
         }
         others.retain(|other| journal.record(*other).origin.is_some());
@@ -355,7 +367,11 @@ impl Engine {
     ) {
         let replaced = BTreeSet::from_iter(replaced.iter().copied());
         for index in 0..self.jobs.len() {
-            if self.jobs[index].payment.is_some() {
+            if let Some(key) = self.jobs[index].payment {
+                // A cancelled row that was paid anyway belongs to the run again.
+                if journal.payment(key).is_cancelled() && journal.status(key).is_made() {
+                    journal.edit_payment(key, Payment::mark_owed);
+                }
                 continue;
             }
             let debt = self.jobs[index].debt.filter(|debt| !replaced.contains(debt));

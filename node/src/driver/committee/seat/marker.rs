@@ -12,9 +12,9 @@
 //! ahead of an intact journal. The rename needs no sync, and an older release may ignore the marker, because a marker that
 //! lags never makes a member wait.
 
-use std::fs::{self, File, Metadata};
+use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
@@ -127,7 +127,13 @@ pub(super) fn file_identity(metadata: &Metadata) -> String {
 }
 
 fn write_own_identity(path: &Path) -> io::Result<()> {
-    let mut file = File::create(path)?;
+    // `confirm-move` may run as root, so it must follow no link, and the node must be able to read the file.
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let mut file = File::create_new(path)?;
+    file.set_permissions(Permissions::from_mode(0o644))?;
     let identity = serde_json::to_string(&file_identity(&file.metadata()?))?;
     file.write_all(identity.as_bytes())?;
     file.sync_all()

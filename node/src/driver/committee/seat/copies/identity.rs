@@ -9,6 +9,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use synod_consensus_core::FrameNumber;
 use synod_types::Height;
 
 use crate::driver::committee::seat::files;
@@ -59,10 +60,11 @@ pub fn unconfirmed_journal_identity(folder: &Path) -> Option<DirectoryIdentity> 
 /// Fails on an I/O error.
 pub fn confirm_journal_identity(folder: &Path, identity: &DirectoryIdentity) -> Result<(), NodeError> {
     let mut note = IdentityNote::read(folder).unwrap_or_default();
-    // The markers that have shown the copy would begin another wait.
+    // The markers that have shown the copy would begin another wait. Without a new one, the restore of a backup from
+    // before the next start could go unnoticed.
     if !note.confirms(identity) {
-        Marker::remove_all(&folder.join(VOTES)).map_err(failed(folder))?;
-        note.has_marker = false;
+        Marker::replace_all(&folder.join(VOTES), FrameNumber(0))?;
+        note.has_marker = true;
     }
     note.confirm(identity);
     note.write(folder)

@@ -128,6 +128,18 @@ fn gen_3_a_move_that_is_confirmed_before_the_first_start_causes_no_wait() {
 }
 
 #[test]
+fn gen_3_a_backup_from_between_a_confirmation_and_the_next_start_is_noticed() {
+    let (mut machine, committee) = voting_member();
+    machine.move_directory();
+    machine.confirm_move().unwrap();
+    let backup = machine.back_up();
+    machine.start(&committee, &[]).unwrap();
+    machine.vote(&committee, Height(2)).unwrap();
+    machine.restore(&backup, Restore::InPlace(Overwrite::RsyncDelete));
+    assert!(waits_after_start(&mut machine, &committee));
+}
+
+#[test]
 fn a_test_network_can_forget_a_restore_in_place() {
     let (mut machine, committee) = overwritten_member(Overwrite::Tar, true);
     forget_journal_identity(machine.folder()).unwrap();
