@@ -200,7 +200,11 @@ fn a_corrected_row_stops_at_a_payment_by_hand_and_is_decided_only_in_its_new_ver
         let corrected = correct_a_row_that_was_paid_by_hand(&fixture);
         expect_stop(&fixture, &corrected, "outcome_ambiguous", &[2]);
         fixture.json(&format!("wallet resolve --run march {decision}"));
-        assert_eq!(fixture.listed_payments().len(), usize::from(decision == "--not-paid"));
+        assert_eq!(
+            fixture.listed_payments().len(),
+            1,
+            "the accepted version stays owed until the file is repeated"
+        );
         fixture.json(&corrected);
         assert!(fixture.listed_payments().is_empty());
         assert_eq!(fixture.balances_once_executed(), [balance, 0, 0]);
@@ -212,7 +216,7 @@ fn a_decision_goes_to_the_version_that_has_stopped_last() {
     let fixture = WalletFixture::open(false);
     let corrected = correct_a_row_that_was_paid_by_hand(&fixture);
     fixture.expect_error_code(&corrected, "outcome_ambiguous");
-    fixture.json(&format!("wallet send --from dev1 --to {} 100wei", person(0)));
+    fixture.json(&format!("wallet send --from dev1 --to {} 100wei --again", person(0)));
     let restored = pay(&fixture, "march", &[(0, 100, "")]);
     fixture.expect_error_code(&restored, "outcome_ambiguous");
     fixture.json("wallet resolve --run march --paid");

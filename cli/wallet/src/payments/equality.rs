@@ -13,7 +13,7 @@ use synod_types::{Height, TransactionId, UnixMillis};
 use super::fees::Fees;
 use super::journal::Journal;
 use super::mutants::{Mutant, is_broken};
-use super::record::{Attempt, Call, Obligation, Payment, PaymentKey, PaymentRef, Reporting, Scope};
+use super::record::{Attempt, Call, Obligation, Origin, Payment, PaymentKey, PaymentRef, Reporting, Scope};
 use crate::text::date;
 
 /// The maximum number of transactions that one decision covers. Older ones are offered afterwards.
@@ -123,18 +123,16 @@ impl Journal {
         let mut record = self.continuation_of(payment);
         record.call = self.payment(other).call.clone();
         record.mark_owed();
-        // An edited name is paid in its new version, so its earlier one is no longer owed. In a larger group, only the
-        // file shows which row that is.
-        if let Some(origin) = record.origin.as_ref().filter(|_| self.is_unconfirmed(payment)) {
-            let is_earlier_version = |earlier: &PaymentRef| {
-                let other = self.record(*earlier);
-                self.is_debt(*earlier)
-                    && other.is_in_run(&origin.run)
-                    && other.group() == record.group()
-                    && other.content() != record.content()
-            };
-            if let [earlier] = Vec::from_iter(self.open_payments().filter(is_earlier_version))[..] {
-                self.supersede(earlier);
+        let continues_unnamed_run =
+            self.payment(other).origin.as_ref().is_some_and(Origin::is_in_unnamed_run);
+        let run = record.origin.as_ref().map(|origin| origin.run.as_str());
+        for unpaid in run.map_or_default(|run| self.unpaid_in_run(run)) {
+            if record.is_row() && continues_unnamed_run {
+                // The list without a run name may have skipped this row, because an earlier run had paid it.
+                self.edit_record(unpaid, |row| row.recorded_at_nonce = Some(0));
+            } else if !record.is_row() && unpaid != payment && self.is_debt(unpaid) {
+                // An edited reference is paid in its new version. Of a group, only the file shows what is still owed.
+                self.supersede(unpaid);
             }
         }
         self.supersede(payment);

@@ -164,6 +164,9 @@ impl Engine {
         records: &[PaymentRef],
     ) -> Vec<PaymentRef> {
         let (mut by_position, mut others) = self.sort_by_content(journal, indexes, records);
+        // An edit does not make the debt new, so an equal payment since its first version may have paid it.
+        let first_recorded = others.iter().filter_map(|other| journal.record(*other).recorded_at_nonce).min();
+        let first_recorded = first_recorded.filter(|_| !is_broken(Mutant::EditForgetsEarlierVersion));
         // A version that has only stopped is abandoned, and must not get the decision about this one.
         for abandoned in Vec::from_iter(others.extract_if(.., |other| journal.is_unconfirmed(*other))) {
             journal.supersede(abandoned);
@@ -201,9 +204,6 @@ impl Engine {
         };
         let is_edited = !by_position.values().flatten().any(is_accepted);
         let cancelled = if is_edited { others.iter().copied().find(is_cancelled) } else { None };
-        // An edit does not make the debt new, so an equal payment since its first version may have paid it.
-        let first_recorded = others.iter().filter_map(|other| journal.record(*other).recorded_at_nonce).min();
-        let first_recorded = first_recorded.filter(|_| !is_broken(Mutant::EditForgetsEarlierVersion));
         if !is_edited {
             others.retain(|other| !is_cancelled(other));
         }

@@ -133,7 +133,8 @@ fn write_own_identity(path: &Path) -> io::Result<()> {
         _ => {}
     }
     let mut file = File::create_new(path)?;
-    file.set_permissions(Permissions::from_mode(0o644))?;
+    // Some file systems have no permissions.
+    let _ = file.set_permissions(Permissions::from_mode(0o644));
     let identity = serde_json::to_string(&file_identity(&file.metadata()?))?;
     file.write_all(identity.as_bytes())?;
     file.sync_all()
