@@ -127,10 +127,11 @@ impl Journal {
             self.payment(other).origin.as_ref().is_some_and(Origin::is_in_unnamed_run);
         let run = record.origin.as_ref().map(|origin| origin.run.as_str());
         for unpaid in run.map_or_default(|run| self.unpaid_in_run(run)) {
+            let is_same_name = self.record(unpaid).name() == record.name();
             if record.is_row() && continues_unnamed_run {
                 // The list without a run name may have skipped this row, because an earlier run had paid it.
                 self.edit_record(unpaid, |row| row.recorded_at_nonce = Some(0));
-            } else if !record.is_row() && unpaid != payment && self.is_debt(unpaid) {
+            } else if !record.is_row() && is_same_name && unpaid != payment && self.is_debt(unpaid) {
                 // An edited reference is paid in its new version. Of a group, only the file shows what is still owed.
                 self.supersede(unpaid);
             }

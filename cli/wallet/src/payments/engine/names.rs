@@ -367,11 +367,7 @@ impl Engine {
     ) {
         let replaced = BTreeSet::from_iter(replaced.iter().copied());
         for index in 0..self.jobs.len() {
-            if let Some(key) = self.jobs[index].payment {
-                // A cancelled row that was paid anyway belongs to the run again.
-                if journal.payment(key).is_cancelled() && journal.status(key).is_made() {
-                    journal.edit_payment(key, Payment::mark_owed);
-                }
+            if self.jobs[index].payment.is_some() {
                 continue;
             }
             let debt = self.jobs[index].debt.filter(|debt| !replaced.contains(debt));
