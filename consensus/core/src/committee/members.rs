@@ -9,6 +9,7 @@ use synod_types::committee::{EpochRecord, Quorums, RecordError, statement_bytes}
 use synod_types::signature::TabledKey;
 use synod_types::{Epoch, PublicKey, SecretKey, Signature, mutant};
 
+use super::timestamps::Sizes;
 use crate::protocol::Peer;
 
 /// A member's index in the committee's member list.
@@ -80,6 +81,11 @@ impl Committee {
     /// Returns the number of faulty members that the committee tolerates, f.
     pub fn faults(&self) -> usize {
         self.0.quorums.faults
+    }
+
+    /// Returns the number of members and the quorum size.
+    pub fn sizes(&self) -> Sizes {
+        Sizes { members: self.len(), quorum: self.quorum() }
     }
 
     /// Returns the number of members, n.

@@ -1,4 +1,4 @@
-//! Chooses the timestamps of this member's payloads (GEN-23, GEN-24).
+//! Chooses the timestamps of this member's payloads (GEN-23 to GEN-26).
 //!
 //! A block's time never decreases, so one timestamp from a fast clock would end every time lock for good. A proposer
 //! therefore stamps its own wall clock, but no more than the later of two limits:
@@ -8,14 +8,23 @@
 //! - **The chain.** The parent's time plus the monotonic time since. This limit keeps the chain's time running while
 //!   the other clocks are slow or unknown.
 //!
+//! A slow clock at the leader would stop the chain's time, so that no deadline expires. The timestamp therefore also
+//! has a floor: the later of the majority's time and the chain's time. Under PBFT and BPCon, a member does not vote for
+//! a time that is far ahead of its own clock, so the floor never exceeds the time of the proposer's voters, which are
+//! enough other members to complete a quorum. Without their readings, there is no floor.
+//!
 //! Every time that the member knows advances with its monotonic clock, so a jump of its wall clock moves no limit.
-//! The rule binds only the proposer. No member rejects a payload because of it.
+//! These rules bind only the proposer. No member rejects a payload because of them.
+//!
+//! Clocks are read at different moments. If one fast clock is corrected and another jumps ahead, their readings show
+//! two fast clocks, although there never were two at once. Readings therefore count together only if each was
+//! requested after the latest forward jump of all of their clocks. A member's first reading counts as a jump.
 //!
 //! After a start or a jump of its clock, the member does not know how long the chain has paused. Until it has read
 //! the other clocks, a long pause looks the same as its own clock being fast. A payload with the parent's time would
 //! let a transaction pass a deadline that ended during the pause. The member therefore postpones such a payload while
 //! it is not connected to a majority, without which the payload could not be decided anyway. A connected member
-//! counts once it has reported its clock, and at the latest after 10 s, so no clock can stop the chain.
+//! counts once its clock is known, and at the latest after 10 s, so no clock can stop the chain.
 
 use std::collections::BTreeMap;
 
@@ -25,6 +34,11 @@ use crate::time::Time;
 
 /// The interval at which a member reads the clock of each connected member, in milliseconds.
 pub const READING_INTERVAL_MS: u64 = 5_000;
+/// The interval between readings that must confirm a jump, in milliseconds. It is not zero, because a Byzantine member
+/// can report a jump every time.
+const CONFIRMATION_INTERVAL_MS: u64 = 100;
+/// A clock has jumped if it has gained more than this between two readings, in milliseconds.
+const JUMP_MS: u64 = 1_000;
 /// A reading counts for this long, in milliseconds, because the other member may have corrected its clock since.
 pub const READING_LIFETIME_MS: u64 = 3 * READING_INTERVAL_MS;
 /// How far a timestamp may be ahead of the majority's clocks, in milliseconds.
@@ -35,6 +49,15 @@ pub const FIRST_READING_MS: u64 = 10_000;
 /// A monotonic clock may run fast too. One part in this many of its time is not counted, which exceeds the error of
 /// any working quartz. Otherwise that error would add up from block to block.
 const DRIFT_DIVISOR: u64 = 1_000;
+
+/// The size of a committee and of its quorum.
+#[derive(Debug, Clone, Copy)]
+pub struct Sizes {
+    /// The number of members.
+    pub members: usize,
+    /// The number of members that decide a payload.
+    pub quorum: usize,
+}
 
 /// What a proposer knows about the time. `M` identifies another member.
 #[derive(Debug, Clone)]
@@ -53,7 +76,17 @@ pub struct Timestamps<M> {
 struct MemberClock {
     /// When the member connected, or when this member's own clock last jumped.
     awaited_since: Time,
-    reading: Option<KnownTime>,
+    reading: Option<Reading>,
+}
+
+/// The latest response of another member's clock.
+#[derive(Debug, Clone, Copy)]
+struct Reading {
+    /// The reported time, at the moment when the response arrived.
+    reported: KnownTime,
+    requested_at: Time,
+    /// When the response arrived that showed the clock's latest forward jump, or else the first response.
+    jumped_at: Time,
 }
 
 /// A wall-clock time that had been reached at a moment of the monotonic clock.
@@ -74,25 +107,29 @@ impl<M: Ord + Copy> Timestamps<M> {
         }
     }
 
-    /// Returns the timestamp for a payload in a committee of `committee_size` members, or `None` if the payload must
-    /// be postponed (GEN-24).
-    pub fn stamp(&self, committee_size: usize, now: Time, wall: UnixMillis) -> Option<UnixMillis> {
+    /// Returns the timestamp for a payload, or `None` if the payload must be postponed (GEN-24).
+    pub fn stamp(&self, sizes: Sizes, now: Time, wall: UnixMillis) -> Option<UnixMillis> {
         if mutant!("gen-23-own-clock") {
             return Some(wall);
         }
         let majority =
-            if mutant!("gen-23-half-suffices") { committee_size / 2 } else { committee_size / 2 + 1 };
+            if mutant!("gen-23-half-suffices") { sizes.members / 2 } else { sizes.members / 2 + 1 };
+        let majority_time = self.time_reached_by(majority, Some(wall), now);
         let chain_limit = self.chain_limit(now);
-        if let Some(reached) = self.time_reached_by(majority, now, wall)
-            && !mutant!("gen-23-majority-ignored")
-        {
-            return Some(wall.min(chain_limit.max(plus_lead(reached))));
-        }
-        let may_have_paused = wall > plus_lead(chain_limit);
-        if may_have_paused && self.count_present(now) < majority && !mutant!("gen-24-never-postpones") {
-            return None;
-        }
-        Some(wall.min(chain_limit))
+
+        let ceiling = match majority_time.filter(|_| !mutant!("gen-23-majority-ignored")) {
+            Some(reached) => chain_limit.max(plus_lead(reached)),
+            None => {
+                let may_have_paused = wall > plus_lead(chain_limit);
+                if may_have_paused && self.count_present(now) < majority && !mutant!("gen-24-never-postpones")
+                {
+                    return None;
+                }
+                chain_limit
+            }
+        };
+        let floor = self.floor(sizes.quorum, majority_time, now);
+        Some(wall.min(ceiling).max(floor.unwrap_or_default()))
     }
 
     /// Sets the other members that are connected, and forgets the readings that no longer count. Call this before
@@ -113,12 +150,24 @@ impl<M: Ord + Copy> Timestamps<M> {
         }
     }
 
+    /// True if the clock of a connected member should be read now.
+    pub fn is_reading_due(&self, member: M, now: Time) -> bool {
+        let Some(reading) = self.members.get(&member).and_then(|clock| clock.reading) else { return true };
+        let interval_ms =
+            if self.is_confirmed(reading) { READING_INTERVAL_MS } else { CONFIRMATION_INTERVAL_MS };
+        now.ms_since(reading.reported.at) >= interval_ms
+    }
+
     /// Records the time that a connected member has reported. The response arrived at `now`, so its delay only makes
     /// that member's clock look slower.
-    pub fn record_reading(&mut self, member: M, reported: UnixMillis, now: Time) {
-        if let Some(clock) = self.members.get_mut(&member) {
-            clock.reading = Some(KnownTime { time: reported, at: now });
-        }
+    pub fn record_reading(&mut self, member: M, requested_at: Time, reported: UnixMillis, now: Time) {
+        let Some(clock) = self.members.get_mut(&member) else { return };
+        let jumped_at = match clock.reading {
+            Some(previous) if !previous.has_jumped_to(reported, now) => previous.jumped_at,
+            _ => now,
+        };
+        clock.reading =
+            Some(Reading { reported: KnownTime { time: reported, at: now }, requested_at, jumped_at });
     }
 
     /// Records the time of a block that this member has just appended.
@@ -141,30 +190,76 @@ impl<M: Ord + Copy> Timestamps<M> {
         self.parent.advanced_to(now).max(proposed.unwrap_or_default())
     }
 
-    /// Returns the latest time that `count` clocks have reached, or `None` if fewer clocks are known.
-    fn time_reached_by(&self, count: usize, now: Time, wall: UnixMillis) -> Option<UnixMillis> {
-        let readings = self.members.values().filter_map(|clock| clock.current_reading(now));
-        let mut times: Vec<UnixMillis> = readings.map(|reading| reading.advanced_to(now)).collect();
-        times.push(wall);
-        times.sort_unstable();
-        let index = times.len().checked_sub(count)?;
-        times.get(index).copied()
+    /// Returns the earliest time that this member stamps, however slow its own clock is (GEN-25).
+    fn floor(&self, quorum: usize, majority_time: Option<UnixMillis>, now: Time) -> Option<UnixMillis> {
+        if mutant!("gen-25-no-floor") {
+            return None;
+        }
+        // While a member is down, the slow clock may be one of the majority. The chain's time must then still run.
+        let chain_limit =
+            if mutant!("gen-25-only-the-majority") { UnixMillis(0) } else { self.chain_limit(now) };
+        let known_time = majority_time.unwrap_or_default().max(chain_limit);
+        if mutant!("gen-25-voters-ignored") {
+            return Some(known_time);
+        }
+        // Without this limit, a chain whose time is ahead of the clocks would get no votes under PBFT and BPCon.
+        let voters_time = self.time_reached_by(quorum.saturating_sub(1), None, now)?;
+        // The voters alone may be a minority of fast clocks.
+        Some(if mutant!("gen-25-only-the-voters") { voters_time } else { voters_time.min(known_time) })
     }
 
-    /// Counts this member, and the connected members that have reported their clocks or have had the time to do so.
+    /// Returns the latest time that `count` clocks have reached at once, or `None` if fewer clocks are known. This
+    /// member's clock is one of them if `own` is given.
+    fn time_reached_by(&self, count: usize, own: Option<UnixMillis>, now: Time) -> Option<UnixMillis> {
+        let readings: Vec<Reading> =
+            self.members.values().filter_map(|clock| clock.current_reading(now)).collect();
+        let reached_at = |moment: Time| {
+            let simultaneous = readings.iter().filter(|reading| reading.covers(moment));
+            let mut times: Vec<UnixMillis> =
+                simultaneous.map(|reading| reading.reported.advanced_to(now)).collect();
+            times.extend(own);
+            times.sort_unstable();
+            times.get(times.len().checked_sub(count)?).copied()
+        };
+        // Readings that cover a common moment also cover the latest of their jumps. `now` serves a lone member.
+        readings.iter().map(|reading| reading.jumped_at).chain([now]).filter_map(reached_at).max()
+    }
+
+    /// True if a reading was requested after the latest forward jump of every connected member's clock.
+    fn is_confirmed(&self, reading: Reading) -> bool {
+        let mut readings = self.members.values().filter_map(|clock| clock.reading);
+        readings.all(|other| other.jumped_at <= reading.requested_at)
+    }
+
+    /// Counts this member, and the connected members whose clocks are known or have had the time to become known.
     fn count_present(&self, now: Time) -> usize {
         let is_present = |clock: &&MemberClock| {
+            let is_known = clock.reading.is_some_and(|reading| self.is_confirmed(reading));
             let is_overdue = now.ms_since(clock.awaited_since) >= FIRST_READING_MS;
-            clock.reading.is_some() || is_overdue && !mutant!("gen-24-waits-for-clocks")
+            is_known || is_overdue && !mutant!("gen-24-waits-for-clocks")
         };
         self.members.values().filter(is_present).count() + 1
     }
 }
 
 impl MemberClock {
-    fn current_reading(&self, now: Time) -> Option<KnownTime> {
-        let is_current = |reading: &KnownTime| now.ms_since(reading.at) < READING_LIFETIME_MS;
+    fn current_reading(&self, now: Time) -> Option<Reading> {
+        let is_current = |reading: &Reading| now.ms_since(reading.reported.at) < READING_LIFETIME_MS;
         self.reading.filter(|reading| is_current(reading) || mutant!("gen-23-readings-never-expire"))
+    }
+}
+
+impl Reading {
+    /// True if the clock is known to have been this far ahead at `moment` (GEN-26).
+    fn covers(self, moment: Time) -> bool {
+        (self.jumped_at..=self.requested_at).contains(&moment) || mutant!("gen-26-readings-of-any-moment")
+    }
+
+    /// True if the same clock must have jumped ahead in order to report `reported` by `now`. The time counts from
+    /// this reading's request, so that a slow response does not look like a jump.
+    fn has_jumped_to(self, reported: UnixMillis, now: Time) -> bool {
+        let expected = KnownTime { time: self.reported.time, at: self.requested_at }.advanced_to(now);
+        reported.0.saturating_sub(expected.0) > JUMP_MS && !mutant!("gen-26-jumps-unnoticed")
     }
 }
 
@@ -178,4 +273,56 @@ impl KnownTime {
 
 fn plus_lead(time: UnixMillis) -> UnixMillis {
     UnixMillis(time.0.saturating_add(LEAD_MS))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SIZES: Sizes = Sizes { members: 4, quorum: 3 };
+    const DAY_MS: u64 = 86_400_000;
+
+    /// Reads the clocks that are due, every 50 ms. Returns the number of readings.
+    fn read_clocks(
+        member: &mut Timestamps<usize>,
+        during_ms: std::ops::Range<u64>,
+        clock: impl Fn(usize, u64) -> u64,
+    ) -> usize {
+        let mut count = 0;
+        for ms in during_ms.step_by(50) {
+            let now = Time(0).plus_ms(ms);
+            let due: Vec<usize> = (0..3).filter(|other| member.is_reading_due(*other, now)).collect();
+            for other in due {
+                member.record_reading(other, now, UnixMillis(clock(other, ms)), now.plus_ms(20));
+                count += 1;
+            }
+        }
+        count
+    }
+
+    fn connected_member() -> Timestamps<usize> {
+        let mut member = Timestamps::new(UnixMillis(0), Time(0));
+        member.update(&[0, 1, 2], Time(0), UnixMillis(DAY_MS));
+        member
+    }
+
+    #[test]
+    fn the_first_payload_after_a_pause_waits_until_second_readings_confirm_the_first() {
+        let mut member = connected_member();
+        let wall = UnixMillis(DAY_MS);
+        assert_eq!(read_clocks(&mut member, 0..100, |_, ms| DAY_MS + ms), 3);
+        assert_eq!(member.stamp(SIZES, Time(0).plus_ms(100), wall), None);
+        assert_eq!(read_clocks(&mut member, 100..5_000, |_, ms| DAY_MS + ms), 3);
+        assert_eq!(member.stamp(SIZES, Time(0).plus_ms(5_000), wall), Some(wall));
+    }
+
+    #[test]
+    fn a_member_that_reports_a_jump_every_time_does_not_hide_the_other_clocks() {
+        let mut member = connected_member();
+        let clock = |other, ms| if other == 0 { DAY_MS * ms } else { DAY_MS + ms };
+        let count = read_clocks(&mut member, 0..5_000, clock);
+        assert!(count <= 3 * 50, "{count} readings");
+        let stamp = member.stamp(SIZES, Time(0).plus_ms(5_000), UnixMillis(DAY_MS + 5_000));
+        assert_eq!(stamp, Some(UnixMillis(DAY_MS + 5_000)));
+    }
 }

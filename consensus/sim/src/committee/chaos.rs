@@ -1,6 +1,7 @@
 //! Injects the faults that the seed has selected, and later heals them.
 
 use super::application::{Chain, Node};
+use super::clocks::SKEW_MS;
 use super::ordering::{Lies, Simulated};
 use super::{DELTA_MS, Event, World};
 use crate::report::Timing;
@@ -327,7 +328,7 @@ impl<C: Chain> World<C> {
             self.network.slow_down(DELTA_MS * 1000 / 16);
         }
         for at in self.core.clone() {
-            let offset_ms = self.random.between(0, 9_000) as i64 - 4_500;
+            let offset_ms = self.random.between(0, 2 * SKEW_MS) as i64 - SKEW_MS as i64;
             self.set_clock(at, offset_ms);
             self.processes[at].paused_until = now;
             self.processes[at].hangs_until = now;

@@ -2,9 +2,12 @@
 //!
 //! The checks use the simulator's true time and each clock's true offset, which no member knows:
 //!
-//! - No block and no honest payload is more than 10 s ahead of an offset that a majority of the clocks has had.
-//! - No payload is more than 10 s behind the slowest clock, even after a long pause of all members. A member that lies
-//!   about its clock or does not respond can cause that, so runs with such members omit this check.
+//! - No block and no honest payload is more than 10 s ahead of an offset that a majority of the clocks has had at once.
+//! - No payload is more than 10 s behind the slowest clock, even after a long pause of all members.
+//! - Once a proposer has read the clocks of a quorum, its own slow clock holds back none of its payloads.
+//!
+//! A member that lies about its clock or does not respond can delay the time, so runs with such members omit the last
+//! two checks.
 
 use std::collections::BTreeMap;
 
@@ -14,19 +17,27 @@ use super::application::{Chain, Node};
 use super::{EPOCH_MS, World};
 use crate::swarm::Fault;
 use synod_consensus_core::committee::MemberIndex;
-use synod_consensus_core::committee::timestamps::{
-    LEAD_MS, READING_INTERVAL_MS, READING_LIFETIME_MS, Timestamps,
-};
+use synod_consensus_core::committee::timestamps::{LEAD_MS, READING_LIFETIME_MS, Timestamps};
 use synod_consensus_core::time::Time;
 
 /// The length of a pause of all members, and the error of the clock that a Byzantine member reports.
 const DAY_MS: u64 = 86_400_000;
+/// The error of a clock that is never corrected.
+const SLOW_OFFSET_MS: i64 = -3_600_000;
+/// The greatest error of a clock that works.
+pub(super) const SKEW_MS: u64 = 4_500;
+/// The time in which a process confirms a changed reading, which takes two rounds of probes.
+const CONFIRMATION_MS: u64 = 1_500;
 
 /// A process's knowledge of the time, which is lost in a crash.
 pub(super) struct ClockReader {
     timestamps: Timestamps<MemberIndex>,
-    /// When each connected member's clock was last read.
-    read_at: BTreeMap<MemberIndex, Time>,
+    /// The true offset of each connected member's clock when it was last read. Only the checks use it.
+    read_offsets: BTreeMap<MemberIndex, i64>,
+    /// When the process last read a new offset, or its own clock was set.
+    changed_at: Time,
+    /// The timestamp of the process's last payload, and when it was built.
+    last_payload: Option<(UnixMillis, Time)>,
 }
 
 /// The true history of the clocks, against which timestamps are checked.
@@ -34,8 +45,8 @@ pub(super) struct ClockReader {
 pub(super) struct ClockHistory {
     /// The time that has passed while all members were down, in addition to the scheduler's time.
     paused_ms: u64,
-    /// Each process's earlier offsets, with the time until which another member may hold a reading of them.
-    earlier_offsets: Vec<(usize, i64, Time)>,
+    /// When each process's fast clock was last set back.
+    corrected_at: BTreeMap<usize, Time>,
     /// The greatest offset that a majority of a committee's clocks has had, or 0 if that is greater.
     majority_offset_ms: i64,
     /// The least offset that any clock has had, or 0 if that is less.
@@ -46,7 +57,8 @@ pub(super) struct ClockHistory {
 
 impl ClockReader {
     pub(super) fn new(parent: UnixMillis, now: Time) -> Self {
-        Self { timestamps: Timestamps::new(parent, now), read_at: BTreeMap::new() }
+        let timestamps = Timestamps::new(parent, now);
+        Self { timestamps, read_offsets: BTreeMap::new(), changed_at: now, last_payload: None }
     }
 }
 
@@ -56,14 +68,27 @@ impl<C: Chain> World<C> {
         self.true_time_plus(self.processes[at].clock_ms)
     }
 
+    /// True if the clock of the first leader stays an hour behind, also after the other faults have ended.
+    pub(super) fn has_slow_clock(&self) -> bool {
+        self.swarm.has(Fault::Clock) && self.seed % 3 == 1
+    }
+
     /// Sets the offset of a process's wall clock from the true time.
     pub(super) fn set_clock(&mut self, at: usize, offset_ms: i64) {
         let now = self.scheduler.now();
+        let offset_ms = if at == 0 && self.has_slow_clock() { SLOW_OFFSET_MS } else { offset_ms };
+        let is_fast = |offset_ms: i64| offset_ms > SKEW_MS.cast_signed();
+        // No reader can notice a clock that is corrected and becomes fast again between two readings.
+        let corrected_at = self.clocks.corrected_at.get(&at);
+        if is_fast(offset_ms) && corrected_at.is_some_and(|at| now.ms_since(*at) < READING_LIFETIME_MS) {
+            return;
+        }
+
         let earlier_ms = std::mem::replace(&mut self.processes[at].clock_ms, offset_ms);
-        // A node reads all clocks again when its own has jumped.
-        self.processes[at].clock_reader.read_at.clear();
-        self.clocks.earlier_offsets.retain(|(_, _, until)| now <= *until);
-        self.clocks.earlier_offsets.push((at, earlier_ms, now.plus_ms(READING_LIFETIME_MS)));
+        if is_fast(earlier_ms) && offset_ms < earlier_ms {
+            self.clocks.corrected_at.insert(at, now);
+        }
+        self.processes[at].clock_reader.changed_at = now;
         self.clocks.slowest_offset_ms = self.clocks.slowest_offset_ms.min(offset_ms);
         self.note_majority_offset(at);
     }
@@ -85,15 +110,18 @@ impl<C: Chain> World<C> {
         let now = self.scheduler.now();
         for member in self.note_connected_members(at) {
             let other = usize::from(member.0);
-            let read_at = self.processes[at].clock_reader.read_at.get(&member);
-            let is_due = read_at.is_none_or(|read_at| now.ms_since(*read_at) >= READING_INTERVAL_MS);
+            let is_due = self.processes[at].clock_reader.timestamps.is_reading_due(member, now);
             if !is_due || self.processes[other].paused_until > now {
                 continue;
             }
             let reported = self.reported_clock(other);
+            let offset_ms = self.processes[other].clock_ms;
             let reader = &mut self.processes[at].clock_reader;
-            reader.timestamps.record_reading(member, reported, now);
-            reader.read_at.insert(member, now);
+            // The response takes a moment, so the first reading of a jump confirms nothing.
+            reader.timestamps.record_reading(member, Time(now.0.saturating_sub(1)), reported, now);
+            if reader.read_offsets.insert(member, offset_ms) != Some(offset_ms) {
+                reader.changed_at = now;
+            }
         }
     }
 
@@ -103,10 +131,11 @@ impl<C: Chain> World<C> {
         let wall = self.wall_clock(at);
         let process = &self.processes[at];
         let stamp =
-            process.clock_reader.timestamps.stamp(process.committee.len(), self.scheduler.now(), wall);
+            process.clock_reader.timestamps.stamp(process.committee.sizes(), self.scheduler.now(), wall);
         match stamp {
             None => self.count_coverage("payload postponed"),
             Some(stamp) if stamp.0 + LEAD_MS < wall.0 => self.count_coverage("fast clock capped"),
+            Some(stamp) if stamp.0 > wall.0 + LEAD_MS => self.count_coverage("slow clock raised"),
             Some(_) => {}
         }
         stamp
@@ -114,16 +143,21 @@ impl<C: Chain> World<C> {
 
     /// Records and checks the timestamp of a payload that a process has built.
     pub(super) fn note_payload_time(&mut self, at: usize, time: UnixMillis) {
-        self.processes[at].clock_reader.timestamps.record_proposal(time, self.scheduler.now());
         self.check_not_ahead(at, time);
         let are_clocks_known = self.byzantine_count() == 0 && !self.swarm.has(Fault::Pause);
-        let earliest = self.true_time_plus(self.clocks.slowest_offset_ms - LEAD_MS.cast_signed());
-        if are_clocks_known && time < earliest {
-            let behind_ms = self.true_time_plus(0).0 - time.0;
+        let slowest = self.true_time_plus(self.clocks.slowest_offset_ms);
+        let expected = slowest.max(self.time_known_to(at).unwrap_or_default());
+        if are_clocks_known && time.0 + LEAD_MS < expected.0 {
+            let behind_ms = expected.0 - time.0;
             self.report_violation("A16", || {
                 format!("process {at} stamps a time that is {behind_ms} ms behind")
             });
         }
+
+        let now = self.scheduler.now();
+        let reader = &mut self.processes[at].clock_reader;
+        reader.timestamps.record_proposal(time, now);
+        reader.last_payload = Some((time, now));
     }
 
     /// Records and checks the time of the block that a process has just built from a payload with this timestamp.
@@ -143,9 +177,35 @@ impl<C: Chain> World<C> {
         self.processes[at].clock_reader.timestamps.record_parent(time, self.scheduler.now());
     }
 
+    /// Returns the time that a proposer must have learned from the other clocks and from its own last payload, or
+    /// `None` while it is not connected to a quorum, or has not had the time to read a changed clock.
+    fn time_known_to(&self, at: usize) -> Option<UnixMillis> {
+        let now = self.scheduler.now();
+        let process = &self.processes[at];
+        let reader = &process.clock_reader;
+        let is_current = |(member, offset_ms): (&MemberIndex, &i64)| {
+            self.processes[usize::from(member.0)].clock_ms == *offset_ms
+        };
+        if now.ms_since(reader.changed_at) < CONFIRMATION_MS || !reader.read_offsets.iter().all(is_current) {
+            return None;
+        }
+
+        let mut offsets: Vec<i64> = reader.read_offsets.values().copied().collect();
+        offsets.sort_unstable();
+        let voters_ms = *offsets.iter().rev().nth(process.committee.quorum().checked_sub(2)?)?;
+        offsets.push(process.clock_ms);
+        offsets.sort_unstable();
+        let majority_ms = *offsets.iter().rev().nth(process.committee.len() / 2)?;
+        let running = reader.last_payload.map(|(time, built_at)| UnixMillis(time.0 + now.ms_since(built_at)));
+        let known = self.true_time_plus(majority_ms).max(running.unwrap_or_default());
+        Some(known.min(self.true_time_plus(voters_ms)))
+    }
+
     fn check_not_ahead(&mut self, at: usize, time: UnixMillis) {
         self.note_majority_offset(at);
-        let latest = self.true_time_plus(self.clocks.majority_offset_ms.saturating_add_unsigned(LEAD_MS));
+        // A reader may miss the small steps of working clocks.
+        let majority_ms = self.clocks.majority_offset_ms.max(SKEW_MS.cast_signed());
+        let latest = self.true_time_plus(majority_ms.saturating_add_unsigned(LEAD_MS));
         if time > latest && !self.exceeds_fault_tolerance() {
             let ahead_ms = time.0 - self.true_time_plus(0).0;
             self.report_violation("A16", || {
@@ -157,22 +217,13 @@ impl<C: Chain> World<C> {
     /// Notes the offset that a majority of the clocks in a process's committee has reached.
     fn note_majority_offset(&mut self, at: usize) {
         let members = self.processes[at].committee.indexes();
-        let mut offsets: Vec<i64> = members.map(|member| self.greatest_recent_offset(member)).collect();
+        let offset_of = |member: MemberIndex| {
+            if self.is_honest(member) { self.processes[usize::from(member.0)].clock_ms } else { i64::MAX }
+        };
+        let mut offsets: Vec<i64> = members.map(offset_of).collect();
         offsets.sort_unstable();
         let reached_ms = offsets[(offsets.len() - 1) / 2];
         self.clocks.majority_offset_ms = self.clocks.majority_offset_ms.max(reached_ms);
-    }
-
-    /// Returns the greatest offset of a member's clock that another member may still rely on.
-    fn greatest_recent_offset(&self, member: MemberIndex) -> i64 {
-        if !self.is_honest(member) {
-            return i64::MAX;
-        }
-        let at = usize::from(member.0);
-        let now = self.scheduler.now();
-        let earlier = self.clocks.earlier_offsets.iter();
-        let recent = earlier.filter(|(process, _, until)| *process == at && now <= *until);
-        recent.map(|(_, offset_ms, _)| *offset_ms).fold(self.processes[at].clock_ms, i64::max)
     }
 
     /// Tells a process which other members it can exchange messages with, and returns them.
@@ -188,7 +239,7 @@ impl<C: Chain> World<C> {
         let wall = self.wall_clock(at);
         let reader = &mut self.processes[at].clock_reader;
         reader.timestamps.update(&connected, self.scheduler.now(), wall);
-        reader.read_at.retain(|member, _| connected.contains(member));
+        reader.read_offsets.retain(|member, _| connected.contains(member));
         connected
     }
 

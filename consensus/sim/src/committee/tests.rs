@@ -156,7 +156,7 @@ const COMMITTEE_SUBJECTS: [Subject; 7] = [
 fn a16_the_chains_time_stays_with_the_majority_of_clocks_under_every_ordering() {
     for subject in COMMITTEE_SUBJECTS {
         let range = run_without_violation(&runs_with_wrong_clocks(subject), seeds(10));
-        for name in ["fast clock capped", "long pause"] {
+        for name in ["fast clock capped", "slow clock raised", "long pause"] {
             assert!(
                 range.coverage.contains_key(name),
                 "{subject:?}: {name} never happened: {:?}",
@@ -168,9 +168,9 @@ fn a16_the_chains_time_stays_with_the_majority_of_clocks_under_every_ordering() 
 
 #[cfg(feature = "mutants")]
 #[test]
-fn a16_fails_under_every_ordering_if_proposers_trust_only_their_own_clocks_or_only_the_chain() {
+fn a16_fails_under_every_ordering_if_proposers_ignore_the_other_clocks() {
     for subject in COMMITTEE_SUBJECTS {
-        for id in ["gen-23-own-clock", "gen-23-majority-ignored"] {
+        for id in ["gen-23-own-clock", "gen-23-majority-ignored", "gen-25-no-floor"] {
             let prey = crate::mutants::caught_by_simulation(id, "");
             let outcome = hunt(&prey, &runs_with_wrong_clocks(subject), &run, |tried| tried < 60);
             assert_eq!(outcome.oracle.as_deref(), Some("A16"), "{subject:?}: {id}");

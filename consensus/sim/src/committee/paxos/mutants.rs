@@ -174,6 +174,42 @@ pub const MUTANTS: &[Mutant] = &[
         timestamps::unknown_clocks_do_not_stop_the_chain
     ),
     caught_by!(
+        "gen-25-no-floor",
+        "a slow clock at the leader stops the chain's time",
+        "GEN-25",
+        timestamps::a_slow_proposer_stamps_the_majoritys_time
+    ),
+    caught_by!(
+        "gen-25-only-the-majority",
+        "a slow leader stops the chain's time while a member is down",
+        "GEN-25",
+        timestamps::a_slow_proposer_keeps_the_chains_time_running
+    ),
+    caught_by!(
+        "gen-25-voters-ignored",
+        "a proposer stamps a time that no quorum votes for",
+        "GEN-25",
+        timestamps::the_floor_is_a_time_that_a_quorum_votes_for
+    ),
+    caught_by!(
+        "gen-25-only-the-voters",
+        "a minority of fast clocks raises another member's timestamps",
+        "GEN-25",
+        timestamps::a_fast_minority_does_not_raise_the_floor
+    ),
+    caught_by!(
+        "gen-26-readings-of-any-moment",
+        "clocks that were fast in turn count as a majority",
+        "GEN-26",
+        timestamps::clocks_that_were_fast_in_turn_are_no_majority
+    ),
+    caught_by!(
+        "gen-26-jumps-unnoticed",
+        "an old reading confirms the jump of another member's clock",
+        "GEN-26",
+        timestamps::clocks_that_were_fast_in_turn_are_no_majority
+    ),
+    caught_by!(
         "gen-17-no-heartbeat",
         "an idle chain makes no block for its heartbeat",
         "GEN-17",
