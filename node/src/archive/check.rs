@@ -67,7 +67,7 @@ pub(super) struct VerifiedExtent {
     pub(crate) last: Option<Tip>,
     /// The file offset just after the entries of the last verified block.
     pub(crate) offset: u64,
-    is_cut: bool,
+    pub(super) is_cut: bool,
     is_proven: bool,
 }
 

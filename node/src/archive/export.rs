@@ -95,6 +95,11 @@ pub fn export_chain(
     let end_of = |path: &Path| VerifiedExtent::of(ArchiveReader::open(path, genesis.hash())?, None, reached);
     let own = is_there.then(|| end_of(path)).transpose()?;
     let other = selection.after.as_deref().map(end_of).transpose()?;
+    // The new archive would look like a good backup, although no import could pass the earlier one.
+    if let Some(earlier) = selection.after.clone().filter(|_| other.is_some_and(|other| other.is_cut)) {
+        let problem = "the archive is incomplete: repeat its export before you continue after it".to_owned();
+        return Err(ArchiveError::Unreadable { path: earlier, problem });
+    }
     // Resume after the output file's last verified block, or else after the archive given in
     // `selection.after`.
     let before = own.and_then(|own| own.last).or(other.and_then(|other| other.last));
@@ -429,6 +434,22 @@ mod tests {
 
     fn looks_whole(archive: &Path) -> bool {
         !check_archive(archive, None, &|_, _, _| {}).unwrap().is_cut
+    }
+
+    #[test]
+    fn an_export_does_not_continue_after_an_incomplete_archive() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, earlier) = prepare_import(folder.path(), 3, 1).unwrap();
+        let [source, next] = ["source", "next"].map(|name| folder.path().join(name));
+        let bytes = fs::read(&earlier).unwrap();
+        fs::write(&earlier, &bytes[..bytes.len() - 1]).unwrap();
+        let selection = Selection { after: Some(earlier.clone()), ..Selection::default() };
+        let export_next = || export_chain(&source, &next, &selection, &|_, _, _| {});
+        std::assert_matches!(export_next(), Err(ArchiveError::Unreadable { path, .. }) if path == earlier);
+        assert!(!next.exists());
+
+        export(&source, &earlier).unwrap();
+        export_next().unwrap();
     }
 
     #[test]

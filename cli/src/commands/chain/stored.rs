@@ -2,6 +2,7 @@
 //! directory and do not use RPC.
 
 use std::fmt;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -274,6 +275,7 @@ impl Export {
             let failure = Failure::usage(codes::REVERSED_RANGE, format!("--from {from} is above --to {to}"));
             return Err(failure.hint(format!("write --from {to} --to {from}")));
         }
+        require_file_of_its_own(&self.archive)?;
         let folder = resolve_data_directory(&self.folder, context)?;
         let progress = context.output.progress("exporting");
         let selection = Selection { after: self.after, from: self.from.map(Height), to: self.to.map(Height) };
@@ -295,7 +297,7 @@ impl Export {
             let blocks = count(exported.uncertified, "newer block");
             context.output.warning(format!("skipped {blocks} without a certificate in this data directory"));
         }
-        if exported.unsettled > 0 {
+        if exported.unsettled > 0 && exported.withheld == 0 {
             let blocks = count(exported.unsettled, "newer block");
             let message =
                 format!("left out {blocks}; repeat this command later to add those that have settled");
@@ -312,6 +314,25 @@ impl Export {
     }
 }
 
+/// Rejects an `archive` that cannot be synced and appended to, or that the command's own output would overwrite.
+fn require_file_of_its_own(archive: &Path) -> Outcome<()> {
+    let Ok(file) = archive.metadata() else { return Ok(()) };
+    let is_written_by = |stream: &str| {
+        Path::new(stream)
+            .metadata()
+            .is_ok_and(|output| (output.dev(), output.ino()) == (file.dev(), file.ino()))
+    };
+    if file.is_file() && !is_written_by("/dev/stdout") && !is_written_by("/dev/stderr") {
+        return Ok(());
+    }
+    let message = format!(
+        "{} cannot hold an archive: it is this command's output, or no regular file",
+        archive.display()
+    );
+    Err(Failure::usage(codes::USAGE, message)
+        .hint("name a file, such as chain.archive, and copy that file afterwards"))
+}
+
 /// Fails if the node's isolation has kept blocks out of the archive, because a nightly backup would otherwise stop growing
 /// unnoticed.
 fn require_nothing_withheld(withheld: u64) -> Outcome<()> {
@@ -319,7 +340,7 @@ fn require_nothing_withheld(withheld: u64) -> Outcome<()> {
         return Ok(());
     }
     let message = format!(
-        "the archive lacks {}, because the node is isolated and settles no blocks that it has mined alone",
+        "the archive lacks {}, because the node is isolated and settles no new blocks",
         count(withheld, "block")
     );
     Err(Failure::new(Exit::Verification, codes::INCOMPLETE_ARCHIVE, message).hint(

@@ -14,6 +14,7 @@ fn the_import_of_a_truncated_archive_fails_and_keeps_the_complete_blocks() {
         net.until("the export", || net.json(&["chain", "export", "node0", text(&whole)])["last"] == height);
     }
     net.json(&["chain", "export", "node0", text(&part), "--from", "2", "--to", "2"]);
+    assert_eq!(net.error(&["chain", "export", "node0", "/dev/stdout"])["code"], "usage");
     fs::create_dir(&copy).unwrap();
     for name in ["node.toml", "genesis.json"] {
         fs::copy(net.folder(0).join(name), copy.join(name)).unwrap();
