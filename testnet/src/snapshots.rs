@@ -406,7 +406,10 @@ fn keep_current_tokens(current: &Path, restored: &Path) -> Result<(), TestnetErr
     if is_in_data_directory && file.is_file() {
         copy(&file, &restored.join(name), Zeros::Write, &|| false)?;
     }
-    if configured.is_some() && configured_file(restored).is_none() {
+    // The snapshot's settings may name an earlier file, which still has the revoked tokens.
+    let restored_file = configured_file(restored);
+    let has_tokens = configured.is_some() || (restored_file.is_some() && file.is_file());
+    if has_tokens && restored_file != Some(restored.join(name)) {
         let settings = restored.join("node.toml");
         Config::text_with_tokens_file(&settings, &name.to_string_lossy())
             .map_err(std::io::Error::other)
@@ -423,16 +426,19 @@ mod tests {
 
     #[test]
     fn a_restored_node_gets_the_current_tokens_and_the_setting_that_names_them() {
-        let restored_tokens = || {
+        let restored_tokens = |settings: &str| {
             let [current, restored] = [(); 2].map(|()| tempfile::tempdir().unwrap());
             std::fs::write(current.path().join("node.toml"), "[rpc]\ntokens_file = 'callers'\n").unwrap();
             std::fs::write(current.path().join("callers"), "current").unwrap();
-            std::fs::write(restored.path().join("node.toml"), "").unwrap();
+            std::fs::write(restored.path().join("node.toml"), settings).unwrap();
+            std::fs::write(restored.path().join("earlier"), "revoked").unwrap();
             keep_current_tokens(current.path(), restored.path()).unwrap();
             let config = Config::read(&restored.path().join("node.toml")).unwrap();
             config.rpc.find_tokens_file().map(|file| std::fs::read_to_string(file).unwrap())
         };
-        assert_eq!(restored_tokens().as_deref(), Some("current"));
-        assert_eq!(synod_types::mutant::with("restore-drops-tokens", restored_tokens), None);
+        for settings in ["", "[rpc]\ntokens_file = 'earlier'\n"] {
+            assert_eq!(restored_tokens(settings).as_deref(), Some("current"), "{settings}");
+        }
+        assert_eq!(synod_types::mutant::with("restore-drops-tokens", || restored_tokens("")), None);
     }
 }

@@ -103,14 +103,17 @@ impl Config {
         Ok(config)
     }
 
-    /// Returns the text of the file at `path` with `rpc.tokens_file` added, preserving comments.
+    /// Returns the text of the file at `path` with `rpc.tokens_file` set, preserving comments.
     ///
     /// # Errors
-    /// Fails if the file already has that key, or defines `rpc` other than as a `[rpc]` section.
+    /// Fails if the file defines `rpc` other than as a `[rpc]` section.
     pub fn text_with_tokens_file(path: &Path, tokens_file: &str) -> Result<String, ConfigError> {
         let text = read::read_text(path, FILE_LIMIT)?;
         let setting = format!("tokens_file = {}", toml::Value::from(tokens_file));
-        let text = with_setting(&text, "[rpc]", &setting);
+        let is_old_setting =
+            |line: &str| line.split('=').next().is_some_and(|key| key.trim() == "tokens_file");
+        let lines: Vec<&str> = text.lines().filter(|line| !is_old_setting(line)).collect();
+        let text = with_setting(&lines.join("\n"), "[rpc]", &setting);
         match toml::from_str::<Self>(&read::toml(&text)) {
             Ok(config) if config.rpc.tokens_file.is_some() => Ok(text),
             _ => Err(ConfigError::Parse {
