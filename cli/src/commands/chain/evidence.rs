@@ -203,8 +203,9 @@ fn abbreviate_hashes(value: &str, other: &str) -> String {
 }
 
 fn write_divergence(view: &DivergenceView, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let DivergenceView { position, height, ours, theirs, .. } = view;
-    writeln!(formatter, "✗ this node and the committee disagree at block {height} ({position})")?;
+    let DivergenceView { position, height, ours, theirs, both_final, .. } = view;
+    let other = if *both_final { "a peer" } else { "the committee" };
+    writeln!(formatter, "✗ this node and {other} disagree at block {height} ({position})")?;
     writeln!(formatter, "  here         {ours}")?;
     write!(formatter, "  there        {theirs}")
 }

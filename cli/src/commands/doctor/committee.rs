@@ -111,9 +111,20 @@ pub(super) fn check_health(
 
 /// Returns the fork that the `evidence` reveals in the current `epoch`.
 ///
-/// Under an ordering that tolerates only crashes, every contradiction is a signature for each of two blocks at one height.
-/// One such member is enough to make both blocks final. The usual cause is a restored vote journal, so nobody is blamed.
+/// A peer may have shown a certificate of the other branch. Besides, under an ordering that tolerates only crashes, every
+/// contradiction is a signature for each of two blocks at one height, and one such member is enough to make both blocks
+/// final. The usual cause is a restored vote journal, so nobody is blamed.
 fn fork_in_evidence(ordering: &str, epoch: u64, evidence: &[EvidenceView]) -> Option<Concern> {
+    for item in evidence {
+        if let EvidenceView::Divergence(view) = item
+            && view.both_final
+            && view.position.epoch.0 == epoch
+        {
+            let sides = format!("this node has {}, and a peer has {}", view.ours, view.theirs);
+            return Some(diagnosis::of_fork(view.height.0, &escape_line(&sides)));
+        }
+    }
+
     let is_mutant = cfg!(test) && synod_types::mutant::active("doctor-blames-restored-member");
     if Ordering::from_name(ordering).and_then(fault_model) != Some(FaultModel::Crash) || is_mutant {
         return None;

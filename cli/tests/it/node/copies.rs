@@ -94,8 +94,8 @@ fn the_doctor_finds_a_fork_between_chains_of_different_lengths() {
         net.json(&["wallet", "send", "--from", "dev3", "--to", "dev4", "1", "--again", "--rpc", &net.rpc(2)]);
     }
     // On its own port and without peers, node0 keeps its branch.
-    let settings = std::fs::read_to_string(net.folder(0).join("node.toml")).unwrap();
-    let mut settings: toml::Table = settings.parse().unwrap();
+    let original = std::fs::read_to_string(net.folder(0).join("node.toml")).unwrap();
+    let mut settings: toml::Table = original.parse().unwrap();
     settings["p2p"] = toml::toml! { listen = ["127.0.0.1:0"] learn = false }.into();
     std::fs::write(net.folder(0).join("node.toml"), settings.to_string()).unwrap();
     net.json(&["testnet", "start", "0"]);
@@ -103,6 +103,14 @@ fn the_doctor_finds_a_fork_between_chains_of_different_lengths() {
     let nodes = format!("{},{}", net.rpc(2), net.rpc(0));
     let error = ran(net.synod(&["doctor", "--json", "--rpc", &nodes]));
     assert!(error.code == 1 && error.stderr.contains("forked at block 2 or before"), "{error:?}");
+
+    // Once node0 has connected and stopped, a member of the other branch knows of the fork by itself.
+    net.json(&["testnet", "stop", "0"]);
+    std::fs::write(net.folder(0).join("node.toml"), original).unwrap();
+    ran(net.synod(&["testnet", "start", "0"]));
+    net.until("the fork", || doctor(&net, 2).stderr.contains("and a peer has block"));
+    let report = doctor(&net, 2);
+    assert!(report.code == 1 && !report.stderr.contains("remove"), "{report:?}");
 }
 
 #[test]

@@ -282,6 +282,9 @@ pub struct DivergenceView {
     pub ours: String,
     /// A description of the committee's block, such as its hash.
     pub theirs: String,
+    /// True if a peer has shown a certificate for another block than this node's final one. The node keeps running.
+    #[serde(default)]
+    pub both_final: bool,
     /// The time when the node detected the divergence, in milliseconds since the Unix epoch.
     pub seen_ms: u64,
 }

@@ -36,6 +36,7 @@ use crate::driver::committee::payload::checked::CheckedPayloads;
 use crate::driver::committee::proofs::certificates::{CertificateStore, open_certificates};
 use crate::driver::committee::proofs::epoch_ends::successions_from_snapshot;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
+use crate::driver::committee::proofs::fork_watch::ForkWatch;
 use crate::driver::committee::reads::LinearisableReads;
 use crate::driver::committee::roll_call::RollCall;
 use crate::driver::committee::rpc_backend::CommitteeBackend;
@@ -88,7 +89,6 @@ pub(in crate::driver) fn start(
     let (fetches, goals) = bounded(1);
     let (queries, asked) = bounded(QUERIES);
     let (peer_events, peer_event_queue) = bounded(PEER_EVENTS);
-    let evidence_folder = EvidenceFolder::of(&config.folder);
     let mut execution =
         wiring.execution_thread(&shared_epoch, stores.ledger, inputs.answers, command_queue)?;
     let mut block_server = wiring.block_server(asked);
@@ -96,10 +96,10 @@ pub(in crate::driver) fn start(
         execution.worker.filter = (misbehaviour.selection_filter)(misbehaviour.attack);
         block_server.falsified = misbehaviour.falsify_sync_response;
     }
-    let outlet = wiring.outlet(&shared_epoch, &evidence_folder, commands.clone(), fetches);
+    let outlet = wiring.outlet(&shared_epoch, commands.clone(), fetches);
     let ordering = wiring.ordering_thread(starter, started, outlet, inbox);
     let status = ordering.status.subscribe();
-    let rpc_backend = wiring.rpc_backend(shared_epoch, evidence_folder, inquiry_latch.clone());
+    let rpc_backend = wiring.rpc_backend(shared_epoch, inquiry_latch.clone());
 
     let mut tasks = wiring.spawn_tasks(&rpc_backend, status.clone(), commands.clone());
     let ordering = match misbehaviour {
@@ -159,6 +159,7 @@ struct CommitteeWiring<'a> {
     checked: CheckedPayloads,
     syncs: SyncTimes,
     clocks: MemberClocks,
+    evidence_folder: EvidenceFolder,
     began_empty: bool,
 }
 
@@ -189,13 +190,15 @@ impl<'a> CommitteeWiring<'a> {
             checked,
             syncs,
             clocks: MemberClocks::new(shared.clock, shared.chain.reader().head().time()),
+            evidence_folder: EvidenceFolder::of(&config.folder),
             began_empty,
         })
     }
 
     fn backup_inquiry(&self, shared_epoch: &SharedEpoch) -> BackupInquiry {
-        let NodeHandles { network, stop, .. } = self.shared;
+        let NodeHandles { chain, network, stop, .. } = self.shared;
         BackupInquiry {
+            fork_watch: ForkWatch { chain: Arc::clone(chain), evidence_folder: self.evidence_folder.clone() },
             seat: self.seat.clone(),
             shared_epoch: shared_epoch.clone(),
             network: network.clone(),
@@ -248,7 +251,6 @@ impl<'a> CommitteeWiring<'a> {
     fn outlet(
         &self,
         shared_epoch: &SharedEpoch,
-        evidence_folder: &EvidenceFolder,
         commands: Sender<LedgerCommand<CommitteeTask>>,
         fetches: Sender<Certificate>,
     ) -> CommitteeOutlet {
@@ -262,7 +264,7 @@ impl<'a> CommitteeWiring<'a> {
             pool: Arc::clone(&intake.pool),
             demand: Arc::clone(&intake.demand),
             route: Arc::clone(&intake.route),
-            evidence_folder: evidence_folder.clone(),
+            evidence_folder: self.evidence_folder.clone(),
             inquiry: self.config.p2p.attack.is_none().then(|| self.backup_inquiry(shared_epoch)),
             dissent_log: DissentLog::default(),
             is_silenced: false,
@@ -290,12 +292,7 @@ impl<'a> CommitteeWiring<'a> {
     }
 
     /// Loads the members' contact records, and builds the committee-specific part of the RPC backend.
-    fn rpc_backend(
-        &self,
-        shared_epoch: SharedEpoch,
-        evidence_folder: EvidenceFolder,
-        inquiry_latch: InquiryLatch,
-    ) -> CommitteeBackend {
+    fn rpc_backend(&self, shared_epoch: SharedEpoch, inquiry_latch: InquiryLatch) -> CommitteeBackend {
         let NodeHandles { chain, network, .. } = self.shared;
         let Config { folder, p2p, .. } = self.config;
         let own = Some(OwnContact::new(self.keys.clone(), p2p, network, &self.shared.nat));
@@ -318,7 +315,7 @@ impl<'a> CommitteeWiring<'a> {
             readiness: ReadinessSurvey::new(
                 shared_epoch.clone(),
                 self.epochs.clone(),
-                evidence_folder.clone(),
+                self.evidence_folder.clone(),
                 network.clone(),
                 self.seat.clone(),
                 self.capabilities(&shared_epoch),
@@ -336,8 +333,8 @@ impl<'a> CommitteeWiring<'a> {
             epochs: self.epochs.clone(),
             certificates: self.certificates.clone(),
             snapshots: Arc::clone(&self.snapshots),
-            evidence_count: evidence_folder.poll_count(),
-            evidence_folder,
+            evidence_count: self.evidence_folder.poll_count(),
+            evidence_folder: self.evidence_folder.clone(),
         }
     }
 

@@ -58,6 +58,8 @@ const PAUSE: Duration = Duration::from_millis(300);
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The pause between two of those attempts.
 const HISTORY_PAUSE: Duration = Duration::from_secs(1);
+/// How long a node on another branch stays connected, so that its peers can request its certificates and notice the fork.
+const FORK_NOTICE: Duration = Duration::from_secs(2);
 /// A node that lacks at most this many blocks requests them without their headers.
 const NEAR_BLOCKS: u64 = 64;
 /// Peers relay a certificate before they hold its block. Near the tip, such peers are queried again after each of
@@ -187,7 +189,10 @@ impl BlockFetcher {
             Err(BlockFetchError::NobodyLeft) if is_retry => {}
             Err(BlockFetchError::NobodyLeft) => tracing::warn!(%height, "no peer sent all blocks up to the \
                                                                certificate"),
-            Err(BlockFetchError::Diverged(reason)) => return self.stop.fail_on_fork(reason),
+            Err(BlockFetchError::Diverged(reason)) => {
+                let _ = self.stop.signal().recv_timeout(FORK_NOTICE);
+                return self.stop.fail_on_fork(reason);
+            }
             Err(BlockFetchError::Failed(reason)) => return self.stop.fail(reason),
             Err(BlockFetchError::Stopping) => return,
         }

@@ -2,7 +2,7 @@
 //!
 //! A *contradiction* is a pair of statements signed by one member that no honest member would both sign.
 //! Anybody who knows the committee can verify it. A *divergence* records the disagreement with the committee
-//! that made this member stop, and is the last thing that the process writes. Both are rare, and are synced
+//! that made this member stop, or a fork that a peer has revealed ([`super::fork_watch`]). Both are rare, and are synced
 //! immediately. A Byzantine member can contradict itself endlessly, so only the first few findings per member
 //! and epoch are stored.
 //!
@@ -16,9 +16,9 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use synod_api::types::{ContradictionView, DivergenceView, EvidenceView};
-use synod_consensus_core::committee::{Committee, Evidence};
+use synod_consensus_core::committee::{Attested, Committee, Evidence};
 use synod_files::listing;
-use synod_types::{Epoch, Height, Position, PublicKey, codec};
+use synod_types::{BlockHash, Epoch, Height, Position, PublicKey, codec};
 
 use crate::blocking::Polled;
 use crate::driver::clock::Clock;
@@ -143,10 +143,25 @@ impl EvidenceFolder {
             height,
             ours,
             theirs,
+            both_final: false,
             seen_ms: Clock::start().wall().0,
         });
         self.write(&name, &view)?;
         Ok(name)
+    }
+
+    /// Records that the committee has certified `theirs` at the height of this node's final block `ours`. Only the first
+    /// such finding of an epoch is stored.
+    pub(super) fn store_fork(&self, theirs: &Attested, ours: BlockHash) -> io::Result<()> {
+        let view = EvidenceView::Divergence(DivergenceView {
+            position: theirs.position,
+            height: theirs.height,
+            ours: format!("block {ours}"),
+            theirs: format!("block {}", theirs.block_hash),
+            both_final: true,
+            seen_ms: Clock::start().wall().0,
+        });
+        self.write(&format!("fork-epoch-{}.json", theirs.position.epoch), &view)
     }
 
     /// Returns all stored evidence, sorted by file name. Unreadable files are skipped with a warning.
@@ -199,8 +214,8 @@ impl EvidenceFolder {
 /// the node's block and the committee's at the same height, which makes the node stop.
 pub fn divergence(node: &Path) -> Option<DivergenceView> {
     let divergences = EvidenceFolder::of(node).all().ok()?.into_iter().filter_map(|view| match view {
-        EvidenceView::Divergence(view) => Some(view),
-        EvidenceView::Contradiction(_) => None,
+        EvidenceView::Divergence(view) if !view.both_final => Some(view),
+        _ => None,
     });
     divergences.max_by_key(|view| view.seen_ms)
 }

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep};
 use super::OwnSeat;
 use crate::blocking;
 use crate::driver::committee::epoch::SharedEpoch;
+use crate::driver::committee::proofs::fork_watch::ForkWatch;
 use crate::driver::committee::queries::request_latest_signatures;
 use crate::driver::stop::StopHandle;
 
@@ -64,6 +65,7 @@ impl InquiryLatch {
 pub(in crate::driver) struct BackupInquiry {
     pub(in crate::driver) seat: OwnSeat,
     pub(in crate::driver) shared_epoch: SharedEpoch,
+    pub(in crate::driver) fork_watch: ForkWatch,
     pub(in crate::driver) network: Network,
     pub(in crate::driver) stop: StopHandle,
 }
@@ -207,9 +209,14 @@ impl BackupInquiry {
 
     pub(in crate::driver::committee) async fn check_response(&self, certificates: Vec<Certificate>) {
         let inquiry = self.clone();
-        if let Err(error) =
-            tokio::task::spawn_blocking(move || inquiry.check_certificates(&certificates)).await
-        {
+        let check = move || {
+            inquiry.check_certificates(&certificates);
+            let current = inquiry.shared_epoch.current();
+            for certificate in &certificates {
+                inquiry.fork_watch.compare(certificate, current.committee());
+            }
+        };
+        if let Err(error) = tokio::task::spawn_blocking(check).await {
             self.stop.fail(error.to_string());
         }
     }
