@@ -114,10 +114,11 @@ impl<M: Ord + Copy> Timestamps<M> {
         }
         let majority =
             if mutant!("gen-23-half-suffices") { sizes.members / 2 } else { sizes.members / 2 + 1 };
-        let majority_time = self.time_reached_by(majority, Some(wall), now);
+        let majority_time =
+            self.time_reached_by(majority, Some(wall), now).filter(|_| !mutant!("gen-23-majority-ignored"));
         let chain_limit = self.chain_limit(now);
 
-        let ceiling = match majority_time.filter(|_| !mutant!("gen-23-majority-ignored")) {
+        let ceiling = match majority_time {
             Some(reached) => chain_limit.max(plus_lead(reached)),
             None => {
                 let may_have_paused = wall > plus_lead(chain_limit);
@@ -309,9 +310,9 @@ mod tests {
     #[test]
     fn the_first_payload_after_a_pause_waits_until_second_readings_confirm_the_first() {
         let mut member = connected_member();
-        let wall = UnixMillis(DAY_MS);
+        let wall = UnixMillis(DAY_MS + 5_000);
         assert_eq!(read_clocks(&mut member, 0..100, |_, ms| DAY_MS + ms), 3);
-        assert_eq!(member.stamp(SIZES, Time(0).plus_ms(100), wall), None);
+        assert_eq!(member.stamp(SIZES, Time(0).plus_ms(100), UnixMillis(DAY_MS + 100)), None);
         assert_eq!(read_clocks(&mut member, 100..5_000, |_, ms| DAY_MS + ms), 3);
         assert_eq!(member.stamp(SIZES, Time(0).plus_ms(5_000), wall), Some(wall));
     }

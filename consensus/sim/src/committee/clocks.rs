@@ -68,15 +68,21 @@ impl<C: Chain> World<C> {
         self.true_time_plus(self.processes[at].clock_ms)
     }
 
-    /// True if the clock of the first leader stays an hour behind, also after the other faults have ended.
-    pub(super) fn has_slow_clock(&self) -> bool {
-        self.swarm.has(Fault::Clock) && self.seed % 3 == 1
+    /// True if a process's clock stays an hour behind, also after the other faults have ended. The first leader is the
+    /// first member under most orderings, and the last one under Zab.
+    fn has_slow_clock(&self, at: usize) -> bool {
+        let slow = match self.seed % 6 {
+            1 => 0,
+            4 => self.committee.len() - 1,
+            _ => return false,
+        };
+        at == slow && self.swarm.has(Fault::Clock)
     }
 
     /// Sets the offset of a process's wall clock from the true time.
     pub(super) fn set_clock(&mut self, at: usize, offset_ms: i64) {
         let now = self.scheduler.now();
-        let offset_ms = if at == 0 && self.has_slow_clock() { SLOW_OFFSET_MS } else { offset_ms };
+        let offset_ms = if self.has_slow_clock(at) { SLOW_OFFSET_MS } else { offset_ms };
         let is_fast = |offset_ms: i64| offset_ms > SKEW_MS.cast_signed();
         // No reader can notice a clock that is corrected and becomes fast again between two readings.
         let corrected_at = self.clocks.corrected_at.get(&at);
