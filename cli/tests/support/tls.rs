@@ -42,7 +42,7 @@ fn pass_on(client: impl Read + Write, node: &str) -> io::Result<()> {
     client.read_exact(&mut body)?;
     let mut node = TcpStream::connect(node)?;
     node.write_all(&[head.as_bytes(), &body].concat())?;
-    // The command speaks HTTP 1.0, so the node closes the connection after its answer.
+    // On loopback, the command asks the node to close the connection after its response.
     io::copy(&mut node, client.get_mut())?;
     client.get_mut().flush()
 }

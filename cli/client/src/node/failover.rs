@@ -29,7 +29,7 @@ impl Node {
             current: AtomicUsize::new(self.current.load(Ordering::Relaxed)),
             checks: self.checks.clone(),
             uses_all: self.uses_all,
-            pool: None,
+            pool: self.pool.clone(),
             timeout: self.timeout,
             abandoned: self.abandoned.clone(),
             next_request: AtomicU64::new(1),

@@ -108,12 +108,14 @@ pub enum CallError {
 impl Node {
     /// Creates a client for the given node.
     pub fn new(located: Located) -> Self {
+        // A new connection to another machine may cost a TLS handshake, and the wait for a dead address.
+        let pool = (!located.url.is_loopback()).then(Pool::default);
         Self {
             candidates: vec![located],
             current: AtomicUsize::new(0),
             checks: Arc::default(),
             uses_all: false,
-            pool: None,
+            pool,
             timeout: CALL_TIMEOUT,
             abandoned: None,
             next_request: AtomicU64::new(1),
@@ -358,13 +360,11 @@ impl Node {
 
     fn post(&self, method: &str, request: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
         let time_limit = RequestTimeout::of(timeout).with_cancel_flag(self.interrupt_flag());
-        match &self.pool {
-            Some(pool) => {
-                pool.post(self.url(), request, time_limit).map_err(|error| self.convert_http_error(error))
-            }
-            None => http::post(self.url(), request, time_limit)
-                .map_err(|error| self.diagnose_http_error(method, error)),
-        }
+        let response = match &self.pool {
+            Some(pool) => pool.post(self.url(), request, time_limit),
+            None => http::post(self.url(), request, time_limit),
+        };
+        response.map_err(|error| self.diagnose_http_error(method, error))
     }
 
     /// Discards the hint text in all later error responses from nodes. A command that sends payments must not
@@ -417,6 +417,21 @@ impl Node {
                 Failure::failed(TOO_LARGE, format!("the proxy at {} answers {error}", self.url()))
                     .hint("raise the proxy's limit on the size of requests, or ask another node with --rpc"),
             ),
+            HttpError::Unavailable(_) => CallError::Silent(
+                Failure::new(
+                    Exit::Unreachable,
+                    codes::BUSY,
+                    format!("the server at {} answers {error}", self.url()),
+                )
+                .hint("try again shortly, or ask another node with --rpc"),
+            ),
+            HttpError::Redirect { .. } => {
+                let message = format!("the server at {} redirects: {error}", self.url());
+                let hint = "redirects are not followed; if you trust the new address, name it with --rpc";
+                CallError::Silent(
+                    Failure::new(Exit::Unreachable, codes::NODE_UNREACHABLE, message).hint(hint),
+                )
+            }
             HttpError::Answer(_) => CallError::Silent(self.incompatible_node_failure(&error.to_string())),
             HttpError::Broken(_) | HttpError::Timeout(_) | HttpError::Gateway(_) => {
                 CallError::Silent(failure)

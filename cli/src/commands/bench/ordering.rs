@@ -194,19 +194,9 @@ struct LeaderConnection<'a> {
 
 impl LeaderConnection<'_> {
     fn switch_to_next_member(&mut self) -> Outcome<()> {
-        let mut tries = self.urls.len();
-        loop {
-            self.at = (self.at + 1) % self.urls.len();
-            tries -= 1;
-            match Connection::open(&self.urls[self.at]) {
-                Err(failure) if !self.keep_running || tries == 0 => return Err(failure),
-                Err(_) => {}
-                Ok(connection) => {
-                    self.connection = connection;
-                    return Ok(());
-                }
-            }
-        }
+        self.at = (self.at + 1) % self.urls.len();
+        self.connection = Connection::open(&self.urls[self.at])?;
+        Ok(())
     }
 }
 
@@ -508,6 +498,7 @@ impl Lane {
             let answer = match line.connection.post(&body) {
                 Err(_) if line.keep_running && Instant::now() < window.to + TIMEOUT => {
                     line.switch_to_next_member()?;
+                    std::thread::sleep(Duration::from_millis(1));
                     continue;
                 }
                 answer => answer?,

@@ -245,6 +245,35 @@ fn a_test_network_is_watched_and_joined_with_a_token() {
 }
 
 #[test]
+fn only_a_remote_node_is_reached_through_the_proxy() {
+    let (net, _) = Net::up(&["--nodes", "1", "--ordering", "paxos"]);
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let proxy = listener.local_addr().unwrap().to_string();
+    let status = |variable: &str, url: &str| {
+        let mut command = net.synod(&["chain", "status", "--json", "--rpc", url]);
+        for name in ["ALL_PROXY", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"] {
+            command.env_remove(name).env_remove(name.to_lowercase());
+        }
+        command.env(variable, &proxy);
+        support::ran(command)
+    };
+    status("ALL_PROXY", &net.rpc(0)).json();
+
+    std::thread::scope(|scope| {
+        let first_line = scope.spawn(move || {
+            let lines = std::io::BufRead::lines(std::io::BufReader::new(listener.accept().unwrap().0));
+            lines.map(Result::unwrap).next()
+        });
+        let error = status("HTTPS_PROXY", "https://node.invalid").error(4);
+        assert!(
+            error["message"].as_str().unwrap().contains(&format!("through the proxy {proxy}")),
+            "{error}"
+        );
+        assert_eq!(first_line.join().unwrap().unwrap(), "CONNECT node.invalid:443 HTTP/1.1");
+    });
+}
+
+#[test]
 fn the_cli_pays_over_tls_and_never_prints_the_access_token() {
     let node = TokenProtectedNode::new();
     let port = tls::proxy(node.rpc.clone());

@@ -1,56 +1,92 @@
-//! A blocking HTTP client: ureq's implementation of the protocol, on a [`Socket`] that the caller can cancel.
+//! A blocking HTTP client: ureq, on a worker thread that the caller can abandon.
 //!
-//! Only [`HttpError::Connect`], [`HttpError::Exposed`] and [`HttpError::Tls`] occur before a request is written.
-//! Redirects are not followed, because they could lead an access token to another host.
+//! Only [`HttpError::Connect`], [`HttpError::Exposed`] and [`HttpError::Tls`] mean that nothing was sent. No request is
+//! repeated. Redirects are not followed, because they could lead an access token to another host.
 
-use std::time::{Duration, Instant};
+use std::io::{self, Cursor, ErrorKind, Read};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, SyncSender};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use http::header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Builder;
-use http::{Method, Request, StatusCode};
-use ureq_proto::BodyMode;
-use ureq_proto::client::state::{RecvBody, RecvResponse};
-use ureq_proto::client::{Call, RecvBodyResult, RecvResponseResult, SendRequestResult};
+use http::{Method, Request, Response};
+use ureq::{Agent, Proxy, SendBody};
 
-use super::Url;
-use super::socket::{HttpError, RequestTimeout, Socket, invalid_request_error, unexpected_eof_error};
+use super::error::{HttpError, body_or_error};
+use super::timeout::{RequestTimeout, SLICE};
+use super::url::{CONNECT_TIMEOUT, Url};
 
 /// The maximum size of an HTTP response. Nodes send at most 16 MiB (rule RPC-1).
-const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
-/// The maximum size of a request's head, which includes the access token.
-const HEAD_LIMIT: usize = 16 * 1024;
-/// The idle time after which a connection is reopened before its next use. Nodes close idle connections after
-/// 30 s.
-const IDLE: Duration = Duration::from_secs(10);
+const RESPONSE_LIMIT: u64 = 16 * 1024 * 1024;
+/// The idle time after which a connection is reopened. A request fails if the server closes the connection at the same
+/// moment, and some proxies do so after 5 s.
+const IDLE: Duration = Duration::from_secs(4);
+/// The maximum number of idle connections in a [`Pool`].
+const POOL_LIMIT: usize = 16;
 
 /// Posts a JSON body over a new connection, and returns the response body.
 pub fn post(url: &Url, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
     let request = post_request(url, body).header(CONNECTION, "close");
-    exchange(&mut Socket::connect(url, time_limit)?, request, body, time_limit)?.into_body()
+    body_or_error(Connection::open(url)?.exchange(request, body, time_limit)?)
 }
 
-/// Sends a GET request, and returns the whole response, including the status line and the headers.
+/// Sends a GET request to one of the user's own nodes, without a proxy. Returns the whole response, including the
+/// status line and the headers.
 pub fn get(url: &Url, time_limit: RequestTimeout<'_>) -> Result<String, HttpError> {
     let request = request(Method::GET, url).header(CONNECTION, "close");
-    let response = exchange(&mut Socket::connect(url, time_limit)?, request, &[], time_limit)?;
-    Ok(String::from_utf8_lossy(&[response.head, response.body].concat()).into_owned())
+    let response = Connection::through(None, url)?.exchange(request, &[], time_limit)?;
+    let mut text = format!("{:?} {}\r\n", response.version(), response.status());
+    for (name, value) in response.headers() {
+        text += &format!("{name}: {}\r\n", String::from_utf8_lossy(value.as_bytes()));
+    }
+    Ok(text + "\r\n" + &String::from_utf8_lossy(response.body()))
 }
 
-/// A persistent HTTP connection. After an error, the next request reconnects.
+/// A pool of idle connections. Clones of the pool share the connections.
+#[derive(Debug, Clone, Default)]
+pub struct Pool(Arc<Mutex<Vec<Connection>>>);
+
+impl Pool {
+    /// Posts a JSON body over an idle or a new connection, and returns the response body.
+    pub fn post(&self, url: &Url, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
+        let idle = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let fits = |connection: &mut Connection| {
+            connection.url == *url && connection.url.credentials() == url.credentials()
+        };
+        let kept = idle().extract_if(.., fits).next();
+        let mut connection = kept.map_or_else(|| Connection::open(url), Ok)?;
+        let response = connection.post(body, time_limit)?;
+
+        let mut idle = idle();
+        if idle.len() < POOL_LIMIT {
+            idle.push(connection);
+        }
+        Ok(response)
+    }
+}
+
+/// A persistent HTTP connection. It connects for the first request, and again after an error.
 #[derive(Debug)]
 pub struct Connection {
     url: Url,
-    /// The socket, and the time of its last use.
-    open: Option<(Socket, Instant)>,
+    proxy: Option<Proxy>,
+    worker: Option<Worker>,
 }
 
 impl Connection {
-    /// Opens a connection to `url`.
+    /// Prepares a connection to `url`.
     ///
     /// # Errors
-    /// Fails with [`HttpError::Connect`] if the server is unreachable.
-    pub fn open(url: &Url, time_limit: RequestTimeout<'_>) -> Result<Self, HttpError> {
-        Ok(Self { url: url.clone(), open: Some((Socket::connect(url, time_limit)?, Instant::now())) })
+    /// Fails with [`HttpError::Exposed`] if the URL's token would cross a network unencrypted.
+    pub fn open(url: &Url) -> Result<Self, HttpError> {
+        Self::through(url.proxy(), url)
+    }
+
+    fn through(proxy: Option<Proxy>, url: &Url) -> Result<Self, HttpError> {
+        url.require_safe_for_credentials()?;
+        Ok(Self { url: url.clone(), proxy, worker: None })
     }
 
     /// Returns the node's URL.
@@ -60,31 +96,110 @@ impl Connection {
 
     /// Posts a JSON body, and returns the response body.
     pub fn post(&mut self, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
-        let mut socket = match self.open.take() {
-            Some((socket, used)) if used.elapsed() < IDLE => socket,
-            _ => Socket::connect(&self.url, time_limit)?,
-        };
-        let response = exchange(&mut socket, post_request(&self.url, body), body, time_limit)?;
-        if response.keeps_connection {
-            self.open = Some((socket, Instant::now()));
+        body_or_error(self.exchange(post_request(&self.url, body), body, time_limit)?)
+    }
+
+    fn exchange(
+        &mut self,
+        request: Builder,
+        body: &[u8],
+        time_limit: RequestTimeout<'_>,
+    ) -> Result<Response<Vec<u8>>, HttpError> {
+        let was_read = Arc::new(AtomicBool::new(false));
+        let body = WatchedBody { bytes: Cursor::new(body.to_vec()), was_read: Arc::clone(&was_read) };
+        let request = request.body(body).map_err(HttpError::invalid_request)?;
+        time_limit.check_not_cancelled()?;
+        let worker = self.worker.take().map_or_else(|| Worker::spawn(self.agent()), Ok)?;
+        worker.requests.send(request).map_err(|_| HttpError::Connect(ErrorKind::BrokenPipe.into()))?;
+
+        let response = time_limit.retry_until_deadline(|| match worker.responses.recv_timeout(SLICE) {
+            Ok(response) => Ok(response),
+            Err(mpsc::RecvTimeoutError::Timeout) => Err(ErrorKind::TimedOut.into()),
+            Err(mpsc::RecvTimeoutError::Disconnected) => Err(ErrorKind::BrokenPipe.into()),
+        })?;
+        let response =
+            response.map_err(|error| self.convert_error(error, was_read.load(Ordering::SeqCst)))?;
+        self.worker = Some(worker);
+        Ok(response)
+    }
+
+    fn convert_error(&self, error: ureq::Error, may_be_sent: bool) -> HttpError {
+        match (HttpError::of(error, may_be_sent), &self.proxy) {
+            (HttpError::Connect(error), Some(proxy)) => {
+                let message = format!("{error}, through the proxy {}:{}", proxy.host(), proxy.port());
+                HttpError::Connect(io::Error::new(error.kind(), message))
+            }
+            (error, _) => error,
         }
-        response.into_body()
+    }
+
+    fn agent(&self) -> Agent {
+        let mut config = Agent::config_builder()
+            .user_agent(concat!("synod/", env!("CARGO_PKG_VERSION")))
+            .proxy(self.proxy.clone())
+            .timeout_connect(Some(CONNECT_TIMEOUT))
+            .max_idle_age(IDLE)
+            .max_redirects(0)
+            .http_status_as_error(false);
+        if let Some(roots) = self.url.roots() {
+            config = config.tls_config(roots.config());
+        }
+        config.build().into()
     }
 }
 
-/// Fails for the HTTP statuses that are errors regardless of the response body.
-pub(super) fn check_status(status: StatusCode) -> Result<(), HttpError> {
-    match status {
-        StatusCode::UNAUTHORIZED => Err(HttpError::Unauthorized),
-        StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => {
-            Err(HttpError::Gateway(status.as_str().to_owned()))
-        }
-        _ => Ok(()),
+/// The thread that runs a connection's requests. Dropping the worker closes the connection, which ends the thread.
+#[derive(Debug)]
+struct Worker {
+    agent: Agent,
+    requests: SyncSender<Request<WatchedBody>>,
+    responses: Receiver<Result<Response<Vec<u8>>, ureq::Error>>,
+}
+
+impl Worker {
+    fn spawn(agent: Agent) -> Result<Self, HttpError> {
+        let (requests, request_queue) = mpsc::sync_channel(1);
+        let (response_queue, responses) = mpsc::sync_channel(1);
+        let worker = Self { agent: agent.clone(), requests, responses };
+        let work = move || {
+            request_queue.iter().try_for_each(|request| response_queue.send(run(&agent, request)).ok())
+        };
+        std::thread::Builder::new().name("http".to_owned()).spawn(work).map_err(HttpError::Connect)?;
+        Ok(worker)
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        self.agent.clone().shutdown();
+    }
+}
+
+fn run(agent: &Agent, request: Request<WatchedBody>) -> Result<Response<Vec<u8>>, ureq::Error> {
+    let is_get = request.method() == Method::GET;
+    let request =
+        request.map(|body| if is_get { SendBody::none() } else { SendBody::from_owned_reader(body) });
+    let (head, body) = agent.run(request)?.into_parts();
+    Ok(Response::from_parts(head, body.into_with_config().limit(RESPONSE_LIMIT).read_to_vec()?))
+}
+
+/// A request's body. ureq's errors do not say whether they came before the connection, but a body that ureq has not read
+/// has not been sent.
+#[derive(Debug)]
+struct WatchedBody {
+    bytes: Cursor<Vec<u8>>,
+    was_read: Arc<AtomicBool>,
+}
+
+impl Read for WatchedBody {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.was_read.store(true, Ordering::SeqCst);
+        self.bytes.read(buffer)
     }
 }
 
 fn request(method: Method, url: &Url) -> Builder {
-    let request = Request::builder().method(method).uri(url.path());
+    let request = Request::builder().method(method).uri(url.to_string());
     url.headers().into_iter().fold(request, |request, (name, value)| request.header(name, value))
 }
 
@@ -92,241 +207,118 @@ fn post_request(url: &Url, body: &[u8]) -> Builder {
     request(Method::POST, url).header(CONTENT_TYPE, "application/json").header(CONTENT_LENGTH, body.len())
 }
 
-fn exchange(
-    socket: &mut Socket,
-    request: Builder,
-    body: &[u8],
-    time_limit: RequestTimeout<'_>,
-) -> Result<Response, HttpError> {
-    let (head, call) = encode_head(request, body.len()).map_err(invalid_request_error)?;
-    let written = socket.send(&[&head, body].concat());
-    // A proxy may reject a request based on its headers, and close the connection while the body is being
-    // written. Its response is therefore read even after a failed write.
-    let response = Response::read(call, |buffer| socket.receive(buffer, time_limit));
-    match (written, response) {
-        (Ok(()), response) => response,
-        (Err(_), Ok(response)) if response.status == StatusCode::PAYLOAD_TOO_LARGE => Ok(response),
-        (Err(broken), _) => Err(broken),
-    }
-}
-
-/// Returns the head of a request, and the state in which the call awaits its response.
-fn encode_head(
-    request: Builder,
-    body_length: usize,
-) -> Result<(Vec<u8>, Call<RecvResponse>), Box<dyn std::error::Error + Send + Sync>> {
-    let mut call = Call::new(request.body(())?)?.proceed();
-    let mut head = vec![0; HEAD_LIMIT];
-    let length = call.write(&mut head)?;
-    head.truncate(length);
-    let call = match call.proceed()? {
-        Some(SendRequestResult::RecvResponse(call)) => Some(call),
-        Some(SendRequestResult::SendBody(mut call)) => {
-            call.consume_direct_write(body_length)?;
-            call.proceed()
-        }
-        Some(SendRequestResult::Await100(_)) | None => None,
-    };
-    Ok((head, call.ok_or("the URL or the access token is too long")?))
-}
-
-/// A complete HTTP response.
-struct Response {
-    status: StatusCode,
-    /// The status line and the headers, as the server wrote them.
-    head: Vec<u8>,
-    body: Vec<u8>,
-    keeps_connection: bool,
-}
-
-impl Response {
-    /// Reads a response. `receive` fills a buffer with the next bytes, and returns 0 at the end of the stream.
-    fn read(
-        mut call: Call<RecvResponse>,
-        receive: impl FnMut(&mut [u8]) -> Result<usize, HttpError>,
-    ) -> Result<Self, HttpError> {
-        let mut input = Input { receive, unparsed: Vec::new(), total_bytes: 0 };
-        let mut response = loop {
-            let (length, parsed) = call.try_response(&input.unparsed, false).map_err(malformed_error)?;
-            let head = input.unparsed.drain(..length).collect();
-            if let Some(parsed) = parsed {
-                break Self { status: parsed.status(), head, body: Vec::new(), keeps_connection: false };
-            }
-            // A node that is stopping closes the connection before or during its response.
-            if length == 0 && !input.receive_more()? {
-                return Err(unexpected_eof_error());
-            }
-        };
-        if let Some(RecvResponseResult::RecvBody(mut call)) = call.proceed() {
-            response.body = input.read_body(&mut call)?;
-            response.keeps_connection = matches!(call.proceed(), Some(RecvBodyResult::Cleanup(call)) if !call.must_close_connection());
-        }
-        Ok(response)
-    }
-
-    /// Returns the body, or the error that the status indicates.
-    fn into_body(self) -> Result<Vec<u8>, HttpError> {
-        let Self { status, body, .. } = self;
-        check_status(status)?;
-        if status == StatusCode::PAYLOAD_TOO_LARGE && !String::from_utf8_lossy(&body).contains("\"jsonrpc\"")
-        {
-            return Err(HttpError::TooLarge);
-        }
-        // JSON-RPC errors may come with any status, so the status only counts when the body is not JSON.
-        if status == StatusCode::OK || body.starts_with(b"{") {
-            return Ok(body);
-        }
-        let status = status.as_str();
-        let text = String::from_utf8_lossy(&body);
-        // The error page of a proxy says what is wrong in its title.
-        let title = text.split_once("<title>").and_then(|(_, rest)| rest.split('<').next());
-        let reason = title.map_or(&*text, |title| title.trim_start_matches(status).trim_start());
-        Err(HttpError::Answer(format!("HTTP {status} {}", reason.lines().next().unwrap_or_default())))
-    }
-}
-
-/// The incoming bytes of one response.
-struct Input<F> {
-    receive: F,
-    unparsed: Vec<u8>,
-    total_bytes: usize,
-}
-
-impl<F: FnMut(&mut [u8]) -> Result<usize, HttpError>> Input<F> {
-    /// Waits for more bytes. Returns false at the end of the stream.
-    fn receive_more(&mut self) -> Result<bool, HttpError> {
-        let mut buffer = [0; 32 * 1024];
-        let length = (self.receive)(&mut buffer)?;
-        self.total_bytes += length;
-        if self.total_bytes > ANSWER_LIMIT {
-            return Err(HttpError::Answer("longer than 16 MiB".to_owned()));
-        }
-        self.unparsed.extend_from_slice(&buffer[..length]);
-        Ok(length > 0)
-    }
-
-    fn read_body(&mut self, call: &mut Call<RecvBody>) -> Result<Vec<u8>, HttpError> {
-        let ends_with_stream = call.body_mode() == BodyMode::CloseDelimited;
-        let mut body = Vec::new();
-        loop {
-            let start = body.len();
-            body.resize(start + self.unparsed.len(), 0);
-            let (parsed, decoded) = call.read(&self.unparsed, &mut body[start..]).map_err(malformed_error)?;
-            body.truncate(start + decoded);
-            self.unparsed.drain(..parsed);
-            if call.can_proceed() && !ends_with_stream {
-                return Ok(body);
-            }
-            if parsed == 0 && !self.receive_more()? {
-                return if ends_with_stream { Ok(body) } else { Err(unexpected_eof_error()) };
-            }
-        }
-    }
-}
-
-fn malformed_error(error: ureq_proto::Error) -> HttpError {
-    HttpError::Answer(format!("not HTTP ({error})"))
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
-pub(super) mod tests {
-    use std::io::{Read, Write};
-    use std::net::TcpListener;
-    use std::sync::atomic::AtomicBool;
-    use std::thread::JoinHandle;
+mod tests {
+    use std::assert_matches;
+    use std::io::Write;
+    use std::net::{TcpListener, TcpStream};
 
     use super::*;
 
-    const MINUTE: Duration = Duration::from_secs(60);
+    fn minute() -> RequestTimeout<'static> {
+        RequestTimeout::of(Duration::from_mins(1))
+    }
 
-    /// Starts a mock node that accepts two connections. It responds to one call on each, with the results 1
-    /// and 2, and then closes the connection as a real node does when idle.
-    pub(in crate::client) fn closing_node() -> (Url, JoinHandle<()>) {
+    fn server() -> (TcpListener, Url) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = Url::at(listener.local_addr().unwrap(), "/");
-        let node = std::thread::spawn(move || {
-            for result in 1..=2 {
-                let (mut socket, _) = listener.accept().unwrap();
-                let mut request = Vec::new();
-                while !request.ends_with(b"}") {
-                    let mut byte = [0];
-                    socket.read_exact(&mut byte).unwrap();
-                    request.push(byte[0]);
-                }
-                let body = format!("{{\"result\":{result}}}");
-                let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", body.len());
-                socket.write_all([head, body].concat().as_bytes()).unwrap();
-            }
+        (listener, url)
+    }
+
+    fn read_request(socket: &mut TcpStream) -> String {
+        let mut request = String::new();
+        while !request.ends_with('}') {
+            let mut byte = [0];
+            socket.read_exact(&mut byte).unwrap();
+            request.push(char::from(byte[0]));
+        }
+        request
+    }
+
+    /// Posts to a server that sends `response`, and then closes the connection.
+    fn outcome_of(mut response: impl Read + Send + 'static) -> Result<Vec<u8>, HttpError> {
+        let (listener, url) = server();
+        std::thread::spawn(move || {
+            let (mut socket, _) = listener.accept().unwrap();
+            read_request(&mut socket);
+            io::copy(&mut response, &mut socket).ok();
         });
-        (url, node)
+        post(&url, b"{}", minute())
     }
 
     #[test]
-    fn an_idle_connection_is_reopened_for_the_next_request() {
-        let (url, node) = closing_node();
-        let mut connection = Connection::open(&url, RequestTimeout::of(MINUTE)).unwrap();
-        assert_eq!(connection.post(b"{}", RequestTimeout::of(MINUTE)).unwrap(), br#"{"result":1}"#);
-        connection.open.as_mut().unwrap().1 -= IDLE;
-        assert_eq!(connection.post(b"{}", RequestTimeout::of(MINUTE)).unwrap(), br#"{"result":2}"#);
+    fn a_pool_keeps_its_connection_and_repeats_no_request() {
+        let (listener, url) = server();
+        let node = std::thread::spawn(move || {
+            let (mut socket, _) = listener.accept().unwrap();
+            assert!(read_request(&mut socket).contains("user-agent: synod/"));
+            socket.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n1").unwrap();
+            read_request(&mut socket);
+        });
+        let pool = Pool::default();
+        assert_eq!(pool.post(&url, b"{}", minute()).unwrap(), b"1");
+        assert_matches!(pool.post(&url, b"{}", minute()), Err(HttpError::Broken(_)));
         node.join().unwrap();
     }
 
     #[test]
-    fn a_request_to_a_silent_server_ends_on_timeout_or_cancellation() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = Url::at(listener.local_addr().unwrap(), "/");
+    fn a_request_to_a_silent_server_ends_on_timeout_or_cancellation_and_closes_its_connection() {
+        let (_silent, url) = server();
         let late = post(&url, b"{}", RequestTimeout::of(Duration::from_millis(200)));
-        assert!(matches!(late, Err(HttpError::Timeout(_))), "{late:?}");
-        let left = post(&url, b"{}", RequestTimeout::of(MINUTE).with_cancel_flag(&AtomicBool::new(true)));
-        assert!(matches!(left, Err(HttpError::Interrupted)), "{left:?}");
+        assert_matches!(late, Err(HttpError::Timeout(_)));
+
+        let (listener, url) = server();
+        let cancelled = AtomicBool::new(false);
+        std::thread::scope(|scope| {
+            let client = scope.spawn(|| post(&url, b"{}", minute().with_cancel_flag(&cancelled)));
+            let (mut socket, _) = listener.accept().unwrap();
+            read_request(&mut socket);
+            cancelled.store(true, Ordering::Relaxed);
+            assert_matches!(client.join().unwrap(), Err(HttpError::Interrupted));
+            assert_eq!(socket.read(&mut [0]).unwrap(), 0);
+        });
     }
 
     #[test]
     fn an_access_token_is_never_sent_unencrypted_to_a_remote_host() {
         // This address leads to the listener, but is not loopback.
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let (listener, _) = server();
         let url = Url::parse(&format!("al:token@0.0.0.0:{}", listener.local_addr().unwrap().port())).unwrap();
-        assert!(matches!(post(&url, b"{}", RequestTimeout::of(MINUTE)), Err(HttpError::Exposed)));
+        assert_matches!(post(&url, b"{}", minute()), Err(HttpError::Exposed));
         listener.set_nonblocking(true).unwrap();
         assert!(listener.accept().is_err());
     }
 
-    /// Returns the body of a response that arrives byte by byte, after which the server closes the connection.
-    fn body(response: &str) -> Result<Vec<u8>, HttpError> {
-        let (_, call) = encode_head(post_request(&Url::parse("8545").unwrap(), b"{}"), 2).unwrap();
-        let mut rest = response.as_bytes();
-        Response::read(call, |buffer| Ok(rest.read(&mut buffer[..1]).unwrap()))?.into_body()
+    #[test]
+    fn a_response_yields_its_body_or_the_error_for_its_status() {
+        let outcome =
+            |status: &str, rest: &str| outcome_of(Cursor::new(format!("HTTP/1.0 {status} X\r\n{rest}")));
+        assert_eq!(outcome("200", "\r\n{}").unwrap(), b"{}");
+        assert!(outcome("429", "\r\n{\"jsonrpc\":\"2.0\"}").is_ok());
+        assert_matches!(outcome("403", "\r\nforbidden host"), Err(HttpError::Answer(_)));
+        assert_matches!(outcome("401", "\r\n{}"), Err(HttpError::Unauthorized));
+        assert_matches!(outcome("502", "\r\n<html>"), Err(HttpError::Gateway(_)));
+        assert_matches!(outcome("413", "\r\n{\"message\":1}"), Err(HttpError::TooLarge));
+        assert_matches!(outcome("429", "\r\n{\"message\":1}"), Err(HttpError::Unavailable(_)));
+        assert_matches!(outcome("503", "\r\n<html>"), Err(HttpError::Unavailable(_)));
+        assert_matches!(outcome("307", "Location: /new\r\n\r\n"), Err(HttpError::Redirect { to, .. }) if to == "/new");
     }
 
     #[test]
-    fn a_chunked_response_is_joined_and_must_be_complete() {
-        let chunks = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n{\r\n1\r\n}\r\n";
-        assert_eq!(body(&format!("{chunks}0\r\n\r\n")).unwrap(), b"{}");
-        assert!(matches!(body(chunks), Err(HttpError::Broken(_))));
-    }
-
-    #[test]
-    fn a_response_yields_its_body_or_the_error_for_its_status_or_truncation() {
-        assert_eq!(body("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}").unwrap(), b"{}");
-        assert_eq!(body("HTTP/1.0 200 OK\r\n\r\n{}").unwrap(), b"{}");
-        assert_eq!(body("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n\r\n{}").unwrap(), b"{}");
-        assert!(matches!(body("HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\n{}"), Err(HttpError::Broken(_))));
-        assert!(matches!(body("HTTP/1.0 403 No\r\n\r\nforbidden host"), Err(HttpError::Answer(_))));
-        assert!(matches!(body("HTTP/1.1 401 No\r\n\r\n{}"), Err(HttpError::Unauthorized)));
-        assert!(matches!(body("HTTP/1.1 502 Bad Gateway\r\n\r\n<html>"), Err(HttpError::Gateway(_))));
-        assert!(matches!(body("HTTP/1.1 413 No\r\n\r\n{\"message\":1}"), Err(HttpError::TooLarge)));
-        assert!(matches!(body("SSH-2.0"), Err(HttpError::Answer(_))));
-        for of_a_stopped_node in ["", "HT", "HTTP/1.1 200 OK\r\n"] {
-            assert!(matches!(body(of_a_stopped_node), Err(HttpError::Broken(_))));
+    fn a_response_must_be_complete_and_within_the_limit() {
+        let unfinished_chunks = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n{\r\n";
+        for cut in [
+            "",
+            "HT",
+            "HTTP/1.1 200 OK\r\n",
+            "HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\n{}",
+            unfinished_chunks,
+        ] {
+            assert_matches!(outcome_of(cut.as_bytes()), Err(HttpError::Broken(_)), "{cut}");
         }
-    }
-
-    #[test]
-    fn an_endless_response_is_cut_off() {
-        let (_, call) = encode_head(request(Method::GET, &Url::parse("8545").unwrap()), 0).unwrap();
-        let mut endless = b"HTTP/1.1 200 OK\r\n\r\n".chain(std::io::repeat(b' '));
-        let response = Response::read(call, |buffer| Ok(endless.read(buffer).unwrap()));
-        assert!(matches!(response, Err(HttpError::Answer(_))));
+        assert_matches!(outcome_of(&b"SSH-2.0\r\n"[..]), Err(HttpError::Answer(_)));
+        let endless = b"HTTP/1.1 200 OK\r\n\r\n".chain(io::repeat(b' '));
+        assert_matches!(outcome_of(endless), Err(HttpError::Answer(_)));
     }
 }

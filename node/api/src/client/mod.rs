@@ -6,23 +6,23 @@
 //!   [`decode_batch_response`] do so for batches.
 //! - [`Pool`] keeps connections open between calls.
 //!
-//! Reads block only for short intervals, so that a deadline or Ctrl-C can end a long poll ([`RequestTimeout`]).
+//! A deadline or Ctrl-C can end any request, even a long poll ([`RequestTimeout`]).
 //! Every response has a size limit.
 
 mod call;
 mod credentials;
+mod error;
 pub mod http;
-mod pool;
-mod socket;
+mod timeout;
 mod tls;
 mod url;
 mod websocket;
 
 pub use self::call::{Answers, decode_batch_response, decode_response, encode_batch_request, encode_request};
 pub use self::credentials::Credentials;
-pub use self::http::Connection;
-pub use self::pool::Pool;
-pub use self::socket::{HttpError, RequestTimeout};
+pub use self::error::HttpError;
+pub use self::http::{Connection, Pool};
+pub use self::timeout::RequestTimeout;
 pub use self::tls::{Roots, TlsError};
 pub use self::url::Url;
 pub use self::websocket::WebSocket;

@@ -3,13 +3,14 @@
 
 use std::sync::{Arc, LazyLock};
 
+use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{CertificateError, ClientConfig, ClientConnection, RootCertStore};
+use rustls::{CertificateError, RootCertStore};
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 /// The root certificate authorities that a client trusts.
 #[derive(Debug, Clone)]
-pub struct Roots(Arc<ClientConfig>);
+pub struct Roots(RootCerts);
 
 /// The reason why a TLS handshake failed. No request was sent.
 #[derive(Debug, thiserror::Error)]
@@ -37,40 +38,38 @@ impl Roots {
     /// name.
     pub fn from_pem(text: &str) -> Result<Self, &'static str> {
         const DAMAGED: &str = "has a damaged certificate";
-        let mut store = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
-            store.add(certificate.map_err(|_| DAMAGED)?).map_err(|_| DAMAGED)?;
+        let certificates: Vec<_> =
+            CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<_, _>>().map_err(|_| DAMAGED)?;
+        match RootCertStore::empty().add_parsable_certificates(certificates.clone()) {
+            (0, 0) => Err("has no line -----BEGIN CERTIFICATE-----"),
+            (_, 0) => Ok(Self::of(&certificates)),
+            _ => Err(DAMAGED),
         }
-        if store.is_empty() { Err("has no line -----BEGIN CERTIFICATE-----") } else { Ok(Self::of(store)) }
     }
 
     /// Returns the system's root certificates, which are loaded on first use.
     pub(super) fn system() -> &'static Self {
-        static SYSTEM: LazyLock<Roots> = LazyLock::new(|| {
-            let mut store = RootCertStore::empty();
-            // An authority that cannot be read is not trusted, which the handshake then reports.
-            store.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            Roots::of(store)
-        });
+        // An authority that cannot be read is not trusted, which the handshake then reports.
+        static SYSTEM: LazyLock<Roots> =
+            LazyLock::new(|| Roots::of(&rustls_native_certs::load_native_certs().certs));
         &SYSTEM
     }
 
-    fn of(store: RootCertStore) -> Self {
+    fn of(certificates: &[CertificateDer<'_>]) -> Self {
+        Self(certificates.iter().map(|certificate| Certificate::from_der(certificate).to_owned()).into())
+    }
+
+    /// Returns the settings of a client that trusts these authorities.
+    pub(super) fn config(&self) -> TlsConfig {
         #[expect(
             deprecated,
             reason = "the post-quantum provider would add a second, large C library to every build"
         )]
         let provider = rustls::crypto::ring::default_provider();
-        let config = ClientConfig::builder_with_provider(Arc::new(provider))
-            .with_safe_default_protocol_versions()
-            .expect("ring supports the default versions");
-        Self(Arc::new(config.with_root_certificates(store).with_no_client_auth()))
-    }
-
-    /// Creates a TLS session for `host`, without starting the handshake.
-    pub(super) fn session(&self, host: &str) -> Result<ClientConnection, TlsError> {
-        let name = ServerName::try_from(host.to_owned()).map_err(|_| rustls::Error::UnsupportedNameType)?;
-        Ok(ClientConnection::new(Arc::clone(&self.0), name)?)
+        TlsConfig::builder()
+            .root_certs(self.0.clone())
+            .unversioned_rustls_crypto_provider(Arc::new(provider))
+            .build()
     }
 }
 

@@ -9,11 +9,14 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use ureq::Proxy;
 
-use super::{Credentials, Roots};
+use super::{Credentials, HttpError, Roots};
 
-/// The maximum time to wait for a TCP connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The maximum time to wait for a connection, including its TLS handshake. The addresses of a name share this time.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time for which [`Url::connect`] tries each address.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The visible characters that a request's path cannot contain.
 const ESCAPED_IN_PATH: &AsciiSet = &CONTROLS.add(b'"').add(b'<').add(b'>').add(b'`');
@@ -126,18 +129,50 @@ impl Url {
     /// Returns true if the credentials would leave this machine unencrypted. The client never connects to
     /// such a URL.
     pub fn would_expose_credentials(&self) -> bool {
-        let is_loopback = self.host().eq_ignore_ascii_case("localhost")
-            || self.host().parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-        self.has_credentials_without_tls() && !is_loopback
+        self.has_credentials_without_tls() && !self.is_loopback()
     }
 
     fn has_credentials_without_tls(&self) -> bool {
         self.has_credentials() && !self.is_secure
     }
 
-    /// Returns true if a TCP connection to the URL succeeds. Blocks for up to three seconds.
+    /// Fails unless the credentials are encrypted or stay on this machine.
+    pub(super) fn require_safe_for_credentials(&self) -> Result<(), HttpError> {
+        // Even `localhost` may resolve to another machine.
+        let leads_elsewhere = || {
+            self.authority
+                .to_socket_addrs()
+                .is_ok_and(|mut all| all.any(|address| !address.ip().is_loopback()))
+        };
+        if self.has_credentials_without_tls() && (!self.is_loopback() || leads_elsewhere()) {
+            return Err(HttpError::Exposed);
+        }
+        Ok(())
+    }
+
+    /// Returns true if the host is `localhost` or a loopback address.
+    pub fn is_loopback(&self) -> bool {
+        self.host().eq_ignore_ascii_case("localhost")
+            || self.host().parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    }
+
+    /// Returns the proxy that the environment names for this URL. A node on this machine never has one.
+    pub(super) fn proxy(&self) -> Option<Proxy> {
+        let is_local =
+            self.is_loopback() || self.host().parse::<IpAddr>().is_ok_and(|host| host.is_unspecified());
+        // ureq applies each variable to both schemes, which would send a private network's requests to `HTTPS_PROXY`.
+        let own_variable = if self.is_secure { "HTTPS_PROXY" } else { "HTTP_PROXY" };
+        let is_set = |name: &str| std::env::var_os(name).or(std::env::var_os(name.to_lowercase())).is_some();
+        if is_local || !(is_set(own_variable) || is_set("ALL_PROXY")) {
+            return None;
+        }
+        Proxy::try_from_env()
+            .filter(|proxy| !self.to_string().parse().is_ok_and(|uri| proxy.is_no_proxy(&uri)))
+    }
+
+    /// Returns true if a TCP connection to the URL succeeds, or if only a proxy could tell.
     pub fn accepts_connections(&self) -> bool {
-        self.connect(CONNECT_TIMEOUT).is_ok()
+        self.proxy().is_some() || self.connect().is_ok()
     }
 
     /// Returns true if both URLs lead to the same node. `localhost`, `127.0.0.1`, `::1` and `0.0.0.0` count
@@ -158,7 +193,7 @@ impl Url {
     }
 
     /// Returns the host, without the port and without IPv6 brackets.
-    pub(super) fn host(&self) -> &str {
+    fn host(&self) -> &str {
         self.authority.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
     }
 
@@ -185,13 +220,10 @@ impl Url {
     ///
     /// # Errors
     /// Fails if the host cannot be resolved or accepts no connection.
-    pub(super) fn connect(&self, timeout: Duration) -> std::io::Result<TcpStream> {
+    pub(super) fn connect(&self) -> std::io::Result<TcpStream> {
         let mut last = ErrorKind::NotFound.into();
-        // Even `localhost` may resolve to another machine.
-        let is_safe =
-            |address: &SocketAddr| address.ip().is_loopback() || !self.has_credentials_without_tls();
-        for address in self.authority.to_socket_addrs()?.filter(is_safe) {
-            match TcpStream::connect_timeout(&address, timeout.min(CONNECT_TIMEOUT)) {
+        for address in self.authority.to_socket_addrs()? {
+            match TcpStream::connect_timeout(&address, PROBE_TIMEOUT) {
                 Ok(stream) => return Ok(stream),
                 Err(error) => last = error,
             }

@@ -1,15 +1,15 @@
-//! A blocking WebSocket client for RPC subscriptions: tungstenite, on a [`Socket`] that the caller can cancel.
+//! A blocking WebSocket client, with which the benchmarks and the tests subscribe to local nodes. It has no TLS.
 
 use std::io::{self, ErrorKind};
+use std::net::TcpStream;
 
-use http::HeaderName;
+use http::{HeaderName, StatusCode};
 use tungstenite::client::IntoClientRequest;
 use tungstenite::protocol::WebSocketConfig;
 use tungstenite::{ClientHandshake, Error, HandshakeError, Message};
 
-use super::Url;
-use super::http::check_status;
-use super::socket::{HttpError, RequestTimeout, Socket, invalid_request_error, unexpected_eof_error};
+use super::timeout::SLICE;
+use super::{HttpError, RequestTimeout, Url};
 
 /// The maximum size of a WebSocket message. Nodes send at most 4 MiB (rule RPC-1).
 const MESSAGE_LIMIT: usize = 4 << 20;
@@ -18,7 +18,7 @@ const BUFFER_BYTES: usize = 16 * 1024;
 
 /// A WebSocket to a node.
 #[derive(Debug)]
-pub struct WebSocket(tungstenite::WebSocket<Socket>);
+pub struct WebSocket(tungstenite::WebSocket<TcpStream>);
 
 impl WebSocket {
     /// Opens a WebSocket connection to `url`.
@@ -39,18 +39,20 @@ impl WebSocket {
         headers: &[(&str, &str)],
         time_limit: RequestTimeout<'_>,
     ) -> Result<Self, HttpError> {
+        url.require_safe_for_credentials()?;
         // The socket is connected separately, so only the path of this URL matters.
-        let mut request =
-            format!("ws://localhost{}", url.path()).into_client_request().map_err(invalid_request_error)?;
+        let mut request = format!("ws://localhost{}", url.path())
+            .into_client_request()
+            .map_err(HttpError::invalid_request)?;
         for (name, value) in url.headers().iter().chain(headers) {
-            let name = HeaderName::try_from(*name).map_err(invalid_request_error)?;
-            request.headers_mut().insert(name, value.parse().map_err(invalid_request_error)?);
+            let name = HeaderName::try_from(*name).map_err(HttpError::invalid_request)?;
+            request.headers_mut().insert(name, value.parse().map_err(HttpError::invalid_request)?);
         }
         let config = WebSocketConfig::default()
             .read_buffer_size(BUFFER_BYTES)
             .max_message_size(Some(MESSAGE_LIMIT))
             .max_frame_size(Some(MESSAGE_LIMIT));
-        let socket = Socket::connect(url, time_limit)?;
+        let socket = connect(url).map_err(HttpError::Connect)?;
         let mut handshake =
             Some(ClientHandshake::start(socket, request, Some(config)).map_err(convert_error)?);
         let opened = time_limit.retry_until_deadline(|| {
@@ -87,18 +89,27 @@ impl WebSocket {
             match message.map_err(convert_error)? {
                 Message::Text(text) => return Ok(text.as_bytes().to_vec()),
                 Message::Ping(_) | Message::Pong(_) => {}
-                _ => return Err(unexpected_eof_error()),
+                _ => return Err(HttpError::Broken(ErrorKind::UnexpectedEof.into())),
             }
         }
     }
 }
 
+fn connect(url: &Url) -> io::Result<TcpStream> {
+    if url.is_secure() {
+        return Err(io::Error::new(ErrorKind::Unsupported, "subscriptions need an http:// URL"));
+    }
+    let socket = url.connect()?;
+    socket.set_nodelay(true)?;
+    socket.set_read_timeout(Some(SLICE))?;
+    Ok(socket)
+}
+
 fn convert_error(error: Error) -> HttpError {
     match error {
         Error::Io(error) => HttpError::Broken(error),
-        Error::Http(response) => check_status(response.status())
-            .err()
-            .unwrap_or_else(|| HttpError::Answer(format!("{:?} {}", response.version(), response.status()))),
+        Error::Http(response) if response.status() == StatusCode::UNAUTHORIZED => HttpError::Unauthorized,
+        Error::Http(response) => HttpError::Answer(format!("{:?} {}", response.version(), response.status())),
         Error::Capacity(error) => HttpError::Answer(error.to_string()),
         error => HttpError::Broken(io::Error::other(error)),
     }

@@ -15,14 +15,12 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) struct Connection(client::Connection);
 
 impl Connection {
-    /// Connects to the node at `url`.
+    /// Prepares a connection to the node at `url`.
     ///
     /// # Errors
-    /// Fails if the node is unreachable.
+    /// Fails if the URL's token would be sent unencrypted.
     pub(crate) fn open(url: &Url) -> Outcome<Self> {
-        client::Connection::open(url, RequestTimeout::of(TIMEOUT))
-            .map(Self)
-            .map_err(|error| unreachable_failure(url, &error))
+        client::Connection::open(url).map(Self).map_err(|error| unreachable_failure(url, &error))
     }
 
     /// Posts a request body, and returns the response body.
