@@ -11,6 +11,7 @@ use super::priority::{MINING_PRIORITY_VARIABLE, MiningPriority};
 use super::threads::{self, THREADS_VARIABLE};
 use super::{Config, Settings};
 use crate::getwork::Password;
+use crate::logging;
 use crate::rpc::tokens::DefaultTokensFile;
 
 /// The maximum size of `node.toml`. A file with every setting and 256 peers has about 40,000 bytes.
@@ -170,6 +171,11 @@ impl Config {
         }
         self.apply_password(given("SYNOD_GETWORK_PASSWORD"));
         if let Some(level) = variable("SYNOD_LOG") {
+            logging::filter(&level).map_err(|error| ConfigError::Environment {
+                variable: "SYNOD_LOG",
+                value: level.clone(),
+                problem: error.to_string(),
+            })?;
             self.log.level = level;
         }
         let refused = |name, problem: String| ConfigError::Environment {

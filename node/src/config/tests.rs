@@ -316,7 +316,8 @@ fn environment_variables_are_trimmed_and_empty_ones_are_ignored() {
     assert_eq!(config.log.level, "Warning");
     let config = load("[log]\nlevel = \"debug\"", &[("SYNOD_LOG", "")]).expect("valid");
     assert_eq!(config.log.level, "debug", "nothing is not a level");
-    assert!(load("", &[("SYNOD_LOG", "verbose")]).expect_err("no level").contains("verbose"));
+    let error = load("", &[("SYNOD_LOG", "verbose")]).expect_err("no level");
+    assert!(error.starts_with("SYNOD_LOG=\"verbose\"") && !error.contains("node.toml"), "{error}");
 }
 
 #[test]
