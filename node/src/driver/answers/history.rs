@@ -65,6 +65,9 @@ impl NodeBackend {
                 break;
             }
         }
+        if wanted.money {
+            items.retain(|item| !is_creation_with_value(item, account));
+        }
         // Items are listed newest first, so undo each of them to get the balance before this page.
         for (gained, lost) in items.iter().map(|item| item.gained_and_lost(account)) {
             money = money.saturating_add(lost).saturating_sub(gained);
@@ -160,6 +163,13 @@ impl NodeBackend {
         });
         Ok(items.collect())
     }
+}
+
+/// Returns true if `item` is the transaction that created `account` with a value. The index also has that deposit as a
+/// transfer to the contract, and only the transfer names its recipient, so a history with both would list it twice.
+fn is_creation_with_value(item: &HistoryItem, account: Address) -> bool {
+    let is_creation = item.kind == HistoryKind::Transaction && item.to.is_none() && item.succeeded;
+    is_creation && item.sender != Some(account) && !item.value.is_zero()
 }
 
 fn movement_filter(kinds: HistoryKinds) -> Movements {
