@@ -251,6 +251,7 @@ impl<'a> MiningLoop<'a> {
     pub(super) fn report_notices(&mut self, node: &Node, mut status: StatusView) {
         let since = *self.since.get_or_insert(status.clock);
         insert_local_data_directory(&mut status, node);
+        status.concerns.iter_mut().for_each(attribute_to_built_in_miner);
         // If the node's own miner is starved too, only the first warning is shown.
         if let Some(starvation) = &self.starvation {
             status.concerns.insert(0, starvation.clone());
@@ -339,4 +340,24 @@ impl<'a> MiningLoop<'a> {
 fn expected_seconds_per_block(template: &TemplateView, rate: u64) -> Option<u64> {
     let work = Target::from_compact(template.bits).ok()?.work().0;
     u64::try_from(work.checked_div(U256::from(rate))?).ok()
+}
+
+/// Rewords the node's warning about its own miner, which the user of `synod mine` would take for this process.
+fn attribute_to_built_in_miner(concern: &mut Concern) {
+    if concern.code == codes::MINER_STARVED {
+        concern.sentence =
+            concern.sentence.replace("this node's miner", "the node's built-in miner (not this command)");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_nodes_starved_miner_is_told_apart_from_this_one() {
+        let mut concern = of_starved_miner("this node's miner", 5, "");
+        attribute_to_built_in_miner(&mut concern);
+        assert!(concern.sentence.starts_with("the node's built-in miner"), "{}", concern.sentence);
+    }
 }
