@@ -49,7 +49,8 @@ pub(super) fn add_rows_to_balances(
     let units = Units::of_coin();
     let resolve = |name: &str| resolve_recipient(context, name, is_test_network);
     let table = Reader::new(&units, decimal, MOST_ROWS, &resolve).read(text);
-    let Table { rows, mut faults, doubt, ignored } = table.map_err(|failure| failure.with_location(&file))?;
+    let Table { rows, mut faults, doubt, ignored, .. } =
+        table.map_err(|failure| failure.with_location(&file))?;
     for row in rows {
         match balances.entry(row.to) {
             Entry::Vacant(place) => drop(place.insert(row.amount)),

@@ -24,7 +24,7 @@ fn a_statement_of_one_token_has_one_row_for_a_payment_with_the_lists_name() {
     assert_eq!(pay("Ann Miller").error_code(2), "reference_taken");
 
     let statement = ran(net.synod(&["wallet", "history", "dev5", "--csv", "--token", "gold"])).stdout;
-    let rows: Vec<_> = statement.lines().filter(|row| row.ends_with(",wage")).collect();
+    let rows: Vec<_> = statement.lines().filter(|row| row.ends_with(",wage,may")).collect();
     assert!(matches!(rows[..], [row] if row.contains(",Ann Lee,gold (GLD),")), "{statement}");
 }
 

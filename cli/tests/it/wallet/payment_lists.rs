@@ -193,7 +193,7 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
 
 #[test]
 fn the_results_file_marks_skipped_rows_and_is_not_overwritten_by_a_dry_run() {
-    let (_node, home) = node_and_home_with_list(&[1]);
+    let (node, home) = node_and_home_with_list(&[1]);
     pay(&home, &["--run", "märz"]).json();
     write_list(&home, &[1, 2]);
     let out = |more: &[&str]| {
@@ -208,7 +208,25 @@ fn the_results_file_marks_skipped_rows_and_is_not_overwritten_by_a_dry_run() {
         "{record}"
     );
     assert_eq!(out(&["--run", "april", "--dry-run"]), record);
-    assert!(out(&["--run", "april"]).starts_with("row,"));
+    assert_eq!(pay(&home, &["--out", "out.csv", "--run", "april"]).error_code(1), "file");
+    assert_eq!(paid_amounts(&node), [1, 2]);
+    assert_eq!(out(&["--run", "MÄRZ"]).matches(",yes").count(), 2, "a run rewrites its own results");
+}
+
+#[test]
+fn a_dry_run_offers_each_column_shows_names_and_suspects_base_units() {
+    let (_node, home) = node_and_home_with_list(&[]);
+    let list = format!("Name,Wallet,Amount,Rest\nAnn Lee,{},{},600\n", person(1), 5 * SYN);
+    std::fs::write(home.folder().join("list.csv"), list).unwrap();
+    let preview = |more: &[&str]| home.run(&[&PAY[..5], &["--dry-run"], more].concat());
+
+    let ambiguous = preview(&[]);
+    let command = "synod wallet pay list.csv --from dev0 --dry-run --amount-column Rest";
+    assert!(ambiguous.code == 2 && ambiguous.stderr.contains(command), "{ambiguous:?}");
+    let rest = preview(&["--amount-column", "Rest"]);
+    assert!(rest.stdout.contains("600 SYN") && rest.stdout.contains("\"Ann Lee\""), "{rest:?}");
+    let in_wei = preview(&["--amount-column", "Amount"]);
+    assert!(in_wei.stderr.contains("`amount (base units)`"), "{in_wei:?}");
 }
 
 #[test]

@@ -31,6 +31,8 @@ pub struct Book<'a> {
 /// What the journal knows about a transaction, and the chain does not.
 struct Annotation {
     note: String,
+    /// The run of a list's row, or an empty string.
+    run: String,
     recipient: Address,
     recipient_name: String,
 }
@@ -153,6 +155,11 @@ impl<'a> Book<'a> {
         item.id.and_then(|id| self.annotations.get(&id)).map_or("", |annotation| &annotation.note)
     }
 
+    /// Returns the run that has made the payment behind a history entry, or an empty string.
+    pub(super) fn run(&self, item: &HistoryItem) -> &str {
+        item.id.and_then(|id| self.annotations.get(&id)).map_or("", |annotation| &annotation.run)
+    }
+
     /// Returns what a payment list has called the recipient of a history entry. A token transfer's transaction goes to
     /// the token's contract, and so has no such name.
     pub fn name_in_list(&self, item: &HistoryItem) -> Option<&str> {
@@ -202,11 +209,13 @@ fn load_annotations(
 fn annotations_of(slot: &Slot) -> impl Iterator<Item = (TransactionId, Annotation)> {
     slot.attempts.iter().filter_map(|attempt| {
         let payment = &slot.payments[attempt.payment];
-        if payment.note.is_empty() && payment.recipient_name.is_empty() {
+        let run = payment.origin.as_ref().filter(|_| payment.is_row()).map(|origin| origin.run.clone());
+        if payment.note.is_empty() && payment.recipient_name.is_empty() && run.is_none() {
             return None;
         }
         let annotation = Annotation {
             note: payment.note.clone(),
+            run: run.unwrap_or_default(),
             recipient: payment.call.amount_sent().to,
             recipient_name: payment.recipient_name.clone(),
         };

@@ -31,8 +31,8 @@ use crate::text::{count, escape_and_truncate};
 use crate::tokens::Token;
 use crate::tokens::asset::Asset;
 
-const HEADER: [&str; 11] =
-    ["time", "block", "id", "kind", "address", "name", "asset", "amount", "fee", "balance", "note"];
+const HEADER: [&str; 12] =
+    ["time", "block", "id", "kind", "address", "name", "asset", "amount", "fee", "balance", "note", "run"];
 /// The maximum number of times that an account's history is read for one statement. The read is repeated if
 /// the entries do not add up to the balance, which a concurrent chain reorganisation can cause.
 const ATTEMPTS: usize = 2;
@@ -266,6 +266,7 @@ fn format_row(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mar
         Cell::Number(&format_syn(row.fee)),
         Cell::Number(&row.balance.map(|balance| decimal(balance, places)).unwrap_or_default()),
         Cell::Text(note),
+        Cell::Text(item.map_or("", |item| book.run(item))),
     ];
     Ok(format_csv_row(cells, mark))
 }

@@ -118,9 +118,9 @@ impl Reader<'_> {
         // Every other cell must agree with the asset. Cells that give a unit go into `stated`, and the rest
         // are checked below, once the amount's unit is known.
         for (column, role, cell) in layout.other_cells(row) {
-            let refusal = |problem: &str| {
-                Failure::usage(codes::FOREIGN_UNIT, format!("{}: {problem}", layout.describe_column(column)))
-            };
+            let place = || layout.header.describe_column(column);
+            let refusal =
+                |problem: &str| Failure::usage(codes::FOREIGN_UNIT, problem).with_location(&place());
             let is_beside = layout.title(column).is_none() && column.abs_diff(layout.amount) == 1;
             is_stated |= role == Role::Contract || role == Role::Standard && !cell.is_empty();
             match role {
@@ -159,15 +159,10 @@ impl Reader<'_> {
                     let amount = quote(row.cell(layout.amount));
                     let unit = quote(cell);
                     let own = units.main();
-                    let message = format!(
-                        "{amount} is in a foreign unit, {unit} by {}, not in {own}",
-                        layout.describe_column(column)
-                    );
-                    return Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(if chosen.is_some() {
-                        ONE_ASSET
-                    } else {
-                        NAME_IT
-                    }));
+                    let message =
+                        format!("{amount} is in a foreign unit, {unit} by {}, not in {own}", place());
+                    let hint = if chosen.is_some() { ONE_ASSET } else { NAME_IT };
+                    return Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(hint));
                 }
                 _ if is_beside && self.is_unit(cell, units) => stated.push(cell),
                 _ if layout.title(column).is_none() && self.may_be_symbol(cell, is_beside, layout, units) => {
@@ -186,11 +181,8 @@ impl Reader<'_> {
         match others.into_iter().find(|(_, role, cell)| self.names_other_asset(cell, *role, &amount, units)) {
             None => Ok(amount),
             Some((column, _, cell)) => {
-                let message = format!(
-                    "{} in {} may name another asset or unit",
-                    quote(cell),
-                    layout.describe_column(column)
-                );
+                let place = layout.header.describe_column(column);
+                let message = format!("{} in {place} may name another asset or unit", quote(cell));
                 Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(RENAME))
             }
         }
@@ -201,7 +193,7 @@ impl Reader<'_> {
         for cell in row.cells() {
             // A header that uses a different separator from the rows is classified as a caption, so check it
             // for units too.
-            let stray = layout.header.is_none().then(|| foreign_unit_in_caption(cell, self.units)).flatten();
+            let stray = (!layout.has_header()).then(|| foreign_unit_in_caption(cell, self.units)).flatten();
             let after_in =
                 words(cell).zip(words(cell).skip(1)).filter(|(word, _)| word.eq_ignore_ascii_case("in"));
             let mut places = after_in.map(|(_, word)| word).chain(cell.split(['(', ')', ':']).map(str::trim));
@@ -224,11 +216,8 @@ impl Reader<'_> {
         let mut cells = Vec::new();
         for (column, role, cell) in layout.other_cells(row).filter(|(.., cell)| !cell.is_empty()) {
             if role == Role::Nft || role == Role::Standard && Standard::of(cell) == Some(Standard::Nft) {
-                let message = format!(
-                    "this row transfers an NFT ({} in {}), which a payment list cannot do",
-                    quote(cell),
-                    layout.describe_column(column)
-                );
+                let place = format!("{} in {}", quote(cell), layout.header.describe_column(column));
+                let message = format!("this row transfers an NFT ({place}), which a payment list cannot do");
                 return Err(Failure::usage(codes::NFT_ROW, message)
                     .hint("delete the row, and move the NFT with `synod contract send`"));
             }
@@ -241,7 +230,7 @@ impl Reader<'_> {
             Some((column, cell)) => tokens
                 .resolve(cell, MOST_TOKENS)
                 .map(Some)
-                .map_err(|failure| failure.with_location(&layout.describe_column(*column))),
+                .map_err(|failure| failure.with_location(&layout.header.describe_column(*column))),
             None => Ok(cells.iter().find_map(|(_, cell)| tokens.resolve(cell, MOST_TOKENS).ok())),
         }
     }
@@ -292,9 +281,15 @@ impl Reader<'_> {
     }
 
     /// Returns true if `word` is a unit of the native coin, a currency or a known token.
-    fn is_unit(&self, word: &str, own: &Units) -> bool {
+    pub(super) fn is_unit(&self, word: &str, own: &Units) -> bool {
         let mut known = self.tokens.iter().flat_map(|tokens| &tokens.known).chain([own]);
         is_coin_unit(word) || is_currency(word) || known.any(|units| units.decimals_of(word).is_some())
+    }
+
+    /// Returns true if `cell` is a number, with no unit or with any that [`Self::is_unit`] accepts.
+    pub(super) fn is_amount_of_any_asset(&self, cell: &str) -> bool {
+        let mut known = self.tokens.iter().flat_map(|tokens| &tokens.known).chain([self.units]);
+        known.any(|units| Number::looks_like_amount(cell.trim_start_matches('\''), units))
     }
 
     fn resolve_token_address(&self, cell: &str, most: usize) -> Option<Address> {

@@ -5,6 +5,7 @@
 //!
 //! - [`mod@records`] decodes the file and splits it into rows and cells.
 //! - [`layout`] finds the separator, the header, and the columns of recipients, amounts and notes.
+//! - [`columns`] chooses among the columns under a header.
 //! - [`titles`] interprets column titles.
 //! - [`assets`] determines the asset and unit of each row.
 //! - [`number`] parses amounts with decimal commas, thousands separators and units.
@@ -12,6 +13,7 @@
 //! - [`mod@write`] writes CSV files that spreadsheets can open safely.
 
 mod assets;
+mod columns;
 mod faults;
 mod layout;
 mod number;
@@ -80,6 +82,8 @@ pub struct Table {
     /// Descriptions of the columns and caption rows that were ignored, such as `column "invoice"` or `rows
     /// 1-2`.
     pub ignored: Vec<String>,
+    /// True unless the amounts' title says that they are in the smallest unit.
+    pub is_in_whole_units: bool,
 }
 
 /// A parser for tables of payments.
@@ -88,8 +92,8 @@ pub struct Reader<'a> {
     tokens: Option<&'a Tokens<'a>>,
     decimal: Option<Mark>,
     most_rows: usize,
-    /// True if the caller uses [`Row::name`] and [`Row::cells`]. The column of names is then not reported as ignored.
-    keeps_names: bool,
+    /// The title of the column to pay, if the user has chosen one.
+    amount_title: Option<&'a str>,
     resolve: &'a dyn Fn(&str) -> Outcome<Address>,
     /// A cache of resolved account names, because each lookup reads the wallet's files.
     resolved: RefCell<HashMap<String, Outcome<Address>>>,
@@ -98,12 +102,9 @@ pub struct Reader<'a> {
 /// A parsed row whose amount cannot be evaluated until the table's decimal mark is known.
 struct Candidate {
     number: usize,
-    to: Option<Address>,
     amount: Amount,
-    note: String,
-    name: String,
-    /// The non-empty cells other than the recipient and the amount, each with its column.
-    cells: Vec<(usize, String)>,
+    /// The row with all its further cells and without its amount, or `None` if its recipient is invalid.
+    row: Option<Row>,
 }
 
 impl<'a> Reader<'a> {
@@ -115,15 +116,8 @@ impl<'a> Reader<'a> {
         most_rows: usize,
         resolve: &'a dyn Fn(&str) -> Outcome<Address>,
     ) -> Self {
-        Self {
-            units,
-            tokens: None,
-            decimal,
-            most_rows,
-            keeps_names: false,
-            resolve,
-            resolved: RefCell::default(),
-        }
+        let resolved = RefCell::default();
+        Self { units, tokens: None, decimal, most_rows, amount_title: None, resolve, resolved }
     }
 
     /// Allows rows to pay in tokens, which are looked up through `tokens`.
@@ -131,9 +125,9 @@ impl<'a> Reader<'a> {
         Self { tokens: Some(tokens), ..self }
     }
 
-    /// Reads what the table calls each recipient into [`Row::name`], and all further cells into [`Row::cells`].
-    pub fn with_names(self) -> Self {
-        Self { keeps_names: true, ..self }
+    /// Pays the column with this title, whichever other columns hold numbers.
+    pub fn with_amount_column(self, amount_title: Option<&'a str>) -> Self {
+        Self { amount_title, ..self }
     }
 
     /// Parses the text of a table. Errors in individual rows are collected in the result.
@@ -142,7 +136,7 @@ impl<'a> Reader<'a> {
     /// Fails if the columns cannot be identified, or if the table has no rows or too many.
     pub fn read(&self, text: &str) -> Outcome<Table> {
         let layout = Layout::detect(text, self)?;
-        let mut table = Table::default();
+        let mut table = Table { is_in_whole_units: !layout.is_in_smallest_unit, ..Table::default() };
         let candidates = self.parse_rows(text, &layout, &mut table)?;
         if candidates.is_empty() && table.faults.is_empty() {
             return Err(layout::no_rows_error());
@@ -150,29 +144,19 @@ impl<'a> Reader<'a> {
         let marks =
             Marks::detect(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
         let has_tokens = candidates.iter().any(|row| row.amount.token.is_some());
-        let counting = counting_columns(&candidates);
-        for Candidate { number, to, amount, note, name, cells } in candidates {
-            let cells = cells
-                .into_iter()
-                .filter(|(column, _)| !counting.contains(column))
-                .map(|(_, cell)| cell)
-                .collect();
-            let token = amount.token;
+        for Candidate { number, amount, row } in candidates {
             match amount.number.value(&marks) {
                 // Do not assume the native coin, because an empty cell may mean "as above".
                 Ok(_) if has_tokens && !amount.is_stated => {
-                    let failure = Failure::usage(
-                        codes::BAD_ROW,
-                        "this row names no asset, but other rows name a token",
-                    );
-                    table.faults.add(number, failure.hint("write SYN, or the token, in each row"));
+                    let message = "this row names no asset, but other rows name a token";
+                    let hint = "write SYN, or the token, in each row";
+                    table.faults.add(number, Failure::usage(codes::BAD_ROW, message).hint(hint));
                 }
-                Ok(amount) => {
-                    table.rows.extend(to.map(|to| Row { number, to, token, amount, note, name, cells }));
-                }
+                Ok(amount) => table.rows.extend(row.map(|row| Row { amount, ..row })),
                 Err(failure) => table.faults.add(number, failure),
             }
         }
+        remove_meaningless_cells(&mut table.rows);
         Ok(table)
     }
 
@@ -188,12 +172,9 @@ impl<'a> Reader<'a> {
                 other_unit =
                     other_unit.or_else(|| Some((row.number, self.check_caption_unit(layout, &row).err()?)));
                 if !layout.is_in_smallest_unit && row.cells().any(names_smallest_unit) {
-                    let failure =
-                        Failure::usage(codes::FOREIGN_UNIT, "this title may give the amounts another unit");
-                    table.faults.add(
-                        row.number,
-                        failure.hint("call the amounts' column `amount (base units)`, or delete the row"),
-                    );
+                    let message = "this title may give the amounts another unit";
+                    let hint = "call the amounts' column `amount (base units)`, or delete the row";
+                    table.faults.add(row.number, Failure::usage(codes::FOREIGN_UNIT, message).hint(hint));
                 }
                 remarks.push(row.number);
                 continue;
@@ -204,16 +185,16 @@ impl<'a> Reader<'a> {
                 return Err(Failure::usage(codes::TOO_MANY_ROWS, message).hint("split it into several files"));
             }
             let unread = layout.other_cells(&row).filter(|(column, role, cell)| {
-                matches!(role, Role::Ignored | Role::Note)
+                matches!(role, Role::Ignored | Role::Note | Role::Payer)
                     && layout.note != Some(*column)
-                    && self.name_column(layout, &row) != Some(*column)
+                    && Self::name_column(layout, &row) != Some(*column)
                     && self.units.decimals_of(cell).is_none()
             });
             columns.extend(unread.map(|(column, ..)| column));
             candidates.extend(self.parse_row(layout, &row, table));
         }
         // A unit in a caption is harmless if the header or a column states the asset of every row.
-        let has_column = layout.has_role(Role::Asset) || layout.has_role(Role::Contract);
+        let has_column = layout.roles.contains(&Role::Asset) || layout.roles.contains(&Role::Contract);
         let are_stated =
             !layout.units.is_empty() || has_column && candidates.iter().all(|row| row.amount.is_stated);
         if let Some((number, failure)) = other_unit
@@ -221,7 +202,7 @@ impl<'a> Reader<'a> {
         {
             table.faults.add(number, failure);
         }
-        table.ignored = columns.into_iter().map(|column| layout.describe_column(column)).collect();
+        table.ignored = columns.into_iter().map(|column| layout.header.describe_column(column)).collect();
         if !remarks.is_empty() {
             table.ignored.push(format_row_ranges(remarks));
         }
@@ -234,51 +215,39 @@ impl<'a> Reader<'a> {
             table.faults.add(number, failure);
             return None;
         }
-        if table.doubt.is_none() && layout.note == Some(layout.amount + 1) {
-            table.doubt = layout.rejoin_split_amount(record).map(|joined| {
-                format!(
-                    "row {number} pays {}; if it means {joined}, put that in quotes",
-                    record.cell(layout.amount)
-                )
-            });
-        }
         let to =
             self.recipient_of_row(layout, record).map_err(|failure| table.faults.add(number, failure)).ok();
         let amount = self.amount(layout, record).map_err(|failure| table.faults.add(number, failure)).ok()?;
-        let cell = record.cell(layout.amount);
-        if table.doubt.is_none() && amount.number.may_be_rounded(cell) {
-            table.doubt = Some(format!(
-                "row {number} pays exactly {}, which a spreadsheet may have rounded",
-                quote(cell)
-            ));
-        }
-        let next = layout
-            .other_cells(record)
-            .find(|(column, role, _)| *column == layout.amount + 1 && *role == Role::Ignored);
-        if let Some((column, _, cell)) = next.filter(|(.., cell)| {
-            !amount.is_stated && is_like_a_symbol(cell) && self.units.decimals_of(cell).is_none()
-        }) {
-            table.doubt.get_or_insert_with(|| {
-                format!(
-                    "row {number} pays {}, although {} in {} may name a token",
-                    self.units.main(),
-                    quote(cell),
-                    layout.describe_column(column)
-                )
-            });
+        if table.doubt.is_none() {
+            table.doubt = self.doubt(layout, record, &amount).map(|doubt| format!("row {number} {doubt}"));
         }
         let note = layout.note.map_or("", |column| record.cell(column)).to_owned();
-        let name = self.name_column(layout, record).map_or("", |column| record.cell(column)).to_owned();
-        let filled = layout.other_cells(record).filter(|(.., cell)| self.keeps_names && !cell.is_empty());
-        let cells = filled.map(|(column, _, cell)| (column, cell.to_owned())).collect();
-        Some(Candidate { number, to, amount, note, name, cells })
+        let name = Self::name_column(layout, record).map_or("", |column| record.cell(column)).to_owned();
+        let cells = layout.other_cells(record).map(|(.., cell)| cell.to_owned()).collect();
+        let row = to.map(|to| Row { number, to, token: amount.token, amount: U256::ZERO, note, name, cells });
+        Some(Candidate { number, amount, row })
+    }
+
+    /// Says why a valid amount may not be what its author meant.
+    fn doubt(&self, layout: &Layout, record: &Record, amount: &Amount) -> Option<String> {
+        let cell = record.cell(layout.amount);
+        let next = layout.amount + 1;
+        if let Some(joined) = layout.rejoin_split_amount(record).filter(|_| layout.note == Some(next)) {
+            return Some(format!("pays {cell}; if it means {joined}, put that in quotes"));
+        }
+        if amount.number.may_be_rounded(cell) {
+            return Some(format!("pays exactly {}, which a spreadsheet may have rounded", quote(cell)));
+        }
+        let (_, role, symbol) = layout.other_cells(record).find(|(column, ..)| *column == next)?;
+        let is_foreign = is_like_a_symbol(symbol) && self.units.decimals_of(symbol).is_none();
+        (role == Role::Ignored && is_foreign && !amount.is_stated).then(|| {
+            let column = layout.header.describe_column(next);
+            format!("pays {}, although {} in {column} may name a token", self.units.main(), quote(symbol))
+        })
     }
 
     /// Returns the column with the recipient's name: one with a title such as `name`, or else a `recipient` column of labels.
-    fn name_column(&self, layout: &Layout, record: &Record) -> Option<usize> {
-        if !self.keeps_names {
-            return None;
-        }
+    fn name_column(layout: &Layout, record: &Record) -> Option<usize> {
         let holds_label = |column: &usize| {
             layout.title(*column).is_some_and(|title| !title.to_lowercase().contains("address"))
                 && !is_address_like(record.cell(*column))
@@ -291,11 +260,8 @@ impl<'a> Reader<'a> {
         let fault = |code, message: &str, hint: &str| Err(Failure::usage(code, message).hint(hint));
         let lines_inside = record.cells().flat_map(|cell| cell.lines().skip(1));
         if lines_inside.into_iter().any(|line| self.is_payment(line.split(char::from(layout.separator)))) {
-            return fault(
-                codes::BAD_ROW,
-                "a quote is not closed, so the next rows are inside a cell",
-                "close the quote",
-            );
+            let message = "a quote is not closed, so the next rows are inside a cell";
+            return fault(codes::BAD_ROW, message, "close the quote");
         }
         // Paying the row could pay someone who has left, and skipping it could drop an invoice such as `#17`.
         if let Some(mark) = layout.comment_mark(record, self) {
@@ -305,19 +271,13 @@ impl<'a> Reader<'a> {
                 "delete a row that is not wanted; otherwise remove the mark, or put another column first",
             );
         }
+        if record.number < layout.first_row && layout.has_header() {
+            let message = "this row looks like a payment, but is above the header";
+            return fault(codes::BAD_ROW, message, "move the header up, or delete the row");
+        }
         if record.number < layout.first_row {
-            return match layout.header {
-                Some(_) => fault(
-                    codes::BAD_ROW,
-                    "this row looks like a payment, but is above the header",
-                    "move the header up, or delete the row",
-                ),
-                None => fault(
-                    codes::BAD_ROW,
-                    "this row looks like a payment, but has another form than the rows below",
-                    ONE_FORM,
-                ),
-            };
+            let message = "this row looks like a payment, but has another form than the rows below";
+            return fault(codes::BAD_ROW, message, ONE_FORM);
         }
         if layout.separator == PAIRS && !is_one_number(record.cell(layout.amount)) {
             return fault(codes::BAD_ROW, "this row has more than a recipient and an amount", ONE_FORM);
@@ -339,16 +299,13 @@ impl<'a> Reader<'a> {
             let message = format!("the comma in {joined} splits it into two cells");
             return fault(codes::BAD_AMOUNT, &message, "put an amount with a comma in quotes");
         }
-        if layout.header.is_some() && filled > layout.width {
+        if layout.has_header() && filled > layout.width {
             let message = format!("this row has {filled} cells, but the header has {}", layout.width);
             return fault(codes::BAD_ROW, &message, "put a cell that contains the separator in quotes");
         }
         if record.cells().any(is_total) && !self.is_recipient(record.cell(layout.to)) {
-            return fault(
-                codes::TOTAL_ROW,
-                "this is a row of totals, not a payment",
-                "delete rows of totals",
-            );
+            let message = "this is a row of totals, not a payment";
+            return fault(codes::TOTAL_ROW, message, "delete rows of totals");
         }
         Ok(())
     }
@@ -365,8 +322,7 @@ impl<'a> Reader<'a> {
                 continue;
             }
             let names_recipient = layout.other_recipients.contains(&column) || layout.names.contains(&column);
-            let has_no_meaning =
-                role == Role::Ignored && layout.note != Some(column) && !layout.payers.contains(&column);
+            let has_no_meaning = role == Role::Ignored && layout.note != Some(column);
             let other = match other_address {
                 // Whatever its title, this column may hold the contact's new address.
                 Some(address) if names_recipient || has_no_meaning => self.recipient(&address)?,
@@ -376,9 +332,9 @@ impl<'a> Reader<'a> {
             if other != to {
                 let message = format!(
                     "{} means {}, but {} means {}",
-                    layout.describe_column(layout.to),
+                    layout.header.describe_column(layout.to),
                     format_address(&to),
-                    layout.describe_column(column),
+                    layout.header.describe_column(column),
                     format_address(&other)
                 );
                 return Err(Failure::usage(codes::BAD_ROW, message).hint(
@@ -453,19 +409,20 @@ fn quote(cell: &str) -> String {
     escape_and_quote(&escape_and_truncate(cell))
 }
 
-/// Returns the columns that number all rows from 0 or from 1, in any order. Other numbers may be those of invoices.
-fn counting_columns(rows: &[Candidate]) -> Vec<usize> {
-    let counts_rows = |column: &usize| {
-        let number =
-            |row: &Candidate| row.cells.iter().find(|(own, _)| own == column)?.1.parse::<usize>().ok();
-        let Some(mut numbers) = rows.iter().map(number).collect::<Option<Vec<_>>>() else { return false };
-        numbers.sort_unstable();
-        numbers[0] <= 1 && numbers.array_windows().all(|[one, next]| next - one == 1)
-    };
-    rows.first()
-        .into_iter()
-        .flat_map(|row| &row.cells)
-        .map(|(column, _)| *column)
-        .filter(counts_rows)
-        .collect()
+/// Removes the empty cells of each row, and those of the columns that only count the rows.
+fn remove_meaningless_cells(rows: &mut [Row]) {
+    for column in 0..rows.first().map_or(0, |row| row.cells.len()) {
+        if counts_rows(rows.iter().map(|row| row.cells.get(column).map_or("", String::as_str))) {
+            rows.iter_mut().for_each(|row| row.cells[column].clear());
+        }
+    }
+    rows.iter_mut().for_each(|row| row.cells.retain(|cell| !cell.is_empty()));
+}
+
+/// Returns true if `cells` number all rows from 0 or from 1, in any order. Other numbers may be those of invoices.
+fn counts_rows<'a>(cells: impl Iterator<Item = &'a str>) -> bool {
+    let Ok(mut numbers) = cells.map(str::parse).collect::<Result<Vec<usize>, _>>() else { return false };
+    numbers.sort_unstable();
+    numbers.first().is_some_and(|first| *first <= 1)
+        && numbers.array_windows().all(|[one, next]| next - one == 1)
 }

@@ -8,61 +8,16 @@
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::U256;
+use synod_types::amount::SYN_DECIMALS;
 
 use super::quote;
 use crate::names::trim_pasted;
-use crate::text::amount::{Units, is_coin_unit, to_smallest_unit};
+use crate::text::amount::{Units, decimal, is_coin_unit, to_smallest_unit};
 
 /// Well-known currencies and units that do not belong to the native coin.
-const CURRENCIES: &[&str] = &[
-    "aud",
-    "avax",
-    "bnb",
-    "brl",
-    "btc",
-    "busd",
-    "cad",
-    "cent",
-    "cents",
-    "chf",
-    "cny",
-    "czk",
-    "dai",
-    "dkk",
-    "dollar",
-    "dollars",
-    "eth",
-    "ether",
-    "eur",
-    "euro",
-    "euros",
-    "finney",
-    "gbp",
-    "hkd",
-    "inr",
-    "jpy",
-    "krw",
-    "kwei",
-    "matic",
-    "millions",
-    "mwei",
-    "mxn",
-    "nzd",
-    "pln",
-    "sats",
-    "satoshi",
-    "sek",
-    "sgd",
-    "steth",
-    "szabo",
-    "thousands",
-    "usd",
-    "usdc",
-    "usdt",
-    "wbtc",
-    "weth",
-    "xdai",
-];
+const CURRENCIES: &str = "aud avax bnb brl btc busd cad cent cents chf cny czk dai dkk dollar dollars eth ether eur \
+    euro euros finney gbp hkd inr jpy krw kwei matic millions mwei mxn nzd pln sats satoshi sek sgd \
+    steth szabo thousands usd usdc usdt wbtc weth xdai";
 /// The characters that can separate thousands but are never a decimal mark.
 const SPACERS: [char; 3] = [' ', '\'', '_'];
 
@@ -290,11 +245,25 @@ impl<'a> Parts<'a> {
     }
 }
 
+/// Sums the numbers in a column, whatever their unit. Returns `None` if one is negative or ambiguous.
+pub(super) fn format_total<'a>(cells: impl Iterator<Item = &'a str>, flag: Option<Mark>) -> Option<String> {
+    let mut numbers = Vec::new();
+    for cell in cells.map(normalise_characters) {
+        let Some(parts) = Parts::of(&cell) else { continue };
+        let units = Units::named([parts.unit.to_owned()].into_iter(), SYN_DECIMALS);
+        numbers.push(Number::read(&cell, &[], &units).ok()?);
+    }
+    let marks = Marks::detect(flag, numbers.iter().enumerate());
+    let total =
+        numbers.iter().try_fold(U256::ZERO, |sum, number| sum.checked_add(number.value(&marks).ok()?))?;
+    Some(decimal(total, SYN_DECIMALS))
+}
+
 /// Returns true if `word` is a currency sign, or a well-known unit other than the native coin's.
 pub(super) fn is_currency(word: &str) -> bool {
     word.contains(|sign| matches!(sign, '$' | '¢'..='¥' | '\u{20A0}'..='\u{20CF}'))
         && !word.contains(|letter: char| letter.is_lowercase() || letter.is_ascii_digit())
-        || CURRENCIES.iter().any(|currency| word.eq_ignore_ascii_case(currency))
+        || CURRENCIES.split(' ').any(|currency| word.eq_ignore_ascii_case(currency))
 }
 
 /// Returns true if `text` looks like an address that a spreadsheet converted to a number, such as

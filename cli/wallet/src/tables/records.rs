@@ -1,5 +1,6 @@
 //! Decodes a table file and splits it into rows of cells.
 
+use std::io::Cursor;
 use std::path::Path;
 
 use csv::{ReaderBuilder, StringRecord};
@@ -7,12 +8,14 @@ use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{FileError, OtherEncoding, decode, read_bytes};
 
+use super::quote;
+
 /// The separator value that selects the list format of Disperse, a batch payment app. Each line is `ADDRESS
 /// 12.5` or `ADDRESS=12.5`.
 pub(super) const PAIRS: u8 = b'=';
 
 /// A row of a table, split into cells.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Record {
     /// The row's number as a spreadsheet shows it, starting at 1.
     pub(super) number: usize,
@@ -47,21 +50,42 @@ pub fn decode_text(bytes: &[u8]) -> Outcome<String> {
 
 /// Returns the non-empty rows of `text`, whose lines must end with `\n`.
 pub(super) fn records(text: &str, separator: u8) -> impl Iterator<Item = Record> {
-    let reader = ReaderBuilder::new()
+    let mut lines = ReaderBuilder::new()
         .delimiter(separator)
         .has_headers(false)
         .flexible(true)
-        .from_reader(text.as_bytes());
+        .from_reader(Cursor::new(without_spaces_before_quotes(text, separator)))
+        .into_records();
     let mut number = 0;
-    let numbered = reader.into_records().map(move |cells| {
-        let cells = cells.expect("a text in memory is UTF-8, and rows may have any length");
+    let numbered = std::iter::from_fn(move || {
+        let cells = lines.next()?.expect("a text in memory is UTF-8, and rows may have any length");
         // The CSV reader skips empty lines, but a spreadsheet's row numbers include them.
         let start =
             cells.position().and_then(|position| usize::try_from(position.byte()).ok()).unwrap_or_default();
-        number += 1 + text.as_bytes()[start..].iter().take_while(|byte| **byte == b'\n').count();
-        Record { number, cells: if separator == PAIRS { split_at_first_space(cells) } else { cells } }
+        let bytes = lines.reader().get_ref().get_ref();
+        number += 1 + bytes[start..].iter().take_while(|byte| **byte == b'\n').count();
+        Some(Record { number, cells: if separator == PAIRS { split_at_first_space(cells) } else { cells } })
     });
     numbered.filter(|record| record.cells().any(|cell| !cell.is_empty()))
+}
+
+/// Removes the spaces before a cell's opening quote, which the CSV reader would otherwise take for text.
+fn without_spaces_before_quotes(text: &str, separator: u8) -> Vec<u8> {
+    let mut kept = Vec::with_capacity(text.len());
+    let mut cell_start = 0;
+    let mut is_quoted = false;
+    for byte in text.bytes() {
+        if byte == b'"' && kept[cell_start..].iter().rev().all(u8::is_ascii_whitespace) {
+            kept.truncate(cell_start);
+        }
+        kept.push(byte);
+        if byte == b'"' && kept[cell_start] == b'"' {
+            is_quoted = !is_quoted;
+        } else if !is_quoted && (byte == separator || byte == b'\n') {
+            cell_start = kept.len();
+        }
+    }
+    kept
 }
 
 /// Splits a line such as `ADDRESS 12.5` into two cells at its first space. A line that was already split at
@@ -82,6 +106,14 @@ impl Record {
     /// Returns the cell in `column`, or an empty string if the row is too short.
     pub(super) fn cell(&self, column: usize) -> &str {
         self.cells.get(column).unwrap_or_default().trim()
+    }
+
+    /// Names a column of this header for a message, as in `column "invoice"` or `column 3`.
+    pub(super) fn describe_column(&self, column: usize) -> String {
+        match self.cell(column) {
+            "" => format!("column {}", column + 1),
+            title => format!("column {}", quote(title)),
+        }
     }
 
     /// Returns the number of cells in the row.

@@ -14,11 +14,11 @@ pub(super) const GOLD: Address = Address::repeat_byte(0x60);
 
 /// The rows of a table in which `@a` and `@b` stand for addresses, and `bob` is the name of the second.
 pub(super) fn read_with(text: &str, mark: Option<Mark>) -> Outcome<Vec<Row>> {
-    let table = table(text, mark)?;
+    let table = table(text, mark, None)?;
     table.faults.demand_none("list.csv").map(|()| table.rows)
 }
 
-fn table(text: &str, mark: Option<Mark>) -> Outcome<Table> {
+fn table(text: &str, mark: Option<Mark>, amount_title: Option<&str>) -> Outcome<Table> {
     let text =
         decode_text(text.replace("@a", A).replace("@b", B).replace("@g", &GOLD.to_string()).as_bytes())?;
     let resolve = |name: &str| match name {
@@ -36,7 +36,7 @@ fn table(text: &str, mark: Option<Mark>) -> Outcome<Table> {
     };
     Reader::new(&Units::of_coin(), mark, 5, &resolve)
         .with_tokens(&Tokens::new(None, &known, &find))
-        .with_names()
+        .with_amount_column(amount_title)
         .read(&text)
 }
 
@@ -61,13 +61,14 @@ fn every_table_format_parses_to_the_same_payments() {
         "@a 12.5\n@b = 1234.5 SYN\n",
         "wallet value\n@a  12,5\nbob 1234,5\n",
         "receiver,Net amount,Business unit\n@a,125e-01,HR\n@b,1234.5,IT\n",
-        "to,Amount due,value,wallet,name\n@a,12.5,1,@b,Dai\n@b,1234.5,2,@a,Gold\n",
+        "to,Amount due,wallet,name\n@a,12.5,@b,Dai\n@b,1234.5,@a,Gold\n",
         "@a,12.5\n@b,1234500000000,gwei\n",
         "to,Amount earned 2026-04 After Tax,contract type\n@a,12.5,Gold\n@b,1234.5,full-time\n",
         "@a,12.5\n@b,1234.5\n",
-        "to,Amount,Tax amount,Fee amount (SYN),Amount of VAT\n@a,12.5,1,2,3\n@b,1234.5,1,2,3\n",
-        "to,tax amount,Net amount\n@a,1,12.5\n@b,1,1234.5\n",
-        "to,Amount,Amount (USD),Amount in words,net\n@a,12.5,1,twelve,main\n@b,1234.5,1,many,main\n",
+        "to,Amount,Amount in words,Due,Pos\n@a,12.5,twelve,31.3.2026,1\n@b,1234.5,many,2026-03-31,2\n",
+        "Year,Employee ID,to,amount,Status\n2026,17,@a,12.5,not paid\n2026,4,@b,1234.5,Not paid\n",
+        "March\nFrom,Holder,Amount,Note\n@b,@a,12.5,@b\n@a,@b,1234.5,\n",
+        "\"to\", \"amount\", \"note\"\n \"@a\", 12.5, \"a, \"\"b\"\"\"\n@b,  \"1,234.50\" , 5\" disk\n",
         "Recipient,Wallet,Amount\nAnna,@a,12.5\nBob,@b,1234.5\n",
         "to,Amount (smallest unit)\n@a,12500000000000000000\n@b,1234500000000000000000 wei\n",
         "to,amount,invoice\n// checked\n@a,12.5,#17\n@b,1234.5,#18\n",
@@ -121,14 +122,16 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("to,amount,currency\n@a,7,GLD", "row 2: \"7\" is in a foreign unit"),
         ("@a,7,usd", "row 1: \"7\" is in a foreign unit"),
         ("to,amount (wei)\n@a,7 SYN", "row 2: \"7 SYN\" has another unit"),
-        ("1,@a,7\n2,@b,8", "row 1: several columns (1 and 3) hold numbers"),
-        ("@a,7\n@b,8,50", "row 2: several columns (2 and 3) hold numbers"),
-        ("to,amount net,amount gross\n@a,7,8", "row 1: several columns (2 and 3) hold amounts"),
-        ("to,Amount,Tax,Net amount\n@a,7,2,5", "hold amounts: \"Amount\" and \"Net amount\""),
-        ("to,Amount due,Corrected amount\n@a,7,", "hold amounts"),
-        ("to,Amount,Amount after tax\n@a,7,5", "hold amounts"),
-        ("to,Pre-tax amount,Amount\n@a,7,5", "hold amounts"),
-        ("to,Amount,Tax,Net pay\n@a,7,2,5", "hold amounts"),
+        ("1,@a,7\n2,@b,8", "row 1: several columns hold numbers"),
+        ("@a,7\n@b,8,50", "row 2: several columns hold numbers"),
+        ("to,amount,Status\n@a,7,open\n@b,8,on hold", "\"on hold\" in row 3"),
+        ("to,amount,paymentStatus\n@a,7,Cancelled", "\"cancelled\" in row 2"),
+        ("to,amount,Paid?\n@a,7,yes", "some rows may not be owed"),
+        ("row,to,name,amount,note,result,transaction,block,fee\n2,@a,,7,,unpaid,,,", "the results of a run"),
+        ("Holder,Agent,Amount\n@a,@b,7", "several columns hold recipients"),
+        ("Sender,Token,Amount\n@a,@g,7", "no column has the title \"to\""),
+        ("Name,Amount\nBob,7", "no column has the title \"to\""),
+        ("bob,n/a\n@b,2", "row 1: \"n/a\" is not an amount"),
         ("Recipient,Wallet,Amount\nBob,@a,7", "row 2: column \"Wallet\" means 0x3054"),
         ("Recipient,Address,Amount\nBob,@a,7", "row 2: column \"Address\" means 0x3054"),
         ("Recipient,Wallet,Amount\n@a,@a,7\nBob,@a,7", "row 3: column \"Recipient\" means 0x5aAe"),
@@ -141,7 +144,7 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("to,amount (base units),unit\n@a,7,gwei", "has another unit"),
         ("to,amount (base units),token\n@a,7.5,gold", "more than 0 decimal places"),
         ("Amounts in base units\nto,amount,token\n@a,7,gold", "row 1: this title"),
-        ("to,invoice\n@a,7", "row 1: \"to\" and \"invoice\" are neither"),
+        ("to,invoice\n@a,7", "row 1: no column of numbers is called amount"),
         ("to,amount\n@a,1,234.50", "row 2: the comma in 1,234.50 splits it"),
         ("to,amount,note\n@a,12,50,", "row 2: the comma in 12,50 splits it"),
         ("to,note,amount\n@a,rent,3,7.5", "row 2: the comma in 3,7.5"),
@@ -174,7 +177,6 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("to,amount,gas denomination\n@a,7,gwei", "column \"gas denomination\""),
         ("to,amount,paid with\n@a,7,ARB", "column \"paid with\""),
         ("native,,@a,1,500", "the comma in 1,500 splits it"),
-        ("to,SYN,value\n@a,7,700", "several columns (2 and 3) hold amounts"),
         ("@a,7,in DAI", "may be a foreign unit"),
         ("UNI,@a,7", "may be a foreign unit"),
         ("Token,@g\nto,amount\n@a,7", "row 1: this title"),
@@ -210,7 +212,7 @@ fn a_name_is_kept_apart_from_the_note() {
         ("Recipient name,Recipient address", "Ann Lee"),
         ("Address,To", ""),
     ] {
-        let table = table(&format!("{header},Amount,Note\nAnn Lee,@a,7,March"), None).unwrap();
+        let table = table(&format!("{header},Amount,Note\nAnn Lee,@a,7,March"), None, None).unwrap();
         assert_eq!([&table.rows[0].name, &table.rows[0].note], [name, "March"], "{header}");
         assert_eq!(table.ignored.is_empty(), !name.is_empty(), "{header}");
     }
@@ -232,7 +234,7 @@ fn a_safe_wallet_csv_may_mix_assets_and_ignored_columns_and_rows_are_reported() 
         let read = Vec::from_iter(read.iter().map(|row| (row.token, row.amount.to::<u64>())));
         assert_eq!(read, [(Some(GOLD), 1_500_000), (None, 73_671_443_180_267)]);
     }
-    let table = table("March\nteam,to,amount,note\nAnn,@a,1.25E-05,rent", None).unwrap();
+    let table = table("March\nteam,to,amount,note\nAnn,@a,1.25E-05,rent", None, None).unwrap();
     assert_eq!(table.ignored, ["column \"team\"", "row 1"]);
     assert!(table.doubt.unwrap().contains("may have rounded"));
 }
@@ -245,20 +247,16 @@ fn a_numeric_id_column_is_not_mistaken_for_the_fraction_of_an_amount() {
     assert_eq!(amounts(&file("12,1", "700,2"), None), ["12", "700"]);
     assert_eq!(amounts(&file("12.25,41", "700,17"), None), ["12.25", "700"]);
     for (first, second) in [("12,50", "700,25"), ("12,5", "700,6"), ("12.5,", "700,1")] {
-        assert!(
-            read_with(&file(first, second), None).unwrap_err().to_string().contains("splits it"),
-            "{first}"
-        );
+        let error = read_with(&file(first, second), None).unwrap_err();
+        assert!(error.to_string().contains("splits it"), "{first}");
     }
 }
 
 #[test]
-fn unknown_column_titles_are_reported_with_the_expected_titles() {
-    let message = read_with("payee,share,points\n@a,1,2\n", None).unwrap_err().to_string();
-    assert!(
-        ["payee", "points", "\"to\"", "\"amount\""].iter().all(|title| message.contains(title)),
-        "{message}"
-    );
+fn equal_errors_are_printed_once_with_a_count() {
+    let failure = read_with("to,amount (EUR)\n@a,1\n@a,2.5\n@b,3\n@b,40", None).unwrap_err().to_string();
+    assert_eq!(failure.matches("is in a foreign unit").count(), 1, "{failure}");
+    assert!(failure.contains("and 3 more like it, in rows 3-5"), "{failure}");
 }
 
 #[test]
@@ -288,27 +286,25 @@ fn a_known_name_must_match_an_address_in_any_column() {
 }
 
 #[test]
-fn a_numeric_column_that_could_be_the_sum_to_pay_is_a_rival() {
-    let rivals = "NetAmount,netAmount,Net amt,Net amounts,Net wage,Net wages,Net income,Net after tax,Net 2026,\
-        Net pay March 2026,Netto,To pay,Payable,Payment,Take-home pay,Take home,Due,Outstanding,Balance due,Total";
-    for title in rivals.split(',') {
-        for amount in ["Amount", "Gross amount"] {
-            let error = read_with(&format!("to,{amount},Tax,{title}\n@a,100,20,80"), None).unwrap_err();
-            assert!(error.to_string().contains("hold amounts"), "{title}: {error}");
+fn a_second_column_of_numbers_is_an_error_until_one_is_chosen() {
+    for title in ["Remaining", "Paid out", "Net pay", "Tax amount", "Paid to date", "Invoice total", "OFFEN"]
+    {
+        for header in ["Wallet address,Amount", "Holder,Gross"] {
+            let text = format!("{header},{title}\n@a,1000,\n@b,300,250.5 SYN\nTotal,1300,250.5");
+            let error = read_with(&text, None).unwrap_err().to_string();
+            assert!(
+                error.contains("total 1300") && error.contains(&format!("{title}\": total 250.5")),
+                "{error}"
+            );
+            let chosen = table(&text, None, Some(&title.to_lowercase())).unwrap();
+            assert_eq!(decimal(chosen.rows[0].amount, 18), "250.5", "{text}");
         }
     }
-    for (title, cell) in [
-        ("Due date", "20260331"),
-        ("Due", "31.3.2026"),
-        ("Due", "2026-03-31"),
-        ("Payment", "monthly"),
-        ("Payment reference", "17"),
-        ("taxAmount", "20"),
-        ("Total tax", "20"),
-        ("Total (USD)", "20"),
-    ] {
-        assert_eq!(amounts(&format!("to,Amount,{title}\n@a,100.5,{cell}"), None), ["100.5"], "{title}");
+    assert!(read_with("to,amount,remaining\n@a,1000,0", None).is_err(), "one row counts nothing");
+    for title in ["Rest (EUR)", "Rest in shib", "UNI rest"] {
+        assert!(table(&format!("to,{title}\n@a,7"), None, Some(title)).unwrap().rows.is_empty());
     }
+    assert!(table("to,amount\n@a,7", None, Some("rest")).is_err());
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! Interprets the column titles in a table's header.
 
-use super::number::is_currency;
 use super::records::Record;
 use crate::names::trim_pasted;
 use crate::text::amount::Units;
@@ -15,19 +14,20 @@ const RECEIVERS: &[&str] = &["receiver", "wallet", "receiver address"];
 const NAMES: &[&str] =
     &["recipient name", "receiver name", "payee name", "beneficiary name", "name", "payee", "beneficiary"];
 /// The words that mark a column as the payer's.
-const PAYERS: &str = "from sender payer source";
-/// The words that make a column of numbers a possible sum to pay, if its title has no unknown word.
-const SUMS: &str = "net netto amt amounts payout payable payment due outstanding owed total takehome";
-/// The words that may accompany one of `SUMS`, besides `PLAIN_WORDS`.
-const SUM_DETAILS: &str = "wage wages income earnings balance sum grand take home after";
+const PAYERS: &str = "from sender payer source by";
+/// The titles of columns whose numbers label a row, and are never amounts.
+const LABELS: &[&str] = &["invoice", "row", "line", "year", "month", "date", "due date", "note", "notes"];
+/// The last words of further such titles, as in `Employee ID` or `Invoice no.`.
+const LABEL_ENDINGS: &str = "id no nr number reference ref decimals";
+/// The words with which a status says that a row is no longer owed.
+const CLOSED: &str =
+    "paid cancelled canceled void voided done sent settled complete completed closed rejected refunded";
 /// The words that may appear in the amount column's title without naming a unit. Any other word is treated as
 /// a unit.
 const PLAIN_WORDS: &str = "amount value a approved at be bonus claim claimed due final for gross in invoice invoiced month \
     monthly net of open outstanding owed owing paid pay payable payment payout per refund requested reward salary send sent \
     the this to total transfer transferred q1 q2 q3 q4 january february march april may june july august \
     september october november december jan feb mar apr jun jul aug sep oct nov dec earned receive required";
-/// The words that make a title such as `tax amount` a charge, which is not the amount to pay.
-const CHARGES: &str = "tax taxes vat fee fees";
 /// The words that, followed by `unit` or `units`, mean an asset's smallest unit.
 const SMALLEST: &str = "smallest base atomic";
 /// The word stems that mark a column title as possibly naming the payment's asset.
@@ -57,6 +57,8 @@ pub(super) enum Role {
     Nft,
     /// A free-text note about the payment.
     Note,
+    /// A column that describes the payer, such as `from` or `sender address`.
+    Payer,
     /// A column with no recognised meaning.
     Ignored,
 }
@@ -67,98 +69,69 @@ pub(super) struct Titles(Vec<String>);
 
 impl Titles {
     pub(super) fn of(row: &Record) -> Self {
-        let title = |cell| words(&trim_pasted(cell).to_lowercase()).collect::<Vec<_>>().join(" ");
-        Self(row.cells().take(row.filled_width()).map(title).collect())
+        Self(row.cells().take(row.filled_width()).map(normalise).collect())
     }
 
-    /// Like [`Self::of`], but also splits a title such as `netAmount` into words. These titles serve only to reject
-    /// a table, and never select a column.
-    pub(super) fn with_camel_case_split(row: &Record) -> Self {
-        let title = |cell| {
-            let spaced = split_camel_case(&trim_pasted(cell)).to_lowercase();
-            words(&spaced).collect::<Vec<_>>().join(" ")
-        };
-        Self(row.cells().take(row.filled_width()).map(title).collect())
-    }
-
-    /// Ranks this row as a header candidate, where the lowest rank wins. Returns `None` if the row is not a
-    /// header.
-    pub(super) fn header_rank(&self) -> Option<usize> {
+    /// Ranks a row that has titles for both recipients and amounts, where the lowest rank is the likeliest header.
+    /// `chosen` is the user's title for the amounts.
+    pub(super) fn header_rank(&self, chosen: Option<&str>) -> Option<usize> {
         // With the wrong separator, a cell holds several titles.
         let is_one = |column: &usize| !self.0[*column].contains([';', ',']);
-        let to = &self.0[*self.recipient_columns().first()?];
+        let to = &self.0[*self.recipient_columns().concat().first()?];
+        if chosen.is_some_and(|title| !self.columns_titled(title).is_empty()) {
+            return Some(0);
+        }
         let amount = &self.0[self.amount_columns().into_iter().find(is_one)?];
         Some(usize::from(RECEIVERS.contains(&to.as_str()) || !amount.starts_with("amount")))
     }
 
-    /// Returns the columns that may hold the recipients, most likely first.
-    pub(super) fn recipient_columns(&self) -> Vec<usize> {
-        self.recipient_columns_by_priority().concat()
+    /// Returns true for the header of the results that `wallet pay --out` writes.
+    pub(super) fn are_of_results(&self) -> bool {
+        ["result", "transaction", "block"].iter().all(|title| !self.columns_titled(title).is_empty())
     }
 
     /// Returns the columns with a standard title for recipients, and those with another tool's title.
-    pub(super) fn recipient_columns_by_priority(&self) -> [Vec<usize>; 2] {
-        [RECIPIENTS, RECEIVERS]
-            .map(|names| Vec::from_iter(names.iter().flat_map(|name| self.columns(|title| title == *name))))
+    pub(super) fn recipient_columns(&self) -> [Vec<usize>; 2] {
+        [RECIPIENTS, RECEIVERS].map(|names| names.iter().flat_map(|name| self.columns_titled(name)).collect())
     }
 
     /// Returns the columns with the recipient's name, most likely first.
     pub(super) fn name_columns(&self) -> Vec<usize> {
-        NAMES.iter().flat_map(|name| self.columns(|title| title == *name)).collect()
+        NAMES.iter().flat_map(|name| self.columns_titled(name)).collect()
     }
 
-    /// Returns the columns that describe the payer, such as `from` or `sender address`.
-    pub(super) fn payer_columns(&self) -> Vec<usize> {
-        self.columns(|title| words(title).any(|word| list_contains_word(PAYERS, word)))
+    /// Returns the columns whose titles allow them to hold recipients, because they describe no token, note or payer.
+    pub(super) fn possible_recipient_columns(&self) -> Vec<usize> {
+        let mut columns = self.columns(|title| !has_any_word(title, "note memo comment"));
+        columns.retain(|column| self.role(*column) == Role::Ignored);
+        columns
     }
 
-    /// Returns the columns with a title such as `Net wage` or `Due`, which could be paid if they hold numbers.
-    pub(super) fn sum_columns(&self, own: &Units) -> Vec<usize> {
-        let is_known = |word: &str| {
-            [PLAIN_WORDS, SUMS, SUM_DETAILS].iter().any(|list| list_contains_word(list, word))
-                || word.bytes().all(|byte| byte.is_ascii_digit())
-                || own.decimals_of(word).is_some()
-        };
-        self.columns(|title| {
-            let names_sum = words(title).any(|word| list_contains_word(SUMS, word))
-                || ["to pay", "to be paid", "take home", "after tax"]
-                    .iter()
-                    .any(|phrase| title.contains(phrase));
-            // In any other position, `tax` makes the column a charge, as in `tax due`.
-            let title = title.replace("after tax", "").replace("net of tax", "");
-            names_sum && words(&title).all(is_known)
-        })
-    }
-
-    /// Returns the columns that may hold the amounts.
+    /// Returns the columns whose titles say that they hold amounts.
     pub(super) fn amount_columns(&self) -> Vec<usize> {
-        let tests: [fn(&str) -> bool; 5] = [
+        let tests: [fn(&str) -> bool; 3] = [
             |title| title == "amount",
-            |title| title.starts_with("amount ") && !is_charge(title),
-            |title| list_contains_word(title, "amount") && !is_charge(title) || title == "value",
-            |title| title.starts_with("value ") && !list_contains_word(title, "date"),
-            // Such a column is never paid, but choosing it gives an error that names its title.
-            is_charge,
+            |title| list_contains_word(title, "amount"),
+            |title| words(title).next() == Some("value") && !list_contains_word(title, "date"),
         ];
         tests.into_iter().map(|test| self.columns(test)).find(|found| !found.is_empty()).unwrap_or_default()
     }
 
-    /// Returns the columns whose titles suggest that they, and not the chosen column `amount`, may be the one to pay.
-    pub(super) fn rival_amount_columns(&self, amount: usize, own: &Units) -> Vec<usize> {
-        let is_vague = !self.0[amount].starts_with("amount");
-        let is_rival = |title: &str| {
-            let has_word = |word| list_contains_word(title, word);
-            let is_foreign = words(title).any(|word| is_currency(word) && own.decimals_of(word).is_none());
-            let is_plain = words(title)
-                .all(|word| list_contains_word(PLAIN_WORDS, word) || own.decimals_of(word).is_some());
-            let names_payment = has_word("amount") || is_plain && (has_word("net") || has_word("payout"));
-            let names_quantity =
-                own.decimals_of(title).is_some() || list_contains_word("quantity qty salary", title);
-            names_payment && !is_charge(title) && !is_foreign || is_vague && names_quantity
-        };
-        let mut rivals = self.columns(|title| !title.is_empty() && is_rival(title));
-        rivals.retain(|column| *column != amount);
-        rivals
+    /// Returns the columns that may say whether a row is still owed.
+    pub(super) fn status_columns(&self) -> Vec<usize> {
+        self.columns(|title| has_any_word(title, "status") || title == "result" || is_closed_word(title))
+    }
+
+    /// Returns true if the title says that the column's numbers are no amounts, as `Invoice` and `Employee ID` do.
+    pub(super) fn is_label(&self, column: usize) -> bool {
+        let title = self.0.get(column).map_or("", String::as_str);
+        LABELS.contains(&title)
+            || words(title).last().is_some_and(|word| list_contains_word(LABEL_ENDINGS, word))
+    }
+
+    /// Returns the columns that have `title`, ignoring case and punctuation.
+    pub(super) fn columns_titled(&self, title: &str) -> Vec<usize> {
+        self.columns(|own| own.replace(' ', "") == normalise(title).replace(' ', ""))
     }
 
     /// Classifies a column other than the recipient and the amount by its title.
@@ -178,11 +151,8 @@ impl Titles {
             "coinid" => Role::Doubtful,
             _ if has_stem(title) && words(title).all(|word| has_stem(word) || is_known(word)) => Role::Asset,
             _ if has_stem(title) => Role::Doubtful,
-            _ if words(title).any(|word| list_contains_word(ASSET_WORDS, word))
-                && words(title).all(is_known) =>
-            {
-                Role::Asset
-            }
+            _ if has_any_word(title, ASSET_WORDS) && words(title).all(is_known) => Role::Asset,
+            _ if has_any_word(title, PAYERS) => Role::Payer,
             _ => Role::Ignored,
         }
     }
@@ -223,6 +193,24 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     units.map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned()).collect()
 }
 
+/// Returns true if `title` writes `word` as a unit is written: in parentheses, after "in", or as a ticker symbol.
+pub(super) fn is_written_as_unit(word: &str, title: &str) -> bool {
+    let is_symbol = has_two_capitals(word) && title.contains(char::is_lowercase);
+    is_symbol || title.contains(&format!("({word})")) || title.contains(&format!(" in {word}"))
+}
+
+/// Returns true if a lower-case `status` under `title` says that its row is no longer owed.
+pub(super) fn is_closed_status(title: &str, status: &str) -> bool {
+    if is_closed_word(&normalise(title)) {
+        return !status.is_empty() && !list_contains_word("no n false -", status);
+    }
+    words(status).any(is_closed_word) && !has_any_word(status, "not be")
+}
+
+fn is_closed_word(word: &str) -> bool {
+    list_contains_word(CLOSED, word.trim_matches(|character: char| !character.is_alphabetic()))
+}
+
 /// Returns true if a title or a caption says that amounts are in the asset's smallest unit, as in `Amount (base units)`.
 pub(super) fn names_smallest_unit(text: &str) -> bool {
     Vec::from_iter(words(&trim_pasted(text))).windows(2).any(is_smallest_unit)
@@ -230,22 +218,6 @@ pub(super) fn names_smallest_unit(text: &str) -> bool {
 
 fn is_smallest_unit(pair: &[&str]) -> bool {
     matches!(pair, [first, second] if list_contains_word(SMALLEST, first) && list_contains_word("unit units", second))
-}
-
-/// Returns true for a title such as `tax amount` or `amount of fees (SYN)`, but not for `amount after tax`.
-fn is_charge(title: &str) -> bool {
-    let words: Vec<_> = words(title).filter(|word| *word != "of").collect();
-    let precedes_amount = |position: usize| words.get(position + 1) == Some(&"amount");
-    let follows_amount = |position: usize| words[..position] == ["amount"];
-    // `Pre-tax amount` and `after tax amount` are what is paid.
-    let is_qualified = words.iter().any(|word| {
-        list_contains_word(
-            "pre post before after with without incl including excl excluding ex less net free",
-            word,
-        )
-    });
-    let mut charges = (0..words.len()).filter(|position| list_contains_word(CHARGES, words[*position]));
-    !is_qualified && charges.any(|position| precedes_amount(position) || follows_amount(position))
 }
 
 /// Looks for a unit other than the default in a caption above a payment table, such as the `EUR` in `Amount
@@ -266,7 +238,11 @@ pub(super) fn is_like_a_symbol(text: &str) -> bool {
     text.len() <= 8
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'.')
         && text.bytes().filter(u8::is_ascii_digit).count() <= 1
-        && text.as_bytes().windows(2).any(|pair| pair.iter().all(u8::is_ascii_uppercase))
+        && has_two_capitals(text)
+}
+
+fn has_two_capitals(text: &str) -> bool {
+    text.as_bytes().windows(2).any(|pair| pair.iter().all(u8::is_ascii_uppercase))
 }
 
 /// Splits a title into words at whitespace and punctuation.
@@ -275,15 +251,20 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(is_between).filter(|word| !word.is_empty())
 }
 
-fn split_camel_case(text: &str) -> String {
+/// Converts a title such as `Net pay:` or `netPay` to lower-case words.
+fn normalise(title: &str) -> String {
     let mut spaced = String::new();
-    for character in text.chars() {
+    for character in trim_pasted(title).chars() {
         if character.is_uppercase() && spaced.ends_with(char::is_lowercase) {
             spaced.push(' ');
         }
         spaced.push(character);
     }
-    spaced
+    words(&spaced.to_lowercase()).collect::<Vec<_>>().join(" ")
+}
+
+fn has_any_word(text: &str, list: &str) -> bool {
+    words(text).any(|word| list_contains_word(list, word))
 }
 
 fn list_contains_word(list: &str, word: &str) -> bool {

@@ -6,8 +6,10 @@
 //! from the journal.
 //!
 //! A dry run makes the same checks as a real run, but only warns about insufficient funds. It never
-//! overwrites an `--out` file that holds the results of real payments.
+//! overwrites an `--out` file that holds the results of real payments. [`column_choice`] words the hint for a file with
+//! several columns of numbers.
 
+mod column_choice;
 mod dry_runs;
 mod results;
 mod results_file;
@@ -78,13 +80,16 @@ pub(crate) struct Pay {
     /// Pay in this ERC-20 token (contract name or address); amounts are in tokens, such as 12.5
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
+    /// Pay the column with this title; needed if several columns hold numbers, or if none is called `amount`
+    #[arg(long, value_name = "TITLE")]
+    amount_column: Option<String>,
     /// Decimal separator in the file, if it cannot be detected from the amounts
     #[arg(long, value_parser = crate::wallet::values::decimal_mark_parser(), ignore_case = true, value_name = "MARK")]
     decimal: Option<Mark>,
     /// Show the summary without paying anything
     #[arg(long)]
     dry_run: bool,
-    /// Write each row's transaction and result to this CSV file
+    /// Write each row's transaction and result to this CSV file; the results of another run are never replaced
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Pay rows even if they fail in a simulation
@@ -132,6 +137,8 @@ struct Reading {
     faults: Faults,
     warnings: Vec<String>,
     ignored: Vec<String>,
+    /// True if the amounts come from a file, and were read as whole coins or tokens.
+    is_in_whole_units: bool,
 }
 
 impl Pay {
@@ -150,7 +157,7 @@ impl Pay {
         session.node.ignore_hints();
         let signer = session.names.signer(&self.from)?;
         let asset = Asset::named(&session, self.token.as_deref())?;
-        let (Table { rows, faults, doubt, ignored }, assets) =
+        let (Table { rows, faults, doubt, ignored, is_in_whole_units }, assets) =
             self.read_rows(context, &session, &asset, &text)?;
         let used = BTreeSet::from_iter(rows.iter().map(|row| row.token));
         for token in used.into_iter().filter_map(|token| assets.of(token).token()) {
@@ -171,7 +178,8 @@ impl Pay {
         let payer =
             if is_real { paying.payment.lock_and_open_payer()? } else { paying.payment.read_only_payer()? };
         let list = List::of_file(payer, run, rows)?;
-        paying.run(list, Reading { file, faults, warnings: Vec::from_iter(doubt), ignored })
+        paying
+            .run(list, Reading { file, faults, warnings: Vec::from_iter(doubt), ignored, is_in_whole_units })
     }
 
     fn read_rows(
@@ -190,8 +198,9 @@ impl Pay {
         let tokens = Tokens::new(asset.token(), &known, &find);
         let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve)
             .with_tokens(&tokens)
-            .with_names()
-            .read(text);
+            .with_amount_column(self.amount_column.as_deref())
+            .read(text)
+            .map_err(column_choice::with_commands_to_repeat);
         let table = table.map_err(|failure| failure.with_location(&self.file.display().to_string()))?;
         Ok((table, Assets::new(tokens.into_found().into_iter().chain(asset.token().cloned()))))
     }
@@ -249,7 +258,7 @@ impl<'a> Paying<'a> {
     }
 
     fn check_and_pay(&self, mut list: List<'_>, reading: Reading) -> Outcome<()> {
-        let Reading { file, mut faults, mut warnings, ignored } = reading;
+        let Reading { file, mut faults, mut warnings, ignored, is_in_whole_units } = reading;
         let context = self.payment.context;
         let session = self.payment.session;
         let command = self.command;
@@ -262,7 +271,7 @@ impl<'a> Paying<'a> {
             results::require_no_undecided_row(&list)?;
         }
         let progress = context.output.progress("checking the rows");
-        let mut summary = Summary::new(self, &mut list, &account, ignored)?;
+        let mut summary = Summary::new(self, &mut list, &account, ignored, is_in_whole_units)?;
         summary.warnings.extend(warnings.into_iter().chain(self.list_warnings(&mut list, &account)?));
         drop(progress);
         self.refuse_unsafe_recipients(&list, &mut faults);

@@ -1,5 +1,6 @@
 //! Writes the CSV file of `wallet pay --out`, which lists each row with its result.
 
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -7,6 +8,7 @@ use std::path::{Path, PathBuf};
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, write_private};
+use synod_types::TransactionId;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_wallet::payments::list::{Entry, List};
@@ -49,12 +51,28 @@ impl ResultsFile {
 
     /// Writes the results file before any row is paid. If the file already records payments, leaves it
     /// unchanged and returns a warning.
+    ///
+    /// # Errors
+    /// Except in a dry run, fails if those payments belong to another run, whose results would be lost.
     pub(super) fn write_preview(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<Option<String>> {
-        let mut rows = csv::Reader::from_path(&self.0).into_iter().flat_map(csv::Reader::into_records);
-        if rows.all(|row| row.is_ok_and(|row| row.get(TRANSACTION) == Some(""))) {
+        let rows = csv::Reader::from_path(&self.0).into_iter().flat_map(csv::Reader::into_byte_records);
+        // A damaged row counts as a payment.
+        let cells = rows.map(|row| Some(String::from_utf8_lossy(row.ok()?.get(TRANSACTION)?).into_owned()));
+        let recorded: Vec<Option<String>> = cells.filter(|id| id.as_deref() != Some("")).collect();
+        if recorded.is_empty() {
             return self.write(paying, list).map(|()| None);
         }
-        Ok(Some(format!("{} records payments, so a dry run leaves it unchanged", self.0.display())))
+
+        let path = self.0.display();
+        let own = transactions_of_run(list);
+        if recorded.iter().flatten().any(|id| id.parse().is_ok_and(|id| own.contains(&id))) {
+            return Ok(Some(format!("{path} records payments, so a dry run leaves it unchanged")));
+        }
+        let message = format!("{path} holds the results of another run, which --out never replaces");
+        if paying.command.dry_run {
+            return Ok(Some(message));
+        }
+        Err(Failure::failed(codes::FILE, message).hint("nothing was paid; choose another file with --out"))
     }
 
     /// Writes every row of the list with its current status.
@@ -64,6 +82,18 @@ impl ResultsFile {
         write_private(&self.0, add_bom_if_needed(text).as_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&self.0, &error))
     }
+}
+
+/// Returns the ids of all transactions of the list's run. A run's name is not enough to recognise its results, because
+/// another account or network may have a run with the same name.
+fn transactions_of_run(list: &List<'_>) -> HashSet<TransactionId> {
+    let mut ids: HashSet<_> = list.entries.iter().filter_map(|entry| list.id(entry)).collect();
+    for slot in list.payer.journal().slots() {
+        if slot.payments.iter().any(|payment| payment.is_in_run(&list.run)) {
+            ids.extend(slot.attempts.iter().map(|attempt| attempt.id));
+        }
+    }
+    ids
 }
 
 fn format_result_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {

@@ -7,9 +7,9 @@ use serde::Serialize;
 use synod_api::types::{AccountView, BlockReference};
 use synod_client::Check;
 use synod_client::failure::{Failure, Outcome};
-use synod_types::U256;
 use synod_types::address::format_address;
-use synod_types::amount::{format_gwei, format_syn};
+use synod_types::amount::{SYN_DECIMALS, format_gwei, format_syn};
+use synod_types::{Address, U256};
 use synod_wallet::names::Account;
 use synod_wallet::payments::draft::Wei;
 use synod_wallet::payments::list::{Entry, List};
@@ -19,7 +19,7 @@ use synod_wallet::tokens::asset::{Sums, sum_by_asset};
 
 use super::results::Overview;
 use super::{Paying, format_row_numbers};
-use crate::output::{count, escape_and_truncate, quote_if_ambiguous};
+use crate::output::{count, escape_and_quote, escape_and_truncate, quote_if_ambiguous};
 use crate::paying::intent::insufficient_funds_failure;
 
 /// The maximum number of rows shown in full in each section of the summary.
@@ -36,6 +36,9 @@ const SECTIONS: [(&str, Fits); 6] = [
     ("to pay", |status| status == Status::Unpaid),
 ];
 
+const BASE_UNITS_HINT: &str = "the amounts were read as whole coins or tokens, but look like base units, such as wei; if \
+                               they are, give their column the title `amount (base units)`";
+
 type Fits = fn(Status) -> bool;
 
 /// The totals, balances and warnings shown before a payment list is paid.
@@ -50,6 +53,8 @@ pub(super) struct Summary<'a> {
     /// node reports a balance too low to pay the list.
     check: Check,
     highest_fee: U256,
+    /// The assets whose amounts look like base units, although they were read as whole coins or tokens.
+    maybe_in_base_units: Vec<Option<Address>>,
     /// The numbers of the unpaid rows that duplicate a payment in an earlier batch (run), keyed by that
     /// batch's name.
     pub(super) equal: BTreeMap<String, Vec<usize>>,
@@ -79,6 +84,7 @@ impl<'a> Summary<'a> {
         list: &mut List<'_>,
         account: &AccountView,
         ignored: Vec<String>,
+        is_in_whole_units: bool,
     ) -> Outcome<Self> {
         let needed = sum(unexecuted_rows(list, account));
         let mut held = Sums::from([(None, account.balance)]);
@@ -95,6 +101,14 @@ impl<'a> Summary<'a> {
                 token.balance(paying.payment.session, account.address, at)?,
             );
         }
+        let suspects = needed.keys().copied().filter(|token| {
+            let decimals = paying.assets.of(*token).token().map_or(SYN_DECIMALS, |token| token.decimals);
+            let transfers =
+                list.entries.iter().map(|entry| entry.transfer).filter(|transfer| transfer.token == *token);
+            is_in_whole_units
+                && look_like_base_units(transfers.map(|transfer| transfer.amount), decimals, held[token])
+        });
+        let maybe_in_base_units = suspects.collect();
         let due = || list.entries.iter().filter(|entry| is_unpaid_or_pending(list, entry));
         let due = (due().count(), sum(due()));
         Ok(Self {
@@ -104,6 +118,7 @@ impl<'a> Summary<'a> {
             held,
             check,
             highest_fee: U256::ZERO,
+            maybe_in_base_units,
             equal: list.equal_rows_of_other_runs()?,
             ignored,
             warnings: Vec::new(),
@@ -150,7 +165,8 @@ impl<'a> Summary<'a> {
             asset.format_amount(*needed)
         );
         let details = serde_json::json!({"balance": held.to_string(), "needed": needed.to_string()});
-        Some(insufficient_funds_failure(message, &self.check).details(details))
+        let failure = insufficient_funds_failure(message, &self.check).details(details);
+        Some(if self.maybe_in_base_units.contains(token) { failure.hint(BASE_UNITS_HINT) } else { failure })
     }
 
     /// Returns the confirmation prompt, with the total amount and the number of rows.
@@ -170,7 +186,10 @@ impl<'a> Summary<'a> {
     pub(super) fn print_as_result(mut self, list: &List<'_>) -> Outcome<()> {
         let lacking = self.max_coin_cost().saturating_sub(self.held[&None]);
         let for_fees = || format!("with the fees, the account lacks {} SYN", format_syn(lacking));
-        let shortfall = self.insufficient_funds_failure().map(|failure| failure.to_string());
+        let shortfall = self.insufficient_funds_failure().map(|failure| match failure.next_step() {
+            Some(hint) => format!("{failure}; {hint}"),
+            None => failure.to_string(),
+        });
         let shortfall = shortfall.or_else(|| (!lacking.is_zero()).then(for_fees));
         let undecided =
             list.rows_with_status(|status| matches!(status, Status::Ambiguous(_) | Status::Unknown));
@@ -276,7 +295,11 @@ impl<'a> Summary<'a> {
         let Some(width) = amounts.iter().map(String::len).max() else { return Ok(text) };
         let _ = writeln!(text, "{} {title}:", count(entries.len() as u64, "row"));
         for (entry, amount) in first.iter().zip(amounts) {
-            let to = account(entry)?.name_and_address();
+            let mut to = account(entry)?.name_and_address();
+            // The quotes set the list's name apart from a name that the wallet has checked.
+            if !entry.request.recipient_name.is_empty() {
+                to += &format!(" {}", escape_and_quote(&escape_and_truncate(&entry.request.recipient_name)));
+            }
             let line = format!(
                 "  row {:<4} {amount:>width$} to {to}  {}",
                 entry.row,
@@ -296,6 +319,20 @@ impl<'a> Summary<'a> {
         }
         Ok(text + "\n")
     }
+}
+
+/// Returns true if the `amounts` were written as large integers, whose total is far above the `balance`.
+fn look_like_base_units(amounts: impl Iterator<Item = U256>, decimals: usize, balance: U256) -> bool {
+    let ten = U256::from(10);
+    let one = ten.pow(U256::from(decimals));
+    let mut total = U256::ZERO;
+    for amount in amounts {
+        if !(amount % one).is_zero() {
+            return false;
+        }
+        total = total.saturating_add(amount);
+    }
+    decimals > 0 && total / one >= ten.pow(U256::from(decimals / 2)) && total / ten > balance
 }
 
 fn is_unpaid_or_pending(list: &List<'_>, entry: &Entry) -> bool {

@@ -299,6 +299,9 @@ fn assert_names_tokens_and_statements_are_shown(net: &Net, browser: &mut Browser
     assert!(history.status.success(), "{history:?}");
     let printed = String::from_utf8(history.stdout).unwrap();
     assert!(printed.lines().count() == 7 && printed.contains(",adjustment,"), "{printed}");
+    // Only the wallet knows the last column, `run`.
+    let printed: String =
+        printed.lines().map(|line| line.rsplit_once(',').unwrap().0.to_owned() + "\n").collect();
     assert_eq!(
         browser.evaluate(&format!("import('/page/statement.js').then((page) => page.statement({bob}))")),
         printed
