@@ -246,6 +246,17 @@ mod tests {
         assert!(outcome.is_err_and(|failure| failure.to_string().contains("no space left")));
     }
 
+    #[test]
+    fn a_command_that_asks_only_for_a_password_accepts_yes() {
+        for line in [
+            "synod wallet bump 0x1234 --yes",
+            "synod wallet cancel --run may -y",
+            "synod wallet new ann --yes",
+        ] {
+            usage::accept_yes(Synod::command()).try_get_matches_from(line.split(' ')).expect(line);
+        }
+    }
+
     /// Every command's help text ends with an example.
     #[test]
     fn every_command_and_group_has_an_example() {

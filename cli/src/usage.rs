@@ -5,7 +5,7 @@ use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
-use clap::{ArgMatches, Command, Parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, Parser};
 use synod_api::codes;
 use synod_api::token::redacted;
 use synod_client::failure::{Exit, Failure};
@@ -20,7 +20,7 @@ use crate::wallet::terminal::DiscardInputGuard;
 /// # Errors
 /// Returns the exit code if the process should exit without running a command.
 pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
-    let command = T::command();
+    let command = accept_yes(T::command());
     let parsed = parse_joining_units(&command, std::env::args_os().collect()).and_then(|matches| {
         let output = Output::new(matches.get_flag("json"));
         amount::decimal_point_warnings(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
@@ -64,6 +64,16 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
             }
         }
     })
+}
+
+/// Adds a hidden `--yes` without effect to each command that asks only for a password, or pays without a confirmation.
+/// A script can then pass the flag to every command that might ask.
+pub(crate) fn accept_yes(command: Command) -> Command {
+    let has = |id: &str| command.get_arguments().any(|argument| argument.get_id() == id);
+    let needs_flag = (has("password_file") || has("member_password_file") || has("wait")) && !has("yes");
+    let flag = Arg::new("yes").long("yes").short('y').action(ArgAction::SetTrue).hide(true);
+    let command = if needs_flag { command.arg(flag) } else { command };
+    command.mut_subcommands(accept_yes)
 }
 
 /// Prints clap's error. It keeps its colours unless a line must be broken. A closed pipe is not an error here.

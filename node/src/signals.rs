@@ -4,8 +4,14 @@
 //! exit. SIGHUP never counts towards that: a closing terminal sends it twice, through the shell and the kernel, and
 //! systemd sends it together with SIGTERM. Under `nohup`, SIGHUP stays ignored.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
+use signal_hook::low_level::emulate_default_handler;
+
+/// True once [`listen`] has taken over the stop signals.
+static HAS_LISTENER: AtomicBool = AtomicBool::new(false);
 
 /// What a signal asks of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +41,24 @@ pub fn listen(mut on_request: impl FnMut(StopRequest) + Send + 'static) -> std::
                 on_request(StopRequest::Immediate { exit_code: 128 + signal });
             } else {
                 on_request(StopRequest::Clean);
+            }
+        }
+    })?;
+    HAS_LISTENER.store(true, Ordering::SeqCst);
+    Ok(())
+}
+
+/// Calls `clean_up` at each SIGTERM, and then lets the signal end the process. If `clean_up` returns false, and
+/// [`listen`] has been called, the listener decides instead.
+///
+/// # Errors
+/// Fails if the system rejects the handler or the thread.
+pub fn clean_up_on_termination(clean_up: fn() -> bool) -> std::io::Result<()> {
+    let mut signals = Signals::new([SIGTERM])?;
+    std::thread::Builder::new().name("termination".to_owned()).spawn(move || {
+        for signal in &mut signals {
+            if clean_up() || !HAS_LISTENER.load(Ordering::SeqCst) {
+                let _ = emulate_default_handler(signal);
             }
         }
     })?;

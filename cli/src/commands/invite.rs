@@ -224,7 +224,9 @@ impl Invite {
         let same = usual.as_ref().filter(|node| node.status.name == config.name);
         let name: PeerName = match same.and_then(|node| node.status.peer_id.parse().ok()) {
             Some(name) => name,
-            None => node_start::decrypt_peer_id(config, &self.password.read_existing("the node's key")?)?,
+            None => self
+                .password
+                .unlock("the node's key", |password| node_start::decrypt_peer_id(config, password))?,
         };
         let mut all = usual.into_iter().chain(context.nodes_from_rpc_option()?.into_iter().filter_map(ask));
         Ok((name, all.find(|node| node.status.peer_id == name.to_string())))

@@ -285,7 +285,7 @@ impl Approvers {
 
     fn password(&self, key: &Path) -> Outcome<Password> {
         PasswordSource::from_file(self.member_password_file.clone())
-            .read_existing(&key.display().to_string())
+            .read_existing(&key.display().to_string(), key)
             .map_err(|failure| failure.hint(MEMBERS_PASSWORD))
     }
 }

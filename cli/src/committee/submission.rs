@@ -171,6 +171,7 @@ impl SubmissionOptions {
             value: U256::ZERO,
             data: &data,
             action: Some(what),
+            token: None,
             request: self.request.as_deref(),
             fees: None,
             question: &question,

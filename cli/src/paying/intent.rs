@@ -2,8 +2,8 @@
 //!
 //! The payment engine first runs without a key, so resuming a payment needs no simulation, password or
 //! confirmation. A wallet that has never signed for the account needs the password to recognise another machine's
-//! references. Only if the engine needs a signature does the command check the balance, decrypt the key,
-//! show the transaction and ask for confirmation.
+//! references. Only if the engine needs a signature does the command check the balance, show the transaction,
+//! decrypt the key and ask for confirmation.
 
 use clap::Args;
 use synod_api::codes;
@@ -15,13 +15,14 @@ use synod_types::amount::{SYN, format_syn};
 use synod_types::test_accounts::dev_accounts;
 use synod_types::{Address, Bytes, Gas, U256};
 use synod_wallet::names::{Account, Signer};
-use synod_wallet::payments::draft::{Draft, Unsigned, Wei};
+use synod_wallet::payments::draft::{Draft, TokenPayment, Unsigned, Wei};
 use synod_wallet::payments::engine::{Request, RequestKind, Settings, filler_recipient};
 use synod_wallet::payments::name::parse_name;
 use synod_wallet::payments::payer::Payer;
 use synod_wallet::payments::record::{self, Call, Origin, PaymentKey, Purpose, Reporting, Slot, Status};
 use synod_wallet::session::maturity::Maturity;
 use synod_wallet::text::date;
+use synod_wallet::tokens::Token;
 
 use super::hints::Rerun;
 use super::payment::{Payment, Sent, WaitOptions};
@@ -127,6 +128,8 @@ pub(crate) struct Intent<'a> {
     pub(crate) data: &'a Bytes,
     /// A human-readable description of the contract call or committee change.
     pub(crate) action: Option<&'a str>,
+    /// The token that the transaction transfers, if the user should see a payment instead of a contract call.
+    pub(crate) token: Option<&'a Token>,
     /// A canonical form of the command's arguments, by which a repeated command finds and resumes this
     /// payment. Needed when the repeat would build a different transaction, as "send all" does once the
     /// balance has changed.
@@ -248,8 +251,11 @@ impl<'a> Payment<'a> {
             (Some(purpose), _) => format!("{name} for {}", purpose.request),
             (None, None) => format!("{name} for a new contract"),
             (None, Some(_)) => {
-                let amount =
-                    if sent.token.is_some() { "tokens".to_owned() } else { Wei(sent.amount).to_string() };
+                let amount = match transferred_token(self.session, &request.payment.call) {
+                    Some(token) => token.format_amount(sent.amount),
+                    None if sent.token.is_some() => "tokens".to_owned(),
+                    None => Wei(sent.amount).to_string(),
+                };
                 format!("{name} for {amount} to {}", self.session.names.account(&format_address(&sent.to))?)
             }
         })
@@ -293,11 +299,11 @@ impl<'a> Payment<'a> {
             intent.value.saturating_add(fees.max_total_at(seen.next_base_fee)),
             &account,
         )?;
-        let key = self.unlocked_key(intent.signer)?;
 
         // The account is not locked during the prompt, so another command may take this nonce.
         let expected_nonce = payer.engine().payment(0).map_or(account.pending_nonce, |earlier| earlier.nonce);
-        self.show_draft(intent, expected_nonce, &fees);
+        self.show_draft(intent, expected_nonce, &fees)?;
+        let key = self.unlocked_key(intent.signer)?;
         context.confirm(intent.question, session.network.testnet || options.skips_confirmation(context))?;
 
         interrupt::start_catching_signals();
@@ -312,14 +318,16 @@ impl<'a> Payment<'a> {
         Ok(payment)
     }
 
-    fn show_draft(&self, intent: &Intent<'_>, nonce: u64, fees: &Fees) {
+    fn show_draft(&self, intent: &Intent<'_>, nonce: u64, fees: &Fees) -> Outcome<()> {
         self.context.output.note(Draft {
             network: &self.session.network,
             from: &intent.signer.account(),
             to: intent.to,
             action: intent.action,
+            token_payment: TokenPayment::of(&intent.call(), intent.token, &self.session.names)?,
             transaction: &Unsigned::new(self.sender, nonce, intent.call(), fees),
         });
+        Ok(())
     }
 }
 
@@ -331,6 +339,11 @@ impl Intent<'_> {
     fn purpose(&self) -> Option<Purpose> {
         Some(Purpose { request: self.request?.to_owned(), action: self.action?.to_owned() })
     }
+}
+
+/// Returns the token that `call` transfers. The token is only displayed, so a failed query must not stop a payment.
+pub(crate) fn transferred_token(session: &Session, call: &Call) -> Option<Token> {
+    Token::query(session, &[call.transfer()?.token?]).ok()?.pop()?
 }
 
 /// Returns the fees with which the payment at `index` replaces every transaction of its nonce.

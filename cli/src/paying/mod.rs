@@ -9,3 +9,4 @@ pub(crate) mod dry_run;
 pub(crate) mod hints;
 pub(crate) mod intent;
 pub(crate) mod payment;
+pub(crate) mod reference;

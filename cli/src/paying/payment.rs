@@ -413,7 +413,7 @@ pub(crate) fn unlock_key(
             if let Some(exposure) = context.keystore()?.permissions_warning(&key.name) {
                 context.output.warning(exposure);
             }
-            key.decrypt(&password.read_existing(key.name.as_ref())?)
+            password.unlock(key.name.as_ref(), |password| key.decrypt(password))
         }
         Signer::Dev(_, key) => Ok(AccountKey::Native((**key).clone())),
     }

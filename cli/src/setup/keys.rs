@@ -70,7 +70,8 @@ impl NodeKeys {
             return Ok(None);
         }
         let failed = |message: String| Failure::failed(codes::VALIDATOR_KEY, message);
-        let password = password.read_existing(&format!("the keys in {}", folder.display()))?;
+        let key = identity::KeyPaths::of_folder(folder).identity_key();
+        let password = password.read_existing(&format!("the keys in {}", folder.display()), &key)?;
         let refused = |error: identity::IdentityError| failed(error.to_string());
         let node = identity::open(folder, false, &[0; 32], Some(&password)).map_err(refused)?;
         let validator = identity::open_validator(folder, false, Some(&password)).map_err(refused)?;

@@ -12,15 +12,20 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
+use synod_files::keyfile::{KeyFile, KeyFileError};
 use synod_files::read::{self, FileError};
+use synod_node::identity::open_resealed;
 use zeroize::Zeroizing;
 
+use super::terminal::{DiscardInputGuard, TerminationGuard};
 use crate::output::Output;
 
 /// The maximum size of a password file, in bytes.
 const LENGTH_LIMIT: usize = 16 * 1024;
 /// The minimum recommended password length, in characters. A shorter new password triggers a warning.
 const SHORT: usize = 8;
+/// The number of times that the user may type a password.
+const TRIES: usize = 3;
 
 /// The source of a password: the file given with `--password-file`, or otherwise a terminal prompt.
 #[derive(Debug, Clone, Args)]
@@ -69,15 +74,36 @@ impl PasswordSource {
         Self { password_file }
     }
 
-    /// Reads the password of an existing key. `of` names the key in the prompt.
+    /// Reads the password of an existing key, and returns what `open` makes of it. `of` names the key in the prompt,
+    /// which is repeated after a wrong password.
+    ///
+    /// # Errors
+    /// Fails if `open` fails, if the password file cannot be read, or if there is neither a file nor a terminal.
+    pub(crate) fn unlock<T>(&self, of: &str, open: impl Fn(&Password) -> Outcome<T>) -> Outcome<T> {
+        if let Some(path) = &self.password_file {
+            return open(&read_file(path)?);
+        }
+        let is_wrong = |opened: &Outcome<T>| {
+            opened.as_ref().is_err_and(|failure| failure.code() == codes::WRONG_PASSWORD)
+        };
+        prompt_until_right(of, |password| open(&password), is_wrong)?
+    }
+
+    /// Reads the password of the node's key file at `key`, for a caller that opens the keys later. A typed password is
+    /// checked at once, so that the user can try again.
     ///
     /// # Errors
     /// Fails if the password file cannot be read, or if there is neither a file nor a terminal.
-    pub(crate) fn read_existing(&self, of: &str) -> Outcome<Password> {
-        match &self.password_file {
-            Some(path) => read_file(path),
-            None => prompt(&format!("Password of {of}: ")),
+    pub(crate) fn read_existing(&self, of: &str, key: &Path) -> Outcome<Password> {
+        if let Some(path) = &self.password_file {
+            return read_file(path);
         }
+        // The caller reports a missing or damaged file, and the last wrong password.
+        let text = read::read_text(key, LENGTH_LIMIT).ok().map(Zeroizing::new);
+        let file = text.and_then(|text| KeyFile::from_json(&text).ok());
+        let is_wrong =
+            |password: &Password| file.as_ref().is_some_and(|file| is_wrong_password(key, file, password));
+        prompt_until_right(of, |password| password, is_wrong)
     }
 
     /// Reads the password for a new key. On a terminal, the user must type it twice.
@@ -108,6 +134,30 @@ impl PasswordSource {
     }
 }
 
+/// Prompts for a password up to [`TRIES`] times, while the result of `attempt` is wrong. Returns the last result.
+fn prompt_until_right<T>(
+    of: &str,
+    attempt: impl Fn(Password) -> T,
+    is_wrong: impl Fn(&T) -> bool,
+) -> Outcome<T> {
+    let mut result = attempt(prompt(&format!("Password of {of}: "))?);
+    for _ in 1..TRIES {
+        if !is_wrong(&result) {
+            break;
+        }
+        // The further lines of a paste must not use up the tries.
+        drop(DiscardInputGuard);
+        result = attempt(prompt(&format!("Wrong password; try again.\nPassword of {of}: "))?);
+    }
+    Ok(result)
+}
+
+/// Returns true if `password` opens neither a node's key file nor the copy that an interrupted password change has left.
+fn is_wrong_password(path: &Path, file: &KeyFile, password: &Password) -> bool {
+    matches!(file.open_with(password), Err(KeyFileError::Password))
+        && open_resealed(path, file, password).is_none()
+}
+
 fn read_file(path: &Path) -> Outcome<Password> {
     let bytes = read::read_bytes(path, LENGTH_LIMIT).map_err(|error| match error {
         FileError::TooLarge { .. } => {
@@ -128,6 +178,7 @@ fn prompt(text: &str) -> Outcome<Password> {
     if !std::io::stdin().is_terminal() {
         return Err(nobody());
     }
+    let _guard = TerminationGuard::begin();
     rpassword::prompt_password(text).map(Password::new).map_err(|error| match error.kind() {
         ErrorKind::UnexpectedEof => Failure::usage(codes::PASSWORD_NEEDED, "no password was entered"),
         _ => nobody(),

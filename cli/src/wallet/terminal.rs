@@ -11,11 +11,15 @@ use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
+use std::sync::{Mutex, Once, PoisonError};
 use std::time::{Duration, Instant};
 
+use rustix::process::getpgrp;
 use rustix::termios::{
-    LocalModes, OptionalActions, QueueSelector, SpecialCodeIndex, Termios, tcflush, tcgetattr, tcsetattr,
+    LocalModes, OptionalActions, QueueSelector, SpecialCodeIndex, Termios, tcflush, tcgetattr, tcgetpgrp,
+    tcsetattr,
 };
+use synod_node::signals::clean_up_on_termination;
 use zeroize::Zeroizing;
 
 /// The idle time that marks the end of a paste, in tenths of a second. Gaps within a paste are shorter, even
@@ -25,6 +29,9 @@ const QUIET_TENTHS: u8 = 3;
 const LONGEST_REST: Duration = Duration::from_secs(10);
 /// The maximum length of the terminal input, in bytes. Every supported secret is shorter.
 const LENGTH_LIMIT: usize = 16 * 1024;
+
+/// The terminal of the current prompt, and the settings that it had before.
+static PROMPT: Mutex<Option<(File, Termios)>> = Mutex::new(None);
 
 /// The caller's decision on whether a secret being typed needs more input.
 pub(crate) enum Next {
@@ -48,6 +55,7 @@ pub(crate) struct NoEchoTerminal {
     before: Termios,
     /// A lookahead byte that has been read from the terminal but not yet consumed.
     next: Option<u8>,
+    _termination: Option<TerminationGuard>,
 }
 
 impl NoEchoTerminal {
@@ -61,6 +69,7 @@ impl NoEchoTerminal {
 
     fn on(terminal: File) -> io::Result<Self> {
         let before = tcgetattr(&terminal)?;
+        let termination = TerminationGuard::begin();
         let mut unseen = before.clone();
         // Disable line buffering, so that an unfinished line also counts as input. Read Ctrl-C as a
         // character, because its signal would end the process before the rest of a paste is discarded.
@@ -68,7 +77,7 @@ impl NoEchoTerminal {
             .local_modes
             .remove(LocalModes::ECHO | LocalModes::ECHONL | LocalModes::ICANON | LocalModes::ISIG);
         tcsetattr(&terminal, OptionalActions::Now, &unseen)?;
-        Ok(Self { terminal, before, next: None })
+        Ok(Self { terminal, before, next: None, _termination: termination })
     }
 
     /// Prints the prompt `question` and reads a secret.
@@ -167,6 +176,41 @@ impl Drop for NoEchoTerminal {
             }
         }
         let _ = tcsetattr(&self.terminal, OptionalActions::Flush, &self.before);
+    }
+}
+
+/// A guard during whose lifetime SIGTERM restores the terminal's settings before it ends the process. The signal runs no
+/// destructors, so it would otherwise leave the terminal without echo.
+pub(crate) struct TerminationGuard;
+
+impl TerminationGuard {
+    /// Saves the settings of the controlling terminal. Returns `None` in a background job, which would be stopped if it
+    /// changed them.
+    pub(crate) fn begin() -> Option<Self> {
+        static HANDLER: Once = Once::new();
+        let terminal = File::open("/dev/tty").ok()?;
+        if tcgetpgrp(&terminal).ok()? != getpgrp() {
+            return None;
+        }
+        let settings = tcgetattr(&terminal).ok()?;
+        *PROMPT.lock().unwrap_or_else(PoisonError::into_inner) = Some((terminal, settings));
+        // Without the handler, the prompt still works.
+        HANDLER.call_once(|| drop(clean_up_on_termination(Self::restore_terminal)));
+        Some(Self)
+    }
+
+    /// Restores the terminal, and discards a half-typed secret. Returns false if no prompt is open.
+    fn restore_terminal() -> bool {
+        let prompt = PROMPT.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some((terminal, settings)) = &*prompt else { return false };
+        let _ = tcsetattr(terminal, OptionalActions::Flush, settings);
+        true
+    }
+}
+
+impl Drop for TerminationGuard {
+    fn drop(&mut self) {
+        *PROMPT.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use rustix::termios::{LocalModes, tcgetattr};
 
 use super::Home;
 use super::deadline::{DEADLINE, WaitInTime};
@@ -49,6 +50,11 @@ impl Terminal {
     /// Sends SIGTERM. Unlike SIGINT, that signal is not ignored when the tests run in a shell's background.
     pub fn terminate(&self) {
         kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
+    }
+
+    /// Returns true if the terminal shows what is typed.
+    pub fn echoes(&self) -> bool {
+        tcgetattr(&self.program).unwrap().local_modes.contains(LocalModes::ECHO)
     }
 
     /// Waits for the end. Returns the exit code, and how many bytes are left for the shell.

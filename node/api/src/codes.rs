@@ -106,6 +106,7 @@ codes! {
         NO_EXPIRY = "no_expiry", "the transactions of an Ethereum account cannot expire";
         NO_FEES = "no_fees", "a transaction cannot be sped up on a network without fees";
         INSUFFICIENT_FUNDS = "insufficient_funds", "the account cannot pay the amount and the fee";
+        TOKENS_LEFT = "tokens_left", "sending all SYN would leave the account's tokens without SYN for their fee";
         NOT_PERMITTED = "not_permitted", "the network's rules do not permit the sender or the transaction";
         NONCE_TOO_LOW = "nonce_too_low", "another transaction has used the nonce";
         EXPIRED = "expired", "the transaction expired before a block included it";

@@ -12,10 +12,13 @@ use synod_client::failure::Outcome;
 use synod_client::proof_file::ProofFile;
 use synod_types::address::format_address;
 use synod_types::{BlockHash, Bytes, Height, TransactionId};
+use synod_wallet::names::trim_pasted;
+use synod_wallet::payments::name::parse_name;
 
 use crate::context::{Context, Session};
 use crate::output::shell_quote;
 use crate::output_file::OutputKind;
+use crate::paying::reference::transaction_of_reference;
 use crate::wallet::values::parse_id;
 
 const PROOF_FILE: OutputKind =
@@ -25,18 +28,38 @@ const PROOF_FILE: OutputKind =
 #[derive(Debug, Args)]
 #[command(
     override_usage = "synod chain proof [OPTIONS] <ACCOUNT>\n       synod chain proof [OPTIONS] --payment <ID>",
-    after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json\n  synod chain proof --payment 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --out receipt.json"
+    after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json\n  synod chain proof --payment 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --out receipt.json\n  synod chain proof --payment invoice-17 --out receipt.json"
 )]
 pub(crate) struct Proof {
     /// Account whose balance to prove (name or address)
     #[arg(required = true)]
     account: Option<String>,
-    /// Prove this transaction and its receipt instead of a balance
-    #[arg(long, value_name = "ID", value_parser = parse_id, conflicts_with = "account")]
-    payment: Option<TransactionId>,
+    /// Prove a transaction and its receipt instead of a balance; takes its id, or the reference of this wallet's payment
+    #[arg(long, alias = "reference", value_name = "ID", value_parser = Payment::parse, conflicts_with = "account")]
+    payment: Option<Payment>,
+    /// Account that has paid the reference, if several accounts have used it
+    #[arg(long, value_name = "ACCOUNT", requires = "payment", conflicts_with = "account")]
+    from: Option<String>,
     /// Write the proof to this file instead of standard output; only an earlier proof is replaced
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+}
+
+/// The value of `--payment`.
+#[derive(Debug, Clone)]
+enum Payment {
+    Id(TransactionId),
+    Reference(String),
+}
+
+impl Payment {
+    fn parse(text: &str) -> Result<Self, String> {
+        if trim_pasted(text).starts_with("0x") {
+            parse_id(text).map(Self::Id)
+        } else {
+            parse_name(text).map(Self::Reference)
+        }
+    }
 }
 
 /// The summary that is printed after a proof has been written to a file.
@@ -73,7 +96,7 @@ struct Fetched {
 impl Proof {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
-        let proof = self.fetch(&session)?;
+        let proof = self.fetch(context, &session)?;
         let text = proof.text + "\n";
         let Some(path) = self.out.clone() else {
             context.output.text(&text);
@@ -99,14 +122,20 @@ impl Proof {
         Ok(())
     }
 
-    fn fetch(&self, session: &Session) -> Outcome<Fetched> {
-        let Some(id) = self.payment else {
+    fn fetch(&self, context: &Context, session: &Session) -> Outcome<Fetched> {
+        let Some(payment) = &self.payment else {
             let account = session.names.account(self.account.as_deref().unwrap_or_default())?;
             let proof = session.node.proof(account.address)?;
             let text = to_pretty_json(&proof);
             let subject = Subject::Address(format_address(&account.address));
             let ProofView { height, block_hash, certificate, .. } = proof;
             return Ok(Fetched { text, subject, height, block_hash, certificate });
+        };
+        let id = match payment {
+            Payment::Id(id) => *id,
+            Payment::Reference(name) => {
+                transaction_of_reference(context, session, self.from.as_deref(), name)?
+            }
         };
         let proof = session.node.payment_proof(id)?;
         let block =

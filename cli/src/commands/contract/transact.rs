@@ -118,6 +118,7 @@ impl<'a> Transact<'a> {
             value: self.options.value,
             data: self.data,
             action: Some(self.action),
+            token: None,
             request: None,
             fees: None,
             question: &question,

@@ -22,6 +22,7 @@ use synod_network::{Endpoint, Invitation, listen};
 use synod_node::config::{Config, save_peers};
 use synod_node::driver::NodeError;
 use synod_node::home::{self, GENESIS_FILE, HomeError};
+use synod_node::identity::KeyPaths;
 use synod_types::Genesis;
 use synod_wallet::home::network::{Network, Pin};
 use synod_wallet::keys::keystore::random_secret;
@@ -103,7 +104,9 @@ impl Join {
             kept.as_deref().or(self.genesis.as_deref()),
         )?;
         let password = match kept {
-            Some(_) => self.password.read_existing("the node's key")?,
+            Some(_) => {
+                self.password.read_existing("the node's key", &KeyPaths::of_folder(&folder).identity_key())?
+            }
             None => self.create_data_directory(context, &folder, &genesis)?,
         };
 
@@ -200,7 +203,8 @@ impl Join {
         let password = if nodes.need_password() {
             self.password.read_new(nodes.key_description(), &context.output)?
         } else {
-            self.password.read_existing(nodes.key_description())?
+            self.password
+                .read_existing(nodes.key_description(), &KeyPaths::of_folder(folder).identity_key())?
         };
         nodes.write(genesis, Some(&password))?;
         Ok(password)

@@ -160,7 +160,8 @@ impl NodeCommand {
         let sealed = KeyPaths::of(&config)
             .needs_password()
             .map_err(|error| failure(&NodeError::from(error).into()))?;
-        let password = sealed.then(|| self.password.read_existing("the node's key")).transpose()?;
+        let key = KeyPaths::of(&config).identity_key();
+        let password = sealed.then(|| self.password.read_existing("the node's key", &key)).transpose()?;
         if self.check {
             Node::check_keys_and_blocks(&config, password.as_ref())
                 .map_err(|error| failure(&error.into()))?;

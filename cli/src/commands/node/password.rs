@@ -56,7 +56,8 @@ impl ChangePassword {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let sealed = self.encrypted_key_files()?;
         self.require_stopped()?;
-        let old = self.passwords.old.read_existing(KEYS)?;
+        let old =
+            self.passwords.old.read_existing(KEYS, &KeyPaths::of_folder(&self.folder).identity_key())?;
         // Report a wrong password before prompting for a new one. With a file for the new password, continue
         // instead, because an interrupted run may already have re-encrypted the keys.
         let opened: Vec<_> =

@@ -66,6 +66,7 @@ impl Faucet {
             value: self.amount,
             data: &Bytes::new(),
             action: None,
+            token: None,
             request: None,
             fees: None,
             question: "",

@@ -164,7 +164,7 @@ fn load_or_create_next_key(folder: &Path, password: &PasswordSource) -> Outcome<
     })?;
     let is_sealed = identity::needs_password(folder).map_err(failed)?;
     let password = is_sealed
-        .then(|| password.read_existing(&format!("the keys in {}", folder.display())))
+        .then(|| password.read_existing(&format!("the keys in {}", folder.display()), &paths.identity_key()))
         .transpose()?;
     // Verify the password now, because the node will open the new key with the password of its other keys.
     identity::open(folder, genesis.testnet, &[0; 32], password.as_ref()).map_err(failed)?;

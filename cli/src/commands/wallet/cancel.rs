@@ -20,7 +20,7 @@ use synod_wallet::payments::store::Store;
 
 use super::payment_id::PaymentId;
 use super::payments::Row;
-use super::replace::{Change, Replacement};
+use super::replace::{Change, Replacement, describe_call};
 use super::runs::payer_of_run;
 use super::source::Source;
 use crate::client::interrupt;
@@ -28,7 +28,7 @@ use crate::context::{Context, Session};
 use crate::node_flags::with_node_flags;
 use crate::output::count;
 use crate::paying::hints::{LIST_UNRESOLVED, Rerun, failure_with_hint};
-use crate::paying::payment::{Payment, unlock_key};
+use crate::paying::payment::Payment;
 use crate::wallet::fees::{TRANSFER_GAS, fetch_suggested_fees, random_salt};
 
 /// Cancel a payment, or the unpaid rows of a run
@@ -144,7 +144,13 @@ impl Cancel {
             let fees = self.replacement.fees.decide(Some(&seen), TRANSFER_GAS)?;
             settings.fees = fees.salted(random_salt()?, !signer.signs_as_ethereum(), seen.next_base_fee);
             settings.filler_recipient = filler_recipient(&session.node.account(sender)?);
-            key = Some(unlock_key(context, &signer, &self.replacement.password)?);
+            let payments = match targets {
+                [only] => {
+                    format!("the payment of {}", describe_call(session, &payer.journal().record(*only).call)?)
+                }
+                _ => format!("{} from {}", count(targets.len() as u64, "payment"), signer.account()),
+            };
+            key = Some(self.replacement.unlock_for(context, &signer, &format!("cancelling {payments}"))?);
         }
         interrupt::start_catching_signals();
         let result = payer.cancel(targets, settings, key.as_ref()).map_err(|error| {

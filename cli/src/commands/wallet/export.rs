@@ -58,7 +58,7 @@ impl Export {
              offers support",
         );
         context.confirm(&format!("Show the secret seed of {} here?", key.name), self.yes)?;
-        let secret = key.decrypt(&self.password.read_existing(key.name.as_ref())?)?;
+        let secret = self.password.unlock(key.name.as_ref(), |password| key.decrypt(password))?;
         context.output.result(&Exported {
             name: key.name.to_string(),
             address: format_address(&key.address()),

@@ -94,11 +94,10 @@ impl Import {
                 let password = self.password.read_new(name.as_ref(), &context.output)?;
                 keystore.create(&name, &key, &password)?
             }
-            Secret::Ethereum(store) => {
-                let password = self.password.read_existing(name.as_ref())?;
-                let key = store.open_with(&password).map_err(|error| keystore_failure(&error))?;
-                keystore.create(&name, &AccountKey::Ethereum(key), &password)?
-            }
+            Secret::Ethereum(store) => self.password.unlock(name.as_ref(), |password| {
+                let key = store.open_with(password).map_err(|error| keystore_failure(&error))?;
+                keystore.create(&name, &AccountKey::Ethereum(key), password)
+            })?,
         };
         set_label(context, &key, self.label.as_deref())?;
         context.output.result(&Imported {

@@ -20,18 +20,22 @@ use crate::node_flags::with_node_flags;
 /// Show or change the network that this wallet signs for
 ///
 /// The wallet is pinned to the first network that it connects to. To switch to another network, pass its
-/// genesis hash to --accept.
+/// genesis hash to --accept. If you give only the first eight digits, the command shows the node's whole hash and asks
+/// for confirmation, because a dishonest node can forge eight digits.
 ///
 /// If a new network has carried over the state of an earlier one, --link keeps the earlier references and runs
 /// from being paid again.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod wallet network\n  synod wallet network --accept 0x8f52…\n  synod wallet network --link 32439cfa"
+    after_help = "Examples:\n  synod wallet network\n  synod wallet network --accept 8f52c1d0\n  synod wallet network --link 32439cfa"
 )]
 pub(crate) struct PinnedNetwork {
-    /// Switch to the connected node's network, which must have this genesis hash
-    #[arg(long, value_name = "HASH", value_parser = parse_genesis_hash)]
-    accept: Option<B256>,
+    /// Switch to the connected node's network, which must have this genesis hash, or one that begins with these digits
+    #[arg(long, value_name = "HASH", value_parser = parse_genesis_digits)]
+    accept: Option<String>,
+    /// Accept a shortened hash without asking
+    #[arg(long, short)]
+    yes: bool,
     /// Adopt the payment records of the earlier network whose genesis hash begins with these eight digits
     #[arg(long, value_name = "GENESIS", value_parser = parse_short_hash, conflicts_with = "separate")]
     link: Option<String>,
@@ -41,19 +45,16 @@ pub(crate) struct PinnedNetwork {
 }
 
 fn parse_short_hash(text: &str) -> Result<String, String> {
-    let digits = text.trim().trim_start_matches("0x").to_ascii_lowercase();
-    let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-    let short = if is_hex { digits.get(..8) } else { None };
-    short
-        .map(str::to_owned)
-        .ok_or_else(|| "give at least the first eight hex digits of the genesis hash".to_owned())
+    Ok(parse_genesis_digits(text)?[..8].to_owned())
 }
 
-fn parse_genesis_hash(text: &str) -> Result<B256, String> {
-    let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
-    digits
-        .and_then(|_| text.parse().ok())
-        .ok_or_else(|| "a genesis hash must be 0x followed by 64 hex digits".to_owned())
+/// Returns the lower-case hex digits of a genesis hash, or of its start.
+fn parse_genesis_digits(text: &str) -> Result<String, String> {
+    let digits = text.trim().trim_start_matches("0x").to_ascii_lowercase();
+    if (8..=64).contains(&digits.len()) && digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        return Ok(digits);
+    }
+    Err("give the 64 hex digits of the genesis hash, or at least the first eight".to_owned())
 }
 
 #[derive(Debug, Serialize)]
@@ -64,7 +65,8 @@ struct NetworkReport {
 impl PinnedNetwork {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let pin = Pin::new(&context.wallet_directory()?);
-        if let Some(hash) = self.accept {
+        if let Some(digits) = &self.accept {
+            let hash = digits.parse().or_else(|_| self.complete_hash(context, digits))?;
             let mut node = match LocalNode::of(hash).and_then(LocalNode::running_url) {
                 Some(url) if context.nodes_from_rpc_option()?.is_empty() => {
                     context.nested_for_node(url).node()?
@@ -88,13 +90,7 @@ impl PinnedNetwork {
             }
             let network = Network::from(&status);
             if network.genesis_hash != hash {
-                let message = format!(
-                    "the node belongs to {}, whose genesis hash is {}",
-                    network.title(),
-                    network.genesis_hash
-                );
-                let failure = Failure::new(Exit::Verification, codes::WRONG_NETWORK, message);
-                return Err(with_advice(failure));
+                return Err(with_advice(wrong_network_failure(&network)));
             }
             pin.write(&network)?;
         }
@@ -103,6 +99,21 @@ impl PinnedNetwork {
         }
         context.output.result(&NetworkReport { network: pin.read()? });
         Ok(())
+    }
+
+    /// Returns the node's genesis hash, if it begins with `digits` and the user confirms it.
+    fn complete_hash(&self, context: &Context, digits: &str) -> Outcome<B256> {
+        let network = Network::from(&context.node()?.status()?);
+        let hash = network.genesis_hash;
+        if !hash.to_string().starts_with(&format!("0x{digits}")) {
+            return Err(wrong_network_failure(&network)
+                .hint("check the digits, or name a node of that network with --rpc"));
+        }
+        context
+            .output
+            .note(format_args!("the node belongs to {}, whose genesis hash is {hash}", network.title()));
+        context.confirm("Is that the network that this wallet should sign for?", self.yes)?;
+        Ok(hash)
     }
 
     /// Links or separates the records of every account on the `earlier` network.
@@ -138,6 +149,12 @@ impl PinnedNetwork {
         }
         Ok(())
     }
+}
+
+fn wrong_network_failure(network: &Network) -> Failure {
+    let message =
+        format!("the node belongs to {}, whose genesis hash is {}", network.title(), network.genesis_hash);
+    Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
 }
 
 impl fmt::Display for NetworkReport {

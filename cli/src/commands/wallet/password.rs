@@ -37,7 +37,7 @@ impl ChangePassword {
         let stored = stored_key(&Names::offline(context.home()?), &self.name)?;
         let keystore = context.keystore()?;
         let name = &stored.name;
-        let key = stored.decrypt(&self.passwords.old.read_existing(name.as_ref())?)?;
+        let key = self.passwords.old.unlock(name.as_ref(), |password| stored.decrypt(password))?;
         keystore.change_password(name, &key, &self.passwords.read_new(name.as_ref(), &context.output)?)?;
         let address = format_address(&stored.address());
         let key_file = keystore.path(name).display().to_string();

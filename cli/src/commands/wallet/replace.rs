@@ -7,8 +7,10 @@
 use clap::Args;
 use synod_api::codes;
 use synod_client::failure::{Exit, Failure, Outcome};
+use synod_files::keyfile::AccountKey;
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, Gas, TransactionId};
+use synod_wallet::names::Signer;
 use synod_wallet::payments::draft::{Unsigned, Wei};
 use synod_wallet::payments::engine::{Settings, Signed, filler_recipient};
 use synod_wallet::payments::error::PaymentError;
@@ -90,6 +92,19 @@ impl Bump {
 }
 
 impl Replacement {
+    /// Returns the signer's private key. The user sees the described `request` before the password prompt.
+    pub(super) fn unlock_for(
+        &self,
+        context: &Context,
+        signer: &Signer,
+        request: &str,
+    ) -> Outcome<AccountKey> {
+        if matches!(signer, Signer::Stored(_)) {
+            context.output.note(request);
+        }
+        unlock_key(context, signer, &self.password)
+    }
+
     pub(super) fn run(
         &self,
         context: &Context,
@@ -105,7 +120,9 @@ impl Replacement {
         if account.nonce > content.nonce {
             return Err(already_included_failure(&payment, id, content.nonce)?);
         }
-        let key = unlock_key(context, &signer, &self.password)?;
+        let action = if change == Change::Cancel { "cancelling" } else { "raising the fee of" };
+        let request = format!("{action} the payment of {}", describe_call(session, &original.call)?);
+        let key = self.unlock_for(context, &signer, &request)?;
         let mut payer = payment.lock_and_open_payer()?;
         payer.synchronise().map_err(failure_with_hint)?;
         refuse_evicting_other_payment(&payer, id)?;
@@ -218,7 +235,7 @@ fn cancellation_framing(session: &Session, payer: &Payer<'_>, original: &Signed)
     }
 }
 
-fn describe_call(session: &Session, call: &Call) -> Outcome<String> {
+pub(super) fn describe_call(session: &Session, call: &Call) -> Outcome<String> {
     match call.to {
         Some(_) => Source::Node(session).describe_transfer(call.amount_sent()),
         None => Ok(format!("{} to a new contract", Wei(call.value))),

@@ -19,7 +19,7 @@ use super::sweep::Sweep;
 use crate::context::{Context, Session};
 use crate::paying::dry_run::{payment_gas_limit, token_transfer_gas_limit};
 use crate::paying::hints::Rerun;
-use crate::paying::intent::{Intent, SendOptions};
+use crate::paying::intent::{Intent, SendOptions, transferred_token};
 use crate::recipient::RecipientFlag;
 
 /// Finish a payment that `wallet payments` lists, or the rows of a run
@@ -100,12 +100,14 @@ impl Resumption<'_> {
         if let Some(transfer) = call.transfer().filter(|transfer| transfer.token.is_some()) {
             action = Some(format!("pay {}", Source::Node(session).describe_transfer(transfer)?));
         }
+        let token = transferred_token(session, call);
         let intent = Intent {
             signer: &session.names.signer(&format_address(&sender))?,
             to: recipient.as_ref(),
             value,
             data: &data,
             action: action.as_deref(),
+            token: token.as_ref(),
             request: None,
             fees: None,
             question: "Make this payment?",

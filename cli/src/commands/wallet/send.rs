@@ -3,6 +3,7 @@
 //! To leave exactly zero, a payment of `all` must know its fee in advance. It therefore pays a fixed gas
 //! price, of which the part above the base fee becomes the tip. Immature mining rewards stay in the account,
 //! as does the refund for gas that a contract did not use. The receipt then shows how much is left.
+//! An account that still holds a saved token is not emptied, because moving the token needs SYN for its fee.
 
 use std::fmt;
 
@@ -19,11 +20,12 @@ use synod_wallet::payments::draft::{Wei, format_syn_and_wei};
 use synod_wallet::payments::recipients::Recipients;
 use synod_wallet::payments::record::Purpose;
 use synod_wallet::payments::store::Store;
-use synod_wallet::tokens::Token;
 use synod_wallet::tokens::asset::Transfer;
+use synod_wallet::tokens::{Holdings, Token};
 
 use super::sweep::Sweep;
 use crate::context::Context;
+use crate::output::{count, shell_quote};
 use crate::paying::dry_run::{
     call_request_for_transfer, inexact_delivery_warning, payment_gas_limit, token_transfer_gas_limit,
 };
@@ -58,7 +60,7 @@ pub(crate) struct Send {
     /// Send this ERC-20 token (contract name or address); the amount is in tokens, such as 12.5
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
-    /// Send even if the contract rejects the payment in a simulation
+    /// Send even if the contract rejects the payment in a simulation, or if `all` leaves tokens in the account
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -137,7 +139,10 @@ impl Sending<'_> {
             options: &self.command.options.send,
             limit: U256::MAX,
         };
-        let mut sent = sweep.send_or_resume(&self.payment, |amount| self.gas_limit(amount))?;
+        let mut sent = sweep.send_or_resume(&self.payment, |amount| {
+            self.check_remaining_tokens()?;
+            self.gas_limit(amount)
+        })?;
         let (view, paid) = self.payment.wait_for_outcome(&mut sent)?;
         let ask = |_| self.payment.session.node.checked_account(self.from.address, false).ok();
         let account = view
@@ -151,6 +156,44 @@ impl Sending<'_> {
         self.payment
             .report(&mut sent, &SendAllReport { paid, left, reasons: reasons.unwrap_or_default() })?;
         require_success(&view)
+    }
+
+    /// Fails if the account holds a saved token, which it could not move without SYN for the fee. Other tokens get only
+    /// a warning, because anyone can send a worthless token to an account.
+    fn check_remaining_tokens(&self) -> Outcome<()> {
+        let session = self.payment.session;
+        let from = self.from.name_or_address();
+        let holdings = Token::in_book_unchecked(session)
+            .and_then(|saved| Holdings::query(session, &saved, self.from.address, BlockReference::Latest));
+        let Holdings { known, others, .. } =
+            if self.command.force { holdings.unwrap_or_default() } else { holdings? };
+        if let Some(others) = others.filter(|others| !others.is_empty()) {
+            self.payment.warn(format!(
+                "{from} keeps {} without a name here, and no SYN for their fee; see `synod wallet balance {from}`",
+                count(others.len() as u64, "token")
+            ));
+        }
+        if known.is_empty() {
+            return Ok(());
+        }
+
+        let amounts: Vec<_> = known.iter().map(|(token, amount)| token.format_amount(*amount)).collect();
+        let message = format!(
+            "{from} holds {}, and would have no SYN for the fee of a transfer",
+            amounts.join(" and ")
+        );
+        if self.command.force {
+            self.payment.warn(message);
+            return Ok(());
+        }
+        let to = self.to.name_or_address();
+        let mut hint =
+            "move the tokens first and repeat this command, or add --force to leave them behind:".to_owned();
+        for (token, _) in &known {
+            let token = shell_quote(token.contract.name_or_address());
+            hint += &format!("\n  synod wallet send --from {from} --to {to} --token {token} all");
+        }
+        Err(Failure::new(Exit::Refused, codes::TOKENS_LEFT, message).hint(hint))
     }
 
     /// Sends `amount` of a token, or the account's whole token balance if `amount` is `None`.
@@ -178,6 +221,7 @@ impl Sending<'_> {
         let intent = Intent {
             to: Some(&token.contract),
             action: Some(&action),
+            token: Some(token),
             request: asked.is_none().then_some(request_for_all),
             ..self.intent(U256::ZERO, &data, &question)
         };
@@ -216,7 +260,18 @@ impl Sending<'_> {
         let signer = &self.signer;
         let to = Some(&self.to);
         let options = &self.command.options.send;
-        Intent { signer, to, value, data, action: None, request: None, fees: None, question, options }
+        Intent {
+            signer,
+            to,
+            value,
+            data,
+            action: None,
+            token: None,
+            request: None,
+            fees: None,
+            question,
+            options,
+        }
     }
 
     fn check_recipient(&self, token: Option<&Token>) -> Outcome<()> {
@@ -262,7 +317,7 @@ impl fmt::Display for SendAllReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}", self.paid)?;
         match self.left {
-            Some(Wei(U256::ZERO)) => write!(formatter, "\n  left     nothing"),
+            Some(Wei(U256::ZERO)) => write!(formatter, "\n  left     no SYN"),
             Some(left) => write!(formatter, "\n  left     {left}: {}", self.reasons.join("; ")),
             None => Ok(()),
         }

@@ -96,15 +96,16 @@ impl Sign {
             .warning(None, to.address)
             .into_iter()
             .for_each(|warning| context.output.warning(warning));
-        let key = unlock_key(context, &signer, &self.password)?;
         let transaction = Unsigned::new(from.address, self.nonce, call, &fees);
         context.output.note(Draft {
             network: &network,
             from: &from,
             to: Some(&to),
             action: None,
+            token_payment: None,
             transaction: &transaction,
         });
+        let key = unlock_key(context, &signer, &self.password)?;
         let record = signing::sign(transaction, &network, &key)?;
         if let Some(path) = &self.out {
             let text = format!("{}\n", record.raw);

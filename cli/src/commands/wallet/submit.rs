@@ -8,13 +8,14 @@ use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::read;
 use synod_types::Transaction;
 use synod_types::address::format_address;
-use synod_wallet::payments::draft::{Draft, Unsigned};
+use synod_wallet::payments::draft::{Draft, TokenPayment, Unsigned};
 use synod_wallet::payments::engine::{Settings, Signed};
 use synod_wallet::payments::signing;
 
 use crate::context::{Context, Session};
 use crate::paying::dry_run::require_successful_simulation;
 use crate::paying::hints::Rerun;
+use crate::paying::intent::transferred_token;
 use crate::paying::payment::{Framing, Payment, Sent, WaitOptions};
 
 /// The maximum input size, in bytes. A transaction has at most 128 KiB, which doubles in hex and doubles
@@ -66,11 +67,14 @@ pub(super) fn show_transaction(context: &Context, session: &Session, transaction
     let account = |address| session.names.account(&format_address(&address));
     let from = account(transaction.sender)?;
     let to = transaction.to.map(account).transpose()?;
+    let call = transaction.call();
+    let token = transferred_token(session, &call);
     context.output.note(Draft {
         network: &session.network,
         from: &from,
         to: to.as_ref(),
         action: None,
+        token_payment: TokenPayment::of(&call, token.as_ref(), &session.names)?,
         transaction,
     });
     Ok(())

@@ -74,6 +74,7 @@ impl Sweep<'_> {
             value,
             data: &Bytes::new(),
             action: Some(action),
+            token: None,
             request: Some(&request),
             fees: Some(fees_for(gas)?),
             question: &format!("Pay all, {}, to {}?", format_syn_and_wei(value), self.to.name_or_address()),

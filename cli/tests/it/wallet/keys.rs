@@ -253,6 +253,11 @@ fn no_line_of_a_pasted_secret_is_left_for_the_shell() {
         home.run(&["wallet", "new", "--json", "alice"]).json()["mnemonic"].as_str().unwrap().to_owned();
     let mut wrong = Terminal::run(&home, &["wallet", "export", "alice", "--yes"]);
     wrong.answer("Password of alice", "alice@example.com\ncorrect horse\n");
+    for _ in 0..2 {
+        wrong.answer("Wrong password; try again", "");
+        wrong.shown.clear();
+        wrong.answer("", "alice@example.com\ncorrect horse\n");
+    }
     assert_eq!(wrong.wait_for_exit(), (Some(1), 0), "{}", wrong.shown);
 
     // A file that is the terminal is read like the terminal: without echo, and to the end of the paste.

@@ -5,6 +5,7 @@ pub(crate) mod bookkeeping;
 mod bumps;
 mod cancelled_rows;
 mod contacts;
+mod everyday;
 mod false_responses;
 #[cfg(target_os = "linux")]
 mod full_disk;

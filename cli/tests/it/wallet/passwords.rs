@@ -6,6 +6,9 @@ use synod_files::password::Password;
 use synod_node::identity;
 
 use crate::support::Home;
+use crate::support::deadline::poll;
+use crate::support::node::FakeNode;
+use crate::support::terminal::Terminal;
 
 const OLD: &str = "correct horse";
 const NEW: &str = "battery staple";
@@ -27,6 +30,38 @@ fn an_account_keeps_its_key_under_a_new_password() {
     let exported =
         home.run(&["wallet", "export", "alice", "--password-file", "new", "--yes", "--json"]).json();
     assert_eq!(exported["address"], address);
+}
+
+#[cfg_attr(not(target_os = "linux"), ignore = "needs setsid")]
+#[test]
+fn a_payment_is_shown_before_its_password_which_may_be_typed_again() {
+    let node = FakeNode::start();
+    let home = Home::connected_to(&node);
+    home.run(&["wallet", "new", "alice", "--json"]).json();
+    home.run(&["wallet", "send", "--from", "dev0", "--to", "alice", "9", "--json"]).json();
+
+    let mut send = Terminal::run(
+        &home,
+        &["wallet", "send", "--from", "alice", "--to", "dev1", "2", "--rpc", &node.url()],
+    );
+    send.answer("Password of alice", "mistyped\n");
+    assert!(send.shown.contains("amount   2 SYN"), "{}", send.shown);
+    send.answer("Wrong password; try again", &format!("{OLD}\n"));
+    assert_eq!(send.wait_for_exit().0, Some(0), "{}", send.shown);
+}
+
+#[cfg_attr(not(target_os = "linux"), ignore = "needs setsid")]
+#[test]
+fn sigterm_at_a_prompt_restores_the_echo() {
+    let home = home();
+    for (command, prompt) in [("new", "New password"), ("import", "not shown")] {
+        let mut terminal = Terminal::run(&home, &["wallet", command, "alice"]);
+        terminal.answer(prompt, "");
+        poll(|| (!terminal.echoes()).then_some(())).expect("the prompt hides the input");
+        terminal.terminate();
+        assert_eq!(terminal.wait_for_exit().0, None, "{}", terminal.shown);
+        assert!(terminal.echoes(), "{command}");
+    }
 }
 
 /// The public keys with which a node would start.

@@ -571,7 +571,11 @@ fn another_network_is_refused_until_it_is_accepted_by_name() {
         home.run(&with_arguments(&["wallet", "network", "--json", "--accept", wrong], &there)).error_code(6),
         "wrong_network"
     );
-    home.run(&with_arguments(&["wallet", "network", "--json", "--accept", &hash], &there)).json();
+    let accept =
+        |more: &[&str]| home.run(&[&["wallet", "network", "--json", "--accept"], more, &there].concat());
+    assert_eq!(accept(&[&wrong[2..10], "--yes"]).error_code(6), "wrong_network");
+    assert_eq!(accept(&[&hash[2..10]]).error_code(2), "confirmation_needed");
+    assert_eq!(accept(&[&hash[2..10], "--yes"]).json(), accept(&[&hash]).json());
     home.run(&with_arguments(&SEND, &there)).json();
 }
 

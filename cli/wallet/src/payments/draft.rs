@@ -15,8 +15,9 @@ use synod_types::{Address, Bytes, Gas, Height, NativeTransaction, Transaction, U
 use super::fees::Fees;
 use super::record::Call;
 use crate::home::network::Network;
-use crate::names::Account;
+use crate::names::{Account, Names};
 use crate::text::count;
+use crate::tokens::Token;
 
 /// An unsigned transaction with the names of its accounts, for display before the user confirms it.
 #[derive(Debug, Clone)]
@@ -29,8 +30,33 @@ pub struct Draft<'a> {
     pub to: Option<&'a Account>,
     /// A human-readable description of the contract call, such as `transfer(bob, 12)`.
     pub action: Option<&'a str>,
+    /// The token payment that the transaction makes, which is shown instead of the call to the token's contract.
+    pub token_payment: Option<TokenPayment<'a>>,
     /// The transaction to sign.
     pub transaction: &'a Unsigned,
+}
+
+/// The meaning of an ERC-20 `transfer` call.
+#[derive(Debug, Clone)]
+pub struct TokenPayment<'a> {
+    token: &'a Token,
+    payee: Account,
+    amount: U256,
+}
+
+impl<'a> TokenPayment<'a> {
+    /// Decodes `call`. Returns `None` unless it transfers `token`.
+    ///
+    /// # Errors
+    /// Fails if the wallet's names cannot be read.
+    pub fn of(call: &Call, token: Option<&'a Token>, names: &Names) -> Outcome<Option<Self>> {
+        let Some((token, transfer)) = token.zip(call.transfer()) else { return Ok(None) };
+        if transfer.token != Some(token.contract.address) {
+            return Ok(None);
+        }
+        let payee = Account { name: names.title(transfer.to)?, address: transfer.to };
+        Ok(Some(Self { token, payee, amount: transfer.amount }))
+    }
 }
 
 /// The fields of an unsigned transaction, which can be signed with either a native (ed25519) or an Ethereum
@@ -167,11 +193,16 @@ impl Unsigned {
     }
 }
 
-impl fmt::Display for Draft<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Draft<'_> {
+    /// Writes what the transaction pays or does, and to whom.
+    fn write_purpose(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(TokenPayment { token, payee, amount }) = &self.token_payment {
+            writeln!(formatter, "  amount   {}", token.format_amount(*amount))?;
+            writeln!(formatter, "  from     {}", self.from)?;
+            return writeln!(formatter, "  to       {payee}");
+        }
+
         let transaction = self.transaction;
-        let fees = transaction.fees();
-        let gwei = |wei: u128| format_gwei(U256::from(wei));
         writeln!(formatter, "  amount   {}", format_syn_and_wei(transaction.value))?;
         writeln!(formatter, "  from     {}", self.from)?;
         match self.to {
@@ -183,6 +214,16 @@ impl fmt::Display for Draft<'_> {
         } else if !transaction.data.is_empty() {
             writeln!(formatter, "  data     {}", count(transaction.data.len() as u64, "byte"))?;
         }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Draft<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let transaction = self.transaction;
+        let fees = transaction.fees();
+        let gwei = |wei: u128| format_gwei(U256::from(wei));
+        self.write_purpose(formatter)?;
         writeln!(formatter, "  fee      at most {}", format_syn_and_wei(fees.max_total()))?;
         let max_fee = gwei(fees.max_fee);
         let tip = gwei(fees.max_tip);
