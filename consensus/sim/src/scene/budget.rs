@@ -55,6 +55,16 @@ impl FaultBudget {
         self.allowances.iter().any(|allowance| allowance.verb == verb && allowance.limit > 0)
     }
 
+    /// True if the budget sets a limit for a move.
+    pub(super) fn limits(&self, verb: &str) -> bool {
+        self.allowances.iter().any(|allowance| allowance.verb == verb)
+    }
+
+    /// True if the budget still allows a limited move at least once.
+    pub(super) fn has_left(&self, verb: &str) -> bool {
+        self.allowances.iter().any(|allowance| allowance.verb == verb && allowance.used < allowance.limit)
+    }
+
     /// True if the budget covers a move that affects a single message, member, link or block.
     pub(super) fn allows_single_target_move(&self, action: &Move, stage: &dyn Stage) -> bool {
         match self.allowances.iter().find(|allowance| allowance.verb == action.verb()) {

@@ -277,7 +277,7 @@ fn unmet_decisions(expected: &[Decision], count: usize, history: &MemberHistory)
 }
 
 fn unmet_reversal(payment: &str, confirmations: usize, history: &MemberHistory) -> Option<String> {
-    if history.decisions.iter().any(|block| block.payment.as_deref() == Some(payment)) {
+    if history.has_on_chain(payment) {
         return Some(format!("still has {payment} on its chain"));
     }
     let highest = history.confirmations.get(payment).copied().unwrap_or(0);

@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::position::ReversedPayment;
+
 /// A decided value, or a block on a miner's chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Decision {
@@ -87,6 +89,19 @@ impl DecisionHistory {
         self.has_disagreement
     }
 
+    /// Returns the payments that a miner's chain has contained, and contains no longer.
+    pub(super) fn reversed_payments(&self) -> Vec<ReversedPayment> {
+        let mut reversed = Vec::new();
+        for (miner, history) in self.members.iter().enumerate() {
+            for (payment, &confirmations) in &history.confirmations {
+                if !history.has_on_chain(payment) {
+                    reversed.push(ReversedPayment { payment: payment.clone(), miner, confirmations });
+                }
+            }
+        }
+        reversed
+    }
+
     fn check_agreement(&mut self, decisions: &[Decision]) {
         if decisions.starts_with(&self.longest) {
             self.longest = decisions.to_vec();
@@ -97,6 +112,11 @@ impl DecisionHistory {
 }
 
 impl MemberHistory {
+    /// True if a miner's current chain contains a payment.
+    pub(super) fn has_on_chain(&self, payment: &str) -> bool {
+        self.decisions.iter().any(|block| block.payment.as_deref() == Some(payment))
+    }
+
     fn update_decisions(&mut self, HeldDecisions { decisions, is_honest }: HeldDecisions) {
         let goes_beyond =
             |earlier: &[Decision]| earlier.len() > decisions.len() && earlier.starts_with(&decisions);

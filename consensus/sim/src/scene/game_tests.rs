@@ -344,3 +344,13 @@ fn a_real_committee_cannot_change_to_pbft_with_majority_quorums() {
     assert_eq!(record_for("pbft").unwrap().model, FaultModel::Byzantine);
     assert!(record_for("pbft").unwrap().check().is_err());
 }
+
+#[test]
+fn free_play_reports_a_payment_that_was_taken_back_until_it_is_mined_again() {
+    let paid = "protocol pow with 2 members\nsubmit A to 0\nmine 0\nmine 1\nmine 1";
+    assert_eq!(played(paid).reversed_payments, []);
+
+    let reversed = super::ReversedPayment { payment: "A".to_owned(), miner: 0, confirmations: 1 };
+    assert_eq!(played(&format!("{paid}\nrun")).reversed_payments, [reversed]);
+    assert_eq!(played(&format!("{paid}\nrun\nmine 0")).reversed_payments, []);
+}

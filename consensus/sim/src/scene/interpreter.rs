@@ -227,15 +227,22 @@ impl Interpreter {
         if self.stage.is_none() || (rejected_verb == "protocol" && self.referee.is_none()) {
             return protocols::protocol_names().map(|name| format!("protocol {name}")).collect();
         }
-        suggestions(self.moves(), rejected_verb)
+        let moves = self.moves();
+        let may_merge = |verb: &str| self.referee.as_ref().is_none_or(|referee| !referee.budget.limits(verb));
+        suggestions(moves, rejected_verb, &may_merge)
+    }
+
+    fn may_submit(&self) -> bool {
+        self.referee.as_ref().is_none_or(|referee| referee.budget.has_left("submit"))
     }
 
     pub(super) fn into_story(mut self) -> Story {
+        let may_submit = self.may_submit();
         self.note.push(self.story.shows);
         self.story.shows = self.note.join(" ").trim().to_owned();
         for act in &mut self.story.acts {
             act.result = narration::summarise_decisions(act);
-            act.advice = narration::waiting_advice(act);
+            act.advice = narration::waiting_advice(act, may_submit);
         }
         self.story
     }
@@ -243,19 +250,25 @@ impl Interpreter {
     pub(super) fn into_position(mut self, refusal: Option<Refusal>) -> GamePosition {
         let moves = self.moves().iter().map(OfferedMove::new).collect();
         let mut verdict = Verdict { disagreement: self.history.has_disagreement(), ..Verdict::default() };
-        if let Some(referee) = self.referee.take() {
+        if let Some(referee) = &self.referee {
             verdict.solved = referee.is_won() && refusal.is_none();
-            verdict.goals = referee.goals.into_iter().map(|(_, status)| status).collect();
-            verdict.budget = referee.budget.allowances;
+            verdict.goals = referee.goals.iter().map(|(_, status)| status.clone()).collect();
+            verdict.budget.clone_from(&referee.budget.allowances);
         }
+
         let stage = self.stage.as_deref();
+        let mut states = stage.map(Stage::states).unwrap_or_default();
+        if self.may_submit() {
+            narration::suggest_submissions(&mut states);
+        }
         GamePosition {
             setup_steps: self.setup_steps,
-            states: stage.map(Stage::states).unwrap_or_default(),
+            states,
             waiting: stage.map(Stage::waiting).unwrap_or_default(),
             next_round: stage.and_then(Stage::next_round_plan),
             moves,
             verdict,
+            reversed_payments: self.history.reversed_payments(),
             refusal,
             story: self.into_story(),
         }

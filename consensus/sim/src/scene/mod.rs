@@ -57,7 +57,7 @@ mod vocabulary;
 pub use self::budget::Allowance;
 pub use self::filter::WaitingMessage;
 pub use self::offers::OfferedMove;
-pub use self::position::{GamePosition, GoalStatus, Verdict};
+pub use self::position::{GamePosition, GoalStatus, ReversedPayment, Verdict};
 pub use self::protocols::protocol_names;
 pub use self::puzzle::Puzzle;
 pub use self::script::Refusal;

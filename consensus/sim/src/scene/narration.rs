@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::story::{Act, Event, Kind, MISSING_VALUE, Paragraph, UNTIL_SUBMITTED};
+use super::story::{Act, Event, Kind, LEADER_LACKS, MISSING_VALUE, Paragraph, State};
 use crate::words::list;
 
 /// One phrase of the text output, which merges a validator's events that differ only in the peer, as in
@@ -197,8 +197,12 @@ pub(super) fn summarise_decisions(act: &Act) -> String {
 }
 
 /// Names the members that, after the last step, wait for something that no delivery can give them.
-pub(super) fn waiting_advice(act: &Act) -> Vec<String> {
-    let states = act.steps.last().map_or(&[][..], |step| &step.states);
+pub(super) fn waiting_advice(act: &Act, may_submit: bool) -> Vec<String> {
+    let mut states = act.steps.last().map(|step| step.states.clone()).unwrap_or_default();
+    if may_submit {
+        suggest_submissions(&mut states);
+    }
+
     let mut advice = Vec::new();
     for (member, state) in states.iter().enumerate() {
         if state.facts.iter().any(|(_, value)| value == MISSING_VALUE) {
@@ -207,9 +211,19 @@ pub(super) fn waiting_advice(act: &Act) -> Vec<String> {
                 capitalise(&act.cast[member])
             ));
         }
-        if let Some((_, cause)) = state.facts.iter().find(|(_, value)| value.ends_with(UNTIL_SUBMITTED)) {
+        if let Some((_, cause)) = state.facts.iter().find(|(_, value)| value.contains(LEADER_LACKS)) {
             advice.push(format!("{} waits for {cause}.", capitalise(&act.cast[member])));
         }
     }
     advice
+}
+
+/// Adds the remedy to the state of each member whose leader lacks its value. The states do not name the remedy
+/// by themselves, because a puzzle may forbid `submit`.
+pub(super) fn suggest_submissions(states: &mut [State]) {
+    for (_, value) in states.iter_mut().flat_map(|state| &mut state.facts) {
+        if value.contains(LEADER_LACKS) {
+            value.push_str(" until a client submits it there");
+        }
+    }
 }

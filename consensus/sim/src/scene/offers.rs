@@ -89,13 +89,19 @@ pub(super) fn submissions(used_letters: &[u8], member: usize, has: &dyn Fn(u8) -
 
 /// Shortens the possible moves to a list for the author of a rejected line. Similar moves share a line. Of the
 /// numerous kinds, only the kind of the rejected line is listed in full, and each other kind has one example.
-pub(super) fn suggestions(moves: Vec<Move>, rejected_verb: &str) -> Vec<String> {
+///
+/// `may_merge` is false for a verb that a puzzle limits, because the shared line could exceed the budget.
+pub(super) fn suggestions(
+    moves: Vec<Move>,
+    rejected_verb: &str,
+    may_merge: &dyn Fn(&str) -> bool,
+) -> Vec<String> {
     let mut listed: Vec<Move> = Vec::new();
     for mut action in moves {
         if let Move::Deliver(MessageFilter { pattern, .. }) = &mut action {
             *pattern = message_type(pattern).to_owned();
         }
-        if listed.iter_mut().any(|known| merge(known, &action)) {
+        if may_merge(action.verb()) && listed.iter_mut().any(|known| merge(known, &action)) {
             continue;
         }
         if action.verb() == rejected_verb || !listed.iter().any(|known| is_example_of(known, &action)) {

@@ -25,8 +25,21 @@ pub struct GamePosition {
     pub next_round: Option<String>,
     /// What the script has achieved.
     pub verdict: Verdict,
+    /// Under proof of work, the payments that have been taken back.
+    pub reversed_payments: Vec<ReversedPayment>,
     /// The first line that could not be played.
     pub refusal: Option<Refusal>,
+}
+
+/// A payment that was on a miner's chain, and is missing from the branch that the miner follows now.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ReversedPayment {
+    /// The payment's name, such as `A`.
+    pub payment: String,
+    /// The miner whose chain has lost the payment.
+    pub miner: usize,
+    /// The highest number of confirmations that the payment had on that chain.
+    pub confirmations: usize,
 }
 
 /// What a script has achieved, according to the members' states.

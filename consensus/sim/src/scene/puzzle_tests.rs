@@ -279,3 +279,32 @@ fn a_budget_can_make_the_faults_of_the_setup_permanent() {
         assert!(permanent.position(recovery).refusal.is_some(), "{recovery}");
     }
 }
+
+#[test]
+fn a_submission_is_suggested_only_while_the_budget_allows_one() {
+    let setup = "protocol pbft\nsubmit A to 1\ngoal any decided A";
+    for (budget, moves, is_suggested) in
+        [("", "", false), ("budget submit 1", "", true), ("budget submit 1", "submit B to 2", false)]
+    {
+        let position = Puzzle::parse("", &format!("{setup}\n{budget}")).unwrap().position(moves);
+        let advice = position.story.acts[0].advice.concat();
+        assert!(advice.contains("lacks A"), "{advice}");
+        assert_eq!(advice.contains("submits"), is_suggested, "{advice}");
+        assert_eq!(format!("{:?}", position.states).contains("submits"), is_suggested, "{budget}: {moves}");
+        assert!(!format!("{:?}", position.story.acts[0].steps).contains("client submits it"));
+    }
+}
+
+#[test]
+fn a_rejected_line_suggests_only_moves_within_the_budget() {
+    let file = "protocol pbft\ncrash 0 1\ngoal disagreement\nbudget restart 1";
+    let puzzle = Puzzle::parse("", file).unwrap();
+    let refusal = puzzle.position("restart 0 1").refusal.unwrap();
+    assert!(refusal.possible.contains(&"restart 1".to_owned()), "{refusal:?}");
+    for line in refusal.possible {
+        assert_eq!(puzzle.position(&line).refusal, None, "{line}");
+    }
+
+    let refusal = puzzle.position("send COMMIT A from 2 to 3").refusal.unwrap();
+    assert!(!refusal.reason.contains("`traitor"), "{refusal}");
+}

@@ -11,9 +11,9 @@ use crate::words::Vertex;
 pub(super) const MISSING_VALUE: &str =
     "a value that it knows only by its hash; its next timeout fetches the value";
 
-/// The end of what a member waits for if the leader lacks its pending value. Real nodes forward transactions to
+/// A part of what a member waits for if the leader lacks its pending value. Real nodes forward transactions to
 /// each other, but the members of a scene do not.
-pub(super) const UNTIL_SUBMITTED: &str = "until a client submits it there";
+pub(super) const LEADER_LACKS: &str = "but that leader lacks";
 
 /// The step-by-step record of a scripted protocol scenario or a simulation, from which the text output and
 /// the diagrams are rendered.

@@ -78,10 +78,7 @@ impl<H: Host> Network<H> {
             || receivers.is_empty()
             || senders.iter().any(|from| !self.host.is_traitor(*from))
         {
-            return Err(
-                "`send` passes a message from a traitor to another member; `traitor 0` makes a traitor"
-                    .to_owned(),
-            );
+            return Err("`send` passes a message from a traitor to another member".to_owned());
         }
         let mut flights = Vec::new();
         for &from in &senders {

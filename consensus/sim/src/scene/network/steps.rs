@@ -13,7 +13,7 @@ use crate::scene::decisions::HeldDecisions;
 use crate::scene::filter::{MessageFilter, WaitingMessage};
 use crate::scene::moves::{Links, Move};
 use crate::scene::stage::Stage;
-use crate::scene::story::{Kind, Log, MISSING_VALUE, State, UNTIL_SUBMITTED};
+use crate::scene::story::{Kind, LEADER_LACKS, Log, MISSING_VALUE, State};
 use crate::words::{Vertex, list};
 
 /// The maximum simulated time, in seconds, that a script's `timeout` or `repeat` line waits for a validator
@@ -75,7 +75,7 @@ impl<H: Host> Network<H> {
         if let Some(leader) = self.peers(at).into_iter().find(is_awaited)
             && let Some(value) = self.host.value_unknown_to(at, leader)
         {
-            return Some(format!("{cause}, but that leader lacks {value} {UNTIL_SUBMITTED}"));
+            return Some(format!("{cause}, {LEADER_LACKS} {value}"));
         }
         // A leader that has stepped down still names itself.
         let is_plain = cause != "transactions" && !cause.starts_with(&format!("member {at} "));
