@@ -14,6 +14,10 @@ const OVERDUE_MS = 10_000;
 /** Updates that arrive within this interval are rendered together. */
 const TOGETHER_MS = 100;
 const BRANCH_WARNINGS = ["isolated", "private_branch", "peer_ahead"];
+/** The concerns which mean that too few members take part. */
+export const QUORUM_WARNINGS = ["no_quorum", "quorum_lost"];
+/** The mempool's reason for a transaction that only needs a block. */
+const READY_REASON = "it waits for its sender's turn in a block";
 
 export class Chain extends EventTarget {
   #node;
@@ -69,6 +73,14 @@ export class Chain extends EventTarget {
     return (
       !this.hasCommittee && (this.status.concerns ?? []).some(({ code }) => BRANCH_WARNINGS.includes(code))
     );
+  }
+
+  /** Why a transaction is pending. The mempool gives `reason` without knowing whether blocks can be made at all. */
+  pendingReason(reason) {
+    if (reason !== READY_REASON) return reason;
+    const concerns = this.status.concerns ?? [];
+    if (concerns.some(({ code }) => QUORUM_WARNINGS.includes(code))) return "the committee has no quorum";
+    return concerns.find(({ stops }) => stops)?.sentence ?? reason;
   }
 
   isSettled(height) {

@@ -45,6 +45,12 @@ export async function failureFacts({ transaction, receipt, height }, trace) {
   ];
 }
 
+/** The message for a simulated call to `address` that has failed. */
+export async function callFailure(address, result) {
+  await prepareDecoding([{ address, data: result.output }]);
+  return [make("span", { class: "bad" }, "The call failed: "), failureReason(address, result)];
+}
+
 /** Describes the failure of a call to `address`, given the node's reason and the revert data. */
 export function failureReason(address, { reason, output }, contract) {
   if (reason) return make("bdi", null, plain(reason));

@@ -27,14 +27,15 @@ export function exact(wei) {
   return `${shifted(wei, DECIMALS)} SYN`;
 }
 
-/** A shortened amount, rounded down. Small amounts are shown in gwei or wei. */
+/** A shortened amount, in which "…" marks omitted digits. Small amounts are shown in gwei or wei. */
 export function brief(wei) {
   const amount = BigInt(wei);
   if (amount === 0n) return "0 SYN";
   if (amount < GWEI) return `${grouped(amount)} wei`;
   if (amount < 10n ** 12n) return `${shifted(amount, 9)} gwei`;
-  const step = amount < 10n ** 18n ? 10n ** 12n : 10n ** 14n;
-  return `${shifted((amount / step) * step, DECIMALS)} SYN`;
+  const places = amount < 10n ** 18n ? 6 : 4;
+  const [whole, fraction = ""] = shifted(amount, DECIMALS).split(".");
+  return fraction.length > places ? `${whole}.${fraction.slice(0, places)}… SYN` : exact(amount);
 }
 
 /** Formats a gas price. */

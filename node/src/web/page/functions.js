@@ -5,15 +5,14 @@ import { toHex } from "./bytes.js";
 import { refreshNames } from "./contacts.js";
 import { derive } from "./derive.js";
 import { liveWarnings, make, problem, replace } from "./dom.js";
-import { encode } from "./encode.js";
-import { prepareDecoding } from "./catalogue.js";
-import { failureReason } from "./failure.js";
+import { address as parseAddress, encode } from "./encode.js";
+import { callFailure } from "./failure.js";
 import { readOutput, selector, signature } from "./interfaces.js";
 import { node } from "./live.js";
-import { accountNamed, block, transaction } from "./names.js";
+import { account, accountNamed, block, transaction } from "./names.js";
 import { amount } from "./numbers.js";
 import { mayPay } from "./pay.js";
-import { payer, sendOnSubmit, showOutcome } from "./sending.js";
+import { payer, sendOnSubmit, sendingFailure, showOutcome } from "./sending.js";
 import { shapeOf, typeName } from "./shape.js";
 import { plain } from "./text.js";
 import { wholeTokens } from "./tokens.js";
@@ -43,6 +42,17 @@ function placeholder(shape) {
   return `(${shape.parts.map((part) => part.name || placeholder(part)).join(", ")})`;
 }
 
+/** The field for the sender of a simulated call, which can be any account. */
+function callerField() {
+  return make("input", {
+    name: "from",
+    placeholder: "a name or an address; the zero address if empty",
+    spellcheck: "false",
+    autocapitalize: "off",
+    autocomplete: "off",
+  });
+}
+
 function form(address, entry, token, signal) {
   const answer = make("div", { class: "answer", role: "status" });
   const outcome = make("div", { class: "outcome", role: "status" });
@@ -59,17 +69,17 @@ function form(address, entry, token, signal) {
   const labels = shapes.map((shape, at) =>
     make("label", null, plain(shape.name || `argument ${at + 1}`, 40), inputs[at]),
   );
-  const from = !entry.reads && mayPay() ? payer() : null;
+  const sends = !entry.reads && mayPay();
   const money =
-    from && entry.pays
+    sends && entry.pays
       ? make("input", { name: "amount", value: "0", autocapitalize: "off", autocomplete: "off" })
       : null;
-  const button = make("button", { class: "main" }, from ? "Send" : entry.reads ? "Read" : "Simulate");
+  const button = make("button", { class: "main" }, sends ? "Send" : entry.reads ? "Read" : "Simulate");
   const call = make(
     "form",
     { class: "form" },
     labels,
-    from && make("label", null, "From", from),
+    make("label", null, "From", sends ? payer() : callerField()),
     money && make("label", null, "Amount in SYN", money),
     button,
     answer,
@@ -79,8 +89,12 @@ function form(address, entry, token, signal) {
   let latest = new AbortController();
   signal.addEventListener("abort", () => latest.abort());
   liveWarnings(call, (warn) => typed(new FormData(call), warn));
-  if (from) sendOnSubmit({ form: call, button, answer, parse, onSent, renderError });
-  else call.addEventListener("submit", simulate);
+  if (sends) {
+    sendOnSubmit({ form: call, button, answer, parse, onSent, renderError });
+  } else {
+    call.addEventListener("submit", simulate);
+    call.addEventListener("input", discardResult);
+  }
   return make(
     "details",
     { class: "function" },
@@ -131,8 +145,13 @@ function form(address, entry, token, signal) {
   function renderError(error) {
     // The outcome of an earlier call must not be mistaken for that of this one.
     replace(outcome);
-    const hasRevertData = error.estimate && error.estimate.output !== "0x";
-    return hasRevertData ? failed(error.estimate) : problem(error);
+    return sendingFailure(error);
+  }
+
+  /** Removes a result, and any that is on its way, because it belongs to the values that the fields had. */
+  function discardResult() {
+    latest.abort();
+    replace(answer);
   }
 
   async function simulate(event) {
@@ -143,28 +162,30 @@ function form(address, entry, token, signal) {
       const fields = new FormData(call);
       await refreshNames();
       const { data } = typed(fields, () => {});
+      const caller = fields.get("from").trim();
+      const from = caller ? parseAddress(caller, accountNamed) : undefined;
       await derive(answer, resultSignal, {
-        read: () => node.call("synod_call", { to: address, data }),
+        read: () => node.call("synod_call", { from, to: address, data }),
         // The result names its block. Repeating an expensive call with every block would keep the node busy.
         dependsOn: "branch",
         render: async (result) => [
           await returned(result),
-          make("p", { class: "quiet" }, "at block ", block(result.height)),
+          make(
+            "p",
+            { class: "quiet" },
+            ["at block ", block(result.height)],
+            [", called from ", from ? account(from) : "the zero address"],
+          ),
         ],
       });
     } catch (error) {
-      replace(answer, problem(error));
+      if (!resultSignal.aborted) replace(answer, problem(error));
     }
     button.disabled = false;
   }
 
-  async function failed(result) {
-    await prepareDecoding([{ address, data: result.output }]);
-    return [make("span", { class: "bad" }, "The call failed: "), failureReason(address, result)];
-  }
-
   function returned({ succeeded, output, reason }) {
-    if (!succeeded) return failed({ reason, output });
+    if (!succeeded) return callFailure(address, { reason, output });
     const isAmount = token?.hasDecimals && AMOUNT_FUNCTIONS.includes(signature(entry));
     const values = readOutput(entry, output);
     return values.length === 0

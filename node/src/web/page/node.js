@@ -10,6 +10,8 @@ const IN_FLIGHT = 16;
 const TIMEOUT_MS = 30_000;
 /** These requests skip the queue, so that a long download is not mistaken for a node that hangs. */
 const URGENT = ["synod_status", "synod_recent", "synod_validators"];
+/** How often the node is asked for its reason while an attempt to connect takes long. */
+const REASON_INTERVAL_MS = 3000;
 const PAUSES = [250, 500, 1000, 2000];
 
 /** An error response from the node, with its code, hint and details. */
@@ -31,6 +33,7 @@ export class Node extends EventTarget {
   #sent = new Map();
   #followers = new Set();
   #lastMessageAt = 0;
+  #reasonTimer;
 
   /** `isOpen` is true while connected. `isLost` is true after a connection was rejected or closed. */
   isOpen = false;
@@ -116,6 +119,7 @@ export class Node extends EventTarget {
     socket.onclose = () => this.#close();
     socket.onopen = () => {
       clearTimeout(deadline);
+      clearTimeout(this.#reasonTimer);
       this.isOpen = true;
       this.isLost = false;
       this.reason = null;
@@ -148,14 +152,15 @@ export class Node extends EventTarget {
 
   /** Asks over HTTP why the WebSocket failed. A starting node has no RPC yet, but reports its progress. */
   async #askWhy() {
-    try {
-      const answer = await fetchOwn("/ready");
-      const [reason] = (await answer.text()).split("\n");
-      this.reason = (await tabLimitError()) ?? (answer.ok ? null : reason);
-    } catch {
-      this.reason = null;
-    }
+    const { connections } = this;
+    const reason = await fetchReason().catch(() => null);
+    // A node that resumes answers late, while it has yet to reconnect to its peers. If that response were kept, the
+    // next outage would be blamed on the other members.
+    if (this.connections !== connections) return;
+    this.reason = reason;
     this.dispatchEvent(new Event("change"));
+    clearTimeout(this.#reasonTimer);
+    this.#reasonTimer = setTimeout(() => this.#askWhy(), REASON_INTERVAL_MS);
   }
 
   #hear({ id, result, error, params }) {
@@ -203,6 +208,13 @@ export class Node extends EventTarget {
 
 function timeoutError() {
   return new Error(`the node did not respond within ${TIMEOUT_MS / 1000} seconds`);
+}
+
+/** The node's own explanation of why it rejects connections, or `null`. */
+async function fetchReason() {
+  const response = await fetchOwn("/ready");
+  const [reason] = (await response.text()).split("\n");
+  return (await tabLimitError()) ?? (response.ok ? null : reason);
 }
 
 /** The node's error if too many tabs are open. A browser does not tell why a WebSocket was rejected. */

@@ -176,7 +176,7 @@ function strip(columns, index) {
 
 /** Why the previous leader was replaced, for each `reason` of `synod_recent`. */
 const REASONS = {
-  first: () => "the first leader since this node started",
+  first: () => "the first election since this node started",
   new_epoch: () => "the committee changed",
   renewed: () => "the same leader started a new round",
   lied: (before) => [before, " signed conflicting messages"],
@@ -200,8 +200,21 @@ function leaders() {
       skipped > 0 && make("span", { class: "bad" }, `; this node skipped ${counted(skipped, kind)}`),
     );
   });
-  const none = make("p", { class: "quiet" }, "The leader has not changed since this node started.");
-  return [make("h2", null, "Leaders"), rows.length === 0 ? none : make("ol", { class: "plain" }, rows)];
+  return [make("h2", null, "Leaders"), unelectedLeader(), rows.length > 0 && make("ol", { class: "plain" }, rows)];
+}
+
+/** Describes a leader that the list lacks. Under PBFT and BPCon, a committee's first leader needs no election. */
+function unelectedLeader() {
+  const { epoch, members } = chain.committee;
+  if (chain.leaders[0]?.epoch >= epoch) return null;
+  if (epoch === 0) return make("p", { class: "quiet" }, "The leader has not changed since this node started.");
+  const leader = chain.isResponsive && members[leadership(chain.status).leader];
+  return make(
+    "p",
+    { class: "quiet" },
+    leader && [make("bdi", { class: "name" }, plain(leader.name, 40)), " leads the current committee. "],
+    "This node has seen no election since the committee changed.",
+  );
 }
 
 /** The section that lists the node's evidence of faulty members. */

@@ -104,8 +104,7 @@ async function sign({ index, to, value, data }) {
     node.call("synod_fees"),
     node.call("synod_estimate_gas", call),
   ]);
-  if (estimate.gas === null)
-    throw Object.assign(new Error(estimate.reason ?? "the call fails with any gas limit"), { estimate });
+  if (estimate.gas === null) throw Object.assign(new Error("the call failed"), { to, estimate });
   // The state may change before the transaction runs, so a contract call gets 25% more gas than estimated.
   const gas = data === "0x" && estimate.gas <= PLAIN_GAS ? PLAIN_GAS : Math.ceil(estimate.gas * 1.25);
   const tip = BigInt(fees.suggested_tip);

@@ -2,7 +2,8 @@
 
 import { reversed } from "./bytes.js";
 import { refreshNames } from "./contacts.js";
-import { node } from "./live.js";
+import { grouped } from "./format.js";
+import { chain, node } from "./live.js";
 import { accountNamed } from "./names.js";
 import { bare, quoted } from "./text.js";
 
@@ -11,6 +12,9 @@ const NUMBER = /^(?:#\s*)?\d[\d,. ]*$/;
 const HEIGHT = /^(?:#\s*)?(?:\d+|[1-9]\d{0,2}([,. ])\d{3}(?:\1\d{3})*)$/;
 /** A height as Ethereum tools write it. Thirteen digits always fit into a JavaScript number. */
 const HEX_HEIGHT = /^#?(0x[0-9a-f]{1,13})$/i;
+/** Hex digits that may have been copied from an abbreviated hash or address, which shows at least four. */
+const PARTIAL_HEX = /^(?:0x[0-9a-f]{4,}|[0-9a-f]{6,})$|^(?:0x)?[0-9a-f]+(?:…|\.\.\.)[0-9a-f]*$/i;
+const PARTIAL_ADVICE = "enter all 64 digits of a hash, or all 40 of an address";
 const BLOCKS = ["latest", "safe", "settled", "genesis"];
 
 /** Whether a text cannot be a name, because it means a block or an address, or looks like one. */
@@ -25,6 +29,7 @@ export async function find(input) {
   const [digits] = /^(?:0x)?([0-9a-f]+)$/i.exec(text)?.slice(1) ?? [""];
   if (digits.length === 40) return `#/account/0x${digits}`;
   if (digits.length === 64) return byHash(`0x${digits.toLowerCase()}`);
+  if (PARTIAL_HEX.test(text)) await rejectAmbiguousHeight(text);
   if (HEIGHT.test(text)) return `#/block/${text.replace(/\D/g, "")}`;
   if (NUMBER.test(text))
     throw new Error(
@@ -35,11 +40,23 @@ export async function find(input) {
   await refreshNames();
   const address = accountNamed(text);
   if (address) return `#/account/${address}`;
+  if (PARTIAL_HEX.test(text)) throw new Error(`${quoted(text)} is neither a hash nor an address: ${PARTIAL_ADVICE}`);
   throw new Error(
     text
       ? "no block, transaction or account matches this search"
       : "enter a block height, a hash, an address or a name",
   );
+}
+
+/** Throws if the start of a hash would be read as a height, unless it is the plain number of an existing block. */
+async function rejectAmbiguousHeight(text) {
+  if (!HEIGHT.test(text) && !HEX_HEIGHT.test(text)) return;
+  await chain.known();
+  const height = Number(text);
+  const exists = height <= chain.head.height;
+  if (exists && text === String(height)) return;
+  const alternative = exists ? `For block ${grouped(height)}, enter #${height}` : "No block has this height yet";
+  throw new Error(`${quoted(text)} may be the start of a hash or an address: ${PARTIAL_ADVICE}. ${alternative}`);
 }
 
 async function byHash(hash) {

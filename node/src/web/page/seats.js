@@ -4,6 +4,7 @@
 // The drawing ignores who signed the latest block. A certificate holds only a quorum of signatures, so a healthy
 // member is often missing from it.
 
+import { QUORUM_WARNINGS } from "./chain.js";
 import { draw } from "./dom.js";
 import { counted } from "./format.js";
 import { plain } from "./text.js";
@@ -61,7 +62,7 @@ export const isImpaired = (state) => state !== "online" && state !== "unseen";
 /** Draws the committee. `leader` is the index of the leading member. */
 export function assembly({ members, quorum }, { concerns = [] }, leader) {
   const { seats, size } = places(members.length);
-  const isStuck = concerns.some(({ code }) => ["no_quorum", "quorum_lost"].includes(code));
+  const isStuck = concerns.some(({ code }) => QUORUM_WARNINGS.includes(code));
   const states = members.map((member) => memberState(member, members));
   const drawn = members.map((member, at) => {
     const { x, y } = seats[at];

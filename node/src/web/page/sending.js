@@ -5,9 +5,11 @@ import { DEV } from "./accounts.js";
 import { refreshNames } from "./contacts.js";
 import { derive, transactionDependency } from "./derive.js";
 import { make, problem, replace, sentence, write } from "./dom.js";
+import { callFailure } from "./failure.js";
 import { chain, node } from "./live.js";
 import { block, transaction } from "./names.js";
 import { earlierCopy, isSubmitting, latencyOf, pay } from "./pay.js";
+import { sentTransactions } from "./sent.js";
 import { shortfall } from "./tokens.js";
 
 /**
@@ -21,13 +23,46 @@ import { shortfall } from "./tokens.js";
  * @property {(error: any) => unknown} [renderError]
  */
 
-/** A drop-down list of the funded accounts. */
+const PAYER_STORE = "synod.payer";
+
+/**
+ * A drop-down list of the funded accounts. The choice survives a reload. Otherwise a retyped payment would come from
+ * another account, and would not be recognised as a repetition.
+ */
 export function payer() {
-  return make(
+  const chosen = chosenPayer() ?? sentTransactions()[0]?.from;
+  const list = make(
     "select",
-    { name: "from" },
-    DEV.map((_, at) => make("option", { value: at }, `dev${at}`)),
+    { name: "from", onchange: () => rememberPayer(Number(list.value)) },
+    DEV.map((address, at) => make("option", { value: at, selected: address === chosen }, `dev${at}`)),
   );
+  return list;
+}
+
+/** The address of the payer that was last chosen in this tab, or `null`. */
+function chosenPayer() {
+  try {
+    return sessionStorage.getItem(PAYER_STORE);
+  } catch {
+    return null;
+  }
+}
+
+/** @param {number} index */
+function rememberPayer(index) {
+  try {
+    sessionStorage.setItem(PAYER_STORE, DEV[index]);
+  } catch {
+    // The forms also work in a browser that blocks storage.
+  }
+}
+
+/**
+ * Explains why a transaction was not sent.
+ * @param {any} error
+ */
+export function sendingFailure(error) {
+  return error.estimate ? callFailure(error.to, error.estimate) : problem(error);
 }
 
 /**
@@ -37,7 +72,7 @@ export function payer() {
  * A repeated payment needs a click on a second button, which never appears under the pointer.
  * @param {SendingForm} options
  */
-export function sendOnSubmit({ form, button, answer, parse, onSent, renderError = problem }) {
+export function sendOnSubmit({ form, button, answer, parse, onSent, renderError = sendingFailure }) {
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     runAlone(submit);
@@ -64,6 +99,7 @@ export function sendOnSubmit({ form, button, answer, parse, onSent, renderError 
     const fields = new FormData(form);
     await refreshNames();
     const payment = parse(fields);
+    rememberPayer(payment.index);
     const earlier = await earlierCopy(payment);
     if (earlier) replace(answer, question(payment, earlier));
     else await send(payment);

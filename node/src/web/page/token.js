@@ -9,24 +9,15 @@ import { callContract, numberIn, textIn, tokenAt, wholeTokens } from "./tokens.j
 
 const NAME = "0x06fdde03";
 const TOTAL_SUPPLY = "0x18160ddd";
-/** The call `supportsInterface(0x80ac58cd)`, which asks for ERC-721. */
-const SUPPORTS_ERC721 = `0x01ffc9a7${"80ac58cd".padEnd(64, "0")}`;
 const UNUSED_SELECTOR = "0xffffffff";
 
 /** Returns `{ address, name, symbol, decimals, hasDecimals, supply, isNft }`, or `null` if the contract is not a token. */
 export async function describeToken(address) {
-  const calls = [NAME, TOTAL_SUPPLY, SUPPORTS_ERC721, UNUSED_SELECTOR].map((data) =>
-    callContract(address, data),
-  );
-  const [basics, name, supply, erc721, fallback] = await Promise.all([tokenAt(address), ...calls]);
+  const calls = [NAME, TOTAL_SUPPLY, UNUSED_SELECTOR].map((data) => callContract(address, data));
+  const [basics, name, supply, fallback] = await Promise.all([tokenAt(address), ...calls]);
   // A contract that returns the same data for every selector only looks like a token.
   if (fallback?.length > 2 && fallback === name) return null;
-  const token = {
-    ...basics,
-    name: textIn(name ?? "0x"),
-    supply: numberIn(supply),
-    isNft: numberIn(erc721) === 1n,
-  };
+  const token = { ...basics, name: textIn(name ?? "0x"), supply: numberIn(supply) };
   return token.symbol || token.supply !== null || token.isNft ? token : null;
 }
 

@@ -16,10 +16,12 @@ import { quoted } from "./text.js";
 const CALL_GAS = 300_000;
 /** With more decimal places, one whole token would not fit into 256 bits. */
 const MAX_DECIMALS = 77;
+/** The call `supportsInterface(0x80ac58cd)`, which asks for ERC-721. */
+const SUPPORTS_ERC721 = `0x01ffc9a7${"80ac58cd".padEnd(64, "0")}`;
 /** The first topic of `Transfer(address,address,uint256)`. */
 export const TRANSFER = "0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef";
 
-/** Promises of `{ address, symbol, decimals, hasDecimals }`, by address. */
+/** Promises of `{ address, symbol, decimals, hasDecimals, isNft }`, by address. */
 const tokens = new Map();
 
 /** Each view reads tokens again, because an upgrade or a reset can change their symbols and decimals. */
@@ -27,20 +29,22 @@ export function forgetTokens() {
   tokens.clear();
 }
 
-/** The symbol and decimals that a token reports. Without decimals, amounts are in the smallest unit. */
+/** What a token reports about itself. Without decimals, amounts are numbers of NFTs, or in the smallest unit. */
 export function tokenAt(address) {
   if (!tokens.has(address)) {
     const asked = Promise.all([
       callContract(address, "0x95d89b41"),
       callContract(address, "0x313ce567").then(numberIn),
+      callContract(address, SUPPORTS_ERC721).then(numberIn),
     ]);
-    const token = asked.then(([output, places]) => {
+    const token = asked.then(([output, places, erc721]) => {
       const hasDecimals = places !== null && places <= MAX_DECIMALS;
       return {
         address,
         symbol: textIn(output ?? "0x"),
         decimals: hasDecimals ? Number(places) : 0,
         hasDecimals,
+        isNft: erc721 === 1n,
       };
     });
     token.catch(() => tokens.delete(address));

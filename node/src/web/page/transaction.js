@@ -9,9 +9,10 @@ import { event } from "./events.js";
 import { failureFacts } from "./failure.js";
 import { counted, exact, grouped, gwei } from "./format.js";
 import { isCreate2Factory, readCall } from "./interfaces.js";
-import { node } from "./live.js";
+import { chain, node } from "./live.js";
 import { account, block, money, transaction, wholeAccount } from "./names.js";
 import { stateOf } from "./states.js";
+import { plain } from "./text.js";
 import { date, since } from "./time.js";
 import { shortfall } from "./tokens.js";
 import { emittersOf } from "./trace.js";
@@ -23,7 +24,10 @@ const EVENT_PAGE = 100;
 
 export async function show(view, id, signal) {
   await derive(view, signal, {
-    read: () => node.call("synod_transaction", id),
+    async read() {
+      const found = await node.call("synod_transaction", id);
+      return { ...found, reason: chain.pendingReason(found.reason) };
+    },
     dependsOn: transactionDependency,
     identity: (found) => [found.status, found.block_hash, found.replaced_by, found.reason],
     render: async (found, titleSignal) => [
@@ -79,7 +83,7 @@ async function content(found) {
   const warning = receipt && (await shortfall(sent, receipt));
   const rows = [
     ...(hasFailed ? await failureFacts(found, trace) : []),
-    reason && ["Pending because", reason],
+    reason && ["Pending because", plain(reason)],
     warning && ["Warning", make("span", { class: "bad" }, warning)],
     trace?.calls?.[0]?.no_code && readCall(to, data) && ["Warning", noCodeWarning()],
     ["Hash", copyable(id, "the hash")],

@@ -3,7 +3,7 @@
 import { derive } from "./derive.js";
 import { make } from "./dom.js";
 import { bytes, counted, grouped, gwei } from "./format.js";
-import { node } from "./live.js";
+import { chain, node } from "./live.js";
 import { row } from "./transactions.js";
 
 const SHOWN = 200;
@@ -14,7 +14,11 @@ export async function show(view, _, signal) {
   const content = make("div");
   view.append(make("h1", null, "Mempool"), content);
   await derive(content, signal, {
-    read: () => node.call("synod_pool"),
+    async read() {
+      const pool = await node.call("synod_pool");
+      for (const entry of pool.entries) entry.reason = chain.pendingReason(entry.reason);
+      return pool;
+    },
     dependsOn: "mempool",
     identity: (pool) => [
       pool.transactions,

@@ -84,6 +84,20 @@ fn a_block_names_its_own_signers_after_one_of_them_is_removed() {
 }
 
 #[test]
+fn the_list_of_leaders_names_a_leader_that_came_with_a_committee_change() {
+    let (net, _) = Net::up(&["--ordering", "pbft", "--nodes", "5", "--no-sync"]);
+    let Some(mut browser) = Browser::open(&format!("{}/#/ordering", web_address(&net, 1))) else { return };
+    browser.until_text("The committee has 5 members");
+    net.json(&["validator", "remove", "node0", "--yes"]);
+    browser.until_text("The committee has 4 members");
+    let text = browser.evaluate("document.querySelector('main').innerText");
+    assert!(!text.as_str().unwrap().contains("The leader has not changed"), "{text}");
+    // A busy machine may have caused an election.
+    let history = "/node1 leads the current committee| in view [0-9]+, /";
+    browser.until(&format!("{history}.test(document.querySelector('main').innerText)"));
+}
+
+#[test]
 fn a_history_grows_after_older_items_were_shown() {
     let mut fixture = Fixture::new();
     let shop = Address::repeat_byte(0x12);
@@ -119,6 +133,30 @@ fn a_node_that_hangs_is_reported_and_its_members_are_not_shown_as_online() {
 }
 
 #[test]
+fn a_late_explanation_of_one_outage_is_not_shown_for_the_next() {
+    let Fixture { browser: Some(mut browser), net } = Fixture::new() else { return };
+    browser.until_text("1 of 1");
+    browser.evaluate(
+        "{ const realFetch = fetch; window.held = []; window.fetch = (url, options) => \
+         url.endsWith('/ready') ? new Promise((respond) => held.push(respond)) : realFetch(url, options); }",
+    );
+    net.json(&["testnet", "stop", "0"]);
+    browser.until("held.length > 0");
+    net.json(&["testnet", "start", "0"]);
+    browser.until("document.querySelector('#notices').innerText === ''");
+    browser
+        .evaluate("held.forEach((respond) => respond(new Response('members are missing', { status: 503 })))");
+    // The responses are processed while this payment is made.
+    net.pay(0);
+    browser.until_text("dev0 → ");
+
+    net.json(&["testnet", "fault", "pause", "0"]);
+    let notice = browser.until("document.querySelector('#notices .lost summary')?.innerText");
+    net.json(&["testnet", "fault", "heal"]);
+    assert_eq!(notice, "The node is not responding.");
+}
+
+#[test]
 fn a_view_that_is_opened_while_the_node_is_down_appears_after_the_restart() {
     let Fixture { browser: Some(mut browser), net } = Fixture::new() else { return };
     browser.until_text("No blocks yet");
@@ -143,7 +181,10 @@ fn a_balance_is_proven_before_and_after_the_first_block_and_the_printed_command_
         browser.click("button", "Save the proof");
         let command = browser.evaluate("document.querySelector('.proved .copyable').innerText");
         let words: Vec<&str> = command.as_str().unwrap().split_whitespace().skip(1).collect();
-        net.until("the download", || downloads.path().join(words[2]).exists());
+        // Firefox creates an empty file first.
+        net.until("the download", || {
+            downloads.path().join(words[2]).metadata().is_ok_and(|file| file.len() > 0)
+        });
         let verified = ran(net.command(&words).current_dir(downloads.path()).output_in_time());
         assert_eq!(verified.code, 0, "{verified:?}");
         net.pay(0);

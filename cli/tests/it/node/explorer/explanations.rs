@@ -240,3 +240,37 @@ fn the_search_accepts_every_spelling_of_a_block() {
         assert!(result.as_str().unwrap().contains("is not a block height"), "{text}: {result}");
     }
 }
+
+#[test]
+fn the_search_does_not_read_the_start_of_a_hash_as_a_height() {
+    let Fixture { browser: Some(mut browser), net: _net } = Fixture::new() else { return };
+    let mut find = |text: &str| {
+        browser.evaluate(&format!(
+            "import('/page/search.js').then(({{ find }}) => find('{text}')).catch(String)"
+        ))
+    };
+    for text in ["0x1a2b", "0x1a2b3c4d", "0x0000", "12345678", "1a2b3c4d", "0x1a2b…3c4d"] {
+        let result = find(text);
+        assert!(result.as_str().unwrap().contains("enter all 64 digits of a hash"), "{text}: {result}");
+    }
+    assert_eq!(find("#0x1a2b"), "#/block/6699");
+}
+
+#[test]
+fn a_balance_of_nfts_is_a_number_of_tokens() {
+    let mut fixture = Fixture::new();
+    // `supportsInterface` returns true, `balanceOf` returns 2, and all other functions revert.
+    let collection = fixture.deploy(
+        "0 CALLDATALOAD 224 SHR  DUP1 0x01ffc9a7 EQ @supports JUMPI  0x70a08231 EQ @balance JUMPI  0 0 REVERT \
+         supports: 1 0 MSTORE 32 0 RETURN  balance: 2 0 MSTORE 32 0 RETURN",
+    );
+    fixture.assert_explorer_shows("account", &collection, &[]);
+    let Some(browser) = &mut fixture.browser else { return };
+    browser.click("summary", "Name this address");
+    browser.fill(".naming input", "art");
+    browser.click("button", "Save the name");
+    browser.until("document.querySelector('h1')?.innerText === 'art'");
+
+    browser.evaluate(&format!("void (location.hash = '#/account/0x{}')", "12".repeat(20)));
+    assert_eq!(browser.until("document.querySelector('.tokens')?.innerText"), "2 tokens of art");
+}

@@ -7,6 +7,7 @@ mod decoding;
 mod effects;
 mod explanations;
 mod fixture;
+mod functions;
 mod names;
 mod overview;
 mod sending;

@@ -105,3 +105,48 @@ fn a_payment_that_a_restore_has_erased_is_sent_again_without_a_question() {
     browser.until(SHOWS_SUCCESS);
     assert_eq!(sent_by_dev0(&net), 1);
 }
+
+#[test]
+fn the_payer_survives_a_reload_so_that_a_retyped_payment_is_recognised() {
+    let Fixture { browser: Some(mut browser), net } = Fixture::new() else { return };
+    let payer = "document.querySelector('select[name=from]')";
+    browser.click("nav a", "Send");
+    browser.until(&format!("!!{payer}"));
+    browser.evaluate(&format!("{payer}.value = 3; {payer}.dispatchEvent(new Event('change'))"));
+    browser.reload();
+    assert_eq!(browser.until(&format!("{payer}?.value")), "3");
+
+    browser.click(SEND_BUTTON, "Send");
+    browser.until(SHOWS_SUCCESS);
+    browser.open_tab(&format!("{}/#/send", web_address(&net, 0)));
+    browser.click(SEND_BUTTON, "Send");
+    browser.until_text("You have already sent this payment");
+    assert_eq!(sent_by_dev0(&net), 0);
+}
+
+#[test]
+fn a_payment_that_waits_for_a_quorum_says_so() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "2", "--no-sync"]);
+    let Some(mut browser) = Browser::open(&format!("{}/#/send", web_address(&net, 0))) else { return };
+    net.json(&["testnet", "stop", "1"]);
+    browser.click(SEND_BUTTON, "Send");
+    browser.click(".row a.code", "");
+    browser.until(
+        "document.querySelector('main').innerText.match(/Pending because\\s+the committee has no quorum/)",
+    );
+    browser.click("nav a", "Mempool");
+    browser.until_text("The committee has no quorum");
+}
+
+#[test]
+fn a_list_marks_an_amount_whose_digits_it_omits() {
+    let Fixture { browser: Some(mut browser), net: _net } = Fixture::new() else { return };
+    browser.click("nav a", "Send");
+    for (amount, listed) in
+        [("19.99999", "19.9999… SYN"), ("20.00001", "20.0000… SYN"), ("1.2345", "1.2345 SYN")]
+    {
+        browser.fill("input[name=amount]", amount);
+        browser.click(SEND_BUTTON, "Send");
+        browser.until_text(listed);
+    }
+}
