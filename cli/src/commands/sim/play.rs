@@ -58,7 +58,7 @@ impl Play {
             return Err(Failure::usage(codes::SCENE, "two files cannot both come from standard input")
                 .hint("save one of them in a file"));
         }
-        let script = find_script(name)?;
+        let script = find_script(name, context)?;
         if self.script {
             context.output.result(&Script { name, script });
             return Ok(());
@@ -95,9 +95,9 @@ impl Play {
 }
 
 /// Returns the text of a built-in puzzle or scene, or of a file.
-fn find_script(name: &str) -> Outcome<String> {
+fn find_script(name: &str, context: &Context) -> Outcome<String> {
     if let Some(built_in) = PUZZLES.iter().chain(SCENES).find(|known| known.name.eq_ignore_ascii_case(name)) {
-        return Ok(built_in.script.to_owned());
+        return prefer_puzzle_file(name, built_in.script, context);
     }
     if name != "-" && !Path::new(name).exists() {
         let names: Vec<&str> = PUZZLES.iter().map(|puzzle| puzzle.name).collect();
@@ -108,6 +108,28 @@ fn find_script(name: &str) -> Outcome<String> {
         .hint(format!("the puzzles are {}", names.join(", "))));
     }
     read_script_file(Path::new(name))
+}
+
+/// Returns the puzzle in the file `name` if there is one, and otherwise the built-in script of that name. Homework
+/// would otherwise be marked against goals that the teacher has changed.
+fn prefer_puzzle_file(name: &str, built_in: &str, context: &Context) -> Outcome<String> {
+    let path = Path::new(name);
+    if !path.is_file() {
+        return Ok(built_in.to_owned());
+    }
+
+    let script = read_script_file(path)?;
+    if Puzzle::is_puzzle(&script) {
+        context.output.note(format!("using the file ./{name}, and not the built-in {name}"));
+        return Ok(script);
+    }
+    // In `synod sim play NAME --script > NAME`, the shell has just created an empty file.
+    if !script.is_empty() {
+        context.output.warning(format!(
+            "using the built-in {name}, because the file of that name is not a puzzle; write ./{name} to open the file"
+        ));
+    }
+    Ok(built_in.to_owned())
 }
 
 #[derive(Serialize)]

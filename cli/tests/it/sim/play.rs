@@ -8,7 +8,7 @@ use synod_sim::scene::PUZZLES;
 
 use crate::support::Home;
 use crate::support::browser::Browser;
-use crate::support::deadline::{DEADLINE, until};
+use crate::support::deadline::DEADLINE;
 use crate::support::net::Net;
 use crate::support::process::Node;
 
@@ -149,6 +149,26 @@ fn an_exported_puzzle_checks_its_own_solution_and_companion() {
     assert_eq!(check(&text.replace("budget wipe 1", "")), 1);
     assert_eq!(check(&text.replace("restart 1", "wipe 1")), 2);
     assert_eq!(check(&text.replace("\nsolution\n", "\nsolution\nexpect 0 decided Z\n")), 2);
+}
+
+#[test]
+fn a_puzzle_file_is_preferred_to_the_built_in_puzzle_of_its_name() {
+    let home = Home::new();
+    let moves = save_as_utf16(&home, "moves.txt", "crash 3\nrun");
+    save_as_utf16(&home, "lost-disk", OWN_PUZZLE);
+    let ran = home.run(&["sim", "play", "lost-disk", "--check", &moves]);
+    assert!(ran.code == 0 && ran.stderr.contains("using the file ./lost-disk"), "{ran:?}");
+
+    let server = PlaygroundProcess::start(&home, &["lost-disk"]);
+    let (_, catalogue) = server.request("GET /catalogue", "Host: localhost", "");
+    let catalogue: Value = serde_json::from_str(&catalogue).unwrap();
+    assert_eq!(catalogue["puzzles"].as_array().unwrap().len(), PUZZLES.len());
+    assert_eq!(catalogue["puzzles"][0]["subject"], "your file");
+
+    // A student may save the moves under the puzzle's name.
+    save_as_utf16(&home, "lost-disk", "run");
+    let ran = home.run(&["sim", "play", "lost-disk", "--check", "lost-disk"]);
+    assert!(ran.stdout.contains("not solved") && ran.stderr.contains("using the built-in"), "{ran:?}");
 }
 
 #[test]
@@ -440,13 +460,10 @@ fn a_double_click_plays_one_move_and_space_starts_no_replay_of_a_game() {
     let Some(mut browser) = Browser::open(&server.url) else { return };
     let browser = &mut browser;
     browser.until_text("○ Goal");
-    assert_eq!(double_click(browser, "#inbox-0 .step"), "step 0");
-
     open_address(browser, &json!({"script": "protocol zab\nrun"}));
     browser.until_text("Protocol: zab");
     assert_eq!(double_click(browser, "#inbox-1 .crash"), "protocol zab\nrun\ncrash 1");
-    click(browser, "#inbox-1 button", "Restart");
-    assert_eq!(double_click(browser, "#undo"), "protocol zab\nrun\ncrash 1");
+    assert_eq!(double_click(browser, "#inbox-0 .timeout"), "protocol zab\nrun\ncrash 1\ntimeout 0");
 
     let step = browser.evaluate("(document.activeElement.blur(), document.querySelector('#slider').value)");
     browser.press(" ", 32, " ");
@@ -463,8 +480,7 @@ fn hints_survive_a_reload_and_a_pasted_solution_is_the_students_own() {
     let browser = &mut browser;
     browser.until_text("○ Goal");
     click(browser, "#hint", "Hint");
-    let first_load = browser.evaluate("(setTimeout(() => location.reload()), performance.timeOrigin)");
-    until("the reload", || browser.evaluate("performance.timeOrigin") != first_load);
+    browser.reload();
     browser.until("document.querySelector('#hints')?.innerText === 'Stop a member.'");
 
     click(browser, "#solution", "Show solution");
@@ -477,4 +493,107 @@ fn hints_survive_a_reload_and_a_pasted_solution_is_the_students_own() {
         assert_eq!(browser.evaluate("document.querySelector('.verdict').innerText.trim()"), verdict);
     }
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+const SCRIPT_BOX: &str = "document.querySelector('#script').value";
+const PLAYED_SCRIPT: &str = "new URLSearchParams(location.hash.slice(1)).get('script')";
+const IS_IDLE: &str = "document.querySelector('main').ariaBusy === 'false'";
+
+#[test]
+fn a_move_keeps_the_text_that_has_not_been_played() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["torn-write"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    let browser = &mut browser;
+    browser.click("#editor summary", "Script");
+    browser.fill("#script", "step 0\nstep 7\nstep 1 # later");
+    click(browser, "#apply", "Play this script");
+    click(browser, "#inbox-0 .step", "Run next operation");
+    assert_eq!(browser.evaluate(PLAYED_SCRIPT), "step 0\nstep 0");
+    assert_eq!(browser.evaluate(SCRIPT_BOX), "step 0\nstep 0\nstep 7\nstep 1 # later");
+    click(browser, "#undo", "Undo");
+    assert_eq!(browser.evaluate(SCRIPT_BOX), "step 0\nstep 7\nstep 1 # later");
+
+    browser.fill("#script", "step 1");
+    click(browser, "#inbox-0 .step", "Run next operation");
+    assert_eq!(browser.evaluate(SCRIPT_BOX), "step 1");
+    browser.until_text("This text differs from the moves that were played");
+    browser.click("#discard", "Discard");
+    assert_eq!(browser.evaluate(SCRIPT_BOX), "step 0\nstep 0");
+    browser.until_text_is_gone("This text differs");
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+#[test]
+fn continuing_from_an_earlier_step_keeps_comments_and_is_not_offered_in_the_setup() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["double-spend"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    let browser = &mut browser;
+    browser.until_text("○ Goal");
+    let start = "# my branch\nmine 1 on genesis # first";
+    open_address(browser, &json!({ "puzzle": "double-spend", "script": format!("{start}\nmine 1 on 1b") }));
+    browser.click("#back", "Back");
+    click(browser, "#continue", "Continue from here");
+    assert_eq!(browser.evaluate(SCRIPT_BOX), start);
+
+    browser.click("#back", "Back");
+    assert_eq!(browser.evaluate("document.querySelector('#continue').hidden"), true);
+    browser.until_text("This step belongs to the setup");
+}
+
+/// Clicks an element several times in a series, before the page can receive any response.
+fn click_quickly(browser: &mut Browser, selector: &str, clicks: u32) {
+    browser.evaluate(&format!(
+        "for (let detail = 1; detail <= {clicks}; detail += 1) \
+         document.querySelector('{selector}').dispatchEvent(new MouseEvent('click', {{ bubbles: true, detail }}))"
+    ));
+    browser.until(IS_IDLE);
+}
+
+#[test]
+fn every_quick_click_on_undo_hint_and_the_next_operation_counts() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["torn-write"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    let browser = &mut browser;
+    browser.until_text("○ Goal");
+    browser.double_click_until("#inbox-0 .step", IS_IDLE);
+    browser.until(IS_IDLE);
+    assert_eq!(browser.evaluate(SCRIPT_BOX), "step 0\nstep 0");
+    click_quickly(browser, "#undo", 2);
+    assert_eq!(browser.evaluate(SCRIPT_BOX), "");
+    click_quickly(browser, "#hint", 2);
+    assert_eq!(browser.evaluate("document.querySelectorAll('#hints li').length"), 2);
+
+    // The process ends after four operations, and the further clicks must not add a rejected line.
+    click_quickly(browser, "#inbox-0 .step", 6);
+    assert_eq!(browser.evaluate(SCRIPT_BOX), ["step 0"; 4].join("\n"));
+}
+
+#[test]
+fn the_page_shows_that_a_move_is_under_way() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["torn-write"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    browser.until_text("○ Goal");
+    browser.evaluate(
+        "{ const realFetch = fetch; const held = new Promise((resolve) => (window.release = resolve)); \
+         window.fetch = (...request) => held.then(() => realFetch(...request)); }",
+    );
+    browser.click("#inbox-0 .step", "Run next operation");
+    browser.until_text("Playing…");
+    browser.evaluate("release()");
+    browser.until_text_is_gone("Playing…");
+}
+
+#[test]
+fn free_play_announces_a_payment_that_was_taken_back() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["torn-write"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    browser.until_text("○ Goal");
+    let script = "protocol pow with 2 members\nsubmit A to 0\nmine 0\nmine 1\nmine 1\nrun";
+    open_address(&mut browser, &json!({ "script": script }));
+    browser.until_text("Payment taken back! Payment A had 1 confirmation on the chain of miner 0");
 }

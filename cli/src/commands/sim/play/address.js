@@ -36,7 +36,7 @@ export function isShortenedOrExtended(lines, otherLines) {
 }
 
 /**
- * Returns the lines that lead to a frame, without commentary, expectations and earlier acts.
+ * Returns the lines that lead to a frame. The frame must not belong to a puzzle's setup.
  * @param {string[]} lines
  * @param {Frame} frame
  * @param {number} setupSteps the number of steps that come from a puzzle's setup, and not from `lines`
@@ -44,9 +44,22 @@ export function isShortenedOrExtended(lines, otherLines) {
 export function linesUpTo(lines, { act, step }, setupSteps) {
   const stepsOfLine = act.steps.slice(setupSteps).filter(({ line }) => line === step.line);
   const stepsTaken = stepsOfLine.indexOf(step) + 1;
-  if (stepsTaken === 0) return [];
-  const kept = lines.slice(setupSteps > 0 ? 0 : act.steps[0].line - 1, step.line);
+  const kept = lines.slice(0, step.line);
   // Only `run` takes several steps, and each of them is a plain `deliver`.
-  if (stepsTaken < stepsOfLine.length) kept.splice(-1, 1, ...Array(stepsTaken).fill("deliver"));
-  return kept.filter((line) => !isCommentary(line));
+  if (stepsTaken < stepsOfLine.length) {
+    const comment = /#.*/.exec(lines[step.line - 1]) ?? [];
+    kept.splice(-1, 1, ...comment, ...Array(stepsTaken).fill("deliver"));
+  }
+  return kept;
+}
+
+/**
+ * Returns the start of a game that continues a scene: the moves and comments that lead to a frame, without the
+ * scene's narration, expectations and earlier acts.
+ * @param {string[]} lines
+ * @param {Frame} frame
+ */
+export function sceneLinesUpTo(lines, frame) {
+  const linesOfAct = linesUpTo(lines, frame, 0).slice(frame.act.steps[0].line - 1);
+  return linesOfAct.filter((line) => !isCommentary(line) || line.trimStart().startsWith("#"));
 }

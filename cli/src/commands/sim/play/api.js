@@ -10,8 +10,9 @@
  * @typedef {{from: number, to: number, text: string, is_delayed: boolean}} WaitingMessage
  * @typedef {{solved: boolean, disagreement: boolean, goals: {text: string, met: boolean}[],
  *   budget: {verb: string, limit: number, used: number}[]}} Verdict
+ * @typedef {{payment: string, miner: number, confirmations: number}} ReversedPayment
  * @typedef {{story: Story, setup_steps: number, states: MemberState[], waiting: WaitingMessage[],
- *   moves: OfferedMove[], next_round: string | null, verdict: Verdict,
+ *   moves: OfferedMove[], next_round: string | null, verdict: Verdict, reversed_payments: ReversedPayment[],
  *   refusal: {line: number, reason: string} | null}} GamePosition
  */
 

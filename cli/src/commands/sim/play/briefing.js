@@ -5,7 +5,7 @@ import { fragmentOf } from "./address.js";
 
 /** @import { Frame } from "../show/frames.js" */
 /** @import { PageAddress } from "./address.js" */
-/** @import { GamePosition, Puzzle, Verdict } from "./api.js" */
+/** @import { GamePosition, Puzzle, ReversedPayment, Verdict } from "./api.js" */
 
 /**
  * @param {Puzzle} puzzle
@@ -32,14 +32,24 @@ export function puzzleBriefing(puzzle, { solved, goals, budget }, { script, show
 }
 
 /** @param {GamePosition} position */
-export function freePlayBriefing({ story, verdict }) {
+export function freePlayBriefing({ story, verdict, reversed_payments }) {
   const protocol = make("p", "goal", `Protocol: ${story.acts[story.acts.length - 1].protocol}`);
   if (verdict.disagreement) {
     const explanation = "Honest members have decided different values.";
     return [protocol, make("p", "", make("b", "verdict", "Disagreement! "), explanation)];
   }
+  if (reversed_payments.length > 0) {
+    const explanation = reversed_payments.map(describeReversal).join(" ");
+    return [protocol, make("p", "", make("b", "verdict", "Payment taken back! "), explanation)];
+  }
   const invitation = "Every move is allowed. Can you make honest members disagree, or take back a payment?";
   return [protocol, make("p", "", invitation)];
+}
+
+/** @param {ReversedPayment} reversal */
+function describeReversal({ payment, miner, confirmations }) {
+  const depth = `${confirmations} ${confirmations === 1 ? "confirmation" : "confirmations"}`;
+  return `Payment ${payment} had ${depth} on the chain of miner ${miner}, and has disappeared from it.`;
 }
 
 /**

@@ -54,6 +54,8 @@ impl Catalogue {
         let fragment = format!("#{kind}={name}");
         if Puzzle::is_puzzle(&script) {
             let mut puzzle = parse_puzzle(path, &script)?;
+            // A URL names only one puzzle, so the file replaces a built-in puzzle of the same name.
+            self.puzzles.retain(|(_, built_in)| built_in.name != name);
             puzzle.name = name;
             self.puzzles.insert(0, (OWN_SUBJECT, puzzle));
         } else {

@@ -3,11 +3,20 @@
 
 import { byId, fill, make } from "../show/dom.js";
 import { Player, isShortcut } from "../show/player.js";
-import { currentAddress, fragmentOf, isCommentary, isShortenedOrExtended, linesOf, linesUpTo } from "./address.js";
+import {
+  currentAddress,
+  fragmentOf,
+  isCommentary,
+  isShortenedOrExtended,
+  linesOf,
+  linesUpTo,
+  sceneLinesUpTo,
+} from "./address.js";
 import { fetchCatalogue, fetchPosition } from "./api.js";
 import { companionBriefing, freePlayBriefing, puzzleBriefing } from "./briefing.js";
-import { ignoreDoubleClicks } from "./clicks.js";
+import { pressEnded, watchClicks } from "./clicks.js";
 import { contents } from "./contents.js";
+import { editorLines, mergeScript, replaceScript, setPlayedLines } from "./editor.js";
 import { moveButtons, showMoves } from "./inboxes.js";
 import { nextPuzzle, rememberHints, rememberSolved, revealedHints } from "./progress.js";
 
@@ -22,7 +31,6 @@ import { nextPuzzle, rememberHints, rememberSolved, revealedHints } from "./prog
  * @property {GamePosition} position
  */
 
-const editor = /** @type {HTMLTextAreaElement} */ (byId("script"));
 const player = new Player(onFrame);
 const catalogue = fetchCatalogue();
 
@@ -31,9 +39,16 @@ let current;
 let hintsShown = 0;
 /** Counts the requests, so that a slow response cannot replace a newer one. */
 let latestRequest = 0;
+/** @type {(() => void)[]} The repeated actions that wait for the move that is under way. */
+let queuedActions = [];
 
-/** Shows whatever the URL names. */
-async function load() {
+const isBusy = () => byId("board").ariaBusy === "true";
+
+/**
+ * Shows whatever the URL names.
+ * @param {(script: string) => void} [updateEditor] omitted if the Script box is the source of the script
+ */
+async function load(updateEditor) {
   const request = ++latestRequest;
   const address = currentAddress();
   byId("board").ariaBusy = "true";
@@ -41,12 +56,13 @@ async function load() {
     const { script, puzzle } = await resolve(address);
     const { puzzles } = await catalogue;
     const position = script === undefined ? undefined : await fetchPosition(script, puzzle);
+    await pressEnded();
     if (request !== latestRequest) return;
     const refusal = position?.refusal;
     const warning = position?.story.warnings?.[0];
     if (refusal) showProblem(`Line ${refusal.line} of the script cannot be played: ${refusal.reason}.`);
     else showProblem(warning ? `An expectation tests nothing, in ${warning}` : "");
-    editor.value = script ?? "";
+    updateEditor?.(script ?? "");
     if (position?.story.acts.length) {
       const lines = linesOf(script ?? "").slice(0, refusal ? refusal.line - 1 : Infinity);
       showScript({ address, puzzle, lines, position }, puzzles);
@@ -54,11 +70,28 @@ async function load() {
       // Only free play stays open after a rejected `protocol` line, so that the line can be corrected.
       await showContents();
     }
+    setPlayedLines(current?.lines ?? []);
   } catch (error) {
     if (request !== latestRequest) return;
+    queuedActions = [];
     showProblem(error instanceof Error ? error.message : String(error));
   }
   byId("board").ariaBusy = "false";
+  while (queuedActions.length > 0 && !isBusy()) queuedActions.shift()?.();
+}
+
+function navigate() {
+  queuedActions = [];
+  load(replaceScript);
+}
+
+/**
+ * Runs an action now, or after the move that is under way.
+ * @param {() => void} action
+ */
+function whenIdle(action) {
+  if (isBusy()) queuedActions.push(action);
+  else action();
 }
 
 /**
@@ -134,14 +167,22 @@ function showScript(opened, puzzles) {
 /** @param {Frame} frame */
 function onFrame(frame) {
   if (!current) return;
-  byId("continue").hidden = player.isGame && player.isAtEnd;
+  byId("continue").hidden = (player.isGame && player.isAtEnd) || isAtSetupStep();
   if (!player.isGame) {
     history.replaceState(null, "", fragmentOf({ ...current.address, step: frame.address }));
   } else if (player.isAtEnd) {
     showMoves(current.position);
+  } else if (isAtSetupStep()) {
+    fill(byId("moves"), make("p", "", 'This step belongs to the setup. Go to the last step, or choose "Start again".'));
   } else {
     fill(byId("moves"), make("p", "", 'This is an earlier step. Go to the last step, or choose "Continue from here".'));
   }
+}
+
+/** True if the player shows a step of a game that comes before the student's first move. */
+function isAtSetupStep() {
+  if (!current || !player.isGame) return false;
+  return player.index < (current.puzzle ? current.position.setup_steps : 1);
 }
 
 /**
@@ -156,24 +197,34 @@ function openingLength({ puzzle, position }) {
  * Plays a changed copy of the current script. Nothing happens while a move is under way, because the buttons then
  * still belong to the previous position.
  * @param {(opened: OpenScript) => string[]} change
- * @param {boolean} [isAuthorsSolution] by default, the same as for the current script
+ * @param {object} [options]
+ * @param {boolean} [options.isAuthorsSolution] by default, the same as for the current script
+ * @param {boolean} [options.isFromEditor]
  */
-function changeScript(change, isAuthorsSolution = Boolean(current?.address.shown)) {
-  if (!current || byId("board").ariaBusy === "true") return;
+function changeScript(change, { isAuthorsSolution = Boolean(current?.address.shown), isFromEditor = false } = {}) {
+  if (!current || isBusy()) return;
   const script = change(current).join("\n");
   // A shown solution stays marked while any of its moves remain, so that undoing and repeating one solves nothing.
   const isShown = isAuthorsSolution && script !== "";
   const fragment = fragmentOf({ puzzle: current.puzzle?.name, script, shown: isShown ? "1" : undefined });
   if (fragment !== location.hash) history.pushState(null, "", fragment);
-  load();
+  load(isFromEditor ? undefined : mergeScript);
 }
 
 /** Plays the editor's text. A student who replaces the shown solution with other moves is their author. */
 function applyEditor() {
   if (!current) return;
-  const lines = linesOf(editor.value);
-  const isShownSolution = Boolean(current.address.shown) && isShortenedOrExtended(lines, current.lines);
-  changeScript(() => lines, isShownSolution);
+  const lines = editorLines();
+  const isAuthorsSolution = Boolean(current.address.shown) && isShortenedOrExtended(lines, current.lines);
+  changeScript(() => lines, { isAuthorsSolution, isFromEditor: true });
+}
+
+function continueFromFrame() {
+  if (isAtSetupStep()) return;
+  const frame = player.frames[player.index];
+  changeScript(({ lines, position }) =>
+    player.isGame ? linesUpTo(lines, frame, position.setup_steps) : sceneLinesUpTo(lines, frame),
+  );
 }
 
 function undo() {
@@ -213,30 +264,44 @@ function playMove(line) {
   if (line && player.isGame && player.isAtEnd) changeScript(({ lines }) => [...lines, line]);
 }
 
+/** @param {string | undefined} line */
+function playIfOffered(line) {
+  playMove(current?.position.moves.find((move) => move.line === line)?.line);
+}
+
 byId("moves").onclick = ({ target }) => {
-  if (target instanceof HTMLElement) playMove(target.dataset.line);
+  if (!(target instanceof HTMLElement)) return;
+  const { line } = target.dataset;
+  // "Run next operation" means the same in the next position, unless its process has ended.
+  if (target.matches(".step")) whenIdle(() => playIfOffered(line));
+  else playMove(line);
 };
 byId("chips").onclick = ({ target }) => {
-  if (!(target instanceof HTMLElement)) return;
-  playMove(current?.position.moves.find(({ line }) => line === `deliver ${target.title}`)?.line);
+  if (target instanceof HTMLElement) playIfOffered(`deliver ${target.title}`);
 };
-byId("undo").onclick = undo;
+byId("undo").onclick = () => whenIdle(undo);
 byId("hint").onclick = revealHint;
 byId("reset").onclick = () => changeScript((opened) => opened.lines.slice(0, openingLength(opened)));
-byId("solution").onclick = () => changeScript(({ puzzle }) => linesOf(puzzle?.solution ?? ""), true);
+byId("solution").onclick = () =>
+  changeScript(({ puzzle }) => linesOf(puzzle?.solution ?? ""), { isAuthorsSolution: true });
 byId("apply").onclick = applyEditor;
-byId("continue").onclick = () =>
-  changeScript(({ lines, position }) => linesUpTo(lines, player.frames[player.index], position.setup_steps));
+byId("continue").onclick = continueFromFrame;
 
 /** @type {Record<string, (() => void) | undefined>} */
-const GAME_KEYS = { u: undo, h: revealHint, arrowdown: () => moveFocus(1), arrowup: () => moveFocus(-1) };
+const GAME_KEYS = {
+  u: () => whenIdle(undo),
+  h: revealHint,
+  arrowdown: () => moveFocus(1),
+  arrowup: () => moveFocus(-1),
+};
 
 addEventListener("keydown", (event) => {
   const action = GAME_KEYS[event.key.toLowerCase()];
   if (!current || !player.isGame || !action || !isShortcut(event)) return;
   event.preventDefault();
-  action();
+  // A key that is held down must not keep undoing moves after its release.
+  if (!(event.repeat && isBusy())) action();
 });
-addEventListener("hashchange", load);
-ignoreDoubleClicks();
-load();
+addEventListener("hashchange", navigate);
+watchClicks();
+navigate();

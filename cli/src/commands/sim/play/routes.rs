@@ -26,7 +26,7 @@ const JSON: &str = "application/json";
 const TEXT: &str = "text/plain; charset=utf-8";
 
 /// The embedded files besides the player's modules, each with its URL path and content type.
-const FILES: [(&str, &str, &str); 11] = [
+const FILES: [(&str, &str, &str); 12] = [
     ("/", HTML, include_str!("playground.html")),
     ("/show/player.css", CSS, player::STYLE),
     ("/play/playground.css", CSS, include_str!("playground.css")),
@@ -35,6 +35,7 @@ const FILES: [(&str, &str, &str); 11] = [
     ("/play/briefing.js", JAVASCRIPT, include_str!("briefing.js")),
     ("/play/clicks.js", JAVASCRIPT, include_str!("clicks.js")),
     ("/play/contents.js", JAVASCRIPT, include_str!("contents.js")),
+    ("/play/editor.js", JAVASCRIPT, include_str!("editor.js")),
     ("/play/inboxes.js", JAVASCRIPT, include_str!("inboxes.js")),
     ("/play/main.js", JAVASCRIPT, include_str!("main.js")),
     ("/play/progress.js", JAVASCRIPT, include_str!("progress.js")),
