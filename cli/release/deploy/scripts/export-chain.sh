@@ -11,7 +11,7 @@ if [ "$1" = genesis ]; then
   exec cat /data/node/genesis.json
 fi
 
-# /tmp would count towards the container's memory limit, so the archive is written to the volume. The lock keeps a
+# Under Compose, /tmp counts towards the memory limit, so the archive is written to the volume. The lock keeps a
 # second export out, and the fixed name lets this export remove the file of one that was killed.
 archive=/data/export.synod
 exec 9< /data/node/genesis.json

@@ -11,6 +11,11 @@ set -eu
 # Process 1 ignores signals that it has no handler for.
 trap 'exit 0' TERM INT
 
+# On Kubernetes, /tmp is on the volume, where an operator's token or key archive must not outlive the container.
+if [ -d /data/tmp ]; then
+  find /data/tmp -mindepth 1 -delete || echo "warning: cannot empty /tmp" >&2
+fi
+
 if [ ! -d /data/node ]; then
   echo "waiting: the volume has no data directory. docs/volumes.md describes founding, and recovery from a lost volume" >&2
 fi

@@ -1,9 +1,10 @@
 # shellcheck shell=sh
 # What the scripts in this directory must agree on. start.sh describes the layout of a member's volume.
 
-# Prints the names at the top of the volume. A new ext4 file system already has lost+found.
+# Prints the names at the top of the volume. A new ext4 file system already has lost+found, and on Kubernetes, tmp is
+# the container's /tmp.
 volume_entries() {
-  find /data -mindepth 1 -maxdepth 1 ! -name lost+found -printf '%f\n'
+  find /data -mindepth 1 -maxdepth 1 ! -name lost+found ! -name tmp -printf '%f\n'
 }
 
 # Prints the names of the files in the working directory that belong in a key archive.

@@ -34,16 +34,16 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      # Prefers different machines and zones, but also fits a cluster with fewer machines than members.
       affinity:
         podAntiAffinity:
+          # Four members tolerate one failure, so the loss of a machine with two members would halt the chain. A mere
+          # preference is not enough: a drain would move a member beside another one, and it would stay there.
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: synod
           preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels:
-                    app.kubernetes.io/name: synod
             - weight: 50
               podAffinityTerm:
                 topologyKey: topology.kubernetes.io/zone
@@ -147,8 +147,10 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /data
-            - name: tmp
+            # An emptyDir would make `kubectl drain` refuse to evict the pod. start.sh empties this directory.
+            - name: data
               mountPath: /tmp
+              subPath: tmp
             - name: scripts
               mountPath: /scripts
               readOnly: true
@@ -156,8 +158,6 @@ spec:
               mountPath: /secrets/password
               readOnly: true
       volumes:
-        - name: tmp
-          emptyDir: {}
         - name: scripts
           configMap:
             name: synod-scripts
