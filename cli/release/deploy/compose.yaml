@@ -1,5 +1,9 @@
-# A committee of four members on one machine. Run found.sh once before the first start, as docs/compose.md describes.
-name: synod
+# A committee of four members on one machine. Run project.sh and found.sh once before the first start, as
+# docs/compose.md describes.
+#
+# The project has no fixed name, so Compose names it after this directory, and a copy gets other volumes. Until 0.9.0,
+# the name was always synod. Without this required variable, such a deployment would seem to have lost its volumes.
+x-directory: ${SYNOD_DIRECTORY:?run './project.sh new' for a new deployment, or './project.sh keep synod' to keep the volumes of a deployment from 0.9.0 or earlier}
 
 x-member: &member
   image: ${SYNOD_IMAGE:-synod}
@@ -85,11 +89,20 @@ services:
       - source: keys-3
         target: /run/secrets/keys.tar.gz
 
+# Compose never creates or deletes an external volume. project.sh does both, and only from the directory that owns it.
 volumes:
   data-0:
+    name: ${COMPOSE_PROJECT_NAME}_data-0
+    external: true
   data-1:
+    name: ${COMPOSE_PROJECT_NAME}_data-1
+    external: true
   data-2:
+    name: ${COMPOSE_PROJECT_NAME}_data-2
+    external: true
   data-3:
+    name: ${COMPOSE_PROJECT_NAME}_data-3
+    external: true
 
 secrets:
   password:

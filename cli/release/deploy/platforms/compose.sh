@@ -1,7 +1,8 @@
 # shellcheck shell=bash
-# How the operator's scripts reach the members under Compose. kubernetes.sh defines the same functions.
+# How the operator's scripts reach the members under Compose. kubernetes.sh defines the same functions, except the last.
 
 list_members() {
+  require_own_project
   docker compose config --services | grep -E '^synod-[0-9]+$' | sort
 }
 
@@ -42,4 +43,16 @@ list_published_keys() {
 
 publish_keys() {
   :
+}
+
+# A copy of the directory may resolve to the original's project, and must not act on the original's members.
+require_own_project() {
+  local owner=
+  if [ -f .env ]; then
+    owner=$(sed -n "s/^SYNOD_DIRECTORY='\(.*\)'$/\1/p" .env)
+  fi
+  # Without an owner, Compose itself refuses to read compose.yaml, and says what to do.
+  [[ -z $owner || $owner -ef . ]] ||
+    fail "this directory was copied or moved from $owner. Run './project.sh new' to give a copy its own volumes, or" \
+      "'./project.sh keep PROJECT' after a move"
 }
