@@ -28,18 +28,19 @@ main() {
 }
 
 new_project() {
-  local project volumes containers other directory members member
+  local containers other directory project volumes members member
+  containers=$(list_containers)
+  while read -r other directory; do
+    [ ! "$directory" -ef . ] ||
+      fail "this directory already runs the project $other. To keep its volumes, run './project.sh keep $other'"
+  done <<< "$containers"
+
   # The empty file hides .env, which in a copy may name the original's project.
   project=$(SYNOD_DIRECTORY=$PWD project_name --env-file /dev/null)
   volumes=$(list_volumes "$project")
   [ -z "$volumes" ] ||
     fail "the project $project already has volumes. For another deployment, give this directory another name. If the" \
       "volumes belong to this directory, run './project.sh keep $project'"
-  containers=$(list_containers)
-  while read -r other directory; do
-    [ ! "$directory" -ef . ] ||
-      fail "this directory already runs the project $other. To keep its volumes, run './project.sh keep $other'"
-  done <<< "$containers"
 
   write_settings ""
   members=$(list_members)
