@@ -1,7 +1,8 @@
 #!/bin/sh
-# Runs the shell blocks of docs/container.md, compose.md, kubernetes.md, kubernetes-member.md and volumes.md, except those
-# that forward a port or cordon a machine. containers/scenarios.py says what must hold. The parts:
+# Runs the shell blocks of docs/container.md, compose.md, kubernetes.md, kubernetes-member.md and volumes.md.
+# containers/scenarios.py says what must hold. The parts:
 #
+#   backup     runs backup.sh after a rollback, without containers
 #   compose    packages the binary, and runs the image and the Compose file under a private Docker engine
 #   source     builds the image from source under that engine, and runs it; this part compiles a release build
 #   committee  runs the Kubernetes manifests for four members
@@ -9,13 +10,13 @@
 #
 # No image is pulled: containers/images.py makes the base and the builder from Debian's packages and this machine's Rust.
 #
-# On Kubernetes, a real API server enforces the `restricted` profile, and the real controllers manage the StatefulSet, the
-# endpoints and the disruption budget. The kubelet is imitated with Linux namespaces, cluster DNS with a hosts file, and
-# Services with a TCP relay. Those parts do not cover scheduling, storage drivers, load balancers, seccomp or resource
-# limits. No part covers SELinux, Podman, or macOS's bash 3.2.
+# The cluster has a real control plane, CoreDNS, and five kubelets with containerd, each in its own namespaces. Volumes are
+# directories, and Services are TCP relays, so no part covers storage drivers, kube-proxy or load balancers. Nor does any
+# cover SELinux, Podman, or macOS's bash 3.2.
 #
 # SYNOD names the binary; without it, the script builds one. SYNOD_IMAGE_CACHE names the directory that keeps the Debian
-# systems between runs (default target/containers). The exit code is 77 if a part cannot run here and none has failed.
+# systems between runs (default target/containers). CNI_PATH names the directory of the network plugins (default
+# /usr/lib/cni). The exit code is 77 if a part cannot run here and none has failed.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 cache="$(realpath -m "${SYNOD_IMAGE_CACHE:-$root/target/containers}")"
@@ -55,12 +56,16 @@ can_run() {
   python3 -c 'import cryptography' 2>/dev/null || skip "the Python package cryptography" || return
   unshare --net --pid --fork --mount-proc true || skip "root, to create namespaces" || return
   case $part in
-    compose) require docker dockerd tini && require_debian base ;;
+    backup) ;;
+    compose) require docker dockerd tini git && require_debian base ;;
     source)
       require docker dockerd tini cargo rustc git || return
       require_debian base && require_debian builder --include=gcc,libc6-dev,git
       ;;
-    *) require setpriv bwrap kubectl etcd kube-apiserver kube-controller-manager ;;
+    *)
+      require kubectl etcd kube-apiserver kube-controller-manager kube-scheduler coredns kubelet containerd ctr runc || return
+      require "${CNI_PATH:-/usr/lib/cni}/ptp" docker dockerd tini git && require_debian base
+      ;;
   esac
 }
 
@@ -86,7 +91,7 @@ run_part() {
   env -C "$folder" SYNOD_IMAGE_CACHE="$cache" PYTHONPATH="$root/testnet/operators/outages${PYTHONPATH:+:$PYTHONPATH}" \
     unshare --net --pid --uts --ipc --fork --kill-child --mount-proc \
     python3 -B -u "$root/testnet/operators/containers/main.py" "$part" || code=$?
-  # The engine's control groups have the folder's name, and outlive the namespaces.
+  # The control groups of the engine and the kubelets have the folder's name, and outlive the namespaces.
   find /sys/fs/cgroup -depth -type d -path "*/${folder##*/}*" -delete 2>/dev/null || true
   case $code in
     0) ;;
@@ -99,12 +104,12 @@ run_part() {
   rm -rf "$folder"
 }
 
-[ $# -gt 0 ] || set -- compose committee member source
+[ $# -gt 0 ] || set -- backup compose committee member source
 for part in "$@"; do
   case $part in
-    compose | committee | member | source) ;;
+    backup | compose | committee | member | source) ;;
     *)
-      echo "usage: testnet/operators/containers.sh [compose] [committee] [member] [source]" >&2
+      echo "usage: testnet/operators/containers.sh [backup] [compose] [committee] [member] [source]" >&2
       exit 2
       ;;
   esac

@@ -1,4 +1,4 @@
-"""Runs a real etcd, API server and controller manager on the test's loopback."""
+"""Runs a real etcd, API server, controller manager, scheduler and cluster DNS on the test's bridge."""
 
 import json
 import ssl
@@ -9,12 +9,24 @@ from pathlib import Path
 from typing import Any
 
 from background import until
+from routing import BRIDGE_ADDRESS, LOAD_BALANCER_NAME
 from terminal import ENVIRONMENT
 
 TOKEN = "operator"
 CERTIFICATE = Path("certificates/apiserver.crt").absolute()
 NAMESPACE = "/api/v1/namespaces/synod"
-CONTROLLERS = "statefulset,endpointslice,disruption,serviceaccount,pvc-protection"
+DNS_SETTINGS = f"""
+. {{
+    bind {BRIDGE_ADDRESS}
+    hosts {{
+        {BRIDGE_ADDRESS} {LOAD_BALANCER_NAME}
+        fallthrough cluster.local
+    }}
+    kubernetes cluster.local {{
+        kubeconfig {ENVIRONMENT["KUBECONFIG"]} test
+    }}
+}}
+"""
 
 
 def start_control_plane() -> None:
@@ -26,8 +38,9 @@ def start_control_plane() -> None:
         "kube-apiserver",
         "--etcd-servers=http://127.0.0.1:2379",
         f"--cert-dir={CERTIFICATE.parent}",
-        "--bind-address=127.0.0.1",
-        "--advertise-address=127.0.0.1",
+        f"--bind-address={BRIDGE_ADDRESS}",
+        f"--advertise-address={BRIDGE_ADDRESS}",
+        "--kubelet-preferred-address-types=InternalIP",
         "--endpoint-reconciler-type=none",
         "--service-cluster-ip-range=172.20.0.0/24",
         "--token-auth-file=tokens.csv",
@@ -36,21 +49,22 @@ def start_control_plane() -> None:
         "--service-account-signing-key-file=accounts.key",
     )
     until("the API server responds", responds)
-    start(
-        "kube-controller-manager",
-        f"--kubeconfig={ENVIRONMENT['KUBECONFIG']}",
-        f"--controllers={CONTROLLERS}",
-        "--leader-elect=false",
-        "--secure-port=0",
-    )
+
+    client_flags = [f"--kubeconfig={ENVIRONMENT['KUBECONFIG']}", "--leader-elect=false", "--secure-port=0"]
+    start("kube-controller-manager", *client_flags)
+    start("kube-scheduler", *client_flags)
+
+    Path("Corefile").write_text(DNS_SETTINGS)
+    start("coredns", "-conf", "Corefile")
+    # start_daemon has given the test its own /etc.
+    Path("/etc/resolv.conf").write_text(f"nameserver {BRIDGE_ADDRESS}\n")
 
 
 def request(method: str, path: str, body: object = None, allowed_errors: tuple[int, ...] = ()) -> Any:
     """Returns the API server's response, or None for an allowed error status."""
-    content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
-    headers = {"authorization": f"Bearer {TOKEN}", "content-type": content_type}
+    headers = {"authorization": f"Bearer {TOKEN}", "content-type": "application/json"}
     context = ssl.create_default_context(cafile=CERTIFICATE)
-    with closing(HTTPSConnection("127.0.0.1", 6443, context=context, timeout=60)) as connection:
+    with closing(HTTPSConnection(BRIDGE_ADDRESS, 6443, context=context, timeout=60)) as connection:
         connection.request(method, path, json.dumps(body) if body else None, headers)
         response = connection.getresponse()
         if response.status in allowed_errors:
@@ -71,7 +85,7 @@ def start(program: str, *flags: str) -> None:
 
 
 def write_kubeconfig() -> None:
-    cluster = {"server": "https://127.0.0.1:6443", "certificate-authority": str(CERTIFICATE)}
+    cluster = {"server": f"https://{BRIDGE_ADDRESS}:6443", "certificate-authority": str(CERTIFICATE)}
     configuration = {
         "apiVersion": "v1",
         "kind": "Config",

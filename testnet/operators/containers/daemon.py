@@ -62,6 +62,12 @@ def skip(reason: str) -> NoReturn:
     sys.exit(77)
 
 
+def cgroup_v1_hierarchies() -> list[tuple[str, str]]:
+    """Returns the directory and the mount options of each hierarchy."""
+    mounts = [line.split() for line in Path("/proc/self/mounts").read_text().splitlines()]
+    return [(directory, options) for _, directory, kind, options, *_ in mounts if kind == "cgroup"]
+
+
 def responds() -> bool:
     with suppress(OSError):
         return query("/version") is not None
@@ -87,8 +93,7 @@ def isolate_control_groups() -> None:
 
     This applies only to cgroup v1. Under v2, a group that has processes cannot limit its children.
     """
-    mounts = [line.split() for line in Path("/proc/self/mounts").read_text().splitlines()]
-    hierarchies = [(directory, options) for _, directory, kind, options, *_ in mounts if kind == "cgroup"]
+    hierarchies = cgroup_v1_hierarchies()
     if not hierarchies:
         return
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWCGROUP) != 0:

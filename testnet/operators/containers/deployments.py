@@ -8,15 +8,16 @@ from abc import ABC, abstractmethod
 from node import PEER_PORT
 
 from background import until
-from cluster import LOAD_BALANCER_NAME, Cluster
-from container import Container
-from engine import DockerContainer, Engine, volume_name
-from partners import Partners
+from cluster import Cluster, PodContainer
+from engine import DockerContainer, Engine
+from partners import Partner, Partners
+from routing import LOAD_BALANCER_NAME
 from terminal import DEPLOYMENT, REPOSITORY, documented, require_refusal, run
 
 FOUR_MEMBERS = ("synod-0", "synod-1", "synod-2", "synod-3")
 
-AnyContainer = Container | DockerContainer
+AnyContainer = PodContainer | DockerContainer
+AnyNode = AnyContainer | Partner
 
 
 class Deployment(ABC):
@@ -63,7 +64,7 @@ class Deployment(ABC):
     def rejoin(self) -> None:
         self.follow("Rejoin")
 
-    def all_nodes(self) -> list[AnyContainer]:
+    def all_nodes(self) -> list[AnyNode]:
         return list(self.runtime.containers.values())
 
     def peers(self) -> list[str]:
@@ -97,7 +98,7 @@ class Compose(Deployment):
 
     def set_image_tag(self, tag: str) -> None:
         run(f"docker tag synod synod:{tag}")
-        (DEPLOYMENT / ".env").write_text(f"SYNOD_IMAGE=synod:{tag}\n")
+        run(f"echo SYNOD_IMAGE=synod:{tag} >> .env")
 
     def recreate(self, name: str) -> None:
         run(f"docker compose up --detach --force-recreate {name}")
@@ -107,12 +108,12 @@ class Compose(Deployment):
         run(f"docker compose stop {name}")
         assert container.current_state()["ExitCode"] == 0, f"{name} did not stop cleanly"
         # The engine would give the member its old address again, so another container takes that address first.
-        run("docker run --detach --name occupant --network synod_default --no-healthcheck --entrypoint sleep synod infinity")
+        network = f"{DEPLOYMENT.name}_default"
+        run(f"docker run --detach --name occupant --network {network} --no-healthcheck --entrypoint sleep synod infinity")
         run(f"docker compose up --detach {name} && docker rm --force --volumes occupant")
 
     def lose_all_volumes(self) -> None:
-        run("docker compose kill && docker compose rm --force")
-        run(f"docker volume rm {' '.join(map(volume_name, self.members))}")
+        run("docker compose kill && ./project.sh erase --all")
         self.apply()
 
 
@@ -141,10 +142,10 @@ class Committee(Deployment):
         self.await_containers()
 
     def move(self, name: str) -> None:
-        old_pod = self.runtime.pods[name]
-        until("the disruption budget allows an eviction", lambda: self.runtime.evict(name))
-        assert not self.runtime.evict(self.peers()[0]), "the disruption budget allowed a second eviction"
-        until("the pod is replaced", lambda: self.runtime.pods[name] is not old_pod)
+        machine = self.runtime.containers[name].machine
+        self.follow("Move a pod", MACHINE=machine)
+        self.await_containers()
+        run(f"kubectl uncordon {machine}")
 
     def lose_all_volumes(self) -> None:
         run("kubectl scale statefulset synod --replicas 0 && kubectl delete pvc --all")
@@ -178,9 +179,9 @@ class Member(Committee):
 
     def move(self, name: str) -> None:
         assert not self.runtime.evict(name), "the disruption budget allowed an eviction"
-        run("./restart.sh kubernetes")
+        self.follow("Move the pod", MACHINE=self.runtime.containers[name].machine)
 
-    def all_nodes(self) -> list[AnyContainer]:
+    def all_nodes(self) -> list[AnyNode]:
         return [*super().all_nodes(), *self.partners.nodes]
 
     def stop_peers(self) -> None:

@@ -1,5 +1,6 @@
 """Observes the containers that Compose runs under the real engine. The scenarios use it as they use a Cluster."""
 
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -7,16 +8,19 @@ from host import Host
 
 from daemon import query, skip, start_daemon
 from images import build_from_binary
-from terminal import HOME, attempt
+from terminal import DEPLOYMENT, HOME, attempt
 
 
 class ContainerHost(Host):
-    """The network namespace that the engine has created for a container."""
+    """The network namespace that a runtime has created for a container."""
 
-    def __init__(self, description: Any) -> None:
-        (network,) = description["NetworkSettings"]["Networks"].values()
-        self.address = network["IPAddress"]
-        self.prefix = ["nsenter", "--target", str(description["State"]["Pid"]), "--net"]
+    def __init__(self, address: str, find_process: Callable[[], int]) -> None:
+        self.address = address
+        self.find_process = find_process
+
+    def run(self, line: str, stdin: str = "") -> str:
+        self.prefix = ["nsenter", "--target", str(self.find_process()), "--net"]
+        return super().run(line, stdin)
 
 
 class DockerContainer:
@@ -26,7 +30,8 @@ class DockerContainer:
         self.description = description
         self.name = description["Config"]["Labels"]["com.docker.compose.service"]
         self.image = description["Config"]["Image"]
-        self.host = ContainerHost(description)
+        (network,) = description["NetworkSettings"]["Networks"].values()
+        self.host = ContainerHost(network["IPAddress"], lambda: description["State"]["Pid"])
 
     def current_state(self) -> Any:
         return query(f"/containers/{self.description['Id']}/json")["State"]
@@ -73,4 +78,4 @@ class Engine:
 
 
 def volume_name(member: str) -> str:
-    return member.replace("synod-", "synod_data-")
+    return member.replace("synod-", f"{DEPLOYMENT.name}_data-")

@@ -20,6 +20,7 @@ from terminal import HOME, REPOSITORY, attempt, documented, run
 
 PAGE = "container.md"
 DEBIAN_SYSTEMS = Path(os.environ["SYNOD_IMAGE_CACHE"])
+PAUSE_IMAGE = "registry.example/pause:1"
 COMPILATION_SECONDS = 4 * 3600
 CARGO_CONFIGURATION = """
 [source.crates-io]
@@ -36,6 +37,21 @@ def build_from_binary() -> None:
     context.mkdir()
     shutil.copy(SYNOD, context / "synod")
     run(documented(PAGE, "Package a binary", **{"target/release": str(context)}), REPOSITORY)
+
+
+def export_for_cluster() -> Path:
+    """Returns an archive with the image under each name that the scenarios use, and with the image of a pod's sandbox."""
+    build_from_binary()
+    manifest = (REPOSITORY / "cli/release/deploy/kubernetes/committee/kustomization.yaml").read_text()
+    (current_tag,) = re.findall(r"newTag: (.*)", manifest)
+    names = [f"registry.example/synod:{tag}" for tag in ("0.9.0", current_tag, "next")]
+    for name in names:
+        run(f"docker tag synod {name}", HOME)
+    run(f"""printf 'FROM synod\\nENTRYPOINT ["sleep", "infinity"]' | docker build --tag {PAUSE_IMAGE} -""", HOME)
+
+    archive = Path("images.tar").absolute()
+    run(f"docker save --output {archive} {PAUSE_IMAGE} {' '.join(names)}", HOME)
+    return archive
 
 
 def build_from_source() -> None:

@@ -9,6 +9,7 @@ from host import run
 from daemon import start_daemon
 from deployments import Committee, Compose, Deployment, Member
 from images import build_from_source, run_test_network
+from rollback import check_backups_after_rollback
 from scenarios import scenarios_of
 from terminal import create_home
 
@@ -24,6 +25,8 @@ def main(part: str) -> None:
         start_daemon()
         build_from_source()
         run_test_network()
+    elif part == "backup":
+        check_backups_after_rollback()
     else:
         run_scenarios(part, DEPLOYMENTS[part]())
     print(f"{part}: passed in {time.monotonic() - start:.0f} s")

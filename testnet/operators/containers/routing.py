@@ -1,4 +1,4 @@
-"""Connects the pods and their clients. A hosts file stands in for DNS, and a TCP relay for a Service."""
+"""Connects the pods and their clients. A TCP relay stands in for a Service."""
 
 import json
 import socket
@@ -10,31 +10,31 @@ from pathlib import Path
 from select import select
 from typing import Any
 
-from host import create_bridge, run
+from host import Host, create_bridge, run
 from node import RPC_PORT, NoResult
 
 from background import spawn
 
-HOSTS_FILE = Path("hosts").absolute()
-HOSTS_FILE_BYTES = 4096
 BRIDGE_ADDRESS = "10.0.0.1"
+LOAD_BALANCER_NAME = "bonn.example"
 
 Endpoint = tuple[str, int]
 
 
 def create_network() -> None:
     create_bridge()
-    # Without an address of its own, the bridge would change its MAC address as containers come and go.
+    # Without an address of its own, the bridge would change its MAC address as hosts come and go.
     run("ip link set switch address 02:00:00:00:00:01")
     run(f"ip address add {BRIDGE_ADDRESS}/8 dev switch")
-    HOSTS_FILE.touch()
+    # This setting belongs to the test's network namespace.
+    Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
 
 
-def publish_names(addresses: dict[str, str]) -> None:
-    """Overwrites the mounted file without truncating it, so that no lookup sees it empty."""
-    lines = "".join(f"{address} {name}\n" for name, address in addresses.items())
-    with HOSTS_FILE.open("r+") as file:
-        file.write(lines.ljust(HOSTS_FILE_BYTES, "\n"))
+def create_host() -> Host:
+    """Returns a host that reaches the pods through the bridge."""
+    host = Host()
+    host.run(f"ip route add default via {BRIDGE_ADDRESS}")
+    return host
 
 
 def relay(listen: Endpoint, find_target: Callable[[], Endpoint | None]) -> None:

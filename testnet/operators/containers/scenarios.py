@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import subprocess
 import tarfile
 import time
 from collections.abc import Callable, Iterator
@@ -14,10 +15,11 @@ from node import WEB_PORT
 
 from background import until
 from cluster import Cluster
-from deployments import AnyContainer, Committee, Compose, Deployment, Member
+from daemon import skip
+from deployments import AnyContainer, AnyNode, Committee, Compose, Deployment, Member
 from images import run_test_network
-from routing import Rpc, responds_with_success
-from terminal import DEPLOYMENT, attempt, documented, require_refusal, run
+from routing import Rpc, create_host, responds_with_success
+from terminal import DEPLOYMENT, ENVIRONMENT, REPOSITORY, attempt, documented, require_refusal, run
 
 KEY_ARCHIVES = DEPLOYMENT / "secrets/keys"
 BACKUP = DEPLOYMENT / "backup"
@@ -60,6 +62,47 @@ def ports_are_published_only_on_loopback(deployment: Compose) -> None:
     for container in deployment.runtime.containers.values():
         ports = container.description["NetworkSettings"]["Ports"].values()
         assert {binding["HostIp"] for bindings in ports for binding in bindings or []} == {"127.0.0.1"}
+
+
+def a_forwarded_port_reaches_the_members(_: Committee) -> None:
+    # On the test's own loopback, the relay already has the RPC port.
+    laptop = create_host()
+    forward = documented("kubernetes.md", "Connect").split()
+    with subprocess.Popen([*laptop.prefix, *forward], env=ENVIRONMENT, stdout=subprocess.DEVNULL) as kubectl:
+        try:
+            until("the forwarded port responds", lambda: attempt(f"{' '.join(laptop.prefix)} synod chain status").returncode == 0)
+        finally:
+            kubectl.terminate()
+
+
+def temporary_files_end_with_the_pod(deployment: Committee) -> None:
+    run(f"kubectl exec {deployment.victim} -- touch /tmp/token")
+    deployment.recreate(deployment.victim)
+    await_agreement(deployment)
+    run(f"kubectl exec {deployment.victim} -- test ! -e /tmp/token")
+
+
+def a_copy_cannot_delete_the_chain(deployment: Compose) -> None:
+    keys = validator_keys(deployment)
+    containers = deployment.all_nodes()
+
+    run("cp -R . ../rehearsal")
+    for command in ("./project.sh erase --all", "./restart.sh compose", "./found.sh compose --ordering pbft"):
+        require_refusal(f"cd ../rehearsal && {command}", "copied or moved")
+    require_refusal(f"cd ../rehearsal && ./project.sh keep {DEPLOYMENT.name}", "runs from")
+    run("cd ../rehearsal && docker compose down --volumes && ./project.sh new && ./project.sh erase --all")
+
+    # A copy with the original's name resolves to the original's project.
+    namesake = f"../elsewhere/{DEPLOYMENT.name}"
+    run(f"mkdir ../elsewhere && cp -R . {namesake}")
+    require_refusal(f"cd {namesake} && ./project.sh new", "already has volumes")
+    require_refusal(f"cd {namesake} && ./project.sh erase --all", "copied or moved")
+    for container in containers:
+        container.require_running()
+    run(f"cd {namesake} && docker compose down --volumes")
+    deployment.follow("Start")
+    assert validator_keys(deployment) == keys
+    await_agreement(deployment)
 
 
 def a_member_is_killed_at_its_memory_limit_and_votes_again(deployment: Compose) -> None:
@@ -118,11 +161,25 @@ def a_moved_member_votes_again(deployment: Deployment) -> None:
     assert victim(deployment).host.address != old_address
 
 
+def a_drain_never_puts_two_members_on_one_machine(deployment: Committee) -> None:
+    cluster = deployment.runtime
+    (spare,) = set(cluster.machines) - occupied_machines(cluster)
+    drained = cluster.containers[deployment.victim].machine
+    run(f"kubectl cordon {spare}")
+    deployment.follow("Move a pod", MACHINE=drained)
+    until("the member waits for a machine", lambda: cluster.is_unschedulable(deployment.victim))
+    second_drain = documented(deployment.page, "Move a pod", MACHINE=f"{cluster.containers['synod-0'].machine} --timeout 15s")
+    require_refusal(second_drain, "disruption budget")
+
+    run(f"kubectl uncordon {' '.join(cluster.machines)}")
+    await_agreement(deployment)
+    assert len(occupied_machines(cluster)) == 4
+
+
 def a_member_on_a_dead_machine_votes_again(deployment: Committee) -> None:
-    pod = deployment.runtime.pods[deployment.victim]
-    pod.power_lost.set()
-    until("the machine is off", lambda: deployment.victim not in deployment.runtime.containers)
-    deployment.follow("Replace a dead machine", MACHINE=pod.machine)
+    machine = deployment.runtime.containers[deployment.victim].machine
+    deployment.runtime.machines.pop(machine).cut_power()
+    deployment.follow("Replace a dead machine", MACHINE=machine)
     deployment.await_containers()
     await_agreement(deployment)
 
@@ -209,7 +266,7 @@ def a_new_network_is_founded_after_all_volumes_are_lost(deployment: Deployment) 
     for address, account in zip((PAYEE, deployment.owner), backed_up, strict=True):
         inherited = node.call("synod_account", address, "settled")
         assert (inherited["balance"], inherited["nonce"]) == (account["balance"], account["nonce"])
-    run(f"synod wallet network --accept {status['genesis_hash']}")
+    accept_new_network()
     pay(deployment, 13)
 
 
@@ -231,16 +288,79 @@ def a_key_archive_is_restored_without_its_secret(deployment: Committee) -> None:
     assert validator_keys(deployment) == keys
 
 
+def an_old_deployment_keeps_its_volumes(deployment: Compose) -> None:
+    run("./project.sh erase --all && docker compose down")
+    install_old_files()
+    deployment.found()
+    accept_new_network()
+    pay(deployment, 17)
+    genesis_hash = Rpc("127.0.0.1").status()["genesis_hash"]
+    containers = deployment.all_nodes()
+
+    install_current_files()
+    for command in ("docker compose up --detach", "docker compose down --volumes", "./restart.sh compose", "./backup.sh compose"):
+        require_refusal(command, "./project.sh keep synod")
+    require_refusal("./project.sh new", "already runs the project synod.")
+    require_refusal("./project.sh keep mistyped", "has no volumes")
+    for container in containers:
+        container.require_running()
+
+    deployment.follow("Take the files of a new release")
+    deployment.follow("Upgrade")
+    run("docker compose down --volumes")
+    run("mv ~/synod-deploy ~/moved && cd ~/moved && ./project.sh keep synod && mv ~/moved ~/synod-deploy")
+    require_refusal("./restart.sh compose", "copied or moved")
+    deployment.follow("Take the files of a new release")
+    deployment.follow("Start")
+    pay(deployment, 19)
+    assert Rpc("127.0.0.1").status()["genesis_hash"] == genesis_hash
+
+
+def an_old_deployment_on_one_machine_is_upgraded(deployment: Committee) -> None:
+    cluster = deployment.runtime
+    other_machines = " ".join(list(cluster.machines)[1:])
+    run(f"kubectl delete namespace synod && kubectl cordon {other_machines}")
+    install_old_files()
+    run("kubectl create namespace synod && kubectl create secret generic synod-password --from-file secrets/password")
+    # Four full reservations do not fit on a machine with two cores.
+    run("sed -i 's/cpu: 500m/cpu: 100m/; /requests:/,/limits:/s/4Gi/512Mi/' kubernetes/base/statefulset.yaml")
+    deployment.apply()
+    deployment.found()
+    accept_new_network()
+    keys = validator_keys(deployment)
+
+    install_current_files()
+    require_refusal(f"export SYNOD_WAIT_SECONDS=20\n{documented(deployment.page, 'Upgrade')}", "does not vote after its restart")
+    assert cluster.is_unschedulable("synod-0")
+    pay(deployment, 17)
+
+    deployment.follow("Try it on one machine")
+    run("kubectl delete pod synod-0 && ./restart.sh kubernetes")
+    await_agreement(deployment)
+    assert len(occupied_machines(cluster)) == 1
+
+    run(f"kubectl uncordon {other_machines}")
+    deployment.follow("Upgrade")
+    await_agreement(deployment)
+    assert len(occupied_machines(cluster)) == 4
+    assert validator_keys(deployment) == keys
+    pay(deployment, 19)
+
+
 ALL = (Compose, Committee, Member)
 SCENARIOS: list[tuple[Callable[[Any], None], tuple[type[Deployment], ...]]] = [
     (the_image_runs_a_test_network, (Compose,)),
     (a_failed_founding_changes_nothing, ALL),
     (first_start, ALL),
     (ports_are_published_only_on_loopback, (Compose,)),
+    (a_forwarded_port_reaches_the_members, (Committee,)),
+    (temporary_files_end_with_the_pod, (Committee,)),
+    (a_copy_cannot_delete_the_chain, (Compose,)),
     (a_member_is_killed_at_its_memory_limit_and_votes_again, (Compose,)),
     (a_second_founding_is_refused, ALL),
     (rolling_upgrade_under_load, ALL),
     (a_moved_member_votes_again, ALL),
+    (a_drain_never_puts_two_members_on_one_machine, (Committee,)),
     (a_member_on_a_dead_machine_votes_again, (Committee,)),
     (a_member_without_peers_stays_alive, ALL),
     (a_volume_is_lost_while_all_peers_are_down, ALL),
@@ -250,11 +370,36 @@ SCENARIOS: list[tuple[Callable[[Any], None], tuple[type[Deployment], ...]]] = [
     (a_new_network_is_founded_after_all_volumes_are_lost, (Compose, Committee)),
     (the_old_backup_is_kept_apart, (Compose, Committee)),
     (a_key_archive_is_restored_without_its_secret, (Committee,)),
+    (an_old_deployment_keeps_its_volumes, (Compose,)),
+    (an_old_deployment_on_one_machine_is_upgraded, (Committee,)),
 ]
 
 
 def scenarios_of(deployment: Deployment) -> list[Callable[[Any], None]]:
     return [scenario for scenario, kinds in SCENARIOS if type(deployment) in kinds]
+
+
+def install_old_files() -> None:
+    """Replaces the deployment with a new one from release 0.9.0. Only the password and the wallet stay."""
+    releases = (REPOSITORY / "testnet/released/releases.txt").read_text().splitlines()
+    (commit,) = [line.split()[-1] for line in releases if line.startswith("0.9.0 ")]
+    archive = DEPLOYMENT.with_name("old-files.tar")
+    export = ["git", "archive", "--output", str(archive), f"{commit}:cli/release/deploy"]
+    if subprocess.call(export, cwd=REPOSITORY) != 0:
+        skip("the upgrade of an old deployment needs a clone with the commit of release 0.9.0")
+
+    previous = DEPLOYMENT.rename(DEPLOYMENT.with_name("previous"))
+    (DEPLOYMENT / "secrets").mkdir(parents=True)
+    run(f"tar -xf {archive} && cp {previous}/secrets/password secrets && cp -R {previous}/home .")
+
+
+def install_current_files() -> None:
+    run(f"cp -R {REPOSITORY}/cli/release/deploy/. .")
+
+
+def accept_new_network() -> None:
+    until("the published RPC port responds", Rpc("127.0.0.1").status)
+    run(f"synod wallet network --accept {Rpc('127.0.0.1').status()['genesis_hash']}")
 
 
 def pay(deployment: Deployment, amount: int) -> None:
@@ -308,9 +453,9 @@ def require_no_vote(deployment: Deployment) -> None:
 
 def require_alive(deployment: Deployment) -> None:
     victim(deployment).require_running()
-    if isinstance(deployment.runtime, Cluster):
-        for probe in ("startupProbe", "livenessProbe"):
-            assert deployment.runtime.pods[deployment.victim].passes(probe), f"{probe} fails on a member that does not vote"
+    # A failing liveness probe would restart the container only after a minute.
+    for path in ("/ready/started", "/health"):
+        assert serves(victim(deployment), path), f"{path} fails on a member that does not vote"
 
 
 def require_no_restart(deployment: Deployment, name: str) -> None:
@@ -335,17 +480,21 @@ def without_large_files(file: tarfile.TarInfo) -> tarfile.TarInfo | None:
     return file if file.size < 100_000 else None
 
 
+def occupied_machines(cluster: Cluster) -> set[str]:
+    return {container.machine for container in cluster.containers.values()}
+
+
 def victim(deployment: Deployment) -> AnyContainer:
     return deployment.runtime.containers[deployment.victim]
 
 
-def serves(node: AnyContainer, path: str) -> bool:
+def serves(node: AnyNode, path: str) -> bool:
     return responds_with_success((node.host.address, WEB_PORT), path, timeout_seconds=5)
 
 
 def volume_entries(deployment: Deployment) -> list[Path]:
     volumes = map(deployment.runtime.data_volume, deployment.members)
-    return [entry for volume in volumes for entry in volume.iterdir() if entry.name != "lost+found"]
+    return [entry for volume in volumes for entry in volume.iterdir() if entry.name not in ("lost+found", "tmp")]
 
 
 def member_keys(deployment: Deployment) -> set[str]:

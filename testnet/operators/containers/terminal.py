@@ -1,18 +1,12 @@
 """The operator's terminal, which runs the manual's shell blocks in zsh."""
 
-import json
 import os
 import re
-import socket
 import subprocess
-import sys
-from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryFile
 
 from node import SYNOD
-
-from background import spawn
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 HOME = Path("operator").absolute()
@@ -32,22 +26,6 @@ def create_home() -> None:
     PROGRAMS.mkdir(parents=True)
     (PROGRAMS / "synod").symlink_to(SYNOD)
     (HOME / "password").write_text("the password of the operator's wallet\n")
-
-
-def install_stand_in(program: str, translate: Callable[[list[str]], list[str]]) -> None:
-    """Installs a program that runs the command line which `translate` returns for its arguments."""
-    path = PROGRAMS / program
-    path.write_text(f"#!{sys.executable}\n" + Path(__file__).with_name("shim.py").read_text())
-    path.chmod(0o755)
-    listener = socket.create_server(f"{path}.socket", family=socket.AF_UNIX)
-
-    def serve() -> None:
-        while True:
-            with listener.accept()[0] as connection:
-                command = translate(json.loads(connection.makefile().readline()))
-                connection.sendall(json.dumps(command).encode() + b"\n")
-
-    spawn(serve)
 
 
 def documented(page: str, heading: str, **placeholders: str) -> str:
