@@ -84,7 +84,7 @@ def temporary_files_end_with_the_pod(deployment: Committee) -> None:
 
 def a_copy_cannot_delete_the_chain(deployment: Compose) -> None:
     keys = validator_keys(deployment)
-    containers = deployment.all_nodes()
+    containers = list(deployment.runtime.containers.values())
 
     run("cp -R . ../rehearsal")
     for command in ("./project.sh erase --all", "./restart.sh compose", "./found.sh compose --ordering pbft"):
@@ -295,7 +295,7 @@ def an_old_deployment_keeps_its_volumes(deployment: Compose) -> None:
     accept_new_network()
     pay(deployment, 17)
     genesis_hash = Rpc("127.0.0.1").status()["genesis_hash"]
-    containers = deployment.all_nodes()
+    containers = list(deployment.runtime.containers.values())
 
     install_current_files()
     for command in ("docker compose up --detach", "docker compose down --volumes", "./restart.sh compose", "./backup.sh compose"):
