@@ -1,7 +1,7 @@
 //! Controls headless Firefox over a WebSocket on loopback, using the WebDriver BiDi protocol.
 
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
@@ -17,8 +17,6 @@ pub(super) struct Firefox {
     number: u64,
     /// The selected tab.
     context: String,
-    /// The place of the link to the directory for downloads. Older releases take that directory only at startup.
-    downloads_link: PathBuf,
     complaints: Vec<String>,
     _process: Node,
 }
@@ -29,8 +27,7 @@ impl Firefox {
             report_skipped("the browser tests need `firefox-esr` or `firefox` on the PATH");
             return None;
         };
-        let downloads_link = profile.join("downloads");
-        write_preferences(profile, &downloads_link);
+        write_preferences(profile);
 
         let mut command = Command::new(program);
         command.args(["--headless", "--no-remote", "--remote-debugging-port", "0", "--profile"]).arg(profile);
@@ -41,14 +38,8 @@ impl Firefox {
         let stream = TcpStream::connect(&address).unwrap();
         stream.set_read_timeout(Some(RESPONSE_DEADLINE)).unwrap();
         let (socket, _) = tungstenite::client(format!("ws://{address}/session"), stream).unwrap();
-        let mut firefox = Self {
-            socket,
-            number: 0,
-            context: String::new(),
-            downloads_link,
-            complaints: Vec::new(),
-            _process: process,
-        };
+        let mut firefox =
+            Self { socket, number: 0, context: String::new(), complaints: Vec::new(), _process: process };
         firefox.call("session.new", json!({ "capabilities": {} }));
         firefox.call("session.subscribe", json!({ "events": ["log.entryAdded"] }));
         Some(firefox)
@@ -145,7 +136,8 @@ impl Driver for Firefox {
     }
 
     fn allow_downloads(&mut self, directory: &Path) {
-        std::os::unix::fs::symlink(directory, &self.downloads_link).unwrap();
+        let behavior = json!({ "type": "allowed", "destinationFolder": directory });
+        self.call("browser.setDownloadBehavior", json!({ "downloadBehavior": behavior }));
     }
 
     fn take_complaints(&mut self) -> Vec<String> {
@@ -153,16 +145,13 @@ impl Driver for Firefox {
     }
 }
 
-fn write_preferences(profile: &Path, downloads: &Path) {
+fn write_preferences(profile: &Path) {
     let preferences = [
         // The tests use only IP addresses, so these two keep Firefox from contacting its vendor's services.
         ("network.dns.disabled", json!(true)),
         ("network.proxy.type", json!(0)),
         // As on a phone, scroll bars take no space.
         ("ui.useOverlayScrollbars", json!(1)),
-        // The value 2 selects the directory below.
-        ("browser.download.folderList", json!(2)),
-        ("browser.download.dir", json!(downloads)),
         ("browser.download.alwaysOpenPanel", json!(false)),
     ];
     let lines = preferences.map(|(name, value)| format!("user_pref(\"{name}\", {value});\n"));

@@ -148,7 +148,7 @@ fn a_late_explanation_of_one_outage_is_not_shown_for_the_next() {
         .evaluate("held.forEach((respond) => respond(new Response('members are missing', { status: 503 })))");
     // The responses are processed while this payment is made.
     net.pay(0);
-    browser.until_text("dev0 → ");
+    browser.until_text("block 1");
 
     net.json(&["testnet", "fault", "pause", "0"]);
     let notice = browser.until("document.querySelector('#notices .lost summary')?.innerText");
