@@ -11,7 +11,7 @@ use synod_client::failure::{Failure, Outcome};
 
 use super::number::format_total;
 use super::records::Record;
-use super::titles::{Titles, is_closed_status};
+use super::titles::{Titles, is_closed_status, is_like_a_symbol};
 use super::{Reader, address_with_optional_prefix, counts_rows, format_row_ranges, is_address_like, quote};
 
 /// The maximum number of columns or statuses that an error lists.
@@ -61,8 +61,8 @@ impl Columns<'_> {
 
         let titled = self.titles.amount_columns();
         let is_harmless = |column: usize| {
-            // In a single row, a 0 or a 1 could be an amount.
-            let can_count = self.rows.len() > 1 || column == 0;
+            // A 0, or a 1 in the only row, could be an amount.
+            let can_count = column == 0 || self.rows.len() > 1 && self.cells(column).all(|cell| cell != "0");
             self.titles.is_label(column) || can_count && counts_rows(self.cells(column))
         };
         let mut candidates = self.with_numbers(to);
@@ -83,8 +83,10 @@ impl Columns<'_> {
             for row in &self.rows {
                 statuses.entry(row.cell(column).to_lowercase()).or_default().push(row.number);
             }
-            // Under a title such as `Paid`, numbers are amounts, which `Self::amount` checks.
-            let has_amounts = !title.to_lowercase().contains("status") && self.has_numbers(column);
+            // Under a title such as `Paid`, numbers other than 0 and 1 are amounts, which `Self::amount` checks.
+            let has_flags = self.cells(column).all(|cell| ["", "0", "1"].contains(&cell));
+            let has_amounts =
+                !title.to_lowercase().contains("status") && self.has_numbers(column) && !has_flags;
             let is_open =
                 statuses.len() < 2 && !statuses.keys().any(|status| is_closed_status(title, status));
             if has_amounts || is_open {
@@ -140,8 +142,20 @@ impl Columns<'_> {
         (0..self.header.width()).filter(|column| *column != to && self.has_numbers(*column)).collect()
     }
 
+    /// Returns true if a cell is meant as an amount, even in a form that cannot be paid, such as `600,-`, `600 UNI` or a
+    /// formula.
     fn has_numbers(&self, column: usize) -> bool {
-        self.cells(column).any(|cell| self.reader.is_amount_of_any_asset(cell))
+        let is_titled_amount = self.header.cell(column).to_lowercase().contains("amount");
+        self.cells(column).any(|cell| {
+            let number = cell
+                .rsplit_once(' ')
+                .filter(|(_, unit)| is_like_a_symbol(unit))
+                .map_or(cell, |(number, _)| number);
+            let has_digit = cell.contains(|character: char| character.is_ascii_digit());
+            self.reader.is_amount_of_any_asset(cell)
+                || self.reader.is_amount_of_any_asset(number.trim_end_matches(['.', ',', '-']))
+                || has_digit && (is_titled_amount || cell.starts_with('='))
+        })
     }
 
     fn cells(&self, column: usize) -> impl Iterator<Item = &str> {

@@ -10,9 +10,9 @@ use synod_client::failure::{Failure, Outcome};
 
 use super::assets::Standard;
 use super::columns::Columns;
-use super::number::Number;
+use super::number::{Number, is_currency};
 use super::records::{PAIRS, Record, records};
-use super::titles::{Role, Titles, is_written_as_unit, names_smallest_unit, units_in};
+use super::titles::{Role, Titles, is_written_as_unit, names_smallest_unit, normalise, units_in, words};
 use super::{Reader, is_address_like};
 use crate::names::trim_pasted;
 
@@ -166,7 +166,9 @@ impl Layout {
             Columns { header, titles: &titles, rows: rows.take(reader.most_rows).collect(), reader };
         let to = columns.recipient()?;
         // It also reports a row of totals, which would count twice here.
-        columns.rows.retain(|row| reader.is_recipient(row.cell(to)));
+        columns
+            .rows
+            .retain(|row| reader.is_recipient(row.cell(to)) || reader.recipient(row.cell(to)).is_ok());
         columns.require_open_status()?;
         let amount = columns.amount(to)?;
 
@@ -174,7 +176,18 @@ impl Layout {
         let mut units = units_in(title, reader.units);
         // The user's choice vouches for an unknown word such as `Remaining`, but not for a foreign unit.
         if reader.amount_title.is_some() {
-            units.retain(|word| reader.is_unit(word, reader.units) || is_written_as_unit(word, title));
+            let is_unit = |word: &str| word == "tokens" || reader.is_unit(word, reader.units);
+            units.retain(|word| {
+                is_unit(word)
+                    || words(&normalise(word)).any(is_unit)
+                    || word.matches(|sign: char| !sign.is_alphanumeric()).any(is_currency)
+                    || is_written_as_unit(word, title)
+            });
+        }
+        let mut other_recipients = titles.recipient_columns().concat();
+        // The only column of addresses may be the approvers', beside a column of the recipients' names.
+        if other_recipients.is_empty() {
+            other_recipients = titles.possible_recipient_columns();
         }
         let except_to = |columns: Vec<usize>| columns.into_iter().filter(|column| *column != to).collect();
         let roles = Vec::from_iter((0..header.filled_width()).map(|column| titles.role(column)));
@@ -184,7 +197,7 @@ impl Layout {
             first_row: header.number + 1,
             width: header.width(),
             to,
-            other_recipients: except_to(titles.recipient_columns().concat()),
+            other_recipients: except_to(other_recipients),
             names: except_to(titles.name_columns()),
             amount,
             note: roles.iter().position(|role| *role == Role::Note),

@@ -126,6 +126,17 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("@a,7\n@b,8,50", "row 2: several columns hold numbers"),
         ("to,amount,Status\n@a,7,open\n@b,8,on hold", "\"on hold\" in row 3"),
         ("to,amount,paymentStatus\n@a,7,Cancelled", "\"cancelled\" in row 2"),
+        ("to,amount,Paid\n@a,7,0\n@b,8,1", "some rows may not be owed"),
+        ("to,amount,Status\n@a,7,Cancelled - do not pay", "some rows may not be owed"),
+        ("to,amount,Status\n\u{200b}bob,7,paid", "some rows may not be owed"),
+        ("to,Gross amount,Net amount\n\u{200b}bob,7,6", "several columns may hold amounts"),
+        ("Employee,Amount,Approver\nbob,7,@a", "column \"Employee\" means 0x5aAe"),
+        ("to,amount,Date paid\n@a,7,\n@b,8,2026-03-31", "some rows may not be owed"),
+        ("to,amount,is_paid\n@a,7,yes", "some rows may not be owed"),
+        ("to;Gross amount;Net amount\n@a;1000;600,-", "several columns may hold amounts"),
+        ("to,amount,remaining\n@a,1000,600 UNI", "several columns may hold amounts"),
+        ("to,amount,remaining\n@a,1000,0\n@b,500,1", "several columns may hold amounts"),
+        ("Comments,Amount\n@a,7", "no column has the title \"to\""),
         ("to,amount,Paid?\n@a,7,yes", "some rows may not be owed"),
         ("row,to,name,amount,note,result,transaction,block,fee\n2,@a,,7,,unpaid,,,", "the results of a run"),
         ("Holder,Agent,Amount\n@a,@b,7", "several columns hold recipients"),
@@ -301,8 +312,20 @@ fn a_second_column_of_numbers_is_an_error_until_one_is_chosen() {
         }
     }
     assert!(read_with("to,amount,remaining\n@a,1000,0", None).is_err(), "one row counts nothing");
-    for title in ["Rest (EUR)", "Rest in shib", "UNI rest"] {
-        assert!(table(&format!("to,{title}\n@a,7"), None, Some(title)).unwrap().rows.is_empty());
+    for title in [
+        "Rest (EUR)",
+        "Rest in shib",
+        "UNI rest",
+        "UNI",
+        "AMOUNT NOK",
+        "amount_uni",
+        "restUsd",
+        "amountGwei",
+        "amountCents",
+        "Net€",
+        "Token amount",
+    ] {
+        assert!(table(&format!("to,{title}\n@a,7"), None, Some(title)).unwrap().rows.is_empty(), "{title}");
     }
     assert!(table("to,amount\n@a,7", None, Some("rest")).is_err());
 }

@@ -15,6 +15,8 @@ const NAMES: &[&str] =
     &["recipient name", "receiver name", "payee name", "beneficiary name", "name", "payee", "beneficiary"];
 /// The words that mark a column as the payer's.
 const PAYERS: &str = "from sender payer source by";
+/// The words that mark a column as free text.
+const NOTES: &str = "note notes memo memos comment comments remark remarks description";
 /// The titles of columns whose numbers label a row, and are never amounts.
 const LABELS: &[&str] = &["invoice", "row", "line", "year", "month", "date", "due date", "note", "notes"];
 /// The last words of further such titles, as in `Employee ID` or `Invoice no.`.
@@ -102,7 +104,7 @@ impl Titles {
 
     /// Returns the columns whose titles allow them to hold recipients, because they describe no token, note or payer.
     pub(super) fn possible_recipient_columns(&self) -> Vec<usize> {
-        let mut columns = self.columns(|title| !has_any_word(title, "note memo comment"));
+        let mut columns = self.columns(|title| !has_any_word(title, NOTES) && !title.starts_with("from"));
         columns.retain(|column| self.role(*column) == Role::Ignored);
         columns
     }
@@ -119,7 +121,7 @@ impl Titles {
 
     /// Returns the columns that may say whether a row is still owed.
     pub(super) fn status_columns(&self) -> Vec<usize> {
-        self.columns(|title| has_any_word(title, "status") || title == "result" || is_closed_word(title))
+        self.columns(|title| title.contains("status") || title == "result" || is_flag_title(title))
     }
 
     /// Returns true if the title says that the column's numbers are no amounts, as `Invoice` and `Employee ID` do.
@@ -193,18 +195,40 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     units.map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned()).collect()
 }
 
-/// Returns true if `title` writes `word` as a unit is written: in parentheses, after "in", or as a ticker symbol.
+/// Returns true if `title` writes `word` as a unit is written: in parentheses, after "in", as a ticker symbol, as a
+/// short word after "amount", or joined to that word.
 pub(super) fn is_written_as_unit(word: &str, title: &str) -> bool {
-    let is_symbol = has_two_capitals(word) && title.contains(char::is_lowercase);
-    is_symbol || title.contains(&format!("({word})")) || title.contains(&format!(" in {word}"))
+    let is_short = |word: &str| word.len() <= 4;
+    let is_symbol = has_two_capitals(word) && (is_short(word) || title.contains(char::is_lowercase));
+    let follows_amount = Vec::from_iter(words(title))
+        .array_windows()
+        .any(|[before, next]| list_contains_word("amount value", before) && *next == word && is_short(word));
+    let is_joined = ["amount", "value"].iter().any(|stem| word.to_lowercase().starts_with(stem));
+    is_symbol
+        || follows_amount
+        || is_joined
+        || title.contains(&format!("({word})"))
+        || title.contains(&format!(" in {word}"))
 }
 
 /// Returns true if a lower-case `status` under `title` says that its row is no longer owed.
 pub(super) fn is_closed_status(title: &str, status: &str) -> bool {
-    if is_closed_word(&normalise(title)) {
-        return !status.is_empty() && !list_contains_word("no n false -", status);
+    if is_flag_title(&normalise(title)) {
+        return !status.is_empty() && !list_contains_word("no n false 0 -", status);
     }
-    words(status).any(is_closed_word) && !has_any_word(status, "not be")
+    // Only the word before counts, so "not paid" and "to be paid" are open, but "paid, not reconciled" is closed.
+    let previous_words = std::iter::once("").chain(words(status));
+    words(status)
+        .zip(previous_words)
+        .any(|(word, previous)| is_closed_word(word) && !list_contains_word("not yet be", previous))
+}
+
+/// Returns true for a title such as `paid`, `is paid` or `date paid`, under which any entry may close a row.
+fn is_flag_title(title: &str) -> bool {
+    words(title).any(is_closed_word)
+        && words(title).all(|word| {
+            is_closed_word(word) || list_contains_word("already is was on at date y n yes no", word)
+        })
 }
 
 fn is_closed_word(word: &str) -> bool {
@@ -252,7 +276,7 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Converts a title such as `Net pay:` or `netPay` to lower-case words.
-fn normalise(title: &str) -> String {
+pub(super) fn normalise(title: &str) -> String {
     let mut spaced = String::new();
     for character in trim_pasted(title).chars() {
         if character.is_uppercase() && spaced.ends_with(char::is_lowercase) {
