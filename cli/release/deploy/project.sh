@@ -60,6 +60,12 @@ keep_project() {
       fail "the project $project runs from $directory. Run './project.sh new' to give this copy its own volumes"
     fi
   done <<< "$containers"
+  # After `docker compose down`, only the copied .env still knows the original.
+  directory=$(recorded_directory)
+  if [[ -n $directory && -f $directory/compose.yaml && ! $directory -ef . ]]; then
+    fail "this is a copy of $directory, which still exists. Give the copy another name, and run './project.sh new'." \
+      "If the copy replaces that directory, delete the original first"
+  fi
 
   write_settings "$project"
   echo "this directory now uses the volumes of the project $project"

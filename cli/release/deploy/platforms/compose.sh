@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# How the operator's scripts reach the members under Compose. kubernetes.sh defines the same functions, except the last.
+# How the operator's scripts reach the members under Compose. kubernetes.sh defines the same functions, except the last two.
 
 list_members() {
   require_own_project
@@ -47,12 +47,17 @@ publish_keys() {
 
 # A copy of the directory may resolve to the original's project, and must not act on the original's members.
 require_own_project() {
-  local owner=
-  if [ -f .env ]; then
-    owner=$(sed -n "s/^SYNOD_DIRECTORY='\(.*\)'$/\1/p" .env)
-  fi
+  local owner
+  owner=$(recorded_directory)
   # Without an owner, Compose itself refuses to read compose.yaml, and says what to do.
   [[ -z $owner || $owner -ef . ]] ||
     fail "this directory was copied or moved from $owner. Run './project.sh new' to give a copy its own volumes, or" \
       "'./project.sh keep PROJECT' after a move"
+}
+
+# Prints the directory that owns the project, if .env records one.
+recorded_directory() {
+  if [ -f .env ]; then
+    sed -n "s/^SYNOD_DIRECTORY='\(.*\)'$/\1/p" .env
+  fi
 }
