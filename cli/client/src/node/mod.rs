@@ -360,9 +360,16 @@ impl Node {
 
     fn post(&self, method: &str, request: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
         let time_limit = RequestTimeout::of(timeout).with_cancel_flag(self.interrupt_flag());
+        let url = self.url();
+        // A server may close an idle connection just as it is used. A read is then repeated, but a submission cannot be:
+        // the node could reject the repetition of a transaction that it has taken.
         let response = match &self.pool {
-            Some(pool) => pool.post(self.url(), request, time_limit),
-            None => http::post(self.url(), request, time_limit),
+            Some(pool) if method != "synod_submit" => match pool.post(url, request, time_limit) {
+                Err(HttpError::Broken(_)) => http::post(url, request, time_limit),
+                response => response,
+            },
+            Some(pool) if url.is_loopback() => pool.post(url, request, time_limit),
+            _ => http::post(url, request, time_limit),
         };
         response.map_err(|error| self.diagnose_http_error(method, error))
     }

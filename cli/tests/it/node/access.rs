@@ -254,7 +254,7 @@ fn only_a_remote_node_is_reached_through_the_proxy() {
         for name in ["ALL_PROXY", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"] {
             command.env_remove(name).env_remove(name.to_lowercase());
         }
-        command.env(variable, &proxy);
+        command.env("ALL_PROXY", "socks5://127.0.0.1:1").env(variable, &proxy);
         support::ran(command)
     };
     status("ALL_PROXY", &net.rpc(0)).json();

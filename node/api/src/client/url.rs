@@ -9,12 +9,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
-use ureq::Proxy;
+use ureq::{Proxy, ProxyProtocol};
 
 use super::{Credentials, HttpError, Roots};
 
 /// The maximum time to wait for a connection, including its TLS handshake. The addresses of a name share this time.
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// The time for which [`Url::connect`] tries each address.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -142,7 +142,7 @@ impl Url {
         let leads_elsewhere = || {
             self.authority
                 .to_socket_addrs()
-                .is_ok_and(|mut all| all.any(|address| !address.ip().is_loopback()))
+                .is_ok_and(|mut all| all.any(|address| !address.ip().to_canonical().is_loopback()))
         };
         if self.has_credentials_without_tls() && (!self.is_loopback() || leads_elsewhere()) {
             return Err(HttpError::Exposed);
@@ -153,21 +153,22 @@ impl Url {
     /// Returns true if the host is `localhost` or a loopback address.
     pub fn is_loopback(&self) -> bool {
         self.host().eq_ignore_ascii_case("localhost")
-            || self.host().parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+            || self.host().parse::<IpAddr>().is_ok_and(|address| address.to_canonical().is_loopback())
     }
 
     /// Returns the proxy that the environment names for this URL. A node on this machine never has one.
     pub(super) fn proxy(&self) -> Option<Proxy> {
         let is_local =
             self.is_loopback() || self.host().parse::<IpAddr>().is_ok_and(|host| host.is_unspecified());
-        // ureq applies each variable to both schemes, which would send a private network's requests to `HTTPS_PROXY`.
-        let own_variable = if self.is_secure { "HTTPS_PROXY" } else { "HTTP_PROXY" };
-        let is_set = |name: &str| std::env::var_os(name).or(std::env::var_os(name.to_lowercase())).is_some();
-        if is_local || !(is_set(own_variable) || is_set("ALL_PROXY")) {
+        let is_exempt = |proxy: Proxy| self.to_string().parse().is_ok_and(|uri| proxy.is_no_proxy(&uri));
+        if is_local || Proxy::try_from_env().is_none_or(is_exempt) {
             return None;
         }
-        Proxy::try_from_env()
-            .filter(|proxy| !self.to_string().parse().is_ok_and(|uri| proxy.is_no_proxy(&uri)))
+        // ureq applies any variable to both schemes, which would send a private network's requests to `HTTPS_PROXY`.
+        let own = if self.is_secure { ["https_proxy", "HTTPS_PROXY"] } else { ["http_proxy", "HTTP_PROXY"] };
+        let names = own.into_iter().chain(["all_proxy", "ALL_PROXY"]);
+        let mut proxies = names.filter_map(|name| Proxy::new(&std::env::var(name).ok()?).ok());
+        proxies.find(|proxy| matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https))
     }
 
     /// Returns true if a TCP connection to the URL succeeds, or if only a proxy could tell.
