@@ -106,8 +106,11 @@ impl Driver for Firefox {
     fn click_at(&mut self, Click { x, y, count, .. }: &Click) {
         let options =
             json!({ "bubbles": true, "cancelable": true, "detail": count, "clientX": x, "clientY": y });
-        let script =
-            format!("document.elementFromPoint({x}, {y}).dispatchEvent(new MouseEvent('click', {options}))");
+        // Unlike a mouse, a dispatched event would also reach a disabled button.
+        let script = format!(
+            "{{ const target = document.elementFromPoint({x}, {y}); \
+             if (!target.closest(':disabled')) target.dispatchEvent(new MouseEvent('click', {options})); }}"
+        );
         self.evaluate(&script).unwrap();
     }
 
