@@ -98,7 +98,7 @@ impl Columns<'_> {
                 message += &format!("\n  {} in {}", quote(&status), format_row_ranges(rows));
             }
             return Err(Failure::usage(codes::BAD_TABLE, message)
-                .hint("delete the rows that are paid or cancelled; if all other rows are owed, delete this column too"));
+                .hint("delete the rows that are paid or cancelled; if all other rows are owed, give this column another title, such as info"));
         }
         Ok(())
     }
