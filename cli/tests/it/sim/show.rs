@@ -184,7 +184,9 @@ fn assert_labels_are_distinct_and_do_not_overlap(browser: &mut Browser) {
          a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom)).length"
     );
     assert_eq!(browser.evaluate(&covered), 0);
-    for look in ["getComputedStyle(it).borderColor", "getComputedStyle(it, '::before').content"] {
+    // Firefox leaves `attr()` unresolved in a computed style.
+    let sign = "getComputedStyle(it, '::before').content.replace('attr(data-sign)', it.dataset.sign)";
+    for look in ["getComputedStyle(it).borderColor", sign] {
         assert_eq!(browser.evaluate(&format!("new Set({labels}.map((it) => {look})).size")), 2, "{look}");
     }
 }
