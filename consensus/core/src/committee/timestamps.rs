@@ -1,4 +1,4 @@
-//! Chooses the timestamps of this member's payloads (GEN-23 to GEN-26).
+//! Chooses the timestamps of this member's payloads (GEN-23 to GEN-27).
 //!
 //! A block's time never decreases, so one timestamp from a fast clock would end every time lock for good. A proposer
 //! therefore stamps its own wall clock, but no more than the later of two limits:
@@ -20,6 +20,11 @@
 //! two fast clocks, although there never were two at once. Readings therefore count together only if each was
 //! requested after the latest forward jump of all of their clocks. A member's first reading counts as a jump.
 //!
+//! A *leap* is a majority's time that is far ahead of both this member's clock and the chain. It is right if this clock
+//! is slow and the chain has paused, but it does lasting harm if the other clocks have been corrected since they were
+//! read. The member therefore reads them often while they show a leap, and takes it only from fresh readings. A payload
+//! waits briefly for those.
+//!
 //! After a start or a jump of its clock, the member does not know how long the chain has paused. Until it has read
 //! the other clocks, a long pause looks the same as its own clock being fast. A payload with the parent's time would
 //! let a transaction pass a deadline that ended during the pause. The member therefore postpones such a payload while
@@ -37,6 +42,10 @@ pub const READING_INTERVAL_MS: u64 = 5_000;
 /// The interval between readings that must confirm a jump, in milliseconds. It is not zero, because a Byzantine member
 /// can report a jump every time.
 const CONFIRMATION_INTERVAL_MS: u64 = 100;
+/// A reading can support a leap for this long, in milliseconds.
+const FRESH_MS: u64 = 1_000;
+/// The longest time that a payload waits for readings that support a leap, in milliseconds.
+pub const LEAP_WAIT_MS: u64 = 2_000;
 /// A clock has jumped if it has gained more than this between two readings, in milliseconds.
 const JUMP_MS: u64 = 1_000;
 /// A reading counts for this long, in milliseconds, because the other member may have corrected its clock since.
@@ -70,6 +79,10 @@ pub struct Timestamps<M> {
     last_proposal: Option<KnownTime>,
     /// This member's wall clock at the last update.
     own_clock: Option<KnownTime>,
+    /// True if the readings showed a leap at the last update.
+    shows_leap: bool,
+    /// When the readings first showed a leap after this member's last block.
+    leap_seen_at: Option<Time>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -104,6 +117,8 @@ impl<M: Ord + Copy> Timestamps<M> {
             parent: KnownTime { time: parent, at: now },
             last_proposal: None,
             own_clock: None,
+            shows_leap: false,
+            leap_seen_at: None,
         }
     }
 
@@ -112,10 +127,14 @@ impl<M: Ord + Copy> Timestamps<M> {
         if mutant!("gen-23-own-clock") {
             return Some(wall);
         }
-        let majority =
-            if mutant!("gen-23-half-suffices") { sizes.members / 2 } else { sizes.members / 2 + 1 };
-        let majority_time =
-            self.time_reached_by(majority, Some(wall), now).filter(|_| !mutant!("gen-23-majority-ignored"));
+        let majority = sizes.majority();
+        let majority_time = self.majority_time(sizes, now, wall);
+        let is_leap_unconfirmed =
+            self.shows_leap && !majority_time.is_some_and(|time| self.is_leap(time, now, wall));
+        let may_wait = self.leap_seen_at.is_some_and(|seen_at| now.ms_since(seen_at) < LEAP_WAIT_MS);
+        if is_leap_unconfirmed && may_wait && !mutant!("gen-27-never-waits") {
+            return None;
+        }
         let chain_limit = self.chain_limit(now);
 
         let ceiling = match majority_time {
@@ -135,7 +154,7 @@ impl<M: Ord + Copy> Timestamps<M> {
 
     /// Sets the other members that are connected, and forgets the readings that no longer count. Call this before
     /// [`Self::stamp`].
-    pub fn update(&mut self, connected: &[M], now: Time, wall: UnixMillis) {
+    pub fn update(&mut self, sizes: Sizes, connected: &[M], now: Time, wall: UnixMillis) {
         // Earlier readings cannot confirm a jump. They would show the old time if all machines were suspended, and a
         // wrong time if another member has just corrected its fast clock.
         let previous = self.own_clock.replace(KnownTime { time: wall, at: now });
@@ -149,13 +168,20 @@ impl<M: Ord + Copy> Timestamps<M> {
         for member in connected {
             self.members.entry(*member).or_insert(MemberClock { awaited_since: now, reading: None });
         }
+        self.shows_leap = self.do_readings_show_leap(sizes, now, wall);
+        if self.shows_leap {
+            self.leap_seen_at.get_or_insert(now);
+        }
     }
 
     /// True if the clock of a connected member should be read now.
     pub fn is_reading_due(&self, member: M, now: Time) -> bool {
         let Some(reading) = self.members.get(&member).and_then(|clock| clock.reading) else { return true };
-        let interval_ms =
-            if self.is_confirmed(reading) { READING_INTERVAL_MS } else { CONFIRMATION_INTERVAL_MS };
+        let interval_ms = if self.is_confirmed(reading) && !self.shows_leap {
+            READING_INTERVAL_MS
+        } else {
+            CONFIRMATION_INTERVAL_MS
+        };
         now.ms_since(reading.reported.at) >= interval_ms
     }
 
@@ -174,6 +200,7 @@ impl<M: Ord + Copy> Timestamps<M> {
     /// Records the time of a block that this member has just appended.
     pub fn record_parent(&mut self, time: UnixMillis, now: Time) {
         self.parent = KnownTime { time, at: now };
+        self.leap_seen_at = None;
     }
 
     /// Records that this member has built a payload with a timestamp from [`Self::stamp`].
@@ -191,6 +218,34 @@ impl<M: Ord + Copy> Timestamps<M> {
         self.parent.advanced_to(now).max(proposed.unwrap_or_default())
     }
 
+    /// Returns the time that a majority has reached. A leap counts only if fresh readings show it (GEN-27).
+    fn majority_time(&self, sizes: Sizes, now: Time, wall: UnixMillis) -> Option<UnixMillis> {
+        if mutant!("gen-23-majority-ignored") {
+            return None;
+        }
+        let mut readings = self.current_readings(now);
+        let reached = time_reached_by(sizes.majority(), &readings, Some(wall), now)?;
+        if !self.is_leap(reached, now, wall) || mutant!("gen-27-old-readings-leap") {
+            return Some(reached);
+        }
+        readings.retain(|reading| now.ms_since(reading.reported.at) < FRESH_MS);
+        time_reached_by(sizes.majority(), &readings, Some(wall), now)
+    }
+
+    /// True if the readings of a majority are a leap, even if those readings are old or unconfirmed.
+    fn do_readings_show_leap(&self, sizes: Sizes, now: Time, wall: UnixMillis) -> bool {
+        let times = self.current_readings(now).into_iter().map(|reading| reading.reported.advanced_to(now));
+        times.filter(|time| self.is_leap(*time, now, wall)).count() >= sizes.majority()
+    }
+
+    fn is_leap(&self, time: UnixMillis, now: Time, wall: UnixMillis) -> bool {
+        time > plus_lead(wall.max(self.chain_limit(now)))
+    }
+
+    fn current_readings(&self, now: Time) -> Vec<Reading> {
+        self.members.values().filter_map(|clock| clock.current_reading(now)).collect()
+    }
+
     /// Returns the earliest time that this member stamps, however slow its own clock is (GEN-25).
     fn floor(&self, quorum: usize, majority_time: Option<UnixMillis>, now: Time) -> Option<UnixMillis> {
         if mutant!("gen-25-no-floor") {
@@ -204,26 +259,9 @@ impl<M: Ord + Copy> Timestamps<M> {
             return Some(known_time);
         }
         // Without this limit, a chain whose time is ahead of the clocks would get no votes under PBFT and BPCon.
-        let voters_time = self.time_reached_by(quorum.saturating_sub(1), None, now)?;
+        let voters_time = time_reached_by(quorum.saturating_sub(1), &self.current_readings(now), None, now)?;
         // The voters alone may be a minority of fast clocks.
         Some(if mutant!("gen-25-only-the-voters") { voters_time } else { voters_time.min(known_time) })
-    }
-
-    /// Returns the latest time that `count` clocks have reached at once, or `None` if fewer clocks are known. This
-    /// member's clock is one of them if `own` is given.
-    fn time_reached_by(&self, count: usize, own: Option<UnixMillis>, now: Time) -> Option<UnixMillis> {
-        let readings: Vec<Reading> =
-            self.members.values().filter_map(|clock| clock.current_reading(now)).collect();
-        let reached_at = |moment: Time| {
-            let simultaneous = readings.iter().filter(|reading| reading.covers(moment));
-            let mut times: Vec<UnixMillis> =
-                simultaneous.map(|reading| reading.reported.advanced_to(now)).collect();
-            times.extend(own);
-            times.sort_unstable();
-            times.get(times.len().checked_sub(count)?).copied()
-        };
-        // Readings that cover a common moment also cover the latest of their jumps. `now` serves a lone member.
-        readings.iter().map(|reading| reading.jumped_at).chain([now]).filter_map(reached_at).max()
     }
 
     /// True if a reading was requested after the latest forward jump of every connected member's clock.
@@ -272,6 +310,32 @@ impl KnownTime {
     }
 }
 
+impl Sizes {
+    fn majority(self) -> usize {
+        if mutant!("gen-23-half-suffices") { self.members / 2 } else { self.members / 2 + 1 }
+    }
+}
+
+/// Returns the latest time that `count` clocks have reached at once, or `None` if fewer clocks are known. This member's
+/// clock is one of them if `own` is given.
+fn time_reached_by(
+    count: usize,
+    readings: &[Reading],
+    own: Option<UnixMillis>,
+    now: Time,
+) -> Option<UnixMillis> {
+    let reached_at = |moment: Time| {
+        let simultaneous = readings.iter().filter(|reading| reading.covers(moment));
+        let mut times: Vec<UnixMillis> =
+            simultaneous.map(|reading| reading.reported.advanced_to(now)).collect();
+        times.extend(own);
+        times.sort_unstable();
+        times.get(times.len().checked_sub(count)?).copied()
+    };
+    // Readings that cover a common moment also cover the latest of their jumps. `now` serves a lone member.
+    readings.iter().map(|reading| reading.jumped_at).chain([now]).filter_map(reached_at).max()
+}
+
 fn plus_lead(time: UnixMillis) -> UnixMillis {
     UnixMillis(time.0.saturating_add(LEAD_MS))
 }
@@ -303,7 +367,7 @@ mod tests {
 
     fn connected_member() -> Timestamps<usize> {
         let mut member = Timestamps::new(UnixMillis(0), Time(0));
-        member.update(&[0, 1, 2], Time(0), UnixMillis(DAY_MS));
+        member.update(SIZES, &[0, 1, 2], Time(0), UnixMillis(DAY_MS));
         member
     }
 

@@ -1,8 +1,10 @@
-//! Contains the drills for the timestamps of payloads (GEN-23 to GEN-26).
+//! Contains the drills for the timestamps of payloads (GEN-23 to GEN-27).
 
 use synod_types::UnixMillis;
 
-use crate::committee::timestamps::{FIRST_READING_MS, LEAD_MS, READING_LIFETIME_MS, Sizes, Timestamps};
+use crate::committee::timestamps::{
+    FIRST_READING_MS, LEAD_MS, LEAP_WAIT_MS, READING_LIFETIME_MS, Sizes, Timestamps,
+};
 use crate::time::Time;
 
 /// The true time at which each drill starts.
@@ -24,7 +26,7 @@ pub fn only_a_majority_of_clocks_moves_the_time() -> bool {
 /// The proposer's clock is fast, and the only other member with a fast clock leaves.
 pub fn a_disconnected_members_clock_does_not_count() -> bool {
     let mut member = member_that_reads(&[time(0), time(YEAR_MS)]);
-    member.update(&[0], at(0), time(YEAR_MS));
+    member.update(paxos(3), &[0], at(0), time(YEAR_MS));
     member.stamp(paxos(3), at(0), time(YEAR_MS)) == Some(time(LEAD_MS))
 }
 
@@ -39,8 +41,8 @@ pub fn an_old_reading_does_not_count() -> bool {
 /// One member corrects its fast clock, and the proposer's clock jumps ahead before it has read that clock again.
 pub fn a_reading_from_before_a_jump_does_not_count() -> bool {
     let mut member = member_that_reads(&[time(0), time(YEAR_MS)]);
-    member.update(&[0, 1], at(0), time(0));
-    member.update(&[0, 1], at(0), time(YEAR_MS));
+    member.update(paxos(3), &[0, 1], at(0), time(0));
+    member.update(paxos(3), &[0, 1], at(0), time(YEAR_MS));
     read(&mut member, 0, time(0), at(0));
     member.stamp(paxos(3), at(0), time(YEAR_MS)) == Some(time(LEAD_MS))
 }
@@ -82,7 +84,7 @@ pub fn a_fast_quartz_gains_nothing_over_a_year() -> bool {
 pub fn the_first_payload_after_a_pause_has_the_right_time() -> bool {
     let mut member = member_that_reads(&[]);
     let alone = member.stamp(paxos(3), at(60_000), time(YEAR_MS));
-    member.update(&[0], at(60_000), time(YEAR_MS));
+    member.update(paxos(3), &[0], at(60_000), time(YEAR_MS));
     let connected = member.stamp(paxos(3), at(65_000), time(YEAR_MS));
     read(&mut member, 0, time(YEAR_MS), at(65_000));
     [alone, connected, member.stamp(paxos(3), at(65_000), time(YEAR_MS))] == [None, None, Some(time(YEAR_MS))]
@@ -92,7 +94,7 @@ pub fn the_first_payload_after_a_pause_has_the_right_time() -> bool {
 pub fn unknown_clocks_do_not_stop_the_chain() -> bool {
     let mut member = member_that_reads(&[]);
     let right = member.stamp(paxos(3), at(0), time(0));
-    member.update(&[0, 1], at(0), time(YEAR_MS));
+    member.update(paxos(3), &[0, 1], at(0), time(YEAR_MS));
     let fast = member.stamp(paxos(3), at(FIRST_READING_MS), time(YEAR_MS));
     right == Some(time(0)) && fast.is_some_and(|stamp| stamp <= time(FIRST_READING_MS))
 }
@@ -124,12 +126,37 @@ pub fn a_fast_minority_does_not_raise_the_floor() -> bool {
 /// One member corrects its fast clock, and another's clock jumps ahead before the first is read again.
 pub fn clocks_that_were_fast_in_turn_are_no_majority() -> bool {
     let mut member = member_that_reads(&[time(0), time(YEAR_MS)]);
-    read(&mut member, 0, time(YEAR_MS), at(1_000));
-    let stale = member.stamp(paxos(3), at(1_000), time(1_000));
-    let is_read_again = member.is_reading_due(1, at(1_000));
-    read(&mut member, 1, time(YEAR_MS), at(1_000));
-    let confirmed = member.stamp(paxos(3), at(1_000), time(1_000));
-    stale <= Some(time(1_000)) && is_read_again && confirmed == Some(time(YEAR_MS))
+    read(&mut member, 0, time(YEAR_MS), at(500));
+    let stale = member.stamp(paxos(3), at(500), time(500));
+    let is_read_again = member.is_reading_due(1, at(500));
+    read(&mut member, 1, time(YEAR_MS), at(500));
+    let confirmed = member.stamp(paxos(3), at(500), time(500));
+    stale <= Some(time(500)) && is_read_again && confirmed == Some(time(YEAR_MS))
+}
+
+/// Both other clocks were a year ahead when they were last read, and have been corrected since.
+pub fn only_fresh_readings_support_a_leap() -> bool {
+    let mut member = member_that_reads(&[time(YEAR_MS), time(YEAR_MS)]);
+    member.update(paxos(3), &[0, 1], at(500), time(500));
+    let is_read_again = member.is_reading_due(0, at(500));
+    let waited_ms = 500 + LEAP_WAIT_MS;
+    let stamp = member.stamp(paxos(3), at(waited_ms), time(waited_ms));
+    is_read_again && stamp.is_some_and(|stamp| stamp <= time(waited_ms))
+}
+
+/// All members restart after a day, and the slow proposer has only its first readings of the other clocks.
+pub fn a_slow_proposers_first_payload_waits_for_confirmed_readings() -> bool {
+    let mut member = Timestamps::new(time(0), at(0));
+    member.update(paxos(3), &[0, 1], at(0), time(0));
+    for other in [0, 1] {
+        member.record_reading(other, at(0), time(DAY_MS), at(10));
+    }
+    member.update(paxos(3), &[0, 1], at(10), time(10));
+    let unconfirmed = member.stamp(paxos(3), at(10), time(10));
+    for other in [0, 1] {
+        read(&mut member, other, time(DAY_MS), at(200));
+    }
+    [unconfirmed, member.stamp(paxos(3), at(200), time(200))] == [None, Some(time(DAY_MS))]
 }
 
 /// Returns the sizes of a committee whose quorum is a majority.
@@ -146,7 +173,7 @@ fn read(member: &mut Timestamps<usize>, other: usize, reported: UnixMillis, now:
 fn member_that_reads(clocks: &[UnixMillis]) -> Timestamps<usize> {
     let mut member = Timestamps::new(time(0), at(0));
     // A later update with any of the drills' clocks is then no jump ahead.
-    member.update(&Vec::from_iter(0..clocks.len()), at(0), time(YEAR_MS));
+    member.update(paxos(clocks.len() + 1), &Vec::from_iter(0..clocks.len()), at(0), time(YEAR_MS));
     for (other, clock) in clocks.iter().enumerate() {
         read(&mut member, other, *clock, at(0));
     }

@@ -70,7 +70,7 @@ impl<C: Chain> World<C> {
 
     /// True if a process's clock stays an hour behind, also after the other faults have ended. The first leader is the
     /// first member under most orderings, and the last one under Zab.
-    fn has_slow_clock(&self, at: usize) -> bool {
+    pub(super) fn has_slow_clock(&self, at: usize) -> bool {
         let slow = match self.seed % 6 {
             1 => 0,
             4 => self.committee.len() - 1,
@@ -242,9 +242,10 @@ impl<C: Chain> World<C> {
                 && self.network.connects(at, other)
         };
         let connected: Vec<MemberIndex> = process.committee.indexes().filter(is_connected).collect();
+        let sizes = process.committee.sizes();
         let wall = self.wall_clock(at);
         let reader = &mut self.processes[at].clock_reader;
-        reader.timestamps.update(&connected, self.scheduler.now(), wall);
+        reader.timestamps.update(sizes, &connected, self.scheduler.now(), wall);
         reader.read_offsets.retain(|member, _| connected.contains(member));
         connected
     }

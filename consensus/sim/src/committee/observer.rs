@@ -299,7 +299,9 @@ impl<C: Chain> World<C> {
     /// f + 1 maximum timeouts plus eight message delays. If members do not know the delay bound, the limit is
     /// longer, because their timeouts must first grow to fit the network.
     fn liveness_bound_ms(&self, healed: Time) -> u64 {
-        let faults = self.committee.faults() as u64;
+        // If the quorum needs a member whose clock is slow, PBFT and BPCon change views until that member leads.
+        let has_slow_clock = self.core.iter().any(|at| self.has_slow_clock(*at));
+        let faults = if has_slow_clock { self.committee.len() } else { self.committee.faults() } as u64;
         match self.timing {
             // A timeout that has kept doubling is as long as the whole run so far.
             Timing::Asynchronous => (faults + 2) * (healed.0 / 1000).max(TIMEOUT_CAP_MS),

@@ -39,7 +39,7 @@ struct ClockState {
     offsets: BTreeMap<PeerName, ClockOffsets>,
     /// True if the ledger's thread has postponed a proposal, and has not been told to try again.
     is_proposal_postponed: bool,
-    /// The offset of a test network at the last timestamp, in milliseconds.
+    /// The offset of a test network when it was last read, in milliseconds.
     test_offset_ms: u64,
     /// Until this time, a reading may be from before the last change of that offset.
     old_offset_until: Time,
@@ -132,7 +132,9 @@ impl MemberClocks {
     fn due_members(&self, epoch: &EpochState) -> Vec<PeerName> {
         let mut state = self.state();
         let now = self.clock.now();
-        let mut members = state.update(epoch, now, self.clock.wall_and_test_offset().0);
+        let (wall, test_offset_ms) = self.clock.wall_and_test_offset();
+        state.note_test_offset(test_offset_ms, now);
+        let mut members = state.update(epoch, now, wall);
         members.retain(|member| state.timestamps.is_reading_due(*member, now));
         members
     }
@@ -173,10 +175,7 @@ impl ClockState {
         wall: UnixMillis,
         test_offset_ms: u64,
     ) -> Option<UnixMillis> {
-        if self.test_offset_ms != test_offset_ms {
-            self.test_offset_ms = test_offset_ms;
-            self.old_offset_until = now.plus_ms(READING_LIFETIME_MS);
-        }
+        self.note_test_offset(test_offset_ms, now);
         let mut stamp = self.timestamps.stamp(sizes, now, wall)?;
         // The other members may have got the new offset first. Their clocks then looked fast, and a timestamp that
         // followed them would contain the offset twice.
@@ -186,12 +185,19 @@ impl ClockState {
         Some(UnixMillis(stamp.0.saturating_add(test_offset_ms)))
     }
 
+    fn note_test_offset(&mut self, test_offset_ms: u64, now: Time) {
+        if self.test_offset_ms != test_offset_ms {
+            self.test_offset_ms = test_offset_ms;
+            self.old_offset_until = now.plus_ms(READING_LIFETIME_MS);
+        }
+    }
+
     /// Forgets the clocks of the members that have left, and returns the other members that are connected.
     fn update(&mut self, epoch: &EpochState, now: Time, wall: UnixMillis) -> Vec<PeerName> {
         // A second node with this member's key must not count as a second clock.
         let others = epoch.committee().indexes().filter(|member| Some(*member) != epoch.config.me());
         let members: Vec<PeerName> = others.filter_map(|member| epoch.members.peer(member)).collect();
-        self.timestamps.update(&members, now, wall);
+        self.timestamps.update(epoch.committee().sizes(), &members, now, wall);
         self.offsets.retain(|peer, _| members.contains(peer));
         members
     }
@@ -212,12 +218,12 @@ mod tests {
         let moved = UnixMillis(wall.0 + offset_ms);
         let others = [1, 2].map(|byte| PeerName::from_bytes([byte; 32]));
         let mut state = ClockState::new(Timestamps::new(wall, Time(0)), 0);
-        state.timestamps.update(&others, Time(0), wall);
+        let sizes = Sizes { members: 3, quorum: 2 };
+        state.timestamps.update(sizes, &others, Time(0), wall);
         for member in others {
             state.timestamps.record_reading(member, Time(0), moved, Time(0));
         }
 
-        let sizes = Sizes { members: 3, quorum: 2 };
         assert_eq!(state.stamp(sizes, Time(0), wall, 0), Some(moved));
         assert_eq!(state.stamp(sizes, Time(0), wall, offset_ms), Some(moved));
     }

@@ -210,6 +210,18 @@ pub const MUTANTS: &[Mutant] = &[
         timestamps::clocks_that_were_fast_in_turn_are_no_majority
     ),
     caught_by!(
+        "gen-27-old-readings-leap",
+        "clocks that have been corrected move the chain's time",
+        "GEN-27",
+        timestamps::only_fresh_readings_support_a_leap
+    ),
+    caught_by!(
+        "gen-27-never-waits",
+        "a slow leader's first payload after a pause has the time before the pause",
+        "GEN-27",
+        timestamps::a_slow_proposers_first_payload_waits_for_confirmed_readings
+    ),
+    caught_by!(
         "gen-17-no-heartbeat",
         "an idle chain makes no block for its heartbeat",
         "GEN-17",
