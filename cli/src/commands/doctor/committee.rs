@@ -121,7 +121,12 @@ fn fork_in_evidence(ordering: &str, epoch: u64, evidence: &[EvidenceView]) -> Op
             && view.position.epoch.0 == epoch
         {
             let sides = format!("this node has {}, and a peer has {}", view.ours, view.theirs);
-            return Some(diagnosis::of_fork(view.height.0, &escape_line(&sides)));
+            let mut fork = diagnosis::of_fork(view.height.0, &escape_line(&sides));
+            fork.hint += &format!(
+                ". If `synod chain audit` shows that all members agree, the peer is a follower on an abandoned branch: \
+                 repair that follower, and delete evidence/fork-epoch-{epoch}.json on each member"
+            );
+            return Some(fork);
         }
     }
 
