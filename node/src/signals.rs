@@ -48,13 +48,13 @@ pub fn listen(mut on_request: impl FnMut(StopRequest) + Send + 'static) -> std::
     Ok(())
 }
 
-/// Calls `clean_up` at each SIGTERM and SIGINT, and then lets the signal end the process. If `clean_up` returns false, and
+/// Calls `clean_up` at each SIGTERM, and then lets the signal end the process. If `clean_up` returns false, and
 /// [`listen`] has been called, the listener decides instead.
 ///
 /// # Errors
 /// Fails if the system rejects the handler or the thread.
 pub fn clean_up_on_termination(clean_up: fn() -> bool) -> std::io::Result<()> {
-    let mut signals = Signals::new([SIGTERM, SIGINT])?;
+    let mut signals = Signals::new([SIGTERM])?;
     std::thread::Builder::new().name("termination".to_owned()).spawn(move || {
         for signal in &mut signals {
             if clean_up() || !HAS_LISTENER.load(Ordering::SeqCst) {
