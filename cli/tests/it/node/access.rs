@@ -250,12 +250,12 @@ fn only_a_remote_node_is_reached_through_the_proxy() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let proxy = listener.local_addr().unwrap().to_string();
     let status = |variable: &str, url: &str| {
-        let mut command = net.synod(&["chain", "status", "--json", "--rpc", url]);
+        let mut command = net.command(&["chain", "status", "--json", "--rpc", url]);
         for name in ["ALL_PROXY", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"] {
             command.env_remove(name).env_remove(name.to_lowercase());
         }
         command.env("ALL_PROXY", "socks5://127.0.0.1:1").env(variable, &proxy);
-        support::ran(command)
+        support::ran(command.output_in_time())
     };
     status("ALL_PROXY", &net.rpc(0)).json();
 
