@@ -39,6 +39,8 @@ pub(super) struct Layout {
     pub(super) to: usize,
     /// The other columns with a recipient's title. They may hold labels, but must not name another account.
     pub(super) other_recipients: Vec<usize>,
+    /// True if no title names the recipients, who are therefore taken from the only column of addresses.
+    pub(super) is_recipient_untitled: bool,
     /// The columns with the recipient's name, most likely first. They must not name another account either.
     pub(super) names: Vec<usize>,
     pub(super) amount: usize,
@@ -184,11 +186,6 @@ impl Layout {
                     || is_written_as_unit(word, title)
             });
         }
-        let mut other_recipients = titles.recipient_columns().concat();
-        // The only column of addresses may be the approvers', beside a column of the recipients' names.
-        if other_recipients.is_empty() {
-            other_recipients = titles.possible_recipient_columns();
-        }
         let except_to = |columns: Vec<usize>| columns.into_iter().filter(|column| *column != to).collect();
         let roles = Vec::from_iter((0..header.filled_width()).map(|column| titles.role(column)));
         Ok(Self {
@@ -197,13 +194,14 @@ impl Layout {
             first_row: header.number + 1,
             width: header.width(),
             to,
-            other_recipients: except_to(other_recipients),
+            other_recipients: except_to(titles.recipient_columns().concat()),
+            is_recipient_untitled: titles.recipient_columns().concat().is_empty(),
             names: except_to(titles.name_columns()),
             amount,
             note: roles.iter().position(|role| *role == Role::Note),
             roles,
             units,
-            is_in_smallest_unit: names_smallest_unit(title),
+            is_in_smallest_unit: names_smallest_unit(&normalise(title)),
             has_row_numbers: columns.has_row_numbers_after(amount),
         })
     }

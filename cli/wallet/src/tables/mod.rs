@@ -321,8 +321,11 @@ impl<'a> Reader<'a> {
             if is_address_like(cell) && (other_address.is_some() || is_address_like(other_cell)) {
                 continue;
             }
-            let names_recipient = layout.other_recipients.contains(&column) || layout.names.contains(&column);
             let has_no_meaning = role == Role::Ignored && layout.note != Some(column);
+            // The only column of addresses may be the approvers', beside a column of the recipients' names.
+            let names_recipient = layout.other_recipients.contains(&column)
+                || layout.names.contains(&column)
+                || layout.is_recipient_untitled && has_no_meaning;
             let other = match other_address {
                 // Whatever its title, this column may hold the contact's new address.
                 Some(address) if names_recipient || has_no_meaning => self.recipient(&address)?,

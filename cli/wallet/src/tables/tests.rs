@@ -328,6 +328,12 @@ fn a_second_column_of_numbers_is_an_error_until_one_is_chosen() {
         assert!(table(&format!("to,{title}\n@a,7"), None, Some(title)).unwrap().rows.is_empty(), "{title}");
     }
     assert!(table("to,amount\n@a,7", None, Some("rest")).is_err());
+    for (title, amount) in
+        [("amountDue", "7"), ("amountRemaining", "7"), ("netBaseUnits", "0.000000000000000007")]
+    {
+        let rows = table(&format!("Holder,{title},fee\n@a,7,2"), None, Some(title)).unwrap().rows;
+        assert_eq!((decimal(rows[0].amount, 18).as_str(), rows[0].name.as_str()), (amount, ""), "{title}");
+    }
 }
 
 #[test]

@@ -203,7 +203,10 @@ pub(super) fn is_written_as_unit(word: &str, title: &str) -> bool {
     let follows_amount = Vec::from_iter(words(title))
         .array_windows()
         .any(|[before, next]| list_contains_word("amount value", before) && *next == word && is_short(word));
-    let is_joined = ["amount", "value"].iter().any(|stem| word.to_lowercase().starts_with(stem));
+    let is_joined = ["amount", "value"].iter().any(|stem| word.to_lowercase().starts_with(stem))
+        && !words(&normalise(word)).all(|part| {
+            list_contains_word(PLAIN_WORDS, part) || list_contains_word("amounts values remaining", part)
+        });
     is_symbol
         || follows_amount
         || is_joined
