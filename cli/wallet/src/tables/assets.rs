@@ -5,17 +5,16 @@
 
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::rc::Rc;
 
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
-use synod_types::Address;
+use synod_types::{Address, U256};
 
 use super::layout::Layout;
-use super::number::{Number, is_currency};
+use super::number::{Number, TableMark, is_currency};
 use super::records::Record;
-use super::titles::{Role, foreign_unit_in_caption, is_like_a_symbol, words};
-use super::{Reader, quote};
+use super::titles::{self, Role, has_any_word, is_capitalised, is_like_a_symbol, words};
+use super::{Reader, is_address_like, quote};
 use crate::names::trim_pasted;
 use crate::text::amount::{Units, is_coin_unit};
 use crate::tokens::Token;
@@ -30,6 +29,7 @@ const MOST_SUSPECTS: usize = 50;
 const ONE_ASSET: &str = "all cells of a row, and --token if it is given, must name the same asset";
 const RENAME: &str =
     "if the column names the asset or unit, rename it to token or unit; otherwise reword or delete it";
+const ADD_HEADER: &str = "if it is a note, add the header to,amount,note; if it is a token, add --token";
 const NAME_IT: &str = "name a token by its address or by its name in this wallet; if the column holds something else, give \
      it another title";
 
@@ -40,19 +40,15 @@ pub struct Tokens<'a> {
     /// The unit names and decimals of the tokens that the wallet knows.
     known: Vec<Units>,
     find: &'a dyn Fn(&str) -> Outcome<Token>,
-    found: RefCell<HashMap<String, Outcome<Rc<Named>>>>,
-}
-
-/// A token that a cell of the payment list refers to, with its units.
-struct Named {
-    token: Token,
-    units: Units,
+    found: RefCell<HashMap<String, Outcome<Token>>>,
 }
 
 /// A row's amount, with its asset.
 pub(super) struct Amount {
     pub(super) token: Option<Address>,
-    pub(super) number: Number,
+    /// The amount in the asset's smallest unit.
+    pub(super) value: U256,
+    pub(super) may_be_rounded: bool,
     /// True if the payment list or `--token` names this amount's asset explicitly, and false if SYN was
     /// assumed.
     pub(super) is_stated: bool,
@@ -75,6 +71,10 @@ impl Standard {
             _ => None,
         }
     }
+
+    fn of_asset(token: Option<Address>) -> Self {
+        if token.is_some() { Self::Token } else { Self::Coin }
+    }
 }
 
 impl<'a> Tokens<'a> {
@@ -87,132 +87,113 @@ impl<'a> Tokens<'a> {
 
     /// Returns the tokens that were resolved while the table was read.
     pub fn into_found(self) -> Vec<Token> {
-        self.found.into_inner().into_values().flatten().map(|named| named.token.clone()).collect()
+        self.found.into_inner().into_values().flatten().collect()
     }
 
-    fn resolve(&self, cell: &str, most: usize) -> Outcome<Rc<Named>> {
+    fn resolve(&self, cell: &str, most: usize) -> Outcome<Token> {
         let text = trim_pasted(cell);
         let mut found = self.found.borrow_mut();
         let text = if text.starts_with("0x") { text } else { text.to_ascii_lowercase() };
         if found.len() >= most && !found.contains_key(&text) {
             return Err(Failure::usage(codes::BAD_TABLE, format!("the file names more than {most} tokens")));
         }
-        let named = |token: Token| Rc::new(Named { units: token.units(), token });
-        found.entry(text).or_insert_with_key(|text| (self.find)(text).map(named)).clone()
+        found.entry(text).or_insert_with_key(|text| (self.find)(text)).clone()
     }
 }
 
 impl Reader<'_> {
     /// Reads the amount of a row, in the asset that the row names.
-    pub(super) fn amount(&self, layout: &Layout, row: &Record) -> Outcome<Amount> {
+    pub(super) fn amount(&self, layout: &Layout, row: &Record, mark: Option<TableMark>) -> Outcome<Amount> {
         let named = self.named_token(layout, row)?;
         let chosen = self.tokens.and_then(|tokens| tokens.chosen);
-        let token = chosen.or(named.as_ref().map(|named| named.token.contract.address));
-        let units = match &named {
-            Some(named) if chosen.is_none() => &named.units,
-            _ => self.units,
-        };
+        let token = chosen.or(named.as_ref().map(|token| token.contract.address));
+        let named_units = named.filter(|_| chosen.is_none()).map(|token| token.units());
+        let units = named_units.as_ref().unwrap_or(self.units);
+
+        let is_beside = |column: usize| layout.title(column).is_none() && column.abs_diff(layout.amount) == 1;
+        let (unit_cells, other_cells): (Vec<_>, Vec<_>) =
+            layout.other_cells(row).partition(|(column, role, cell)| match role {
+                _ if cell.is_empty() => false,
+                Role::Contract | Role::Asset => units.decimals_of(cell).is_some(),
+                _ => is_beside(*column) && self.is_unit(cell, units),
+            });
+        let written = row.cell(layout.amount);
+        let number = Number::parse(written)?;
         let mut stated: Vec<&str> = layout.units.iter().map(String::as_str).collect();
-        let mut is_stated = token.is_some();
-        let mut others = Vec::new();
-        // Every other cell must agree with the asset. Cells that give a unit go into `stated`, and the rest
-        // are checked below, once the amount's unit is known.
-        for (column, role, cell) in layout.other_cells(row) {
-            let place = || layout.header.describe_column(column);
-            let refusal =
-                |problem: &str| Failure::usage(codes::FOREIGN_UNIT, problem).with_location(&place());
-            let is_beside = layout.title(column).is_none() && column.abs_diff(layout.amount) == 1;
+        stated.extend(unit_cells.iter().map(|(.., cell)| *cell));
+        let mut is_stated = token.is_some() || !stated.is_empty() || !number.unit.is_empty();
+        if layout.is_in_smallest_unit {
+            // In `Amount in GLD base units`, the symbol only names the asset.
+            stated.retain(|unit| units.decimals_of(unit) != units.decimals_of(""));
+        }
+        stated.push(&number.unit);
+        let places = decimal_places(layout, written, &stated, units)?;
+
+        // Every other cell must agree with the asset and the unit.
+        let own = units.main();
+        for (column, role, cell) in other_cells {
             is_stated |= role == Role::Contract || role == Role::Standard && !cell.is_empty();
-            match role {
+            let (problem, hint) = match role {
                 Role::Contract if cell.is_empty() && token.is_some() => {
-                    return Err(
-                        refusal(&format!("an empty cell means SYN, not {}", units.main())).hint(ONE_ASSET)
-                    );
+                    (format!("means SYN, not {own}"), ONE_ASSET)
                 }
-                _ if cell.is_empty() => {}
-                Role::Standard => match (Standard::of(cell), token) {
-                    (Some(Standard::Coin), None) | (Some(Standard::Token), Some(_)) => {}
-                    (Some(Standard::Token), None) => {
-                        return Err(refusal("it says erc20, but the row names no token"));
-                    }
-                    _ => {
-                        return Err(refusal(&format!("{} does not fit {}", quote(cell), units.main()))
-                            .hint(ONE_ASSET));
-                    }
-                },
-                Role::Decimals if cell.parse().ok() == units.decimals_of("") => {}
-                Role::Decimals => {
-                    return Err(refusal(&format!("{} does not have {} decimals", units.main(), quote(cell))));
+                _ if cell.is_empty() => continue,
+                Role::Standard if Standard::of(cell) != Some(Standard::of_asset(token)) => {
+                    (format!("does not fit {own}"), ONE_ASSET)
                 }
-                Role::Contract | Role::Asset if units.decimals_of(cell).is_some() => stated.push(cell),
-                Role::Doubtful if units.decimals_of(cell) == units.decimals_of("") => {
-                    others.push((column, role, cell));
+                Role::Decimals if cell.parse().ok() != units.decimals_of("") => {
+                    (format!("differs from the decimals of {own}"), ONE_ASSET)
                 }
-                Role::Contract | Role::Asset | Role::Doubtful
-                    if token.is_some() && self.resolve_token_address(cell, MOST_TOKENS) == token => {}
-                Role::Doubtful => {
-                    return Err(
-                        refusal(&format!("{} may name another asset or unit", quote(cell))).hint(RENAME)
-                    );
+                Role::Contract | Role::Asset if !self.names_token(cell, token) => (
+                    format!("is a foreign unit, not {own}"),
+                    if chosen.is_some() { ONE_ASSET } else { NAME_IT },
+                ),
+                Role::Standard | Role::Decimals | Role::Contract | Role::Asset => continue,
+                _ if units.decimals_of(cell) == Some(places) => continue,
+                _ if layout.title(column).is_none()
+                    && self.may_be_symbol(cell, is_beside(column), layout, units) =>
+                {
+                    ("may be a foreign unit".to_owned(), ADD_HEADER)
                 }
-                Role::Contract | Role::Asset => {
-                    let amount = quote(row.cell(layout.amount));
-                    let unit = quote(cell);
-                    let own = units.main();
-                    let message =
-                        format!("{amount} is in a foreign unit, {unit} by {}, not in {own}", place());
-                    let hint = if chosen.is_some() { ONE_ASSET } else { NAME_IT };
-                    return Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(hint));
+                _ if self.names_other_asset(cell, role, token, units) => {
+                    ("may name another asset or unit".to_owned(), RENAME)
                 }
-                _ if is_beside && self.is_unit(cell, units) => stated.push(cell),
-                _ if layout.title(column).is_none() && self.may_be_symbol(cell, is_beside, layout, units) => {
-                    return Err(refusal(&format!("{} may be a foreign unit", quote(cell))).hint(
-                        "if it is a note, add the header to,amount,note; if it is a token, add --token",
-                    ));
-                }
-                _ => others.push((column, role, cell)),
-            }
+                _ => continue,
+            };
+            let message = format!("{} in {} {problem}", quote(cell), layout.header.describe_column(column));
+            return Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(hint));
         }
-        let cell = row.cell(layout.amount);
-        let read = if layout.is_in_smallest_unit { Number::read_in_smallest_unit } else { Number::read };
-        let number = read(cell, &stated, units)?;
-        is_stated |= !stated.is_empty() || cell.ends_with(char::is_alphabetic);
-        let amount = Amount { token, number, is_stated };
-        match others.into_iter().find(|(_, role, cell)| self.names_other_asset(cell, *role, &amount, units)) {
-            None => Ok(amount),
-            Some((column, _, cell)) => {
-                let place = layout.header.describe_column(column);
-                let message = format!("{} in {place} may name another asset or unit", quote(cell));
-                Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(RENAME))
-            }
-        }
+        let may_be_rounded = number.may_be_rounded(written);
+        Ok(Amount { token, value: number.value(places, mark)?, may_be_rounded, is_stated })
     }
 
-    /// Rejects a caption above the table that specifies a different unit, such as `All amounts in EUR`.
-    pub(super) fn check_caption_unit(&self, layout: &Layout, row: &Record) -> Outcome<()> {
-        for cell in row.cells() {
-            // A header that uses a different separator from the rows is classified as a caption, so check it
-            // for units too.
-            let stray = (!layout.has_header()).then(|| foreign_unit_in_caption(cell, self.units)).flatten();
-            let after_in =
-                words(cell).zip(words(cell).skip(1)).filter(|(word, _)| word.eq_ignore_ascii_case("in"));
-            let mut places = after_in.map(|(_, word)| word).chain(cell.split(['(', ')', ':']).map(str::trim));
-            let is_other = |word: &&str| {
-                self.units.decimals_of(word) != self.units.decimals_of("") && self.is_unit(word, self.units)
-            };
-            if let Some(unit) =
-                places.find(is_other).or(stray.as_deref()).or_else(|| self.other_asset_in(cell))
-            {
-                let message = format!("this title may give the amounts the unit {}", quote(unit));
-                return Err(Failure::usage(codes::FOREIGN_UNIT, message)
-                    .hint("put the unit into the amounts' own title, or delete the row"));
-            }
+    /// Returns the word in a caption that names another asset or unit, such as a token's address, or the `EUR` in `All
+    /// amounts in EUR`.
+    pub(super) fn other_unit_in_caption(&self, layout: &Layout, cell: &str) -> Option<String> {
+        if titles::names_smallest_unit(cell) && !layout.is_in_smallest_unit {
+            return Some("base units".to_owned());
         }
-        Ok(())
+        if layout.states_every_asset {
+            return None;
+        }
+        let chosen = self.tokens.and_then(|tokens| tokens.chosen);
+        let is_default = |word: &str| self.units.decimals_of(word) == self.units.decimals_of("");
+        let is_other = |word: &&str| {
+            is_address_like(word) && self.is_other_token(word, chosen)
+                || self.is_unit(word, self.units) && !is_default(word)
+        };
+        // Without a header, the caption may be one that uses a different separator from the rows.
+        let describes_amounts = cell.to_lowercase().contains("amounts in")
+            || !layout.has_header() && has_any_word(cell, "amount value");
+        let suspects = if describes_amounts { titles::units_in(cell, self) } else { Vec::new() };
+        let unknown = suspects
+            .into_iter()
+            .find(|word| !is_default(word) && titles::is_written_as_unit(word, cell, self));
+        words(cell).find(is_other).map(str::to_owned).or(unknown)
     }
 
     /// Returns the token that the row's asset columns select. An address takes precedence over a name.
-    fn named_token(&self, layout: &Layout, row: &Record) -> Outcome<Option<Rc<Named>>> {
+    fn named_token(&self, layout: &Layout, row: &Record) -> Outcome<Option<Token>> {
         let mut cells = Vec::new();
         for (column, role, cell) in layout.other_cells(row).filter(|(.., cell)| !cell.is_empty()) {
             if role == Role::Nft || role == Role::Standard && Standard::of(cell) == Some(Standard::Nft) {
@@ -226,7 +207,7 @@ impl Reader<'_> {
             }
         }
         let Some(tokens) = self.tokens else { return Ok(None) };
-        match cells.iter().find(|(_, cell)| cell.starts_with("0x")) {
+        match cells.iter().find(|(_, cell)| is_address_like(cell)) {
             Some((column, cell)) => tokens
                 .resolve(cell, MOST_TOKENS)
                 .map(Some)
@@ -235,21 +216,17 @@ impl Reader<'_> {
         }
     }
 
-    /// Returns true if `cell`, from a note or an unrecognised column, names a different asset or unit from
-    /// the one in which the row's `amount` would be paid.
-    fn names_other_asset(&self, cell: &str, role: Role, amount: &Amount, units: &Units) -> bool {
-        if let Some(places) = units.decimals_of(cell) {
-            return places != amount.number.unit_decimals();
-        }
-        // A capitalised word such as Dai or Gold may be a person's name.
-        let is_name = cell.starts_with(char::is_uppercase) && cell.chars().skip(1).all(char::is_lowercase);
+    /// Returns true if `cell`, from a note or an unrecognised column, names a unit, or an asset other than `token`.
+    fn names_other_asset(&self, cell: &str, role: Role, token: Option<Address>, units: &Units) -> bool {
+        // A word such as Dai or Gold may be a person's name.
+        let is_name = is_capitalised(cell);
         match Standard::of(cell) {
+            _ if units.decimals_of(cell).is_some() => true,
+            _ if role == Role::Doubtful => !self.names_token(cell, token),
             _ if role == Role::Note && !is_like_a_symbol(cell) => !is_name && is_currency(cell),
             _ if role == Role::Note => self.is_unit(cell, units),
-            Some(standard) => standard != amount.token.map_or(Standard::Coin, |_| Standard::Token),
-            None if cell.starts_with("0x") && cell.len() == 42 => self
-                .resolve_token_address(cell, MOST_SUSPECTS)
-                .is_some_and(|token| Some(token) != amount.token),
+            Some(standard) => standard != Standard::of_asset(token),
+            None if is_address_like(cell) => self.is_other_token(cell, token),
             None => !is_name && self.is_unit(cell, units),
         }
     }
@@ -264,39 +241,43 @@ impl Reader<'_> {
         if is_beside { is_symbol || is_phrase } else { is_symbol && layout.width <= 3 }
     }
 
-    /// Returns the word in a caption above the table that names another asset, such as a token's address or
-    /// the `USDC` in `USDC payouts`.
-    fn other_asset_in<'c>(&self, cell: &'c str) -> Option<&'c str> {
-        let chosen = self.tokens.and_then(|tokens| tokens.chosen);
-        let declares_unit = cell.to_lowercase().contains("amounts in");
-        words(cell).find(|word| {
-            if word.starts_with("0x") {
-                self.resolve_token_address(word, MOST_SUSPECTS).is_some_and(|token| Some(token) != chosen)
-            } else {
-                is_like_a_symbol(word)
-                    && self.units.decimals_of(word).is_none()
-                    && (declares_unit || self.is_unit(word, self.units))
-            }
-        })
-    }
-
-    /// Returns true if `word` is a unit of the native coin, a currency or a known token.
+    /// Returns true if `word` is a unit of the native coin, a currency or a known token, or is empty.
     pub(super) fn is_unit(&self, word: &str, own: &Units) -> bool {
         let mut known = self.tokens.iter().flat_map(|tokens| &tokens.known).chain([own]);
         is_coin_unit(word) || is_currency(word) || known.any(|units| units.decimals_of(word).is_some())
     }
 
-    /// Returns true if `cell` is a number, with no unit or with any that [`Self::is_unit`] accepts.
-    pub(super) fn is_amount_of_any_asset(&self, cell: &str) -> bool {
-        let mut known = self.tokens.iter().flat_map(|tokens| &tokens.known).chain([self.units]);
-        known.any(|units| Number::looks_like_amount(cell.trim_start_matches('\''), units))
+    /// Returns true if `cell` is the name or the address of `token`.
+    fn names_token(&self, cell: &str, token: Option<Address>) -> bool {
+        let Some(tokens) = self.tokens.filter(|_| token.is_some() && !is_coin_unit(cell)) else {
+            return false;
+        };
+        tokens.resolve(cell, MOST_TOKENS).is_ok_and(|named| Some(named.contract.address) == token)
     }
 
-    fn resolve_token_address(&self, cell: &str, most: usize) -> Option<Address> {
-        if is_coin_unit(cell) {
-            return None;
-        }
-        let named = self.tokens?.resolve(cell, most).ok()?;
-        Some(named.token.contract.address)
+    /// Returns true if `address` is that of a token other than `token`.
+    fn is_other_token(&self, address: &str, token: Option<Address>) -> bool {
+        let named = self.tokens.and_then(|tokens| tokens.resolve(address, MOST_SUSPECTS).ok());
+        named.is_some_and(|named| Some(named.contract.address) != token)
     }
+}
+
+/// Returns the decimal places of the unit of the amount in `cell`, on which all `stated` units must agree.
+fn decimal_places(layout: &Layout, cell: &str, stated: &[&str], units: &Units) -> Outcome<usize> {
+    let mut places = layout.is_in_smallest_unit.then_some(0);
+    for unit in stated.iter().filter(|unit| !unit.is_empty()) {
+        let Some(unit_places) = units.decimals_of(unit) else {
+            let message =
+                format!("{} is in a foreign unit, {}, not in {}", quote(cell), quote(unit), units.main());
+            return Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(
+                "convert the amounts, or remove the word if it is not a unit; a list in a token needs --token, and \
+                 amounts in its smallest unit need the title `amount (base units)`",
+            ));
+        };
+        if *places.get_or_insert(unit_places) != unit_places {
+            let message = format!("{} has another unit than its column", quote(cell));
+            return Err(Failure::usage(codes::BAD_AMOUNT, message));
+        }
+    }
+    Ok(places.or_else(|| units.decimals_of("")).unwrap_or_default())
 }

@@ -9,64 +9,127 @@ use serde_json::json;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
+use super::layout::Layout;
 use super::number::format_total;
-use super::records::Record;
-use super::titles::{Titles, is_closed_status, is_like_a_symbol};
-use super::{Reader, address_with_optional_prefix, counts_rows, format_row_ranges, is_address_like, quote};
+use super::records::{Record, records};
+use super::titles::{self, NAMES, NOTES, RECEIVERS, RECIPIENTS, Role, has_any_word, list_contains_word};
+use super::{Reader, counts_rows, format_row_ranges, is_address_like, quote};
 
 /// The maximum number of columns or statuses that an error lists.
 const MOST_LISTED: usize = 20;
 
 /// A header and the rows below it.
-pub(super) struct Columns<'a> {
-    pub(super) header: &'a Record,
-    pub(super) titles: &'a Titles,
-    pub(super) rows: Vec<Record>,
-    pub(super) reader: &'a Reader<'a>,
+struct Columns<'a> {
+    header: &'a Record,
+    titles: Vec<String>,
+    rows: Vec<Record>,
+    reader: &'a Reader<'a>,
+}
+
+/// Returns the layout of the table that begins with `header`.
+pub(super) fn layout(text: &str, separator: u8, header: &Record, reader: &Reader<'_>) -> Outcome<Layout> {
+    if ["result", "transaction", "block"].iter().all(|title| !header.columns_titled(&[title]).is_empty()) {
+        let message = "this file holds the results of a run, and is no list of payments";
+        let hint = "pay the original list; `synod wallet resume --run NAME` pays what a run still owes";
+        return Err(Failure::usage(codes::BAD_TABLE, message).hint(hint));
+    }
+
+    // The parser reports a row with too many cells, whose columns are shifted.
+    let fits_header = |row: &Record| (2..=header.width()).contains(&row.filled_width());
+    let rows = records(text, separator)
+        .filter(|row| row.number > header.number && fits_header(row) && !row.cells().eq(header.cells()));
+    let titles = header.cells().map(titles::normalise).collect();
+    let mut columns = Columns { header, titles, rows: rows.take(reader.most_rows).collect(), reader };
+    let to = columns.recipient()?;
+    // It also reports a row of totals, which would count twice here.
+    columns.rows.retain(|row| reader.is_recipient(row.cell(to)));
+    columns.require_open_status()?;
+    let amount = columns.amount(to)?;
+
+    let title = header.cell(amount);
+    let mut units = titles::units_in(title, reader);
+    // The user's choice vouches for an unknown word such as `Wages`, but not for a foreign unit.
+    if reader.amount_title.is_some() {
+        units.retain(|word| titles::is_written_as_unit(word, title, reader));
+    }
+    let roles: Vec<Role> = columns.titles.iter().map(|title| Role::of(title)).collect();
+    let states_assets = |(column, role): (usize, &Role)| {
+        *role == Role::Contract || *role == Role::Asset && !columns.cells(column).any(str::is_empty)
+    };
+    let mut name_columns = header.columns_titled(&[NAMES, RECIPIENTS, RECEIVERS].concat());
+    let name = name_columns.iter().copied().find(|column| {
+        *column != to
+            && !columns.titles[*column].contains("address")
+            && !columns.cells(*column).any(is_address_like)
+    });
+    // The only column of addresses may be the approvers', beside a column of the recipients' names.
+    if header.columns_titled(&[RECIPIENTS, RECEIVERS].concat()).is_empty() {
+        name_columns.extend((0..roles.len()).filter(|column| roles[*column] == Role::Ignored));
+    }
+    Ok(Layout {
+        separator,
+        header: header.clone(),
+        first_row: header.number + 1,
+        width: header.width(),
+        to,
+        name,
+        name_columns,
+        amount,
+        note: roles.iter().position(|role| *role == Role::Note),
+        states_every_asset: !units.is_empty() || roles.iter().enumerate().any(states_assets),
+        has_unused_id: roles.contains(&Role::Standard) && columns.is_unused_id(amount + 1),
+        roles,
+        units,
+        is_in_smallest_unit: titles::names_smallest_unit(title),
+    })
 }
 
 impl Columns<'_> {
     /// Chooses the column of recipients. The content matters, because a `recipient` column may hold people's names,
     /// and an `address` column postal addresses.
-    pub(super) fn recipient(&self) -> Outcome<usize> {
+    fn recipient(&self) -> Outcome<usize> {
+        let titled = [RECIPIENTS, RECEIVERS].map(|titles| self.header.columns_titled(titles));
         let tests: [&dyn Fn(&str) -> bool; 2] = [&is_address_like, &|cell| self.reader.is_recipient(cell)];
         for test in tests {
-            for mut columns in self.titles.recipient_columns() {
+            for mut columns in titled.clone() {
                 columns.retain(|column| self.cells(*column).any(test));
                 if !columns.is_empty() {
                     return self.only_recipient(&columns);
                 }
             }
         }
-        if let Some(column) = self.titles.recipient_columns().concat().first() {
+        if let Some(column) = titled.concat().first() {
             return Ok(*column);
         }
 
-        let mut columns = self.titles.possible_recipient_columns();
-        columns.retain(|column| self.cells(*column).any(|cell| address_with_optional_prefix(cell).is_some()));
+        let mut columns =
+            self.titled(|title| Role::of(title) == Role::Ignored && !has_any_word(title, NOTES));
+        columns.retain(|column| self.cells(*column).any(is_address_like));
         self.only_recipient(&columns)
     }
 
     /// Chooses the column of amounts, and fails if another column could be meant.
-    pub(super) fn amount(&self, to: usize) -> Outcome<usize> {
+    fn amount(&self, to: usize) -> Outcome<usize> {
+        let titled = self.titled(titles::is_amount_title);
+        let mut candidates = Vec::from_iter(0..self.titles.len());
+        candidates.retain(|column| {
+            let is_amount = |cell: &str| titled.contains(column) && cell.contains(char::is_numeric);
+            *column != to && self.cells(*column).any(|cell| self.reader.is_number(cell) || is_amount(cell))
+        });
         if let Some(title) = self.reader.amount_title {
-            let problem = match self.titles.columns_titled(title)[..] {
+            let problem = match self.header.columns_titled(&[title])[..] {
                 [column] if column != to => return Ok(column),
                 [] => "no column has the title",
                 [_] => "the recipients are under the title",
                 _ => "several columns have the title",
             };
-            return Err(self.choice_error(&format!("{problem} {}", quote(title)), self.with_numbers(to)));
+            return Err(self.choice_error(&format!("{problem} {}", quote(title)), candidates));
         }
 
-        let titled = self.titles.amount_columns();
-        let is_harmless = |column: usize| {
-            // A 0, or a 1 in the only row, could be an amount.
-            let can_count = column == 0 || self.rows.len() > 1 && self.cells(column).all(|cell| cell != "0");
-            self.titles.is_label(column) || can_count && counts_rows(self.cells(column))
-        };
-        let mut candidates = self.with_numbers(to);
-        candidates.retain(|column| titled.contains(column) || !is_harmless(*column));
+        candidates.retain(|column| titled.contains(column) || !self.is_harmless(*column));
+        // The column `Amount` is the one to pay even if it is empty.
+        let exact = self.header.columns_titled(&["amount"]);
+        let titled = if exact.is_empty() { titled } else { exact };
         match (&titled[..], &candidates[..]) {
             ([column, ..], []) => Ok(*column),
             (_, [column]) if titled.contains(column) => Ok(*column),
@@ -75,21 +138,43 @@ impl Columns<'_> {
         }
     }
 
+    /// Returns true if a column's numbers label or count the rows, or are part of a remark such as `10 GB`.
+    fn is_harmless(&self, column: usize) -> bool {
+        let title = &self.titles[column];
+        let is_remark = |cell: &str| cell.contains(char::is_alphabetic) || !self.reader.is_number(cell);
+        // A 0, or a 1 in the only row, could be an amount.
+        let can_count = column == 0 || self.rows.len() > 1 && self.cells(column).all(|cell| cell != "0");
+        titles::is_label(title)
+            || list_contains_word(NOTES, title) && self.cells(column).all(is_remark)
+            || can_count && counts_rows(self.cells(column))
+    }
+
+    /// Returns true if a column with a title such as `Paid` marks a row as paid. Its numbers are flags, unless one of them
+    /// is neither 0 nor 1: then they are partial payments, which [`Self::amount`] checks.
+    fn has_set_flag(&self, column: usize) -> bool {
+        let flag = |cell: &str| cell.replace(',', ".").parse::<f64>().ok().map(f64::abs);
+        let is_unset = |cell: &str| flag(cell) == Some(0.0) || list_contains_word("no n false -", cell);
+        let is_partial = |cell: &str| self.reader.is_number(cell) && flag(cell) != Some(1.0);
+        let entries = || self.cells(column).filter(|cell| !cell.is_empty() && !is_unset(cell));
+        let has_amounts = !has_any_word(&self.titles[column], "date on at") && entries().any(is_partial);
+        entries().any(|cell| !has_amounts || !self.reader.is_number(cell))
+    }
+
     /// Rejects a table whose rows differ in their status, or whose status says that nothing is owed.
-    pub(super) fn require_open_status(&self) -> Outcome<()> {
-        for column in self.titles.status_columns() {
+    fn require_open_status(&self) -> Outcome<()> {
+        let is_status = |title: &str| title.contains("status") || title == "result";
+        for column in self.titled(|title| is_status(title) || titles::is_flag_title(title)) {
             let title = self.header.cell(column);
             let mut statuses: BTreeMap<String, Vec<usize>> = BTreeMap::new();
             for row in &self.rows {
                 statuses.entry(row.cell(column).to_lowercase()).or_default().push(row.number);
             }
-            // Under a title such as `Paid`, numbers other than 0 and 1 are amounts, which `Self::amount` checks.
-            let has_flags = self.cells(column).all(|cell| ["", "0", "1"].contains(&cell));
-            let has_amounts =
-                !title.to_lowercase().contains("status") && self.has_numbers(column) && !has_flags;
-            let is_open =
-                statuses.len() < 2 && !statuses.keys().any(|status| is_closed_status(title, status));
-            if has_amounts || is_open {
+            let may_be_closed = if titles::is_flag_title(&self.titles[column]) {
+                self.has_set_flag(column)
+            } else {
+                statuses.len() > 1 || statuses.keys().any(|status| titles::is_closed_status(status))
+            };
+            if !may_be_closed {
                 continue;
             }
 
@@ -103,13 +188,13 @@ impl Columns<'_> {
         Ok(())
     }
 
-    /// Returns true if the column after the amount holds row numbers, and not the fractions of amounts that were split at
-    /// a decimal comma: it has only integers, and either they count the rows, or some amount has a decimal point.
-    pub(super) fn has_row_numbers_after(&self, amount: usize) -> bool {
-        let has_integers =
-            self.rows.len() > 1 && self.cells(amount + 1).all(|cell| cell.parse::<u32>().is_ok());
-        has_integers
-            && (counts_rows(self.cells(amount + 1)) || self.cells(amount).any(|cell| cell.contains('.')))
+    /// Returns true if `column`, which follows the amount, is an id that does not number the rows. Row numbers are
+    /// integers that count the rows, or stand beside an amount with a decimal point.
+    fn is_unused_id(&self, column: usize) -> bool {
+        let has_integers = self.rows.len() > 1 && self.cells(column).all(|cell| cell.parse::<u32>().is_ok());
+        let follows_point = self.cells(column - 1).any(|cell| cell.contains('.'));
+        let numbers_rows = has_integers && (counts_rows(self.cells(column)) || follows_point);
+        ["", "id"].contains(&self.header.cell(column).to_lowercase().as_str()) && !numbers_rows
     }
 
     fn only_recipient(&self, columns: &[usize]) -> Outcome<usize> {
@@ -138,24 +223,8 @@ impl Columns<'_> {
             .details(json!({"amount_columns": details}))
     }
 
-    fn with_numbers(&self, to: usize) -> Vec<usize> {
-        (0..self.header.width()).filter(|column| *column != to && self.has_numbers(*column)).collect()
-    }
-
-    /// Returns true if a cell is meant as an amount, even in a form that cannot be paid, such as `600,-`, `600 UNI` or a
-    /// formula.
-    fn has_numbers(&self, column: usize) -> bool {
-        let is_titled_amount = self.header.cell(column).to_lowercase().contains("amount");
-        self.cells(column).any(|cell| {
-            let number = cell
-                .rsplit_once(' ')
-                .filter(|(_, unit)| is_like_a_symbol(unit))
-                .map_or(cell, |(number, _)| number);
-            let has_digit = cell.contains(|character: char| character.is_ascii_digit());
-            self.reader.is_amount_of_any_asset(cell)
-                || self.reader.is_amount_of_any_asset(number.trim_end_matches(['.', ',', '-']))
-                || has_digit && (is_titled_amount || cell.starts_with('='))
-        })
+    fn titled(&self, test: impl Fn(&str) -> bool) -> Vec<usize> {
+        (0..self.titles.len()).filter(|column| test(&self.titles[*column])).collect()
     }
 
     fn cells(&self, column: usize) -> impl Iterator<Item = &str> {

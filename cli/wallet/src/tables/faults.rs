@@ -71,8 +71,13 @@ impl Faults {
 }
 
 /// Returns an error's message without its numbers, so that one mistake in rows with different amounts is one error.
+/// Names and addresses keep their digits.
 fn without_numbers(failure: &Failure) -> String {
-    failure.to_string().replace(|character: char| character.is_ascii_digit() || ".,".contains(character), "")
+    let is_number = |word: &str| {
+        let word = word.trim_start_matches(|sign: char| !sign.is_alphanumeric());
+        word.starts_with(char::is_numeric) && !word.starts_with("0x")
+    };
+    failure.to_string().split(' ').filter(|word| !is_number(word)).collect()
 }
 
 /// Formats ascending row numbers as ranges, such as `row 2` or `rows 2-5, 9`.

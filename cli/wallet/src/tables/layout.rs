@@ -1,6 +1,6 @@
 //! Detects a table's separator, its header, and the columns of recipients, amounts and notes.
 //!
-//! With a header, [`Columns`] identifies the columns. Without a header, they are identified by their
+//! With a header, [`columns`] identifies the columns. Without a header, they are identified by their
 //! content, and only if exactly one column holds recipients and exactly one holds numbers.
 
 use std::collections::BTreeSet;
@@ -9,11 +9,9 @@ use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
 use super::assets::Standard;
-use super::columns::Columns;
-use super::number::{Number, is_currency};
 use super::records::{PAIRS, Record, records};
-use super::titles::{Role, Titles, is_written_as_unit, names_smallest_unit, normalise, units_in, words};
-use super::{Reader, is_address_like};
+use super::titles::{RECEIVERS, RECIPIENTS, Role, is_amount_title};
+use super::{Reader, columns, is_address_like};
 use crate::names::trim_pasted;
 
 /// The candidate cell separators, in order of preference. The comma comes late, because files with other
@@ -21,8 +19,6 @@ use crate::names::trim_pasted;
 const SEPARATORS: [u8; 4] = [b'\t', b';', b',', PAIRS];
 /// The number of leading rows that are examined to detect the header and the separator.
 const SAMPLE: usize = 100;
-const TOTALS: [&str; 9] =
-    ["total", "totals", "subtotal", "sum", "summe", "gesamt", "gesamtsumme", "totale", "totaal"];
 /// The marks with which people comment out a row.
 const COMMENT_MARKS: [&str; 10] = ["#", "//", ";", "--", "/*", "%", "REM ", "<!--", "'#", "＃"];
 
@@ -37,12 +33,10 @@ pub(super) struct Layout {
     /// The expected number of cells per row, taken from the header or else from the first payment.
     pub(super) width: usize,
     pub(super) to: usize,
-    /// The other columns with a recipient's title. They may hold labels, but must not name another account.
-    pub(super) other_recipients: Vec<usize>,
-    /// True if no title names the recipients, who are therefore taken from the only column of addresses.
-    pub(super) is_recipient_untitled: bool,
-    /// The columns with the recipient's name, most likely first. They must not name another account either.
-    pub(super) names: Vec<usize>,
+    /// The column with the table's own name for the recipient.
+    pub(super) name: Option<usize>,
+    /// The columns that may name the recipient. They may hold labels, but must not name another account.
+    pub(super) name_columns: Vec<usize>,
     pub(super) amount: usize,
     pub(super) note: Option<usize>,
     /// The meaning of each column of the payment list, such as note or token address, where it is known.
@@ -51,9 +45,11 @@ pub(super) struct Layout {
     pub(super) units: Vec<String>,
     /// True if the amount column's title says that the amounts are in the asset's smallest unit.
     pub(super) is_in_smallest_unit: bool,
-    /// True if the column after the amount holds row numbers. In that case, `12,5` in a comma-separated file
-    /// is the amount 12 in row 5, and not 12.5 written with a decimal comma.
-    pub(super) has_row_numbers: bool,
+    /// True if the header or a column states the asset of every row, so that a unit in a caption is harmless.
+    pub(super) states_every_asset: bool,
+    /// True if the column after the amount is the NFT id of Safe's format, and does not number the rows. Other transfers
+    /// leave that id empty, so digits there are the fraction of an amount that was split at its comma.
+    pub(super) has_unused_id: bool,
 }
 
 impl Layout {
@@ -69,12 +65,9 @@ impl Layout {
             samples.iter().rev().max_by_key(|(_, sample)| payments(sample)).ok_or_else(no_rows_error)?;
         // Any sentence splits at a space, so consider that separator only if it yields the most payments.
         let likely = samples.iter().filter(|(separator, _)| *separator != PAIRS || best.0 == PAIRS);
-        let headers = likely.flat_map(|(separator, sample)| {
-            let rows = sample.iter().filter(|row| !has_address_and_number(row));
-            rows.filter_map(|row| Some((Titles::of(row).header_rank(reader.amount_title)?, *separator, row)))
-        });
-        if let Some((_, separator, header)) = headers.min_by_key(|(rank, ..)| *rank) {
-            return Self::of_header(text, separator, header, reader);
+        let mut rows = likely.flat_map(|(separator, sample)| sample.iter().map(|row| (*separator, row)));
+        if let Some((separator, header)) = rows.find(|(_, row)| has_standard_titles(row, reader)) {
+            return columns::layout(text, separator, header, reader);
         }
 
         let (separator, sample) = (best.0, &best.1);
@@ -82,7 +75,7 @@ impl Layout {
         let above = &sample[..sample.partition_point(|row| row.number < first.number)];
         let is_comment = |row: &Record| separator == PAIRS && row.cell(0) == "#";
         match above.iter().rfind(|row| !is_comment(row) && has_titles_for(row, first, reader)) {
-            Some(header) => Self::of_header(text, separator, header, reader),
+            Some(header) => columns::layout(text, separator, header, reader),
             None if reader.amount_title.is_some() => Err(no_header_error(first, "a title was chosen")),
             None => Self::of_content(text, separator, above, first, reader),
         }
@@ -90,9 +83,7 @@ impl Layout {
 
     /// Returns true if `row` is the header or a repetition of it.
     pub(super) fn is_header(&self, row: &Record) -> bool {
-        self.has_header()
-            && !row.cell(self.to).starts_with("0x")
-            && Titles::of(&self.header) == Titles::of(row)
+        self.has_header() && !is_address_like(row.cell(self.to)) && self.header.titles() == row.titles()
     }
 
     pub(super) fn has_header(&self) -> bool {
@@ -152,60 +143,6 @@ impl Layout {
         is_split.then(|| format!("{whole},{}", crate::text::escape_and_truncate(next)))
     }
 
-    fn of_header(text: &str, separator: u8, header: &Record, reader: &Reader<'_>) -> Outcome<Self> {
-        let titles = Titles::of(header);
-        if titles.are_of_results() {
-            let message = "this file holds the results of a run, and is no list of payments";
-            let hint = "pay the original list; `synod wallet resume --run NAME` pays what a run still owes";
-            return Err(Failure::usage(codes::BAD_TABLE, message).hint(hint));
-        }
-
-        // The parser reports a row with too many cells, whose columns are shifted.
-        let fits_header = |row: &Record| (2..=header.width()).contains(&row.filled_width());
-        let rows = records(text, separator)
-            .filter(|row| row.number > header.number && fits_header(row) && !row.cells().eq(header.cells()));
-        let mut columns =
-            Columns { header, titles: &titles, rows: rows.take(reader.most_rows).collect(), reader };
-        let to = columns.recipient()?;
-        // It also reports a row of totals, which would count twice here.
-        columns
-            .rows
-            .retain(|row| reader.is_recipient(row.cell(to)) || reader.recipient(row.cell(to)).is_ok());
-        columns.require_open_status()?;
-        let amount = columns.amount(to)?;
-
-        let title = header.cell(amount);
-        let mut units = units_in(title, reader.units);
-        // The user's choice vouches for an unknown word such as `Remaining`, but not for a foreign unit.
-        if reader.amount_title.is_some() {
-            let is_unit = |word: &str| word == "tokens" || reader.is_unit(word, reader.units);
-            units.retain(|word| {
-                is_unit(word)
-                    || words(&normalise(word)).any(is_unit)
-                    || word.matches(|sign: char| !sign.is_alphanumeric()).any(is_currency)
-                    || is_written_as_unit(word, title)
-            });
-        }
-        let except_to = |columns: Vec<usize>| columns.into_iter().filter(|column| *column != to).collect();
-        let roles = Vec::from_iter((0..header.filled_width()).map(|column| titles.role(column)));
-        Ok(Self {
-            separator,
-            header: header.clone(),
-            first_row: header.number + 1,
-            width: header.width(),
-            to,
-            other_recipients: except_to(titles.recipient_columns().concat()),
-            is_recipient_untitled: titles.recipient_columns().concat().is_empty(),
-            names: except_to(titles.name_columns()),
-            amount,
-            note: roles.iter().position(|role| *role == Role::Note),
-            roles,
-            units,
-            is_in_smallest_unit: names_smallest_unit(&normalise(title)),
-            has_row_numbers: columns.has_row_numbers_after(amount),
-        })
-    }
-
     fn of_content(
         text: &str,
         separator: u8,
@@ -216,7 +153,15 @@ impl Layout {
         let layout = Self { separator, width: first.width(), ..Self::default() };
         if Standard::of(first.cell(0)).is_some() && is_address_like(first.cell(2)) {
             // This is the Safe wallet's CSV format, without its header.
-            return Ok(Self { to: 2, amount: 3, roles: vec![Role::Standard, Role::Contract], ..layout });
+            let roles = vec![Role::Standard, Role::Contract];
+            return Ok(Self {
+                to: 2,
+                amount: 3,
+                roles,
+                states_every_asset: true,
+                has_unused_id: true,
+                ..layout
+            });
         }
 
         let has_address = first.cells().any(is_address_like);
@@ -226,14 +171,13 @@ impl Layout {
             return Err(no_header_error(first, "several columns hold recipients"));
         };
 
-        let is_number = |cell: &str| Number::looks_like_amount(cell, reader.units);
         let mut numbers = BTreeSet::new();
         let mut texts = BTreeSet::new();
         let rows = records(text, separator).skip(above.len());
         for row in rows.take(reader.most_rows) {
             for (column, cell) in row.cells().enumerate() {
                 if column != to && reader.units.decimals_of(cell).is_none() {
-                    if is_number(cell) { &mut numbers } else { &mut texts }.insert(column);
+                    if reader.is_number(cell) { &mut numbers } else { &mut texts }.insert(column);
                 }
             }
             if numbers.len() > 1 {
@@ -242,27 +186,29 @@ impl Layout {
         }
         let amount = numbers.first().copied().ok_or_else(no_rows_error)?;
         // A row with a mistyped recipient or amount must be reported, not skipped as a caption.
-        let is_faulty = |row: &&Record| is_number(row.cell(amount)) || reader.is_recipient(row.cell(to));
+        let is_faulty =
+            |row: &&Record| reader.is_number(row.cell(amount)) || reader.is_recipient(row.cell(to));
         let first_row = above.iter().find(is_faulty).unwrap_or(first).number;
         let note = texts.into_iter().rfind(|column| *column != amount);
         Ok(Self { first_row, to, amount, note, ..layout })
     }
 }
 
-/// Returns true if `row` has titles above both a recipient and a number of the `first` payment.
-fn has_titles_for(row: &Record, first: &Record, reader: &Reader<'_>) -> bool {
-    let is_number = |cell: &str| Number::looks_like_amount(cell, reader.units);
-    let titled =
-        || row.cells().zip(first.cells()).filter(|(title, _)| !title.is_empty() && !is_number(title));
-    !row.cells().any(|cell| reader.is_recipient(cell))
-        && titled().any(|(_, cell)| is_number(cell))
-        && titled().any(|(_, cell)| reader.is_recipient(cell))
+/// Returns true if `row` has a title for recipients, and one for amounts that is standard or chosen by the user.
+fn has_standard_titles(row: &Record, reader: &Reader<'_>) -> bool {
+    let has_chosen_title = !row.columns_titled(reader.amount_title.as_slice()).is_empty();
+    !has_address_and_number(row)
+        && !row.columns_titled(&[RECIPIENTS, RECEIVERS].concat()).is_empty()
+        && (has_chosen_title || row.titles().iter().any(|title| is_amount_title(title)))
 }
 
-/// Returns true if a cell contains a word such as "total" or "sum", which marks a row of totals.
-pub(super) fn is_total(cell: &str) -> bool {
-    cell.split(|character: char| !character.is_alphabetic())
-        .any(|word| TOTALS.iter().any(|total| word.eq_ignore_ascii_case(total)))
+/// Returns true if `row` has titles above both a recipient and a number of the `first` payment.
+fn has_titles_for(row: &Record, first: &Record, reader: &Reader<'_>) -> bool {
+    let titled =
+        || row.cells().zip(first.cells()).filter(|(title, _)| !title.is_empty() && !reader.is_number(title));
+    !row.cells().any(|cell| reader.is_recipient(cell))
+        && titled().any(|(_, cell)| reader.is_number(cell))
+        && titled().any(|(_, cell)| reader.is_recipient(cell))
 }
 
 /// Returns the error for a table that contains no payments.

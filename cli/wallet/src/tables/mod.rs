@@ -1,7 +1,8 @@
 //! Parses tables of recipients and amounts, as spreadsheets export them.
 //!
 //! Parsing yields either the payments that the author meant, or errors with row numbers. Nothing is guessed:
-//! a row with a payment is never skipped, and an ambiguous number is rejected.
+//! a row with a payment is never skipped, and an ambiguous number is rejected. Every step recognises recipients with
+//! `Reader::is_recipient` and numbers with `Reader::is_number`, so that no step overlooks a cell that another would pay.
 //!
 //! - [`mod@records`] decodes the file and splits it into rows and cells.
 //! - [`layout`] finds the separator, the header, and the columns of recipients, amounts and notes.
@@ -36,19 +37,19 @@ use synod_types::{Address, U256};
 pub use self::assets::Tokens;
 use self::assets::{Amount, Standard};
 pub use self::faults::{Faults, format_row_ranges};
-use self::layout::{Layout, is_total};
+use self::layout::Layout;
 pub use self::number::Mark;
-use self::number::{Marks, Number, is_mangled_address};
+use self::number::{TableMark, is_mangled_address};
 #[doc(hidden)]
 pub use self::records::decode_text;
 pub use self::records::read_text;
 use self::records::{PAIRS, Record, records};
-use self::titles::{Role, is_like_a_symbol, names_smallest_unit};
+use self::titles::{Role, has_any_word, is_like_a_symbol};
 use crate::names::{address_in, trim_pasted};
 use crate::text::amount::Units;
 use crate::text::{escape_and_quote, escape_and_truncate};
 
-const ONE_FORM: &str = "write all rows with the same separator and the same columns";
+const ONE_FORM: &str = "write all payments below any header, with the same separator and the same columns";
 
 /// One payment parsed from a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -99,14 +100,6 @@ pub struct Reader<'a> {
     resolved: RefCell<HashMap<String, Outcome<Address>>>,
 }
 
-/// A parsed row whose amount cannot be evaluated until the table's decimal mark is known.
-struct Candidate {
-    number: usize,
-    amount: Amount,
-    /// The row with all its further cells and without its amount, or `None` if its recipient is invalid.
-    row: Option<Row>,
-}
-
 impl<'a> Reader<'a> {
     /// Creates a parser for amounts in `units`. `decimal` is the value of `--decimal`, and `resolve` maps an
     /// account name to its address.
@@ -137,95 +130,93 @@ impl<'a> Reader<'a> {
     pub fn read(&self, text: &str) -> Outcome<Table> {
         let layout = Layout::detect(text, self)?;
         let mut table = Table { is_in_whole_units: !layout.is_in_smallest_unit, ..Table::default() };
-        let candidates = self.parse_rows(text, &layout, &mut table)?;
-        if candidates.is_empty() && table.faults.is_empty() {
-            return Err(layout::no_rows_error());
-        }
-        let marks =
-            Marks::detect(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
-        let has_tokens = candidates.iter().any(|row| row.amount.token.is_some());
-        for Candidate { number, amount, row } in candidates {
-            match amount.number.value(&marks) {
-                // Do not assume the native coin, because an empty cell may mean "as above".
-                Ok(_) if has_tokens && !amount.is_stated => {
-                    let message = "this row names no asset, but other rows name a token";
-                    let hint = "write SYN, or the token, in each row";
-                    table.faults.add(number, Failure::usage(codes::BAD_ROW, message).hint(hint));
+        let mut payments = Vec::new();
+        let mut captions = Vec::new();
+        for record in records(text, layout.separator).filter(|record| !layout.is_header(record)) {
+            if layout.is_caption_or_comment(&record, self) {
+                if let Some(unit) = record.cells().find_map(|cell| self.other_unit_in_caption(&layout, cell))
+                {
+                    let message = format!("this title may give the amounts the unit {}", quote(&unit));
+                    let hint = "put the unit into the amounts' own title, or delete the row";
+                    table.faults.add(record.number, Failure::usage(codes::FOREIGN_UNIT, message).hint(hint));
                 }
-                Ok(amount) => table.rows.extend(row.map(|row| Row { amount, ..row })),
-                Err(failure) => table.faults.add(number, failure),
-            }
-        }
-        remove_meaningless_cells(&mut table.rows);
-        Ok(table)
-    }
-
-    /// Parses every row, and records errors and ignored columns in `table`.
-    fn parse_rows(&self, text: &str, layout: &Layout, table: &mut Table) -> Outcome<Vec<Candidate>> {
-        let mut candidates = Vec::<Candidate>::new();
-        let mut remarks = Vec::new();
-        let mut columns = BTreeSet::new();
-        let mut rows = 0;
-        let mut other_unit = None;
-        for row in records(text, layout.separator).filter(|row| !layout.is_header(row)) {
-            if layout.is_caption_or_comment(&row, self) {
-                other_unit =
-                    other_unit.or_else(|| Some((row.number, self.check_caption_unit(layout, &row).err()?)));
-                if !layout.is_in_smallest_unit && row.cells().any(names_smallest_unit) {
-                    let message = "this title may give the amounts another unit";
-                    let hint = "call the amounts' column `amount (base units)`, or delete the row";
-                    table.faults.add(row.number, Failure::usage(codes::FOREIGN_UNIT, message).hint(hint));
-                }
-                remarks.push(row.number);
-                continue;
-            }
-            rows += 1;
-            if rows > self.most_rows {
+                captions.push(record.number);
+            } else if payments.len() < self.most_rows {
+                payments.push(record);
+            } else {
                 let message = format!("the table has more than {} rows", self.most_rows);
                 return Err(Failure::usage(codes::TOO_MANY_ROWS, message).hint("split it into several files"));
             }
-            let unread = layout.other_cells(&row).filter(|(column, role, cell)| {
-                matches!(role, Role::Ignored | Role::Note | Role::Payer)
-                    && layout.note != Some(*column)
-                    && Self::name_column(layout, &row) != Some(*column)
-                    && self.units.decimals_of(cell).is_none()
-            });
-            columns.extend(unread.map(|(column, ..)| column));
-            candidates.extend(self.parse_row(layout, &row, table));
         }
-        // A unit in a caption is harmless if the header or a column states the asset of every row.
-        let has_column = layout.roles.contains(&Role::Asset) || layout.roles.contains(&Role::Contract);
-        let are_stated =
-            !layout.units.is_empty() || has_column && candidates.iter().all(|row| row.amount.is_stated);
-        if let Some((number, failure)) = other_unit
-            && !are_stated
-        {
-            table.faults.add(number, failure);
+        if payments.is_empty() {
+            return Err(layout::no_rows_error());
         }
-        table.ignored = columns.into_iter().map(|column| layout.header.describe_column(column)).collect();
-        if !remarks.is_empty() {
-            table.ignored.push(format_row_ranges(remarks));
+
+        table.ignored = self.unread_columns(&layout, &payments);
+        if !captions.is_empty() {
+            table.ignored.push(format_row_ranges(captions));
         }
-        Ok(candidates)
+        self.parse_rows(&layout, payments, &mut table);
+        Ok(table)
     }
 
-    fn parse_row(&self, layout: &Layout, record: &Record, table: &mut Table) -> Option<Candidate> {
-        let number = record.number;
-        if let Err(failure) = self.check_shape(layout, record) {
-            table.faults.add(number, failure);
-            return None;
+    /// Adds each of the `payments` to the table's rows or to its errors.
+    fn parse_rows(&self, layout: &Layout, payments: Vec<Record>, table: &mut Table) {
+        let cells_in = |column| payments.iter().map(move |record| record.cell(column));
+        let amounts = payments.iter().map(|record| (record.number, record.cell(layout.amount)));
+        let mark = TableMark::detect(self.decimal, amounts);
+        let counters: Vec<usize> =
+            (0..layout.width).filter(|column| counts_rows(cells_in(*column))).collect();
+
+        let mut rows_without_asset = Vec::new();
+        for record in payments {
+            let number = record.number;
+            if let Err(failure) = self.check_shape(layout, &record) {
+                table.faults.add(number, failure);
+                continue;
+            }
+            let to =
+                self.recipient_of_row(layout, &record).map_err(|failure| table.faults.add(number, failure));
+            let amount =
+                self.amount(layout, &record, mark).map_err(|failure| table.faults.add(number, failure));
+            let (Ok(to), Ok(amount)) = (to, amount) else { continue };
+
+            if table.doubt.is_none() {
+                table.doubt =
+                    self.doubt(layout, &record, &amount).map(|doubt| format!("row {number} {doubt}"));
+            }
+            if !amount.is_stated {
+                rows_without_asset.push(number);
+            }
+            let [note, name] = [layout.note, layout.name]
+                .map(|column| column.map_or("", |column| record.cell(column)).to_owned());
+            let others = layout
+                .other_cells(&record)
+                .filter(|(column, _, cell)| !cell.is_empty() && !counters.contains(column));
+            let cells = others.map(|(.., cell)| cell.to_owned()).collect();
+            table.rows.push(Row { number, to, token: amount.token, amount: amount.value, note, name, cells });
         }
-        let to =
-            self.recipient_of_row(layout, record).map_err(|failure| table.faults.add(number, failure)).ok();
-        let amount = self.amount(layout, record).map_err(|failure| table.faults.add(number, failure)).ok()?;
-        if table.doubt.is_none() {
-            table.doubt = self.doubt(layout, record, &amount).map(|doubt| format!("row {number} {doubt}"));
+
+        // Do not assume the native coin beside tokens, because an empty cell may mean "as above".
+        if table.rows.iter().any(|row| row.token.is_some()) {
+            let message = "this row names no asset, but other rows name a token";
+            let hint = "write SYN, or the token, in each row";
+            for number in rows_without_asset {
+                table.faults.add(number, Failure::usage(codes::BAD_ROW, message).hint(hint));
+            }
         }
-        let note = layout.note.map_or("", |column| record.cell(column)).to_owned();
-        let name = Self::name_column(layout, record).map_or("", |column| record.cell(column)).to_owned();
-        let cells = layout.other_cells(record).map(|(.., cell)| cell.to_owned()).collect();
-        let row = to.map(|to| Row { number, to, token: amount.token, amount: U256::ZERO, note, name, cells });
-        Some(Candidate { number, amount, row })
+    }
+
+    /// Describes the columns whose cells have no effect on the `payments`.
+    fn unread_columns(&self, layout: &Layout, payments: &[Record]) -> Vec<String> {
+        let cells = payments.iter().flat_map(|record| layout.other_cells(record));
+        let unread = cells.filter(|(column, role, cell)| {
+            matches!(role, Role::Ignored | Role::Note | Role::Payer)
+                && ![layout.note, layout.name].contains(&Some(*column))
+                && self.units.decimals_of(cell).is_none()
+        });
+        let columns: BTreeSet<usize> = unread.map(|(column, ..)| column).collect();
+        columns.into_iter().map(|column| layout.header.describe_column(column)).collect()
     }
 
     /// Says why a valid amount may not be what its author meant.
@@ -235,7 +226,7 @@ impl<'a> Reader<'a> {
         if let Some(joined) = layout.rejoin_split_amount(record).filter(|_| layout.note == Some(next)) {
             return Some(format!("pays {cell}; if it means {joined}, put that in quotes"));
         }
-        if amount.number.may_be_rounded(cell) {
+        if amount.may_be_rounded {
             return Some(format!("pays exactly {}, which a spreadsheet may have rounded", quote(cell)));
         }
         let (_, role, symbol) = layout.other_cells(record).find(|(column, ..)| *column == next)?;
@@ -244,15 +235,6 @@ impl<'a> Reader<'a> {
             let column = layout.header.describe_column(next);
             format!("pays {}, although {} in {column} may name a token", self.units.main(), quote(symbol))
         })
-    }
-
-    /// Returns the column with the recipient's name: one with a title such as `name`, or else a `recipient` column of labels.
-    fn name_column(layout: &Layout, record: &Record) -> Option<usize> {
-        let holds_label = |column: &usize| {
-            layout.title(*column).is_some_and(|title| !title.to_lowercase().contains("address"))
-                && !is_address_like(record.cell(*column))
-        };
-        layout.names.first().copied().or_else(|| layout.other_recipients.iter().copied().find(holds_label))
     }
 
     /// Rejects a row whose cells do not line up with the table's columns, or that is not a payment.
@@ -271,29 +253,18 @@ impl<'a> Reader<'a> {
                 "delete a row that is not wanted; otherwise remove the mark, or put another column first",
             );
         }
-        if record.number < layout.first_row && layout.has_header() {
-            let message = "this row looks like a payment, but is above the header";
-            return fault(codes::BAD_ROW, message, "move the header up, or delete the row");
-        }
         if record.number < layout.first_row {
-            let message = "this row looks like a payment, but has another form than the rows below";
+            let message =
+                "this row looks like a payment, but is above the header or differs from the rows below";
             return fault(codes::BAD_ROW, message, ONE_FORM);
         }
         if layout.separator == PAIRS && !is_one_number(record.cell(layout.amount)) {
             return fault(codes::BAD_ROW, "this row has more than a recipient and an amount", ONE_FORM);
         }
         let filled = record.filled_width();
-        let split = layout.rejoin_split_amount(record);
-        // In Safe's format, the cell after the amount is an NFT id. Fungible transfers leave it empty unless
-        // the file numbers its rows, so digits there indicate a split amount.
-        let is_fungible = |(_, role, cell)| {
-            role == Role::Standard && Standard::of(cell).is_some_and(|kind| kind != Standard::Nft)
-        };
-        let fills_id = !layout.has_row_numbers
-            && layout.other_cells(record).any(is_fungible)
-            && layout.title(layout.amount + 1).is_none_or(|title| title.eq_ignore_ascii_case("id"))
-            && record.cell(layout.amount + 1) != "0";
-        if let Some(joined) = split
+        let is_nft = record.cells().any(|cell| Standard::of(cell) == Some(Standard::Nft));
+        let fills_id = layout.has_unused_id && !is_nft && record.cell(layout.amount + 1) != "0";
+        if let Some(joined) = layout.rejoin_split_amount(record)
             && (record.width() > layout.width || fills_id)
         {
             let message = format!("the comma in {joined} splits it into two cells");
@@ -303,6 +274,8 @@ impl<'a> Reader<'a> {
             let message = format!("this row has {filled} cells, but the header has {}", layout.width);
             return fault(codes::BAD_ROW, &message, "put a cell that contains the separator in quotes");
         }
+        let is_total =
+            |cell| has_any_word(cell, "total totals subtotal sum summe gesamt gesamtsumme totale totaal");
         if record.cells().any(is_total) && !self.is_recipient(record.cell(layout.to)) {
             let message = "this is a row of totals, not a payment";
             return fault(codes::TOTAL_ROW, message, "delete rows of totals");
@@ -316,20 +289,14 @@ impl<'a> Reader<'a> {
         let cell = record.cell(layout.to);
         let to = self.recipient(cell)?;
         for (column, role, other_cell) in layout.other_cells(record) {
-            // Beside a standard column of addresses, a `wallet` column of addresses may well be the payer's.
-            let other_address = address_with_optional_prefix(other_cell);
-            if is_address_like(cell) && (other_address.is_some() || is_address_like(other_cell)) {
-                continue;
-            }
-            let has_no_meaning = role == Role::Ignored && layout.note != Some(column);
-            // The only column of addresses may be the approvers', beside a column of the recipients' names.
-            let names_recipient = layout.other_recipients.contains(&column)
-                || layout.names.contains(&column)
-                || layout.is_recipient_untitled && has_no_meaning;
-            let other = match other_address {
+            let other = match meant_address(other_cell) {
+                // Beside a column of addresses, a `wallet` column of addresses may well be the payer's.
+                Some(_) if is_address_like(cell) => continue,
                 // Whatever its title, this column may hold the contact's new address.
-                Some(address) if names_recipient || has_no_meaning => self.recipient(&address)?,
-                None if names_recipient && self.is_recipient(other_cell) => self.recipient(other_cell)?,
+                Some(address) if role == Role::Ignored => self.recipient(&address)?,
+                None if layout.name_columns.contains(&column) && self.is_recipient(other_cell) => {
+                    self.recipient(other_cell)?
+                }
                 _ => continue,
             };
             if other != to {
@@ -350,7 +317,7 @@ impl<'a> Reader<'a> {
     }
 
     fn recipient(&self, cell: &str) -> Outcome<Address> {
-        let text = trim_pasted(cell);
+        let text = trim_pasted(cell).replacen("0X", "0x", 1);
         if text.is_empty() {
             return Err(Failure::usage(codes::BAD_ROW, "this row has no recipient; is it a row of totals?")
                 .hint("delete rows that are not payments"));
@@ -372,15 +339,15 @@ impl<'a> Reader<'a> {
     /// Returns true if a cell is meant as a recipient, even if the address is mistyped or was converted to a
     /// number.
     fn is_recipient(&self, cell: &str) -> bool {
-        is_address_like(cell)
-            || cell.starts_with(|first: char| first.is_ascii_alphabetic()) && self.recipient(cell).is_ok()
+        // Every name begins with a letter, so other cells need no lookup.
+        let may_be_name = trim_pasted(cell).starts_with(char::is_alphabetic);
+        is_address_like(cell) || may_be_name && self.recipient(cell).is_ok()
     }
 
     /// Returns true if `cells` contains both a recipient and an amount.
     fn is_payment<'c>(&self, cells: impl Iterator<Item = &'c str> + Clone) -> bool {
         let mut cells = cells.map(|cell| cell.trim().trim_matches('"'));
-        cells.clone().any(|cell| Number::looks_like_amount(cell, self.units))
-            && cells.any(|cell| self.is_recipient(cell))
+        cells.clone().any(|cell| self.is_number(cell)) && cells.any(|cell| self.is_recipient(cell))
     }
 }
 
@@ -392,34 +359,23 @@ fn is_one_number(cell: &str) -> bool {
 }
 
 fn is_address_like(cell: &str) -> bool {
-    let text = trim_pasted(cell);
-    text.starts_with("0x") && text.chars().all(char::is_alphanumeric) || is_mangled_address(&text)
+    meant_address(cell).is_some()
 }
 
-/// Returns the text of the address that a cell is meant to hold, and adds a missing `0x`.
-fn address_with_optional_prefix(cell: &str) -> Option<String> {
+/// Returns the text of the address that a cell is meant to hold, even a mistyped one, and adds a missing `0x`.
+fn meant_address(cell: &str) -> Option<String> {
     let text = trim_pasted(cell);
     if text.len() == 40 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Some(format!("0x{text}"));
     }
-    // A transaction id is no address, but an address that lacks a digit is a mistyped one.
-    let is_address = is_address_like(cell) && (is_mangled_address(&text) || (38..=46).contains(&text.len()));
-    is_address.then_some(text)
+    // A transaction id has 64 digits.
+    let has_prefix = ["0x", "0X"].iter().any(|prefix| text.starts_with(prefix)) && text.len() < 64;
+    (has_prefix && text.chars().all(char::is_alphanumeric) || is_mangled_address(&text)).then_some(text)
 }
 
 /// Shortens and quotes a cell's text for use in a message.
 fn quote(cell: &str) -> String {
     escape_and_quote(&escape_and_truncate(cell))
-}
-
-/// Removes the empty cells of each row, and those of the columns that only count the rows.
-fn remove_meaningless_cells(rows: &mut [Row]) {
-    for column in 0..rows.first().map_or(0, |row| row.cells.len()) {
-        if counts_rows(rows.iter().map(|row| row.cells.get(column).map_or("", String::as_str))) {
-            rows.iter_mut().for_each(|row| row.cells[column].clear());
-        }
-    }
-    rows.iter_mut().for_each(|row| row.cells.retain(|cell| !cell.is_empty()));
 }
 
 /// Returns true if `cells` number all rows from 0 or from 1, in any order. Other numbers may be those of invoices.

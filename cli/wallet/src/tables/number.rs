@@ -10,9 +10,10 @@ use synod_client::failure::{Failure, Outcome};
 use synod_types::U256;
 use synod_types::amount::SYN_DECIMALS;
 
-use super::quote;
+use super::titles::is_capitalised;
+use super::{Reader, meant_address, quote};
 use crate::names::trim_pasted;
-use crate::text::amount::{Units, decimal, is_coin_unit, to_smallest_unit};
+use crate::text::amount::{decimal, to_smallest_unit};
 
 /// Well-known currencies and units that do not belong to the native coin.
 const CURRENCIES: &str = "aud avax bnb brl btc busd cad cent cents chf cny czk dai dkk dollar dollars eth ether eur \
@@ -30,34 +31,23 @@ pub enum Mark {
     Comma,
 }
 
-/// An amount as written in a cell, before its decimal mark is known.
+/// An amount as written in a cell.
 #[derive(Debug)]
 pub(super) struct Number {
     /// The amount's digits and separators, without its unit or exponent.
     text: String,
-    /// The number of decimal places in the amount's unit, such as 18 for SYN or 9 for gwei.
-    places: usize,
+    /// The word before or after the digits, or an empty string.
+    pub(super) unit: String,
     /// The magnitude of the amount's negative exponent, such as 5 for `7.5e-05`, or 0 if there is none.
     shift: usize,
 }
 
-/// The decimal mark of a table, and how it was determined.
-#[derive(Debug)]
-pub(super) enum Marks {
-    /// No amount in the table shows whether the decimal separator is a point or a comma.
-    Unknown,
-    /// The user specified the decimal mark with `--decimal`.
-    Given(Mark),
-    /// The decimal mark was inferred from the amount in the given row, which is the first to reveal it.
-    Inferred(Mark, usize),
-}
-
-/// An amount cell, split into its number, unit, sign and exponent.
-struct Parts<'a> {
-    number: &'a str,
-    unit: &'a str,
-    is_negative: bool,
-    exponent: Option<i32>,
+/// The decimal mark of a table.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct TableMark {
+    mark: Mark,
+    /// The first row whose amount reveals the mark, or `None` if the user gave it with `--decimal`.
+    row: Option<usize>,
 }
 
 impl Mark {
@@ -75,37 +65,76 @@ impl Mark {
     }
 }
 
-impl Marks {
-    /// Determines the table's decimal mark from `--decimal`, or else from the first amount that reveals it.
+impl TableMark {
+    /// Determines the table's decimal mark from `--decimal`, or else from the first amount that reveals it. Each cell
+    /// comes with its row number.
     pub(super) fn detect<'a>(
         flag: Option<Mark>,
-        mut amounts: impl Iterator<Item = (usize, &'a Number)>,
-    ) -> Self {
-        let shown = |(row, amount): (usize, &Number)| match amount.split_by_each_mark() {
-            [Some(_), None] => Some(Self::Inferred(Mark::Point, row)),
-            [None, Some(_)] => Some(Self::Inferred(Mark::Comma, row)),
+        mut cells: impl Iterator<Item = (usize, &'a str)>,
+    ) -> Option<Self> {
+        let shown = |(row, cell)| match Number::parse(cell).ok()?.split_by_each_mark() {
+            [Some(_), None] => Some(Self { mark: Mark::Point, row: Some(row) }),
+            [None, Some(_)] => Some(Self { mark: Mark::Comma, row: Some(row) }),
             _ => None,
         };
-        flag.map(Self::Given).or_else(|| amounts.find_map(shown)).unwrap_or(Self::Unknown)
+        flag.map(|mark| Self { mark, row: None }).or_else(|| cells.find_map(shown))
+    }
+}
+
+impl Reader<'_> {
+    /// Returns true if a cell is meant as a number, even in a form that cannot be paid, such as `600,-`, `600 uni`,
+    /// `UNI 600` or a formula. `Invoice 12`, `INV-12`, `19%` and dates are text.
+    pub(super) fn is_number(&self, cell: &str) -> bool {
+        let text = normalise_characters(cell);
+        let is_formula = text.starts_with('=');
+        let (Some(start), Some(end)) = (text.find(is_digit), text.rfind(is_digit)) else { return is_formula };
+        let (before, digits, after) = (&text[..start], &text[start..=end], &text[end + 1..]);
+        let [prefix, suffix] =
+            [before, after].map(|side| side.trim_matches(|sign| "+-−()'.,~ ".contains(sign)));
+
+        // No list of tokens is complete, so any short word may be a unit.
+        let is_short_word =
+            |word: &str| word.len() <= 8 && word.split('.').all(|part| part.chars().all(char::is_alphabetic));
+        let may_precede =
+            before.ends_with(' ') && prefix.len() <= 5 && is_short_word(prefix) && !is_capitalised(prefix);
+        let may_follow = !after.starts_with('-') && is_short_word(suffix);
+        let is_decimal = |group| {
+            [Mark::Point, Mark::Comma].iter().any(|mark| split_at_decimal_mark(group, *mark).is_some())
+        };
+        let is_amount = split_exponent(digits).0.split(' ').all(is_decimal)
+            && (may_precede || self.is_unit(prefix, self.units))
+            && (may_follow || self.is_unit(suffix, self.units));
+        is_formula || is_amount && meant_address(&text).is_none()
     }
 }
 
 impl Number {
-    /// Parses an amount cell. `stated` lists any units that the header or the row's other cells specify.
+    /// Parses an amount cell, which has one number, and a unit on at most one side.
     ///
     /// # Errors
-    /// Fails if the cell is not an amount, or if its unit is not in `units`.
-    pub(super) fn read(cell: &str, stated: &[&str], units: &Units) -> Outcome<Self> {
+    /// Fails if the cell has another form, is negative, or has lost digits to an exponent.
+    pub(super) fn parse(cell: &str) -> Outcome<Self> {
         let wrong = |problem: &str| Failure::usage(codes::BAD_AMOUNT, format!("{} {problem}", quote(cell)));
         let text = normalise_characters(cell);
         if text.is_empty() {
             return Err(Failure::usage(codes::BAD_AMOUNT, "this row has no amount"));
         }
-        let parts = Parts::of(&text).ok_or_else(|| wrong("is not an amount"))?;
-        if parts.is_negative {
-            return Err(wrong("is negative"));
-        }
-        let shift = match parts.exponent {
+        let is_of_number = |character: char| character.is_ascii_digit() || ".,".contains(character);
+        let (before, rest) = text.split_at(text.find(is_of_number).unwrap_or(text.len()));
+        let end = rest.find(|character| !is_of_number(character) && !SPACERS.contains(&character));
+        let (digits, after) = rest.split_at(end.unwrap_or(rest.len()));
+        let (first_word, other_words) = after.split_once(' ').unwrap_or((after, ""));
+        let (exponent, after) = match split_exponent(first_word) {
+            ("", Some(exponent)) => (Some(exponent), other_words),
+            _ => (None, after),
+        };
+
+        let is_one_word = |unit: &str| !unit.contains([' ', '/', ':', '=']) && !unit.starts_with(is_digit);
+        let unit = match [before, after].map(|side| side.trim_matches(|sign| "+-−() ".contains(sign))) {
+            [unit, ""] | ["", unit] if is_one_word(unit) => unit,
+            _ => return Err(wrong("is not an amount")),
+        };
+        let shift = match exponent {
             None => 0,
             Some(small @ -99..0) => small.unsigned_abs() as usize,
             Some(_) => {
@@ -113,82 +142,38 @@ impl Number {
                     .hint("format the amounts as numbers with all their digits"));
             }
         };
-        let mut places = None;
-        for unit in stated.iter().chain([&parts.unit]).filter(|unit| !unit.is_empty()) {
-            let own = units.decimals_of(unit).ok_or_else(|| {
-                let message =
-                    format!("{} is in a foreign unit, {}, not in {}", quote(cell), quote(unit), units.main());
-                Failure::usage(codes::FOREIGN_UNIT, message).hint(
-                    "convert the amounts, or remove the word if it is not a unit; a list in a token \
-                         needs --token, and amounts in its smallest unit need the title `amount (base units)`",
-                )
-            })?;
-            if *places.get_or_insert(own) != own {
-                return Err(wrong("has another unit than its column"));
-            }
+        let number = Self { text: digits.trim_end().to_owned(), unit: unit.to_owned(), shift };
+        if number.split_by_each_mark() == [None, None] {
+            return Err(wrong("is not an amount"));
         }
-        let places = places.or_else(|| units.decimals_of("")).unwrap_or_default();
-        let number = Self { text: parts.number.to_owned(), places, shift };
-        if number.split_by_each_mark() == [None, None] { Err(wrong("is not an amount")) } else { Ok(number) }
-    }
-
-    /// Parses an amount cell like [`Self::read`], but in the asset's smallest unit. The `stated` units may name the
-    /// asset, but the cell itself must not have a larger unit.
-    pub(super) fn read_in_smallest_unit(cell: &str, stated: &[&str], units: &Units) -> Outcome<Self> {
-        let own = Self::read(cell, &[], units)?;
-        let with_stated = Self::read(&own.text, stated, units)?;
-        let has_unit = Parts::of(&normalise_characters(cell)).is_some_and(|parts| !parts.unit.is_empty());
-        let names_only_asset = with_stated.places == 0 || Some(with_stated.places) == units.decimals_of("");
-        if has_unit && own.places != 0 || !names_only_asset {
-            return Err(Failure::usage(
-                codes::BAD_AMOUNT,
-                format!("{} has another unit than its column", quote(cell)),
-            ));
+        if before.contains(['-', '−', '(']) || after.trim() == "-" {
+            return Err(wrong("is negative"));
         }
-        Ok(Self { places: 0, ..own })
+        Ok(number)
     }
 
-    /// Returns true if a cell is meant as an amount, even an invalid one. `Invoice 12` and `1.3.2026` are not
-    /// amounts.
-    pub(super) fn looks_like_amount(cell: &str, units: &Units) -> bool {
-        let text = normalise_characters(cell);
-        Parts::of(&text).is_some_and(|Parts { number, unit, .. }| {
-            let is_unit = units.decimals_of(unit).is_some() || is_coin_unit(unit) || is_currency(unit);
-            is_unit
-                && [Mark::Point, Mark::Comma]
-                    .into_iter()
-                    .any(|mark| split_at_decimal_mark(number, mark).is_some())
-        }) && !is_mangled_address(&text)
-    }
-
-    /// Returns the amount in the asset's smallest unit.
+    /// Returns the amount in the asset's smallest unit, if its own unit has `places` decimal places.
     ///
     /// # Errors
     /// Fails if the amount is ambiguous, uses a different decimal mark from the table, has too many decimal
     /// places, or is too large.
-    pub(super) fn value(&self, marks: &Marks) -> Outcome<U256> {
+    pub(super) fn value(&self, places: usize, mark: Option<TableMark>) -> Outcome<U256> {
         let text = &self.text;
-        let (whole, fraction) = match (marks, self.split_by_each_mark()) {
-            (Marks::Unknown, [Some(by_point), Some(by_comma)]) if by_point != by_comma => {
+        let (whole, fraction) = match (mark, self.split_by_each_mark()) {
+            (None, [Some(by_point), Some(by_comma)]) if by_point != by_comma => {
                 return Err(ambiguous_amount_error(text));
             }
-            (Marks::Unknown, [by_point, by_comma]) => by_point.or(by_comma).unwrap_or_default(),
-            (Marks::Given(mark), _) => self.split_by_mark(*mark).ok_or_else(|| {
-                Failure::usage(codes::BAD_AMOUNT, format!("{text} does not fit --decimal {}", mark.name()))
-            })?,
-            (Marks::Inferred(mark, row), _) => self.split_by_mark(*mark).ok_or_else(|| {
+            (None, [by_point, by_comma]) => by_point.or(by_comma).unwrap_or_default(),
+            (Some(TableMark { mark, row }), _) => self.split_by_mark(mark).ok_or_else(|| {
                 let own = mark.other().name();
-                let other = mark.name();
-                Failure::usage(
-                    codes::BAD_AMOUNT,
-                    format!("{text} needs a decimal {own}, but row {row} a decimal {other}"),
-                )
-                .hint("write all amounts in the same way")
+                let source = row.map_or("--decimal".to_owned(), |row| format!("row {row}"));
+                let message = format!("{text} needs a decimal {own}, but {source} has a {}", mark.name());
+                Failure::usage(codes::BAD_AMOUNT, message).hint("write all amounts in the same way")
             })?,
         };
         let padded = "0".repeat(self.shift) + &whole;
         let (whole, moved) = padded.split_at(whole.len());
-        to_smallest_unit(whole, &[moved, fraction].concat(), self.places).map_err(|problem| {
+        to_smallest_unit(whole, &[moved, fraction].concat(), places).map_err(|problem| {
             let exponent = if self.shift > 0 { format!("e-{}", self.shift) } else { String::new() };
             Failure::usage(codes::BAD_AMOUNT, format!("{text}{exponent} {problem}"))
         })
@@ -198,11 +183,6 @@ impl Number {
     /// and at most six digits.
     pub(super) fn may_be_rounded(&self, cell: &str) -> bool {
         self.shift > 0 && cell.contains('E') && self.text.len() <= "1.23456".len()
-    }
-
-    /// Returns the number of decimal places in the amount's unit, such as 18 for SYN or 9 for gwei.
-    pub(super) fn unit_decimals(&self) -> usize {
-        self.places
     }
 
     /// Returns the integer and fraction digits under both interpretations: first with a decimal point, then
@@ -222,40 +202,15 @@ impl Number {
     }
 }
 
-impl<'a> Parts<'a> {
-    /// Splits a cell into its parts. Returns `None` unless the cell has one number, with a unit on at most
-    /// one side.
-    fn of(text: &'a str) -> Option<Self> {
-        let is_of_number = |character: char| character.is_ascii_digit() || ".,".contains(character);
-        let (before, rest) = text.split_at(text.find(is_of_number)?);
-        let end = rest.find(|character| !is_of_number(character) && !SPACERS.contains(&character));
-        let (number, after) = rest.split_at(end.unwrap_or(rest.len()));
-        let (first, others) = after.split_once(' ').unwrap_or((after, ""));
-        let exponent = exponent(first);
-        let after = if exponent.is_some() { others } else { after };
-        let is_sign = |character: char| "+-−() ".contains(character);
-        let unit = match (before.trim_matches(is_sign), after.trim_matches(is_sign)) {
-            (unit, "") | ("", unit) => unit,
-            _ => return None,
-        };
-        let is_negative = before.contains(['-', '−', '(']) || after.trim() == "-";
-        let is_word =
-            !unit.contains([' ', '/', ':']) && !unit.starts_with(|first: char| first.is_ascii_digit());
-        is_word.then_some(Self { number: number.trim_end(), unit, is_negative, exponent })
-    }
-}
-
-/// Sums the numbers in a column, whatever their unit. Returns `None` if one is negative or ambiguous.
+/// Sums the numbers in a column, whatever their unit. Returns `None` if one is negative, ambiguous or a formula.
 pub(super) fn format_total<'a>(cells: impl Iterator<Item = &'a str>, flag: Option<Mark>) -> Option<String> {
-    let mut numbers = Vec::new();
-    for cell in cells.map(normalise_characters) {
-        let Some(parts) = Parts::of(&cell) else { continue };
-        let units = Units::named([parts.unit.to_owned()].into_iter(), SYN_DECIMALS);
-        numbers.push(Number::read(&cell, &[], &units).ok()?);
+    let cells: Vec<&str> =
+        cells.filter(|cell| cell.contains(char::is_numeric) || cell.starts_with('=')).collect();
+    let mark = TableMark::detect(flag, cells.iter().copied().enumerate());
+    let mut total = U256::ZERO;
+    for cell in cells {
+        total = total.checked_add(Number::parse(cell).ok()?.value(SYN_DECIMALS, mark).ok()?)?;
     }
-    let marks = Marks::detect(flag, numbers.iter().enumerate());
-    let total =
-        numbers.iter().try_fold(U256::ZERO, |sum, number| sum.checked_add(number.value(&marks).ok()?))?;
     Some(decimal(total, SYN_DECIMALS))
 }
 
@@ -269,16 +224,22 @@ pub(super) fn is_currency(word: &str) -> bool {
 /// Returns true if `text` looks like an address that a spreadsheet converted to a number, such as
 /// `2.75917E+47` or the same value written out in full.
 pub(super) fn is_mangled_address(text: &str) -> bool {
-    let length = text.find(|character: char| !character.is_ascii_digit() && !".,".contains(character));
-    match text.split_at(length.unwrap_or(text.len())) {
-        (number, "") => number.len() > 40,
-        (number, rest) => !number.is_empty() && exponent(rest).is_some_and(|exponent| exponent >= 30),
-    }
+    let (number, exponent) = split_exponent(text);
+    let is_large = exponent.map_or(number.len() > 40, |exponent| exponent >= 30);
+    is_large
+        && number.starts_with(is_digit)
+        && number.chars().all(|character| is_digit(character) || ".,".contains(character))
 }
 
-/// Parses an exponent suffix such as `E+47`.
-fn exponent(text: &str) -> Option<i32> {
-    text.strip_prefix(['e', 'E'])?.parse().ok()
+/// Splits off an exponent suffix such as `E+47`, if `text` has one.
+fn split_exponent(text: &str) -> (&str, Option<i32>) {
+    let split =
+        text.split_once(['e', 'E']).and_then(|(number, exponent)| Some((number, exponent.parse().ok()?)));
+    split.map_or((text, None), |(number, exponent)| (number, Some(exponent)))
+}
+
+fn is_digit(character: char) -> bool {
+    character.is_ascii_digit()
 }
 
 /// Splits a number into its integer and fraction digits. Returns `None` if the number is invalid with `mark`

@@ -9,6 +9,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{FileError, OtherEncoding, decode, read_bytes};
 
 use super::quote;
+use super::titles::normalise;
 
 /// The separator value that selects the list format of Disperse, a batch payment app. Each line is `ADDRESS
 /// 12.5` or `ADDRESS=12.5`.
@@ -106,6 +107,19 @@ impl Record {
     /// Returns the cell in `column`, or an empty string if the row is too short.
     pub(super) fn cell(&self, column: usize) -> &str {
         self.cells.get(column).unwrap_or_default().trim()
+    }
+
+    /// Returns the normalised titles of this header, without trailing empty cells.
+    pub(super) fn titles(&self) -> Vec<String> {
+        self.cells().take(self.filled_width()).map(normalise).collect()
+    }
+
+    /// Returns the columns of this header that have one of `titles`, in that order, ignoring case and punctuation.
+    pub(super) fn columns_titled(&self, titles: &[&str]) -> Vec<usize> {
+        let joined = |title: &str| normalise(title).replace(' ', "");
+        let own: Vec<String> = self.cells().map(joined).collect();
+        let positions = |title: String| Vec::from_iter((0..own.len()).filter(|column| own[*column] == title));
+        titles.iter().map(|title| joined(title)).flat_map(positions).collect()
     }
 
     /// Names a column of this header for a message, as in `column "invoice"` or `column 3`.

@@ -74,6 +74,8 @@ fn every_table_format_parses_to_the_same_payments() {
         "to,amount,invoice\n// checked\n@a,12.5,#17\n@b,1234.5,#18\n",
         "Salaries 2026\n\n@a;12,5;1.3.2026;Invoice 12\nbob;1234,5;2.3.2026;total of March\n",
         "12,5\t@a\n1.234,5\t@b\n",
+        "to,Amount left,Memo,Status\n@a,12.5,10 GB,not been paid\n@b,1234.5,,not been paid\n",
+        "to,amount,Paid,Period,Order,Tax\n@a,12.5,,May 2026,PO-17,19%\n@b,1234.5,no,31-Mar,#18,7%\n",
     ] {
         assert_eq!(amounts(text, None), ["12.5", "1234.5"], "{text}");
         let recipients: Vec<String> =
@@ -119,7 +121,7 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("to,amount\n@a,7 EUR", "row 2: \"7 EUR\" is in a foreign unit"),
         ("to,amount\n@a,$7", "row 2: \"$7\" is in a foreign unit"),
         ("to,Amount in €\n@a,7", "row 2: \"7\" is in a foreign unit"),
-        ("to,amount,currency\n@a,7,GLD", "row 2: \"7\" is in a foreign unit"),
+        ("to,amount,currency\n@a,7,GLD", "row 2: \"GLD\" in column \"currency\" is a foreign unit"),
         ("@a,7,usd", "row 1: \"7\" is in a foreign unit"),
         ("to,amount (wei)\n@a,7 SYN", "row 2: \"7 SYN\" has another unit"),
         ("1,@a,7\n2,@b,8", "row 1: several columns hold numbers"),
@@ -131,10 +133,13 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("to,amount,Status\n\u{200b}bob,7,paid", "some rows may not be owed"),
         ("to,Gross amount,Net amount\n\u{200b}bob,7,6", "several columns may hold amounts"),
         ("Employee,Amount,Approver\nbob,7,@a", "column \"Employee\" means 0x5aAe"),
+        ("Employee,Amount,Approver\n\u{200b}bob,7,@a", "column \"Employee\" means 0x5aAe"),
+        (&format!("Employee,Amount,Approver\n0X{},7,@a", &B[2..]), "several columns hold recipients"),
+        (&format!("to,amount\n0X{},7", A[2..].replace('B', "b")), "the checksum is wrong"),
         ("to,amount,Date paid\n@a,7,\n@b,8,2026-03-31", "some rows may not be owed"),
         ("to,amount,is_paid\n@a,7,yes", "some rows may not be owed"),
-        ("to;Gross amount;Net amount\n@a;1000;600,-", "several columns may hold amounts"),
-        ("to,amount,remaining\n@a,1000,600 UNI", "several columns may hold amounts"),
+        ("to,amount,memo\n@a,12,50", "several columns may hold amounts"),
+        ("to,amount,rest\n@a,1000,=B2-400", "\"rest\": total unclear"),
         ("to,amount,remaining\n@a,1000,0\n@b,500,1", "several columns may hold amounts"),
         ("Comments,Amount\n@a,7", "no column has the title \"to\""),
         ("to,amount,Paid?\n@a,7,yes", "some rows may not be owed"),
@@ -177,10 +182,10 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("All amounts in EUR\nto,amount\n@a,7", "row 1: this title may give the amounts the unit \"EUR\""),
         ("to,amount,what\n@a,7,@g", "in column \"what\" may name another asset"),
         ("to,amount,token\n@a,7,gold\n@b,8,", "row 3: this row names no asset"),
-        ("to,amount,token,decimals\n@a,7,gold,18", "GLD does not have \"18\" decimals"),
+        ("to,amount,token,decimals\n@a,7,gold,18", "differs from the decimals of GLD"),
         ("nft,@g,@a,,7\nnative,,@b,1,", "row 1: this row transfers an NFT"),
-        ("erc20,,@a,7,", "the row names no token"),
-        ("native,@g,@a,7,", "\"native\" does not fit GLD"),
+        ("erc20,,@a,7,", "\"erc20\" in column 1 does not fit SYN"),
+        ("native,@g,@a,7,", "\"native\" in column 1 does not fit GLD"),
         ("bob;3\n@a,1\n@b,2", "row 1: this row looks like a payment"),
         ("@a 12 500", "row 1: this row has more than a recipient and an amount"),
         ("@a,1.5e-18", "1.5e-18 has more than 18 decimal places"),
@@ -268,6 +273,8 @@ fn equal_errors_are_printed_once_with_a_count() {
     let failure = read_with("to,amount (EUR)\n@a,1\n@a,2.5\n@b,3\n@b,40", None).unwrap_err().to_string();
     assert_eq!(failure.matches("is in a foreign unit").count(), 1, "{failure}");
     assert!(failure.contains("and 3 more like it, in rows 3-5"), "{failure}");
+    let failure = read_with("to,amount\nbob0,1\nbob1,1\nbob2,1\nbob3,1", None).unwrap_err().to_string();
+    assert_eq!(failure.matches("no account is called").count(), 4, "{failure}");
 }
 
 #[test]
@@ -275,13 +282,10 @@ fn a_known_name_must_match_an_address_in_any_column() {
     let titles = ["WalletAddress", "New wallet", "SYN address", "Wallet ID", "Account", "Wallet"];
     let headers = titles.map(|title| format!("Recipient,{title}"));
     for header in &headers {
-        for prefix_length in [0, 2] {
-            let read = |address: &str| {
-                read_with(&format!("{header},Amount\nBob,{},5", &address[prefix_length..]), None)
-            };
-            assert!(read(A).unwrap_err().to_string().contains("means 0x3054"), "{header}");
-            assert_eq!(read(B).unwrap()[0].to.to_string(), B, "{header}");
-        }
+        let read = |address: &str| read_with(&format!("{header},Amount\nBob,{address},5"), None);
+        assert!(read(A).unwrap_err().to_string().contains("means 0x3054"), "{header}");
+        assert!(read(&A[2..]).is_err(), "{header}");
+        assert_eq!(read(B).unwrap()[0].to.to_string(), B, "{header}");
     }
     for header in ["Recipient name,Recipient address", "Name,Wallet", "Payee,Address"] {
         let error = read_with(&format!("{header},Amount\nBob,@a,5"), None).unwrap_err();
@@ -312,28 +316,36 @@ fn a_second_column_of_numbers_is_an_error_until_one_is_chosen() {
         }
     }
     assert!(read_with("to,amount,remaining\n@a,1000,0", None).is_err(), "one row counts nothing");
-    for title in [
-        "Rest (EUR)",
-        "Rest in shib",
-        "UNI rest",
-        "UNI",
-        "AMOUNT NOK",
-        "amount_uni",
-        "restUsd",
-        "amountGwei",
-        "amountCents",
-        "Net€",
-        "Token amount",
-    ] {
+    for cell in ["600,-", "600 UNI", "600 uni", "UNI 600", "uni 600", "$600 USD", "'600", "6E+02"] {
+        let error = read_with(&format!("to;amount;other\n@a;1000;{cell}"), None).unwrap_err();
+        assert!(error.to_string().contains("several columns may hold amounts"), "{cell}");
+    }
+}
+
+#[test]
+fn a_chosen_title_may_have_any_word_except_a_foreign_unit() {
+    let written_as_unit = ["Rest (EUR)", "Rest in shib", "UNI rest", "UNI", "AMOUNT NOK", "amount_uni"];
+    let joined = ["restUsd", "netusd", "NETUSD", "amountGwei", "amountCents", "Net€", "Token amount"];
+    for title in written_as_unit.into_iter().chain(joined) {
         assert!(table(&format!("to,{title}\n@a,7"), None, Some(title)).unwrap().rows.is_empty(), "{title}");
     }
     assert!(table("to,amount\n@a,7", None, Some("rest")).is_err());
-    for (title, amount) in
-        [("amountDue", "7"), ("amountRemaining", "7"), ("netBaseUnits", "0.000000000000000007")]
-    {
+    for title in ["amountDue", "amountRemaining", "Amount left", "REST", "Wages", "netBaseUnits"] {
+        let amount = if title == "netBaseUnits" { "0.000000000000000007" } else { "7" };
         let rows = table(&format!("Holder,{title},fee\n@a,7,2"), None, Some(title)).unwrap().rows;
         assert_eq!((decimal(rows[0].amount, 18).as_str(), rows[0].name.as_str()), (amount, ""), "{title}");
     }
+}
+
+#[test]
+fn a_chosen_column_does_not_hide_the_flags_of_paid_rows() {
+    let read = |[first, second]: [&str; 2]| {
+        table(&format!("to,Due,Paid\n@a,7,{first}\n@b,8,{second}"), None, Some("Due"))
+    };
+    for flags in [["1.0", "0.0"], ["1", "no"], ["400", "yes"]] {
+        assert!(read(flags).unwrap_err().to_string().contains("may not be owed"), "{flags:?}");
+    }
+    assert_eq!(read(["400", "1"]).unwrap().rows.len(), 2, "these are partial payments");
 }
 
 #[test]

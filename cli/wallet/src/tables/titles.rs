@@ -1,22 +1,22 @@
-//! Interprets the column titles in a table's header.
+//! Interprets the column titles in a table's header. Titles are compared as [`normalise`] writes them.
 
-use super::records::Record;
+use super::Reader;
+use super::number::is_currency;
 use crate::names::trim_pasted;
-use crate::text::amount::Units;
 
 /// The accepted titles of the recipient column, in order of preference.
-const RECIPIENTS: &[&str] =
+pub(super) const RECIPIENTS: &[&str] =
     &["to", "address", "recipient", "to address", "recipient address", "wallet address"];
 /// The titles that other tools use for the recipient column. They apply only if no title from `RECIPIENTS` is
 /// present.
-const RECEIVERS: &[&str] = &["receiver", "wallet", "receiver address"];
+pub(super) const RECEIVERS: &[&str] = &["receiver", "wallet", "receiver address"];
 /// The titles of a column with the recipient's name, in order of preference. Such a column never selects an account.
-const NAMES: &[&str] =
+pub(super) const NAMES: &[&str] =
     &["recipient name", "receiver name", "payee name", "beneficiary name", "name", "payee", "beneficiary"];
 /// The words that mark a column as the payer's.
 const PAYERS: &str = "from sender payer source by";
 /// The words that mark a column as free text.
-const NOTES: &str = "note notes memo memos comment comments remark remarks description";
+pub(super) const NOTES: &str = "note notes memo memos comment comments remark remarks description";
 /// The titles of columns whose numbers label a row, and are never amounts.
 const LABELS: &[&str] = &["invoice", "row", "line", "year", "month", "date", "due date", "note", "notes"];
 /// The last words of further such titles, as in `Employee ID` or `Invoice no.`.
@@ -29,9 +29,8 @@ const CLOSED: &str =
 const PLAIN_WORDS: &str = "amount value a approved at be bonus claim claimed due final for gross in invoice invoiced month \
     monthly net of open outstanding owed owing paid pay payable payment payout per refund requested reward salary send sent \
     the this to total transfer transferred q1 q2 q3 q4 january february march april may june july august \
-    september october november december jan feb mar apr jun jul aug sep oct nov dec earned receive required";
-/// The words that, followed by `unit` or `units`, mean an asset's smallest unit.
-const SMALLEST: &str = "smallest base atomic";
+    september october november december jan feb mar apr jun jul aug sep oct nov dec earned receive required \
+    values daily left remaining rest";
 /// The word stems that mark a column title as possibly naming the payment's asset.
 const ASSET_STEMS: &str =
     "token asset currenc symbol ticker denom erc20 währung waehrung devise moneda moeda valuta";
@@ -65,169 +64,100 @@ pub(super) enum Role {
     Ignored,
 }
 
-/// The cells of a possible header row, each normalised to lower-case words.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Titles(Vec<String>);
-
-impl Titles {
-    pub(super) fn of(row: &Record) -> Self {
-        Self(row.cells().take(row.filled_width()).map(normalise).collect())
-    }
-
-    /// Ranks a row that has titles for both recipients and amounts, where the lowest rank is the likeliest header.
-    /// `chosen` is the user's title for the amounts.
-    pub(super) fn header_rank(&self, chosen: Option<&str>) -> Option<usize> {
-        // With the wrong separator, a cell holds several titles.
-        let is_one = |column: &usize| !self.0[*column].contains([';', ',']);
-        let to = &self.0[*self.recipient_columns().concat().first()?];
-        if chosen.is_some_and(|title| !self.columns_titled(title).is_empty()) {
-            return Some(0);
-        }
-        let amount = &self.0[self.amount_columns().into_iter().find(is_one)?];
-        Some(usize::from(RECEIVERS.contains(&to.as_str()) || !amount.starts_with("amount")))
-    }
-
-    /// Returns true for the header of the results that `wallet pay --out` writes.
-    pub(super) fn are_of_results(&self) -> bool {
-        ["result", "transaction", "block"].iter().all(|title| !self.columns_titled(title).is_empty())
-    }
-
-    /// Returns the columns with a standard title for recipients, and those with another tool's title.
-    pub(super) fn recipient_columns(&self) -> [Vec<usize>; 2] {
-        [RECIPIENTS, RECEIVERS].map(|names| names.iter().flat_map(|name| self.columns_titled(name)).collect())
-    }
-
-    /// Returns the columns with the recipient's name, most likely first.
-    pub(super) fn name_columns(&self) -> Vec<usize> {
-        NAMES.iter().flat_map(|name| self.columns_titled(name)).collect()
-    }
-
-    /// Returns the columns whose titles allow them to hold recipients, because they describe no token, note or payer.
-    pub(super) fn possible_recipient_columns(&self) -> Vec<usize> {
-        let mut columns = self.columns(|title| !has_any_word(title, NOTES) && !title.starts_with("from"));
-        columns.retain(|column| self.role(*column) == Role::Ignored);
-        columns
-    }
-
-    /// Returns the columns whose titles say that they hold amounts.
-    pub(super) fn amount_columns(&self) -> Vec<usize> {
-        let tests: [fn(&str) -> bool; 3] = [
-            |title| title == "amount",
-            |title| list_contains_word(title, "amount"),
-            |title| words(title).next() == Some("value") && !list_contains_word(title, "date"),
-        ];
-        tests.into_iter().map(|test| self.columns(test)).find(|found| !found.is_empty()).unwrap_or_default()
-    }
-
-    /// Returns the columns that may say whether a row is still owed.
-    pub(super) fn status_columns(&self) -> Vec<usize> {
-        self.columns(|title| title.contains("status") || title == "result" || is_flag_title(title))
-    }
-
-    /// Returns true if the title says that the column's numbers are no amounts, as `Invoice` and `Employee ID` do.
-    pub(super) fn is_label(&self, column: usize) -> bool {
-        let title = self.0.get(column).map_or("", String::as_str);
-        LABELS.contains(&title)
-            || words(title).last().is_some_and(|word| list_contains_word(LABEL_ENDINGS, word))
-    }
-
-    /// Returns the columns that have `title`, ignoring case and punctuation.
-    pub(super) fn columns_titled(&self, title: &str) -> Vec<usize> {
-        self.columns(|own| own.replace(' ', "") == normalise(title).replace(' ', ""))
-    }
-
+impl Role {
     /// Classifies a column other than the recipient and the amount by its title.
-    pub(super) fn role(&self, column: usize) -> Role {
-        let title = self.0.get(column).map_or("", String::as_str);
+    pub(super) fn of(title: &str) -> Self {
         let is_known = |word| {
             [ASSET_WORDS, ASSET_DETAILS, PLAIN_WORDS].iter().any(|list| list_contains_word(list, word))
         };
         let has_stem = |text: &str| ASSET_STEMS.split(' ').any(|stem| text.contains(stem));
         match title.replace(' ', "").as_str() {
-            "note" | "notes" => Role::Note,
-            "tokentype" | "assettype" | "tokenstandard" => Role::Standard,
-            "tokenaddress" => Role::Contract,
-            "decimals" | "tokendecimals" => Role::Decimals,
-            "tokenid" | "nft" | "nftid" => Role::Nft,
-            "contracttype" => Role::Ignored,
-            "coinid" => Role::Doubtful,
-            _ if has_stem(title) && words(title).all(|word| has_stem(word) || is_known(word)) => Role::Asset,
-            _ if has_stem(title) => Role::Doubtful,
-            _ if has_any_word(title, ASSET_WORDS) && words(title).all(is_known) => Role::Asset,
-            _ if has_any_word(title, PAYERS) => Role::Payer,
-            _ => Role::Ignored,
+            "note" | "notes" => Self::Note,
+            "tokentype" | "assettype" | "tokenstandard" => Self::Standard,
+            "tokenaddress" => Self::Contract,
+            "decimals" | "tokendecimals" => Self::Decimals,
+            "tokenid" | "nft" | "nftid" => Self::Nft,
+            "contracttype" => Self::Ignored,
+            "coinid" => Self::Doubtful,
+            _ if has_stem(title) && words(title).all(|word| has_stem(word) || is_known(word)) => Self::Asset,
+            _ if has_stem(title) => Self::Doubtful,
+            _ if has_any_word(title, ASSET_WORDS) && words(title).all(is_known) => Self::Asset,
+            _ if has_any_word(title, PAYERS) || title.starts_with("from") => Self::Payer,
+            _ => Self::Ignored,
         }
     }
+}
 
-    fn columns(&self, test: impl Fn(&str) -> bool) -> Vec<usize> {
-        (0..self.0.len()).filter(|column| test(&self.0[*column])).collect()
-    }
+/// Returns true if `title` says that its column holds amounts.
+pub(super) fn is_amount_title(title: &str) -> bool {
+    has_any_word(title, "amount") || words(title).next() == Some("value") && !has_any_word(title, "date")
+}
+
+/// Returns true if `title` says that its column's numbers are no amounts, as `Invoice` and `Employee ID` do.
+pub(super) fn is_label(title: &str) -> bool {
+    LABELS.contains(&title) || words(title).last().is_some_and(|word| list_contains_word(LABEL_ENDINGS, word))
 }
 
 /// Returns the words in the amount column's title that may be units, whether known or not, as in `Amount
 /// (gwei)` or `amount_dai`.
-pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
+pub(super) fn units_in(title: &str, reader: &Reader<'_>) -> Vec<String> {
+    let title = trim_pasted(title);
+    let normalised = normalise(&title);
     let is_year = |word: &str| word.parse().is_ok_and(|year: u16| (2001..2100).contains(&year));
-    let title = ["after tax", "After tax", "After Tax"]
-        .iter()
-        .fold(trim_pasted(title), |title, phrase| title.replace(phrase, ""));
-    let is_month = |word: &str| {
-        word.len() == 2 && matches!(word.parse::<u8>(), Ok(1..=12)) && words(&title).any(is_year)
+    let is_plain = |word: &str| match word {
+        "after" | "tax" => normalised.contains("after tax"),
+        "smallest" | "base" | "atomic" | "unit" | "units" => names_smallest_unit(&title),
+        _ if matches!(word.parse(), Ok(1..=12_u8)) => word.len() == 2 && words(&title).any(is_year),
+        _ => is_year(word) || list_contains_word(PLAIN_WORDS, word),
     };
+    let may_be_unit = |word: &&str| {
+        // Capitals turn an ordinary word into a ticker symbol, as in `Amount (PAY)`.
+        let is_symbol = word.len() > 2 && is_like_a_symbol(word) && title.contains(char::is_lowercase);
+        is_symbol && !list_contains_word("amount value", word)
+            || reader.is_unit(word, reader.units)
+            || !words(&normalise(word).replace("amounts", " ").replace("amount", " ")).all(is_plain)
+    };
+
     // A token's name may have a hyphen.
     let parts = title.split([' ', '(', ')']).filter(|part| !part.is_empty());
-    let mut all: Vec<_> = parts
-        .flat_map(|part| if own.decimals_of(part).is_some() { vec![part] } else { words(part).collect() })
-        .collect();
-    if let Some(position) = all.windows(2).position(is_smallest_unit) {
-        all.drain(position..position + 2);
-    }
-    // Capitals turn an ordinary word into a ticker symbol, as in `Amount (PAY)`.
-    let is_symbol = |word: &str| {
-        word.len() > 2
-            && is_like_a_symbol(word)
-            && title.contains(char::is_lowercase)
-            && !list_contains_word("amount value", word)
-    };
-    let units = all.into_iter().filter(|word| {
-        is_symbol(word) || !list_contains_word(PLAIN_WORDS, word) && !is_year(word) && !is_month(word)
-    });
-    units.map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned()).collect()
+    let all = parts
+        .flat_map(|part| if reader.is_unit(part, reader.units) { vec![part] } else { words(part).collect() });
+    all.filter(may_be_unit)
+        .map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned())
+        .collect()
 }
 
-/// Returns true if `title` writes `word` as a unit is written: in parentheses, after "in", as a ticker symbol, as a
-/// short word after "amount", or joined to that word.
-pub(super) fn is_written_as_unit(word: &str, title: &str) -> bool {
-    let is_short = |word: &str| word.len() <= 4;
-    let is_symbol = has_two_capitals(word) && (is_short(word) || title.contains(char::is_lowercase));
-    let follows_amount = Vec::from_iter(words(title))
-        .array_windows()
-        .any(|[before, next]| list_contains_word("amount value", before) && *next == word && is_short(word));
-    let is_joined = ["amount", "value"].iter().any(|stem| word.to_lowercase().starts_with(stem))
-        && !words(&normalise(word)).all(|part| {
-            list_contains_word(PLAIN_WORDS, part) || list_contains_word("amounts values remaining", part)
-        });
-    is_symbol
-        || follows_amount
-        || is_joined
-        || title.contains(&format!("({word})"))
-        || title.contains(&format!(" in {word}"))
+/// Returns true if a `word` that [`units_in`] has found contains a known unit, as `netusd` does, or if `title` writes it
+/// as units are written: as a ticker symbol, in parentheses, after "in", or after "amount".
+pub(super) fn is_written_as_unit(word: &str, title: &str, reader: &Reader<'_>) -> bool {
+    let is_known = |part: &str| part.len() > 2 && reader.is_unit(part, reader.units) || is_currency(part);
+    let has_unit_at_edge =
+        |part: &str| part.char_indices().any(|(at, _)| is_known(&part[..at]) || is_known(&part[at..]));
+    let has_unit = word == "tokens"
+        || reader.is_unit(word, reader.units)
+        || words(&normalise(word)).any(has_unit_at_edge);
+
+    let is_short = word.len() <= 4;
+    let is_symbol = has_two_capitals(word) && (is_short || title.contains(char::is_lowercase));
+    let (word, title) = (word.to_lowercase(), title.to_lowercase());
+    let follows = |before: &str| normalise(&title).contains(&format!("{before} {word}"));
+    let follows_amount =
+        ["amount", "value"].iter().any(|stem| word.contains(stem) || is_short && follows(stem));
+    has_unit || is_symbol || follows_amount || follows(" in") || title.contains(&format!("({word})"))
 }
 
-/// Returns true if a lower-case `status` under `title` says that its row is no longer owed.
-pub(super) fn is_closed_status(title: &str, status: &str) -> bool {
-    if is_flag_title(&normalise(title)) {
-        return !status.is_empty() && !list_contains_word("no n false 0 -", status);
-    }
-    // Only the word before counts, so "not paid" and "to be paid" are open, but "paid, not reconciled" is closed.
-    let previous_words = std::iter::once("").chain(words(status));
-    words(status)
+/// Returns true if a lower-case `status` says that its row is no longer owed.
+pub(super) fn is_closed_status(status: &str) -> bool {
+    // Only the word before counts, so "not been paid" and "to be paid" are open, but "paid, not reconciled" is closed.
+    let words = || words(status).filter(|word| *word != "been");
+    let previous_words = std::iter::once("").chain(words());
+    words()
         .zip(previous_words)
         .any(|(word, previous)| is_closed_word(word) && !list_contains_word("not yet be", previous))
 }
 
 /// Returns true for a title such as `paid`, `is paid` or `date paid`, under which any entry may close a row.
-fn is_flag_title(title: &str) -> bool {
+pub(super) fn is_flag_title(title: &str) -> bool {
     words(title).any(is_closed_word)
         && words(title).all(|word| {
             is_closed_word(word) || list_contains_word("already is was on at date y n yes no", word)
@@ -240,24 +170,14 @@ fn is_closed_word(word: &str) -> bool {
 
 /// Returns true if a title or a caption says that amounts are in the asset's smallest unit, as in `Amount (base units)`.
 pub(super) fn names_smallest_unit(text: &str) -> bool {
-    Vec::from_iter(words(&trim_pasted(text))).windows(2).any(is_smallest_unit)
+    Vec::from_iter(words(&normalise(text)))
+        .array_windows()
+        .any(|pair| matches!(pair, ["smallest" | "base" | "atomic", "unit" | "units"]))
 }
 
-fn is_smallest_unit(pair: &[&str]) -> bool {
-    matches!(pair, [first, second] if list_contains_word(SMALLEST, first) && list_contains_word("unit units", second))
-}
-
-/// Looks for a unit other than the default in a caption above a payment table, such as the `EUR` in `Amount
-/// in EUR`. Only lines that contain the word "amount" or "value" are examined.
-pub(super) fn foreign_unit_in_caption(line: &str, own: &Units) -> Option<String> {
-    let line = line.replace(['=', ';', ','], " ");
-    words(&line).find(|word| list_contains_word("amount value", word))?;
-    let is_title = |word: &str| {
-        RECIPIENTS.iter().chain(RECEIVERS).chain(&["note"]).any(|title| list_contains_word(title, word))
-    };
-    units_in(&line, own)
-        .into_iter()
-        .find(|word| !is_title(word) && own.decimals_of(word) != own.decimals_of(""))
+/// Returns true if only the first letter of `word` is a capital, as in a name.
+pub(super) fn is_capitalised(word: &str) -> bool {
+    word.starts_with(char::is_uppercase) && word.chars().skip(1).all(char::is_lowercase)
 }
 
 /// Returns true if `text` looks like a token's ticker symbol, such as `OP`, `stETH`, `USDC.e` or `1INCH`.
@@ -274,7 +194,7 @@ fn has_two_capitals(text: &str) -> bool {
 
 /// Splits a title into words at whitespace and punctuation.
 pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
-    let is_between = |character: char| character.is_whitespace() || "_-:.*/#\"()[]".contains(character);
+    let is_between = |character: char| character.is_whitespace() || "_-:.,;=*/#\"()[]".contains(character);
     text.split(is_between).filter(|word| !word.is_empty())
 }
 
@@ -290,10 +210,10 @@ pub(super) fn normalise(title: &str) -> String {
     words(&spaced.to_lowercase()).collect::<Vec<_>>().join(" ")
 }
 
-fn has_any_word(text: &str, list: &str) -> bool {
+pub(super) fn has_any_word(text: &str, list: &str) -> bool {
     words(text).any(|word| list_contains_word(list, word))
 }
 
-fn list_contains_word(list: &str, word: &str) -> bool {
+pub(super) fn list_contains_word(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed.eq_ignore_ascii_case(word))
 }
