@@ -230,6 +230,15 @@ fn a_dry_run_offers_each_column_shows_names_and_suspects_base_units() {
 }
 
 #[test]
+fn a_row_with_the_amount_0_is_reported_and_gets_no_transaction() {
+    let (node, home) = node_and_home_with_list(&[0]);
+    assert_eq!(pay(&home, &["--run", "may"]).error_code(2), "bad_table");
+    write_list(&home, &[0, 2]);
+    assert_eq!(pay(&home, &["--run", "may"]).json()["ignored"][0], "row 2 (amount 0)");
+    assert_eq!(paid_amounts(&node), [2]);
+}
+
+#[test]
 fn only_a_payment_whose_command_has_ended_is_resumed() {
     let (node, home) = node_and_home_with_list(&[]);
     node.set_instant_mining(false);
