@@ -45,6 +45,8 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 const TOO_LARGE: &str = codes::REQUEST_TOO_LARGE;
 /// The error code for a response that cannot be parsed.
 const UNREADABLE: &str = codes::NOT_A_NODE;
+/// The field of an error's details that holds the status of a server's error page.
+const HTTP_STATUS: &str = "http_status";
 /// The interval at which `Node::pause` checks for Ctrl-C while it sleeps.
 const PAUSE_SLICE: Duration = Duration::from_millis(50);
 
@@ -419,6 +421,11 @@ impl Node {
             HttpError::Connect(_) => CallError::Unreachable(failure),
             HttpError::Unauthorized => CallError::Denied(denial::unauthorized_failure(self.url())),
             HttpError::Exposed => CallError::Denied(denial::unencrypted_token_failure(self.url())),
+            HttpError::UnusableProxy(variable) => CallError::Denied(
+                Failure::usage(codes::USAGE, format!("nothing was sent to {}: {error}", self.url())).hint(format!(
+                    "SOCKS proxies are not supported; set {variable} to http://HOST:PORT, or unset it to connect directly"
+                )),
+            ),
             HttpError::Tls(error) => CallError::Denied(denial::tls_failure(self.url(), &error)),
             HttpError::TooLarge => CallError::Denied(
                 Failure::failed(TOO_LARGE, format!("the proxy at {} answers {error}", self.url()))
@@ -432,6 +439,14 @@ impl Node {
                 )
                 .hint("try again shortly, or ask another node with --rpc"),
             ),
+            HttpError::Status { status, .. } => {
+                let message = format!("the server at {} answers {error}", self.url());
+                CallError::Silent(
+                    Failure::new(Exit::Unreachable, codes::NODE_UNREACHABLE, message)
+                        .hint("check the access rules and the log of the node or its proxy, or ask another node with --rpc")
+                        .details(serde_json::json!({ HTTP_STATUS: status.as_u16() })),
+                )
+            }
             HttpError::Redirect { .. } => {
                 let message = format!("the server at {} redirects: {error}", self.url());
                 let hint = "redirects are not followed; if you trust the new address, name it with --rpc";
@@ -460,9 +475,11 @@ impl Node {
 }
 
 impl CallError {
-    /// Returns true if a response arrived but could not be parsed.
+    /// Returns true if a response arrived but could not be parsed. That includes the error page of a proxy that forbids
+    /// some methods.
     pub fn is_unparsable_response(&self) -> bool {
-        matches!(self, Self::Silent(failure) if failure.code() == UNREADABLE)
+        let Self::Silent(failure) = self else { return false };
+        failure.code() == UNREADABLE || failure.to_json()["error"]["details"][HTTP_STATUS].is_number()
     }
 
     /// Returns true if the request exceeded a limit, so that a smaller request may succeed.

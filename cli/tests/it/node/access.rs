@@ -257,7 +257,9 @@ fn only_a_remote_node_is_reached_through_the_proxy() {
         command.env("ALL_PROXY", "socks5://127.0.0.1:1").env(variable, &proxy);
         support::ran(command.output_in_time())
     };
-    status("ALL_PROXY", &net.rpc(0)).json();
+    status("HTTPS_PROXY", &net.rpc(0)).json();
+    let socks = status("HTTP_PROXY", "https://node.invalid").error(2);
+    assert!(socks["message"].as_str().unwrap().contains("ALL_PROXY does not name an HTTP proxy"), "{socks}");
 
     std::thread::scope(|scope| {
         let first_line = scope.spawn(move || {

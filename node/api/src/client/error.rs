@@ -16,6 +16,9 @@ pub enum HttpError {
     /// The URL's token would cross a network unencrypted, so nothing was sent.
     #[error("no token is sent over plain HTTP beyond loopback")]
     Exposed,
+    /// The environment variable with this name holds a SOCKS proxy or an invalid value, so nothing was sent.
+    #[error("{0} does not name an HTTP proxy")]
+    UnusableProxy(&'static str),
     /// The TLS handshake failed, so nothing was sent.
     #[error("no secure connection: {0}")]
     Tls(#[from] TlsError),
@@ -28,6 +31,14 @@ pub enum HttpError {
     /// A proxy limits the rate of requests, or is out of service. The request may have been delivered.
     #[error("HTTP {0}")]
     Unavailable(StatusCode),
+    /// The server or a proxy forbids the request, or has failed. The request may have been delivered.
+    #[error("HTTP {} {reason}", status.as_str())]
+    Status {
+        /// The response's status.
+        status: StatusCode,
+        /// The server's explanation, or else the status's name.
+        reason: String,
+    },
     /// The server names another address. The request may have been delivered.
     #[error("HTTP {status}, to {to}")]
     Redirect {
@@ -98,11 +109,18 @@ pub(super) fn body_or_error(response: Response<Vec<u8>>) -> Result<Vec<u8>, Http
             Err(HttpError::Redirect { status, to: location.unwrap_or("no address").to_owned() })
         }
         _ => {
-            let status = status.as_str();
+            let code = status.as_str();
             // The error page of a proxy says what is wrong in its title.
             let title = text.split_once("<title>").and_then(|(_, rest)| rest.split('<').next());
-            let reason = title.map_or(&*text, |title| title.trim_start_matches(status).trim_start());
-            Err(HttpError::Answer(format!("HTTP {status} {}", reason.lines().next().unwrap_or_default())))
+            let reason = title.map_or(&*text, |title| title.trim_start_matches(code).trim_start());
+            let first_line = reason.lines().next().filter(|line| !line.starts_with('<'));
+            let reason = first_line.or(status.canonical_reason()).unwrap_or_default().to_owned();
+            // A web server that knows no JSON-RPC responds with a status such as 404, 405 or 501.
+            let has_failed = status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
+            if has_failed || status == StatusCode::FORBIDDEN {
+                return Err(HttpError::Status { status, reason });
+            }
+            Err(HttpError::Answer(format!("HTTP {code} {reason}")))
         }
     }
 }

@@ -1,7 +1,8 @@
 //! A blocking HTTP client: ureq, on a worker thread that the caller can abandon.
 //!
-//! Only [`HttpError::Connect`], [`HttpError::Exposed`] and [`HttpError::Tls`] mean that nothing was sent. No request is
-//! repeated. Redirects are not followed, because they could lead an access token to another host.
+//! Only [`HttpError::Connect`], [`HttpError::Exposed`], [`HttpError::UnusableProxy`] and [`HttpError::Tls`] mean that
+//! nothing was sent. No request is repeated. Redirects are not followed, because they could lead an access token to
+//! another host.
 
 use std::io::{self, Cursor, ErrorKind, Read};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -79,9 +80,10 @@ impl Connection {
     /// Prepares a connection to `url`.
     ///
     /// # Errors
-    /// Fails with [`HttpError::Exposed`] if the URL's token would cross a network unencrypted.
+    /// Fails with [`HttpError::Exposed`] if the URL's token would cross a network unencrypted, and with
+    /// [`HttpError::UnusableProxy`] if the environment names a proxy that is not an HTTP proxy.
     pub fn open(url: &Url) -> Result<Self, HttpError> {
-        Self::through(url.proxy(), url)
+        Self::through(url.proxy()?, url)
     }
 
     fn through(proxy: Option<Proxy>, url: &Url) -> Result<Self, HttpError> {
@@ -296,7 +298,9 @@ mod tests {
             |status: &str, rest: &str| outcome_of(Cursor::new(format!("HTTP/1.0 {status} X\r\n{rest}")));
         assert_eq!(outcome("200", "\r\n{}").unwrap(), b"{}");
         assert!(outcome("429", "\r\n{\"jsonrpc\":\"2.0\"}").is_ok());
-        assert_matches!(outcome("403", "\r\nforbidden host"), Err(HttpError::Answer(_)));
+        assert_matches!(outcome("403", "\r\nforbidden host"), Err(HttpError::Status { .. }));
+        assert_matches!(outcome("500", "\r\n<html>"), Err(HttpError::Status { .. }));
+        assert_matches!(outcome("404", "\r\n<html>"), Err(HttpError::Answer(_)));
         assert_matches!(outcome("401", "\r\n{}"), Err(HttpError::Unauthorized));
         assert_matches!(outcome("502", "\r\n<html>"), Err(HttpError::Gateway(_)));
         assert_matches!(outcome("413", "\r\n{\"message\":1}"), Err(HttpError::TooLarge));

@@ -157,23 +157,31 @@ impl Url {
     }
 
     /// Returns the proxy that the environment names for this URL. A node on this machine never has one.
-    pub(super) fn proxy(&self) -> Option<Proxy> {
+    ///
+    /// # Errors
+    /// Fails if that proxy cannot be used. Connecting directly would reveal traffic that the user wants to route.
+    pub(super) fn proxy(&self) -> Result<Option<Proxy>, HttpError> {
         let is_local =
             self.is_loopback() || self.host().parse::<IpAddr>().is_ok_and(|host| host.is_unspecified());
         let is_exempt = |proxy: Proxy| self.to_string().parse().is_ok_and(|uri| proxy.is_no_proxy(&uri));
-        if is_local || Proxy::try_from_env().is_none_or(is_exempt) {
-            return None;
+        if is_local || Proxy::try_from_env().is_some_and(is_exempt) {
+            return Ok(None);
         }
         // ureq applies any variable to both schemes, which would send a private network's requests to `HTTPS_PROXY`.
         let own = if self.is_secure { ["https_proxy", "HTTPS_PROXY"] } else { ["http_proxy", "HTTP_PROXY"] };
-        let names = own.into_iter().chain(["all_proxy", "ALL_PROXY"]);
-        let mut proxies = names.filter_map(|name| Proxy::new(&std::env::var(name).ok()?).ok());
-        proxies.find(|proxy| matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https))
+        for name in own.into_iter().chain(["all_proxy", "ALL_PROXY"]) {
+            let Some(value) = std::env::var_os(name).filter(|value| !value.is_empty()) else { continue };
+            let is_http =
+                |proxy: &Proxy| matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https);
+            let proxy = Proxy::new(&value.to_string_lossy()).ok().filter(is_http);
+            return proxy.map(Some).ok_or(HttpError::UnusableProxy(name));
+        }
+        Ok(None)
     }
 
     /// Returns true if a TCP connection to the URL succeeds, or if only a proxy could tell.
     pub fn accepts_connections(&self) -> bool {
-        self.proxy().is_some() || self.connect().is_ok()
+        !matches!(self.proxy(), Ok(None)) || self.connect().is_ok()
     }
 
     /// Returns true if both URLs lead to the same node. `localhost`, `127.0.0.1`, `::1` and `0.0.0.0` count
