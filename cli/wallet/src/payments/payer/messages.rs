@@ -332,6 +332,9 @@ impl Payer<'_> {
         {
             if let Some(problem) = &self.latest.problem {
                 found = DelayDiagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
+            } else if let Some(problem) = &self.latest.submission_problem {
+                let reason = format!("it may have been sent, but no node has confirmed that: {problem}");
+                found = DelayDiagnosis::new(problem.code(), reason, Remedy::AsHinted);
             } else if let Some(refusal) = refusal {
                 found.reason = format!("{}; {refusal}", found.reason);
             }

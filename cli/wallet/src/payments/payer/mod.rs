@@ -105,6 +105,8 @@ struct LatestResponses {
     refusals: Vec<Option<Refusal>>,
     /// The reason why the last query to the nodes failed or could not be verified, if any.
     problem: Option<Failure>,
+    /// The reason why the last submission failed at every node, if it did. A later query may well succeed.
+    submission_problem: Option<Failure>,
     /// The index of the node that reported the greatest chain height.
     best_node: usize,
     height: Height,
@@ -566,6 +568,7 @@ impl<'a> Payer<'a> {
         }
         let have_all_failed = errors.len() == self.peers.len();
         self.handle_errors(errors, have_all_failed)?;
+        self.latest.submission_problem = self.latest.problem.clone().filter(|_| have_all_failed);
         Ok(Input::Submitted(responses))
     }
 
@@ -594,7 +597,7 @@ impl<'a> Payer<'a> {
                 CallError::Denied(failure) => self.session.node.warn(failure.to_string()),
                 _ if !have_all_failed => {}
                 CallError::Refused(refusal) => self.latest.problem = Some(node_refusal_failure(&refusal)),
-                error if error.is_unparsable_response() => {
+                CallError::Silent(failure) if failure.code() == codes::NOT_A_NODE => {
                     self.latest.problem = Some(missing_proof_failure("the node's responses cannot be read"));
                 }
                 error => self.latest.problem = Some(error.into()),
