@@ -12,6 +12,7 @@ use synod_api::codes;
 use synod_api::types::{StatusView, TransactionStatus, TransactionStatusView};
 use synod_client::failure::{Failure, Outcome};
 use synod_client::{Check, Checked};
+use synod_pool::Waiting;
 use synod_types::TransactionId;
 use synod_wallet::home::network::Network;
 use synod_wallet::names::Names;
@@ -43,9 +44,13 @@ pub(crate) struct Tx {
 impl Tx {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let Reading { node, status, unpinned } = context.open_reading_at_highest_node()?;
-        let Checked { value: view, check } = node.checked_transaction(self.id)?;
+        let Checked { value: mut view, check } = node.checked_transaction(self.id)?;
         if view.status == TransactionStatus::Unknown {
             return Err(self.not_found_failure(context, &node, &status, view.replaced_by)?);
+        }
+        // The mempool gives its reason without knowing whether blocks can be made at all.
+        if view.reason == Some(Waiting::Turn.to_string()) {
+            view.reason = reason_for_no_blocks(&status).or(view.reason);
         }
         let check = unpinned.unwrap_or(check);
         context.checking.require_proof_if_checked(&check)?;
@@ -125,4 +130,13 @@ impl Tx {
             .hint(format!("`synod chain tx {}` shows the one that replaced it", by.id))
             .details(json!({ "replaced_by": by.id.to_string() }))
     }
+}
+
+/// Says why the network makes no blocks, in the explorer's words. Returns `None` if the node knows no such problem.
+fn reason_for_no_blocks(status: &StatusView) -> Option<String> {
+    let is_about_quorum = |code: &str| [codes::NO_QUORUM, codes::QUORUM_LOST].contains(&code);
+    if status.concerns.iter().any(|concern| is_about_quorum(&concern.code)) {
+        return Some("the committee has no quorum".to_owned());
+    }
+    status.concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone())
 }

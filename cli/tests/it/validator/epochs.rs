@@ -161,6 +161,8 @@ fn a_change_file_collects_signatures_until_a_quorum_approves_it() {
     });
     let stuck = net.assert_fails_with(&[&submit[..], &["--timeout", "1", "--force"]].concat(), "no quorum");
     assert!(stuck["exit"] == 5 && !stuck.to_string().contains("bump"), "{stuck}");
+    let pending = net.json(&["chain", "tx", stuck["details"]["id"].as_str().unwrap()]);
+    assert_eq!(pending["reason"], "the committee has no quorum");
     net.json(&["testnet", "up"]);
     net.until_fact(0, "epoch", "1");
     let changed = net.json(&submit);
