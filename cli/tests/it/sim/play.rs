@@ -513,6 +513,17 @@ fn a_move_keeps_the_text_that_has_not_been_played() {
     assert_eq!(browser.evaluate(SCRIPT_BOX), "step 0\nstep 0\nstep 7\nstep 1 # later");
     click(browser, "#undo", "Undo");
     assert_eq!(browser.evaluate(SCRIPT_BOX), "step 0\nstep 7\nstep 1 # later");
+    for (played, shown) in [
+        ("step 0\nstep 0", "step 0\nstep 0\nstep 7\nstep 1 # later"),
+        ("step 0\nstep 7\nstep 1 # later", "step 0\nstep 7\nstep 1 # later"),
+    ] {
+        browser.evaluate("history.back()");
+        browser.until(&format!(
+            "{PLAYED_SCRIPT} === {} && {IS_IDLE} && {SCRIPT_BOX} === {}",
+            json!(played),
+            json!(shown)
+        ));
+    }
 
     browser.fill("#script", "step 1");
     click(browser, "#inbox-0 .step", "Run next operation");

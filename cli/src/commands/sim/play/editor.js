@@ -23,12 +23,17 @@ export function replaceScript(script) {
  * Shows the script after a move. Unplayed lines at the end stay below the move. If the student has edited a played
  * line, the box stays as it is.
  * @param {string} script
+ * @param {boolean} [isFromHistory]
  */
-export function mergeScript(script) {
+export function mergeScript(script, isFromHistory = false) {
   const typed = editorLines();
   const keepsPlayedLines = played.every((line, index) => line.trim() === (typed[index] ?? "").trim());
   if (keepsPlayedLines || typed.length === 0) {
-    box.value = [...linesOf(script), ...typed.slice(played.length)].join("\n");
+    const lines = linesOf(script);
+    const unplayed = typed.slice(played.length);
+    // A script from the browser's history may itself end with these lines, if the first of them was rejected.
+    const isIncluded = isFromHistory && lines.slice(-unplayed.length).join("\n") === unplayed.join("\n");
+    box.value = [...lines, ...(isIncluded ? [] : unplayed)].join("\n");
   }
 }
 

@@ -82,7 +82,10 @@ async function load(updateEditor) {
 
 function navigate() {
   queuedActions = [];
-  load(replaceScript);
+  // The browser's Back and Forward buttons move within a game, as Undo does.
+  const { puzzle, script } = currentAddress();
+  const isSameGame = current && player.isGame && (current.puzzle ? puzzle === current.puzzle.name : !puzzle && script);
+  load(isSameGame ? (text) => mergeScript(text, true) : replaceScript);
 }
 
 /**
