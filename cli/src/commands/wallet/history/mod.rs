@@ -165,8 +165,24 @@ impl History {
             all.items.append(&mut page.items);
             all.next_cursor = if is_last { None } else { page.next_cursor };
         }
-        Ok(gathered.expect("a history has a first page"))
+
+        let mut page = gathered.expect("a history has a first page");
+        // A node gives a cursor after every full page, even if no entry follows.
+        if page.next_cursor.is_some() && !has_entry_since(pages, period.start)? {
+            page.next_cursor = None;
+        }
+        Ok(page)
     }
+}
+
+/// Returns true if `pages` has a further entry at or after the time `start`.
+fn has_entry_since(pages: &mut Pages<'_>, start: i64) -> Outcome<bool> {
+    while let Some(page) = pages.next(1)? {
+        if let Some(item) = page.items.first() {
+            return Ok(date::to_signed_millis(item.time) >= start);
+        }
+    }
+    Ok(false)
 }
 
 /// Advances `pages` past the full pages whose entries are all at or after the time `end`.
