@@ -43,12 +43,13 @@ pub(crate) fn transaction_of_reference(
     }
 }
 
-fn payer_of_reference(
+/// Returns the accounts of this wallet that have used `reference`. With `from`, only that account is searched.
+pub(crate) fn payers_of_reference(
     context: &Context,
     session: &Session,
     from: Option<&str>,
     reference: &str,
-) -> Outcome<Address> {
+) -> Outcome<Vec<Address>> {
     let wallet = context.wallet_directory()?;
     let accounts = match from {
         Some(from) => [session.names.account(from)?.address].into(),
@@ -60,6 +61,16 @@ fn payer_of_reference(
             payers.push(account);
         }
     }
+    Ok(payers)
+}
+
+fn payer_of_reference(
+    context: &Context,
+    session: &Session,
+    from: Option<&str>,
+    reference: &str,
+) -> Outcome<Address> {
+    let payers = payers_of_reference(context, session, from, reference)?;
 
     let name = escape_and_quote(reference);
     match payers[..] {

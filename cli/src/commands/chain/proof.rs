@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::types::ProofView;
 use synod_client::check::proofs;
-use synod_client::failure::Outcome;
+use synod_client::failure::{Failure, Outcome};
 use synod_client::proof_file::ProofFile;
 use synod_types::address::format_address;
 use synod_types::{BlockHash, Bytes, Height, TransactionId};
@@ -18,7 +18,7 @@ use synod_wallet::payments::name::parse_name;
 use crate::context::{Context, Session};
 use crate::output::shell_quote;
 use crate::output_file::OutputKind;
-use crate::paying::reference::transaction_of_reference;
+use crate::paying::reference::{payers_of_reference, transaction_of_reference};
 use crate::wallet::values::parse_id;
 
 const PROOF_FILE: OutputKind =
@@ -124,7 +124,11 @@ impl Proof {
 
     fn fetch(&self, context: &Context, session: &Session) -> Outcome<Fetched> {
         let Some(payment) = &self.payment else {
-            let account = session.names.account(self.account.as_deref().unwrap_or_default())?;
+            let text = self.account.as_deref().unwrap_or_default();
+            let account = session
+                .names
+                .account(text)
+                .map_err(|failure| with_payment_hint(failure, context, session, text))?;
             let proof = session.node.proof(account.address)?;
             let text = to_pretty_json(&proof);
             let subject = Subject::Address(format_address(&account.address));
@@ -146,6 +150,21 @@ impl Proof {
         let block_hash = block.header.hash();
         Ok(Fetched { text, subject, height, block_hash, certificate: proof.inclusion.certificate })
     }
+}
+
+/// Points to `--payment` if `text`, which names no account, is a transaction's id or the reference of a payment.
+fn with_payment_hint(failure: Failure, context: &Context, session: &Session, text: &str) -> Failure {
+    let is_payment = match Payment::parse(text) {
+        Ok(Payment::Id(_)) => true,
+        Ok(Payment::Reference(name)) => {
+            payers_of_reference(context, session, None, &name).is_ok_and(|payers| !payers.is_empty())
+        }
+        Err(_) => false,
+    };
+    if !is_payment {
+        return failure;
+    }
+    failure.hint(format!("to prove a payment, run `synod chain proof --payment {}`", shell_quote(text)))
 }
 
 fn to_pretty_json(proof: &impl Serialize) -> String {

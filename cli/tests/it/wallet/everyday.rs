@@ -38,6 +38,8 @@ fn assert_a_reference_selects_a_proof(net: &Net) {
     let proof = ["chain", "proof", "--payment", "rent", "--out", &file];
     assert_eq!(net.error(&proof)["code"], "unknown_transaction");
     assert_eq!(pay("dev0")["id"], net.json(&proof)["id"]);
+    let without_flag = net.error(&["chain", "proof", "rent"]);
+    assert!(without_flag["hint"].as_str().unwrap().contains("chain proof --payment rent"), "{without_flag}");
 
     let second = pay("dev1");
     assert_eq!(net.error(&proof)["code"], "several_runs");
