@@ -48,13 +48,13 @@ pub fn listen(mut on_request: impl FnMut(StopRequest) + Send + 'static) -> std::
     Ok(())
 }
 
-/// Calls `clean_up` at each SIGTERM, and then lets the signal end the process. If `clean_up` returns false, and
-/// [`listen`] has been called, the listener decides instead.
+/// Calls `clean_up` at each SIGTERM or SIGINT, and then lets the signal end the process. If `clean_up` returns false,
+/// and [`listen`] has been called, the listener decides instead.
 ///
 /// # Errors
 /// Fails if the system rejects the handler or the thread.
 pub fn clean_up_on_termination(clean_up: fn() -> bool) -> std::io::Result<()> {
-    let mut signals = Signals::new([SIGTERM])?;
+    let mut signals = Signals::new([SIGTERM, SIGINT])?;
     std::thread::Builder::new().name("termination".to_owned()).spawn(move || {
         for signal in &mut signals {
             if clean_up() || !HAS_LISTENER.load(Ordering::SeqCst) {
@@ -63,6 +63,12 @@ pub fn clean_up_on_termination(clean_up: fn() -> bool) -> std::io::Result<()> {
         }
     })?;
     Ok(())
+}
+
+/// Ends the process as an uncaught Ctrl-C does, whichever handlers are installed.
+pub fn end_by_interrupt() -> ! {
+    let _ = emulate_default_handler(SIGINT);
+    std::process::exit(128 + SIGINT)
 }
 
 /// Returns whether this process ignores SIGHUP, as it does under `nohup`, or `None` if the system does not say.

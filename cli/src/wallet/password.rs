@@ -15,6 +15,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::{KeyFile, KeyFileError};
 use synod_files::read::{self, FileError};
 use synod_node::identity::open_resealed;
+use synod_node::signals::end_by_interrupt;
 use zeroize::Zeroizing;
 
 use super::terminal::{DiscardInputGuard, TerminationGuard};
@@ -181,6 +182,9 @@ fn prompt(text: &str) -> Outcome<Password> {
     let _guard = TerminationGuard::begin();
     rpassword::prompt_password(text).map(Password::new).map_err(|error| match error.kind() {
         ErrorKind::UnexpectedEof => Failure::usage(codes::PASSWORD_NEEDED, "no password was entered"),
+        // After a typed Ctrl-C, the library restores the terminal and raises SIGINT. The guard's handler runs on another
+        // thread, so this thread could otherwise report an error first.
+        ErrorKind::Interrupted => end_by_interrupt(),
         _ => nobody(),
     })
 }

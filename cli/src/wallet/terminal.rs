@@ -179,8 +179,8 @@ impl Drop for NoEchoTerminal {
     }
 }
 
-/// A guard during whose lifetime SIGTERM restores the terminal's settings before it ends the process. The signal runs no
-/// destructors, so it would otherwise leave the terminal without echo.
+/// A guard during whose lifetime SIGTERM and SIGINT restore the terminal's settings before they end the process. A signal
+/// runs no destructors, so it would otherwise leave the terminal without echo.
 pub(crate) struct TerminationGuard;
 
 impl TerminationGuard {
