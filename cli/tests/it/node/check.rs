@@ -10,7 +10,9 @@ use crate::support::ran;
 #[test]
 fn the_check_opens_both_keys_with_the_password() {
     let net = Consortium::create("paxos", 3);
-    let line = ["node", "--check", "--json", "--config", "net/node0/node.toml"];
+    let (rpc, web) = (net.rpc(0), net.web(0));
+    let listeners = ["--rpc-listen", &rpc, "--web-listen", &web];
+    let line = [&["node", "--check", "--json", "--config", "net/node0/node.toml"], &listeners[..]].concat();
     let check = |flags: &[&str]| net.home.run(&[&line[..], flags].concat());
     check(&[]).json();
     fs::write(net.home.folder().join("other"), "battery staple\n").unwrap();
