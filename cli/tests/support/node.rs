@@ -37,6 +37,8 @@ pub enum SubmitFault {
     ResponseLost,
     /// The node answers that it is busy.
     Busy,
+    /// A gateway answers with HTTP 429, and the node does not get the transaction.
+    RateLimited,
     /// The node refuses with this code.
     Refuse(&'static str),
     /// The node holds the transaction until [`FakeNode::release`], then drops it.
@@ -277,10 +279,11 @@ pub fn genesis(testnet: bool, salt: u8) -> Genesis {
 
 type Shared = (Mutex<State>, Condvar);
 
-/// The answer of a method: a result, an error object, or a closed connection.
+/// The answer of a method: a result, an error object, a gateway's HTTP 429, or a closed connection.
 enum Answer {
     Result(Value),
     Error(&'static str),
+    RateLimited,
     Silence,
 }
 
@@ -288,6 +291,10 @@ fn serve(mut stream: TcpStream, shared: &Shared) {
     let Some(request) = read_request(&mut stream) else { return };
     let reply = |call: &Value| match answer(call, shared) {
         Answer::Silence => None,
+        Answer::RateLimited => {
+            let _ = (&stream).write_all(b"HTTP/1.1 429 Too Many Requests\r\ncontent-length: 0\r\n\r\n");
+            None
+        }
         Answer::Result(result) => Some(json!({"jsonrpc": "2.0", "id": call["id"], "result": result})),
         Answer::Error(code) => Some(json!({"jsonrpc": "2.0", "id": call["id"], "error": {
             "code": -32000, "message": format!("refused: {code}"), "data": {"code": code, "hint": "a hint"}}})),
@@ -386,6 +393,7 @@ fn submit(raw: &str, shared: &Shared) -> Answer {
     shared.1.notify_all();
     match fault {
         Some(SubmitFault::RequestLost) => return Answer::Silence,
+        Some(SubmitFault::RateLimited) => return Answer::RateLimited,
         Some(SubmitFault::Busy) => return Answer::Error("busy"),
         Some(SubmitFault::Refuse(code)) => return Answer::Error(code),
         Some(SubmitFault::Hold) => {

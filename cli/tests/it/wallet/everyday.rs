@@ -53,4 +53,6 @@ fn assert_a_deposit_at_creation_is_listed_once(net: &Net) {
         assert_eq!(history.matches(amount).count(), 1, "{history}");
     }
     assert_eq!(statement(net, &["box"]).last().unwrap()["balance"], "37");
+    let only_page = net.json(&["wallet", "history", "box", "--limit", "1"]);
+    assert!(only_page["next_cursor"].is_null(), "{only_page}");
 }

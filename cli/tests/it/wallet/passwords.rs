@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use rustix::process::Signal;
 use synod_files::password::Password;
 use synod_node::identity;
 
@@ -52,15 +53,24 @@ fn a_payment_is_shown_before_its_password_which_may_be_typed_again() {
 
 #[cfg_attr(not(target_os = "linux"), ignore = "needs setsid")]
 #[test]
-fn sigterm_at_a_prompt_restores_the_echo() {
+fn a_signal_or_ctrl_c_at_a_prompt_restores_the_echo() {
     let home = home();
-    for (command, prompt) in [("new", "New password"), ("import", "not shown")] {
+    for (command, prompt, signal) in [
+        ("new", "New password", Some(Signal::TERM)),
+        ("new", "New password", Some(Signal::INT)),
+        ("new", "New password", None),
+        ("import", "not shown", Some(Signal::TERM)),
+        ("import", "not shown", Some(Signal::INT)),
+    ] {
         let mut terminal = Terminal::run(&home, &["wallet", command, "alice"]);
         terminal.answer(prompt, "");
         poll(|| (!terminal.echoes()).then_some(())).expect("the prompt hides the input");
-        terminal.terminate();
+        match signal {
+            Some(signal) => terminal.send_signal(signal),
+            None => terminal.answer(prompt, "\x03"),
+        }
         assert_eq!(terminal.wait_for_exit().0, None, "{}", terminal.shown);
-        assert!(terminal.echoes(), "{command}");
+        assert!(terminal.echoes(), "{command}, {signal:?}");
     }
 }
 

@@ -267,6 +267,15 @@ fn lost_responses_and_busy_nodes_cause_no_double_payment() {
 }
 
 #[test]
+fn a_rate_limit_on_submissions_is_named_and_leaves_the_payment_pending() {
+    let node = FakeNode::start();
+    node.set_submit_faults(&[SubmitFault::RateLimited; 100]);
+    let error = Home::connected_to(&node).run(&[&SEND[..], &["--timeout", "1"]].concat()).error(5);
+    let message = error["message"].as_str().unwrap();
+    assert!(message.contains("may have been sent") && message.contains("HTTP 429"), "{error}");
+}
+
+#[test]
 fn a_rejected_payment_stays_owed_until_it_is_repeated() {
     for code in ["fee_too_low", "insufficient_funds", "pool_full", "nonce_too_low"] {
         let node = FakeNode::start();
