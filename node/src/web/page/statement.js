@@ -3,7 +3,8 @@
 // SYN balances are calculated backwards from the current balance, and must reach zero. Token balances are queried
 // before and after each block with a transfer. Any difference that the transfers do not explain gets its own row.
 //
-// The file lacks the notes and names from payment lists, because only the wallet stores them.
+// The file lacks the notes and names from payment lists, and the column `run`, because only the wallet stores them. The
+// chain has only a MAC of a run's name, under the payer's key.
 
 import { givenNames, localNames } from "./contacts.js";
 import { download } from "./dom.js";
