@@ -110,10 +110,15 @@ impl Columns<'_> {
 
     /// Chooses the column of amounts, and fails if another column could be meant.
     fn amount(&self, to: usize) -> Outcome<usize> {
-        let titled = self.titled(titles::is_amount_title);
+        // The column with the clearest title is the one to pay, even if it is empty.
+        let tests: [fn(&str) -> bool; 3] =
+            [|title| title == "amount", |title| has_any_word(title, "amount"), titles::is_amount_title];
+        let titled = tests.into_iter().map(|test| self.titled(test)).find(|found| !found.is_empty());
+        let titled = titled.unwrap_or_default();
         let mut candidates = Vec::from_iter(0..self.titles.len());
         candidates.retain(|column| {
-            let is_amount = |cell: &str| titled.contains(column) && cell.contains(char::is_numeric);
+            let is_amount =
+                |cell: &str| self.titles[*column].contains("amount") && cell.contains(char::is_numeric);
             *column != to && self.cells(*column).any(|cell| self.reader.is_number(cell) || is_amount(cell))
         });
         if let Some(title) = self.reader.amount_title {
@@ -127,9 +132,6 @@ impl Columns<'_> {
         }
 
         candidates.retain(|column| titled.contains(column) || !self.is_harmless(*column));
-        // The column `Amount` is the one to pay even if it is empty.
-        let exact = self.header.columns_titled(&["amount"]);
-        let titled = if exact.is_empty() { titled } else { exact };
         match (&titled[..], &candidates[..]) {
             ([column, ..], []) => Ok(*column),
             (_, [column]) if titled.contains(column) => Ok(*column),

@@ -262,8 +262,8 @@ impl<'a> Reader<'a> {
             return fault(codes::BAD_ROW, "this row has more than a recipient and an amount", ONE_FORM);
         }
         let filled = record.filled_width();
-        let is_nft = record.cells().any(|cell| Standard::of(cell) == Some(Standard::Nft));
-        let fills_id = layout.has_unused_id && !is_nft && record.cell(layout.amount + 1) != "0";
+        let is_nft = || record.cells().any(|cell| Standard::of(cell) == Some(Standard::Nft));
+        let fills_id = layout.has_unused_id && !is_nft() && record.cell(layout.amount + 1) != "0";
         if let Some(joined) = layout.rejoin_split_amount(record)
             && (record.width() > layout.width || fills_id)
         {
@@ -341,7 +341,8 @@ impl<'a> Reader<'a> {
     fn is_recipient(&self, cell: &str) -> bool {
         // Every name begins with a letter, so other cells need no lookup.
         let may_be_name = trim_pasted(cell).starts_with(char::is_alphabetic);
-        is_address_like(cell) || may_be_name && self.recipient(cell).is_ok()
+        let is_ambiguous = |failure: Failure| failure.code() == codes::AMBIGUOUS_NAME;
+        is_address_like(cell) || may_be_name && self.recipient(cell).err().is_none_or(is_ambiguous)
     }
 
     /// Returns true if `cells` contains both a recipient and an amount.

@@ -95,8 +95,8 @@ impl Reader<'_> {
         // No list of tokens is complete, so any short word may be a unit.
         let is_short_word =
             |word: &str| word.len() <= 8 && word.split('.').all(|part| part.chars().all(char::is_alphabetic));
-        let may_precede =
-            before.ends_with(' ') && prefix.len() <= 5 && is_short_word(prefix) && !is_capitalised(prefix);
+        let is_label = is_capitalised(prefix) && !text.contains(['.', ',']);
+        let may_precede = before.ends_with(' ') && prefix.len() <= 5 && is_short_word(prefix) && !is_label;
         let may_follow = !after.starts_with('-') && is_short_word(suffix);
         let is_decimal = |group| {
             [Mark::Point, Mark::Comma].iter().any(|mark| split_at_decimal_mark(group, *mark).is_some())

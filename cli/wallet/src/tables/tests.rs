@@ -138,6 +138,7 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         (&format!("to,amount\n0X{},7", A[2..].replace('B', "b")), "the checksum is wrong"),
         ("to,amount,Date paid\n@a,7,\n@b,8,2026-03-31", "some rows may not be owed"),
         ("to,amount,is_paid\n@a,7,yes", "some rows may not be owed"),
+        ("to,Amount due,Value\n@a,,7", "no column of numbers is called amount"),
         ("to,amount,memo\n@a,12,50", "several columns may hold amounts"),
         ("to,amount,rest\n@a,1000,=B2-400", "\"rest\": total unclear"),
         ("to,amount,remaining\n@a,1000,0\n@b,500,1", "several columns may hold amounts"),
@@ -316,7 +317,7 @@ fn a_second_column_of_numbers_is_an_error_until_one_is_chosen() {
         }
     }
     assert!(read_with("to,amount,remaining\n@a,1000,0", None).is_err(), "one row counts nothing");
-    for cell in ["600,-", "600 UNI", "600 uni", "UNI 600", "uni 600", "$600 USD", "'600", "6E+02"] {
+    for cell in ["600,-", "600 UNI", "600 uni", "UNI 600", "uni 600", "Fr. 600", "$600 USD", "6E+02"] {
         let error = read_with(&format!("to;amount;other\n@a;1000;{cell}"), None).unwrap_err();
         assert!(error.to_string().contains("several columns may hold amounts"), "{cell}");
     }
