@@ -47,6 +47,11 @@ impl Terminal {
         self.person.write_all(text.as_bytes()).unwrap();
     }
 
+    /// Sends SIGTERM. Unlike SIGINT, that signal is not ignored when the tests run in a shell's background.
+    pub fn terminate(&self) {
+        self.send_signal(Signal::TERM);
+    }
+
     /// Sends a signal from outside the terminal, as `kill` does.
     pub fn send_signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
