@@ -230,12 +230,10 @@ fn a_dry_run_offers_each_column_shows_names_and_suspects_base_units() {
 }
 
 #[test]
-fn a_row_with_the_amount_0_is_reported_and_gets_no_transaction() {
-    let (node, home) = node_and_home_with_list(&[0]);
-    assert_eq!(pay(&home, &["--run", "may"]).error_code(2), "bad_table");
-    write_list(&home, &[0, 2]);
-    assert_eq!(pay(&home, &["--run", "may"]).json()["ignored"][0], "row 2 (amount 0)");
-    assert_eq!(paid_amounts(&node), [2]);
+fn a_dry_run_warns_of_a_row_with_the_amount_0() {
+    let (_node, home) = node_and_home_with_list(&[0, 2]);
+    let warnings = pay(&home, &["--dry-run"]).json()["warnings"].to_string();
+    assert!(warnings.contains("row 2: the amount is 0"), "{warnings}");
 }
 
 #[test]

@@ -201,25 +201,9 @@ impl Pay {
             .with_amount_column(self.amount_column.as_deref())
             .read(text)
             .map_err(column_choice::with_commands_to_repeat);
-        let table = table
-            .and_then(without_rows_of_zero)
-            .map_err(|failure| failure.with_location(&self.file.display().to_string()))?;
+        let table = table.map_err(|failure| failure.with_location(&self.file.display().to_string()))?;
         Ok((table, Assets::new(tokens.into_found().into_iter().chain(asset.token().cloned()))))
     }
-}
-
-/// Reports the rows with the amount 0 as ignored, because their transactions would only cost a fee.
-fn without_rows_of_zero(mut table: Table) -> Outcome<Table> {
-    let zero_rows: Vec<usize> =
-        table.rows.extract_if(.., |row| row.amount.is_zero()).map(|row| row.number).collect();
-    if table.rows.is_empty() && table.faults.is_empty() {
-        return Err(Failure::usage(codes::BAD_TABLE, "every amount is 0, so there is nothing to pay")
-            .hint("check that the file and its column of amounts are the right ones"));
-    }
-    if !zero_rows.is_empty() {
-        table.ignored.push(format!("{} (amount 0)", format_row_ranges(zero_rows)));
-    }
-    Ok(table)
 }
 
 /// Pays the rows that `run` still owes, without their file.

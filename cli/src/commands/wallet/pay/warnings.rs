@@ -13,7 +13,7 @@ use super::{Paying, format_row_numbers};
 use crate::output::{count, quote_if_ambiguous};
 
 impl Paying<'_> {
-    /// Returns warnings about suspicious recipients, and about rows that must wait for a block to be settled.
+    /// Returns warnings about suspicious recipients, amounts of 0, and rows that must wait for a block to be settled.
     pub(super) fn list_warnings(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<Vec<String>> {
         let session = self.payment.session;
         let is_unpaid = |status| status == Status::Unpaid;
@@ -28,6 +28,16 @@ impl Paying<'_> {
         let mut warnings = Vec::from_iter(
             rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", format_row_ranges(rows))),
         );
+
+        // Skipping these rows would change the names of their recipients' other rows in a run that has begun.
+        let mut zero_rows = list.rows_with_status(is_unpaid);
+        zero_rows.retain(|entry| entry.transfer.amount.is_zero());
+        if !zero_rows.is_empty() {
+            warnings.push(format!(
+                "{}: the amount is 0, but each row costs a fee; delete such rows before a run begins",
+                format_row_numbers(&zero_rows)
+            ));
+        }
 
         let mut waiting = list.rows_with_status(|status| status == Status::Pending);
         waiting.retain(|entry| {
