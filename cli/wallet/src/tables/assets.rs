@@ -178,9 +178,16 @@ impl Reader<'_> {
         }
         let chosen = self.tokens.and_then(|tokens| tokens.chosen);
         let is_default = |word: &str| self.units.decimals_of(word) == self.units.decimals_of("");
+        // Wei or Dai may be a person, unless the word stands where a unit would.
+        let is_name = |word: &str| {
+            let is_alone = cell.split(['(', ')', ':']).any(|part| part.trim() == word);
+            is_capitalised(word)
+                && !is_alone
+                && !cell.to_lowercase().contains(&format!("in {word}").to_lowercase())
+        };
         let is_other = |word: &&str| {
             is_address_like(word) && self.is_other_token(word, chosen)
-                || self.is_unit(word, self.units) && !is_default(word)
+                || self.is_unit(word, self.units) && !is_default(word) && !is_name(word)
         };
         // Without a header, the caption may be one that uses a different separator from the rows.
         let describes_amounts = cell.to_lowercase().contains("amounts in")

@@ -143,23 +143,27 @@ impl Columns<'_> {
     /// Returns true if a column's numbers label or count the rows, or are part of a remark such as `10 GB`.
     fn is_harmless(&self, column: usize) -> bool {
         let title = &self.titles[column];
-        let is_remark = |cell: &str| cell.contains(char::is_alphabetic) || !self.reader.is_number(cell);
         // A 0, or a 1 in the only row, could be an amount.
         let can_count = column == 0 || self.rows.len() > 1 && self.cells(column).all(|cell| cell != "0");
         titles::is_label(title)
-            || list_contains_word(NOTES, title) && self.cells(column).all(is_remark)
+            || list_contains_word(NOTES, title) && self.cells(column).all(|cell| self.reader.is_remark(cell))
             || can_count && counts_rows(self.cells(column))
     }
 
-    /// Returns true if a column with a title such as `Paid` marks a row as paid. Its numbers are flags, unless one of them
-    /// is neither 0 nor 1: then they are partial payments, which [`Self::amount`] checks.
+    /// Returns true if a column with a title such as `Paid` marks a row as paid. Every entry does, except for partial
+    /// payments, which [`Self::amount`] checks. They must be valid amounts, and at least one must differ from 1.
     fn has_set_flag(&self, column: usize) -> bool {
-        let flag = |cell: &str| cell.replace(',', ".").parse::<f64>().ok().map(f64::abs);
-        let is_unset = |cell: &str| flag(cell) == Some(0.0) || list_contains_word("no n false -", cell);
-        let is_partial = |cell: &str| self.reader.is_number(cell) && flag(cell) != Some(1.0);
+        let title = &self.titles[column];
+        let value = |cell: &str| cell.replace(',', ".").parse::<f64>().ok();
+        let is_unset = |cell: &str| value(cell) == Some(0.0) || list_contains_word("no n n/a false -", cell);
+        let is_one = |cell: &str| value(cell) == Some(1.0) && !["1,000", "1.000"].contains(&cell);
         let entries = || self.cells(column).filter(|cell| !cell.is_empty() && !is_unset(cell));
-        let has_amounts = !has_any_word(&self.titles[column], "date on at") && entries().any(is_partial);
-        entries().any(|cell| !has_amounts || !self.reader.is_number(cell))
+
+        let may_hold_amounts =
+            has_any_word(title, "paid settled refunded") && !has_any_word(title, "date on at");
+        let are_amounts = entries().all(|cell| self.reader.has_known_unit(cell) == Some(true));
+        let are_partial_payments = may_hold_amounts && are_amounts && !entries().all(is_one);
+        entries().next().is_some() && !are_partial_payments
     }
 
     /// Rejects a table whose rows differ in their status, or whose status says that nothing is owed.

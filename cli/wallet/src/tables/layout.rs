@@ -177,7 +177,7 @@ impl Layout {
         for row in rows.take(reader.most_rows) {
             for (column, cell) in row.cells().enumerate() {
                 if column != to && reader.units.decimals_of(cell).is_none() {
-                    if reader.is_number(cell) { &mut numbers } else { &mut texts }.insert(column);
+                    if reader.is_remark(cell) { &mut texts } else { &mut numbers }.insert(column);
                 }
             }
             if numbers.len() > 1 {
@@ -197,9 +197,12 @@ impl Layout {
 /// Returns true if `row` has a title for recipients, and one for amounts that is standard or chosen by the user.
 fn has_standard_titles(row: &Record, reader: &Reader<'_>) -> bool {
     let has_chosen_title = !row.columns_titled(reader.amount_title.as_slice()).is_empty();
+    // A cover line such as `To:,Accounts,Total amount:,15` is no header.
+    let has_amount_title = row.titles().iter().any(|title| is_amount_title(title))
+        && !row.cells().any(|cell| reader.is_number(cell));
     !has_address_and_number(row)
         && !row.columns_titled(&[RECIPIENTS, RECEIVERS].concat()).is_empty()
-        && (has_chosen_title || row.titles().iter().any(|title| is_amount_title(title)))
+        && (has_chosen_title || has_amount_title)
 }
 
 /// Returns true if `row` has titles above both a recipient and a number of the `first` payment.

@@ -44,7 +44,7 @@ use self::number::{TableMark, is_mangled_address};
 pub use self::records::decode_text;
 pub use self::records::read_text;
 use self::records::{PAIRS, Record, records};
-use self::titles::{Role, has_any_word, is_like_a_symbol};
+use self::titles::{NOTES, Role, has_any_word, is_like_a_symbol};
 use crate::names::{address_in, trim_pasted};
 use crate::text::amount::Units;
 use crate::text::{escape_and_quote, escape_and_truncate};
@@ -223,7 +223,8 @@ impl<'a> Reader<'a> {
     fn doubt(&self, layout: &Layout, record: &Record, amount: &Amount) -> Option<String> {
         let cell = record.cell(layout.amount);
         let next = layout.amount + 1;
-        if let Some(joined) = layout.rejoin_split_amount(record).filter(|_| layout.note == Some(next)) {
+        let is_before_note = layout.note == Some(next) || has_any_word(layout.header.cell(next), NOTES);
+        if let Some(joined) = layout.rejoin_split_amount(record).filter(|_| is_before_note) {
             return Some(format!("pays {cell}; if it means {joined}, put that in quotes"));
         }
         if amount.may_be_rounded {

@@ -90,7 +90,7 @@ impl Reader<'_> {
         let (Some(start), Some(end)) = (text.find(is_digit), text.rfind(is_digit)) else { return is_formula };
         let (before, digits, after) = (&text[..start], &text[start..=end], &text[end + 1..]);
         let [prefix, suffix] =
-            [before, after].map(|side| side.trim_matches(|sign| "+-−()'.,~ ".contains(sign)));
+            [before, after].map(|side| side.trim_matches(|sign| "+-−–—()'.,~ ".contains(sign)));
 
         // No list of tokens is complete, so any short word may be a unit.
         let is_short_word =
@@ -104,7 +104,18 @@ impl Reader<'_> {
         let is_amount = split_exponent(digits).0.split(' ').all(is_decimal)
             && (may_precede || self.is_unit(prefix, self.units))
             && (may_follow || self.is_unit(suffix, self.units));
-        is_formula || is_amount && meant_address(&text).is_none()
+        let is_phone_number = before == "+" && digits.contains(' ') && Number::parse(cell).is_err();
+        is_formula || is_amount && !is_phone_number && meant_address(&text).is_none()
+    }
+
+    /// Returns true if a cell can pass for a note: it is no number, or one with an unknown word, such as `10 GB`.
+    pub(super) fn is_remark(&self, cell: &str) -> bool {
+        !self.is_number(cell) || self.has_known_unit(cell) == Some(false)
+    }
+
+    /// Returns whether the amount in `cell` has a known unit or none. Returns `None` if it is no valid amount.
+    pub(super) fn has_known_unit(&self, cell: &str) -> Option<bool> {
+        Number::parse(cell).ok().map(|number| self.is_unit(&number.unit, self.units))
     }
 }
 

@@ -74,6 +74,8 @@ fn every_table_format_parses_to_the_same_payments() {
         "to,amount,invoice\n// checked\n@a,12.5,#17\n@b,1234.5,#18\n",
         "Salaries 2026\n\n@a;12,5;1.3.2026;Invoice 12\nbob;1234,5;2.3.2026;total of March\n",
         "12,5\t@a\n1.234,5\t@b\n",
+        "Prepared by Wei Zhang\n@a,12.5,INV 1001\n@b,1234.5,rent 3\n",
+        "To:,Accounts,Total amount:,15\nAddress,Amount,Phone\n@a,12.5,+49 170 1234567\n@b,1234.5,\n",
         "to,Amount left,Memo,Status\n@a,12.5,10 GB,not been paid\n@b,1234.5,,not been paid\n",
         "to,amount,Paid,Period,Order,Tax\n@a,12.5,,May 2026,PO-17,19%\n@b,1234.5,no,31-Mar,#18,7%\n",
     ] {
@@ -139,6 +141,8 @@ fn an_invalid_row_is_reported_with_its_row_number() {
         ("to,amount,Date paid\n@a,7,\n@b,8,2026-03-31", "some rows may not be owed"),
         ("to,amount,is_paid\n@a,7,yes", "some rows may not be owed"),
         ("to,Amount due,Value\n@a,,7", "no column of numbers is called amount"),
+        ("Amount x1000\n@a,5", "row 1: this title"),
+        ("to,amount,memo\n@a,12,50 SYN", "several columns may hold amounts"),
         ("to,amount,memo\n@a,12,50", "several columns may hold amounts"),
         ("to,amount,rest\n@a,1000,=B2-400", "\"rest\": total unclear"),
         ("to,amount,remaining\n@a,1000,0\n@b,500,1", "several columns may hold amounts"),
@@ -317,7 +321,7 @@ fn a_second_column_of_numbers_is_an_error_until_one_is_chosen() {
         }
     }
     assert!(read_with("to,amount,remaining\n@a,1000,0", None).is_err(), "one row counts nothing");
-    for cell in ["600,-", "600 UNI", "600 uni", "UNI 600", "uni 600", "Fr. 600", "$600 USD", "6E+02"] {
+    for cell in ["600.–", "600 UNI", "600 uni", "UNI 600", "uni 600", "Fr. 600", "$600 USD", "6E+02"] {
         let error = read_with(&format!("to;amount;other\n@a;1000;{cell}"), None).unwrap_err();
         assert!(error.to_string().contains("several columns may hold amounts"), "{cell}");
     }
@@ -331,7 +335,7 @@ fn a_chosen_title_may_have_any_word_except_a_foreign_unit() {
         assert!(table(&format!("to,{title}\n@a,7"), None, Some(title)).unwrap().rows.is_empty(), "{title}");
     }
     assert!(table("to,amount\n@a,7", None, Some("rest")).is_err());
-    for title in ["amountDue", "amountRemaining", "Amount left", "REST", "Wages", "netBaseUnits"] {
+    for title in ["amountDue", "amountRemaining", "Amount left", "REST", "Weighted", "netBaseUnits"] {
         let amount = if title == "netBaseUnits" { "0.000000000000000007" } else { "7" };
         let rows = table(&format!("Holder,{title},fee\n@a,7,2"), None, Some(title)).unwrap().rows;
         assert_eq!((decimal(rows[0].amount, 18).as_str(), rows[0].name.as_str()), (amount, ""), "{title}");
@@ -343,10 +347,14 @@ fn a_chosen_column_does_not_hide_the_flags_of_paid_rows() {
     let read = |[first, second]: [&str; 2]| {
         table(&format!("to,Due,Paid\n@a,7,{first}\n@b,8,{second}"), None, Some("Due"))
     };
-    for flags in [["1.0", "0.0"], ["1", "no"], ["400", "yes"]] {
+    for flags in
+        [["1.0", "0.0"], ["1", "no"], ["400", "yes"], ["5 Jan", ""], ["chq 1042", ""], ["05.01.", ""]]
+    {
         assert!(read(flags).unwrap_err().to_string().contains("may not be owed"), "{flags:?}");
     }
-    assert_eq!(read(["400", "1"]).unwrap().rows.len(), 2, "these are partial payments");
+    for partial_payments in [["400", "1"], ["\"1,000\"", "n/a"]] {
+        assert_eq!(read(partial_payments).unwrap().rows.len(), 2, "{partial_payments:?}");
+    }
 }
 
 #[test]

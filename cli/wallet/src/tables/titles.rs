@@ -3,6 +3,7 @@
 use super::Reader;
 use super::number::is_currency;
 use crate::names::trim_pasted;
+use crate::text::amount::is_coin_unit;
 
 /// The accepted titles of the recipient column, in order of preference.
 pub(super) const RECIPIENTS: &[&str] =
@@ -128,22 +129,29 @@ pub(super) fn units_in(title: &str, reader: &Reader<'_>) -> Vec<String> {
 }
 
 /// Returns true if a `word` that [`units_in`] has found contains a known unit, as `netusd` does, or if `title` writes it
-/// as units are written: as a ticker symbol, in parentheses, after "in", or after "amount".
+/// as units are written: as a ticker symbol, as a factor, in parentheses, after "in", or after "amount".
 pub(super) fn is_written_as_unit(word: &str, title: &str, reader: &Reader<'_>) -> bool {
     let is_known = |part: &str| part.len() > 2 && reader.is_unit(part, reader.units) || is_currency(part);
-    let has_unit_at_edge =
-        |part: &str| part.char_indices().any(|(at, _)| is_known(&part[..at]) || is_known(&part[at..]));
+    // Ordinary words such as `Weighted` begin with a unit of the native coin.
+    let begins_with_unit = |(start, rest): (&str, &str)| {
+        is_known(start) && (!is_coin_unit(start) || list_contains_word(PLAIN_WORDS, rest))
+    };
+    let has_unit_at_edge = |part: &str| {
+        part.char_indices().any(|(at, _)| begins_with_unit(part.split_at(at)) || is_known(&part[at..]))
+    };
     let has_unit = word == "tokens"
         || reader.is_unit(word, reader.units)
         || words(&normalise(word)).any(has_unit_at_edge);
 
     let is_short = word.len() <= 4;
     let is_symbol = has_two_capitals(word) && (is_short || title.contains(char::is_lowercase));
+    let is_factor = word.contains("000");
     let (word, title) = (word.to_lowercase(), title.to_lowercase());
     let follows = |before: &str| normalise(&title).contains(&format!("{before} {word}"));
     let follows_amount =
         ["amount", "value"].iter().any(|stem| word.contains(stem) || is_short && follows(stem));
-    has_unit || is_symbol || follows_amount || follows(" in") || title.contains(&format!("({word})"))
+    let is_enclosed = title.contains(&format!("({word})"));
+    has_unit || is_symbol || is_factor || follows_amount || follows(" in") || is_enclosed
 }
 
 /// Returns true if a lower-case `status` says that its row is no longer owed.
