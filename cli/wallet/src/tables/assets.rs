@@ -131,6 +131,7 @@ impl Reader<'_> {
 
         // Every other cell must agree with the asset and the unit.
         let own = units.main();
+        let naming_hint = if chosen.is_some() { ONE_ASSET } else { NAME_IT };
         for (column, role, cell) in other_cells {
             is_stated |= role == Role::Contract || role == Role::Standard && !cell.is_empty();
             let (problem, hint) = match role {
@@ -138,17 +139,11 @@ impl Reader<'_> {
                     (format!("means SYN, not {own}"), ONE_ASSET)
                 }
                 _ if cell.is_empty() => continue,
-                Role::Standard if Standard::of(cell) != Some(Standard::of_asset(token)) => {
-                    (format!("does not fit {own}"), ONE_ASSET)
-                }
-                Role::Decimals if cell.parse().ok() != units.decimals_of("") => {
-                    (format!("differs from the decimals of {own}"), ONE_ASSET)
-                }
-                Role::Contract | Role::Asset if !self.names_token(cell, token) => (
-                    format!("is a foreign unit, not {own}"),
-                    if chosen.is_some() { ONE_ASSET } else { NAME_IT },
-                ),
-                Role::Standard | Role::Decimals | Role::Contract | Role::Asset => continue,
+                Role::Standard if Standard::of(cell) == Some(Standard::of_asset(token)) => continue,
+                Role::Decimals if cell.parse().ok() == units.decimals_of("") => continue,
+                Role::Contract | Role::Asset if self.names_token(cell, token) => continue,
+                Role::Standard | Role::Decimals => (format!("does not fit {own}"), ONE_ASSET),
+                Role::Contract | Role::Asset => (format!("is a foreign unit, not {own}"), naming_hint),
                 _ if units.decimals_of(cell) == Some(places) => continue,
                 _ if layout.title(column).is_none()
                     && self.may_be_symbol(cell, is_beside(column), layout, units) =>

@@ -19,6 +19,8 @@ use crate::names::trim_pasted;
 const SEPARATORS: [u8; 4] = [b'\t', b';', b',', PAIRS];
 /// The number of leading rows that are examined to detect the header and the separator.
 const SAMPLE: usize = 100;
+/// The columns of the Safe wallet's CSV format, whose files may lack the header.
+const SAFE_TITLES: [&str; 5] = ["token_type", "token_address", "receiver", "amount", "id"];
 /// The marks with which people comment out a row.
 const COMMENT_MARKS: [&str; 10] = ["#", "//", ";", "--", "/*", "%", "REM ", "<!--", "'#", "＃"];
 
@@ -120,11 +122,10 @@ impl Layout {
     /// Returns the cells of `row` other than the recipient and the amount, each with its column index and
     /// role.
     pub(super) fn other_cells<'r>(&self, row: &'r Record) -> impl Iterator<Item = (usize, Role, &'r str)> {
+        let role = |column: usize| self.roles.get(column).copied().unwrap_or(Role::Ignored);
         let columns =
-            (0..row.width().max(self.roles.len())).filter(|column| ![self.to, self.amount].contains(column));
-        columns.map(|column| {
-            (column, self.roles.get(column).copied().unwrap_or(Role::Ignored), row.cell(column))
-        })
+            (0..row.width().max(self.width)).filter(|column| ![self.to, self.amount].contains(column));
+        columns.map(move |column| (column, role(column), row.cell(column)))
     }
 
     /// Returns a column's title, if it has one.
@@ -150,18 +151,9 @@ impl Layout {
         first: &Record,
         reader: &Reader<'_>,
     ) -> Outcome<Self> {
-        let layout = Self { separator, width: first.width(), ..Self::default() };
         if Standard::of(first.cell(0)).is_some() && is_address_like(first.cell(2)) {
-            // This is the Safe wallet's CSV format, without its header.
-            let roles = vec![Role::Standard, Role::Contract];
-            return Ok(Self {
-                to: 2,
-                amount: 3,
-                roles,
-                states_every_asset: true,
-                has_unused_id: true,
-                ..layout
-            });
+            let header = Record { number: 0, cells: SAFE_TITLES.into_iter().collect() };
+            return columns::layout(text, separator, &header, reader);
         }
 
         let has_address = first.cells().any(is_address_like);
@@ -190,7 +182,7 @@ impl Layout {
             |row: &&Record| reader.is_number(row.cell(amount)) || reader.is_recipient(row.cell(to));
         let first_row = above.iter().find(is_faulty).unwrap_or(first).number;
         let note = texts.into_iter().rfind(|column| *column != amount);
-        Ok(Self { first_row, to, amount, note, ..layout })
+        Ok(Self { separator, first_row, width: first.width(), to, amount, note, ..Self::default() })
     }
 }
 

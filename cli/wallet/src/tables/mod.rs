@@ -248,11 +248,9 @@ impl<'a> Reader<'a> {
         }
         // Paying the row could pay someone who has left, and skipping it could drop an invoice such as `#17`.
         if let Some(mark) = layout.comment_mark(record, self) {
-            return fault(
-                codes::BAD_ROW,
-                &format!("this row begins with {mark}, so it may be commented out"),
-                "delete a row that is not wanted; otherwise remove the mark, or put another column first",
-            );
+            let hint = "delete an unwanted row; otherwise remove the mark, or put another column first";
+            let message = format!("this row begins with {mark}, so it may be commented out");
+            return fault(codes::BAD_ROW, &message, hint);
         }
         if record.number < layout.first_row {
             let message =
@@ -290,24 +288,20 @@ impl<'a> Reader<'a> {
         let cell = record.cell(layout.to);
         let to = self.recipient(cell)?;
         for (column, role, other_cell) in layout.other_cells(record) {
+            let may_name_recipient = layout.name_columns.contains(&column);
             let other = match meant_address(other_cell) {
                 // Beside a column of addresses, a `wallet` column of addresses may well be the payer's.
                 Some(_) if is_address_like(cell) => continue,
                 // Whatever its title, this column may hold the contact's new address.
                 Some(address) if role == Role::Ignored => self.recipient(&address)?,
-                None if layout.name_columns.contains(&column) && self.is_recipient(other_cell) => {
-                    self.recipient(other_cell)?
-                }
+                None if may_name_recipient && self.is_recipient(other_cell) => self.recipient(other_cell)?,
                 _ => continue,
             };
             if other != to {
-                let message = format!(
-                    "{} means {}, but {} means {}",
-                    layout.header.describe_column(layout.to),
-                    format_address(&to),
-                    layout.header.describe_column(column),
-                    format_address(&other)
-                );
+                let describe = |column, address| {
+                    format!("{} means {}", layout.header.describe_column(column), format_address(address))
+                };
+                let message = format!("{}, but {}", describe(layout.to, &to), describe(column, &other));
                 return Err(Failure::usage(codes::BAD_ROW, message).hint(
                     "check which address is right; then correct the row or the wallet's contact, or delete the \
                      column that is not to be paid",

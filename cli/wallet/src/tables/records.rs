@@ -20,7 +20,7 @@ pub(super) const PAIRS: u8 = b'=';
 pub(super) struct Record {
     /// The row's number as a spreadsheet shows it, starting at 1.
     pub(super) number: usize,
-    cells: StringRecord,
+    pub(super) cells: StringRecord,
 }
 
 /// Reads and decodes a table file of at most `limit` bytes.
