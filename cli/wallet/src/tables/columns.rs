@@ -3,7 +3,7 @@
 //! No list of suspicious titles can be complete, so every second column of numbers is a *rival* of the amounts, unless
 //! it is known to be harmless. Only the user can decide between rivals.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use serde_json::json;
 use synod_api::codes;
@@ -105,6 +105,19 @@ impl Columns<'_> {
         let mut columns =
             self.titled(|title| Role::of(title) == Role::Ignored && !has_any_word(title, NOTES));
         columns.retain(|column| self.cells(*column).any(is_address_like));
+        // An address that repeats is more likely an approver or a contract, beside names that the wallet does not know.
+        if let [column] = columns[..]
+            && self.header.width() > 2
+        {
+            let mut seen = HashSet::new();
+            if !self
+                .cells(column)
+                .filter(|cell| is_address_like(cell))
+                .all(|cell| seen.insert(cell.to_lowercase()))
+            {
+                columns.clear();
+            }
+        }
         self.only_recipient(&columns)
     }
 
@@ -155,12 +168,14 @@ impl Columns<'_> {
     fn has_set_flag(&self, column: usize) -> bool {
         let title = &self.titles[column];
         let value = |cell: &str| cell.replace(',', ".").parse::<f64>().ok();
-        let is_unset = |cell: &str| value(cell) == Some(0.0) || list_contains_word("no n n/a false -", cell);
+        let is_unset =
+            |cell: &str| value(cell) == Some(0.0) || list_contains_word("no n n/a false - –", cell);
         let is_one = |cell: &str| value(cell) == Some(1.0) && !["1,000", "1.000"].contains(&cell);
         let entries = || self.cells(column).filter(|cell| !cell.is_empty() && !is_unset(cell));
 
-        let may_hold_amounts =
-            has_any_word(title, "paid settled refunded") && !has_any_word(title, "date on at");
+        let may_hold_amounts = has_any_word(title, "paid settled refunded")
+            && !has_any_word(title, "date on at")
+            && !titles::is_label(title);
         let are_amounts = entries().all(|cell| self.reader.has_known_unit(cell) == Some(true));
         let are_partial_payments = may_hold_amounts && are_amounts && !entries().all(is_one);
         entries().next().is_some() && !are_partial_payments
@@ -168,8 +183,16 @@ impl Columns<'_> {
 
     /// Rejects a table whose rows differ in their status, or whose status says that nothing is owed.
     fn require_open_status(&self) -> Outcome<()> {
-        let is_status = |title: &str| title.contains("status") || title == "result";
-        for column in self.titled(|title| is_status(title) || titles::is_flag_title(title)) {
+        let is_status = |column: &usize| {
+            let title = &self.titles[*column];
+            let says_closed = || self.cells(*column).any(|cell| titles::is_closed_word(&cell.to_lowercase()));
+            let is_free_text = has_any_word(title, NOTES) || has_any_word(title, "info name");
+            title.contains("status")
+                || title == "result"
+                || titles::is_flag_title(title)
+                || !is_free_text && says_closed()
+        };
+        for column in (0..self.titles.len()).filter(is_status) {
             let title = self.header.cell(column);
             let mut statuses: BTreeMap<String, Vec<usize>> = BTreeMap::new();
             for row in &self.rows {
@@ -207,7 +230,7 @@ impl Columns<'_> {
         let titles: Vec<_> = columns.iter().map(|column| self.header.describe_column(*column)).collect();
         let problem = match columns {
             [column] => return Ok(*column),
-            [] => "no column has the title \"to\", or holds the recipients' addresses".to_owned(),
+            [] => "no column has the title \"to\", or holds a different address in each row".to_owned(),
             _ => format!("several columns hold recipients: {}", titles.join(" and ")),
         };
         Err(Failure::usage(codes::BAD_TABLE, format!("row {}: {problem}", self.header.number))

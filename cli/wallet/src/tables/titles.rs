@@ -164,15 +164,15 @@ pub(super) fn is_closed_status(status: &str) -> bool {
         .any(|(word, previous)| is_closed_word(word) && !list_contains_word("not yet be", previous))
 }
 
-/// Returns true for a title such as `paid`, `is paid` or `date paid`, under which any entry may close a row.
+/// Returns true for a title such as `paid`, `date paid`, `paid ref` or `tx hash`, under which any entry may close a row.
 pub(super) fn is_flag_title(title: &str) -> bool {
-    words(title).any(is_closed_word)
-        && words(title).all(|word| {
-            is_closed_word(word) || list_contains_word("already is was on at date y n yes no", word)
-        })
+    let is_filler = |word| list_contains_word("already is was on at date y n yes no", word);
+    let has_no_other_meaning =
+        is_label(title) || words(title).all(|word| is_closed_word(word) || is_filler(word));
+    words(title).any(is_closed_word) && has_no_other_meaning || has_any_word(title, "hash txhash txid")
 }
 
-fn is_closed_word(word: &str) -> bool {
+pub(super) fn is_closed_word(word: &str) -> bool {
     list_contains_word(CLOSED, word.trim_matches(|character: char| !character.is_alphabetic()))
 }
 
