@@ -14,17 +14,19 @@ impl RpcConfig {
         is_accepted_host(host, &self.hosts)
     }
 
-    /// Returns true if browser pages from `origin` may call the RPC. An origin is allowed in three cases:
+    /// Returns true if browser pages from `origin` may call the RPC. An origin is allowed in four cases:
     ///
     /// - It is listed in `rpc.cors`.
     /// - It matches the request's `host`, which is listed in `rpc.hosts`. This happens when a proxy serves
     ///   both a page and the RPC.
     /// - It is a browser extension, and the server listens on loopback.
+    /// - It is [local to the browser](is_local_origin), and the node belongs to a test network.
     pub(super) fn is_allowed_origin(&self, origin: &[u8], host: &str) -> bool {
         let is_named = |allowed: &String| allowed == "*" || allowed.as_bytes().eq_ignore_ascii_case(origin);
         self.cors.iter().any(is_named)
             || (is_listed(host_without_port(host), &self.hosts) && is_origin_of(origin, host))
             || (self.listen.ip().is_loopback() && is_browser_extension(origin))
+            || (self.testnet && is_local_origin(origin))
     }
 }
 
@@ -52,6 +54,15 @@ pub(crate) fn host_without_port(host: &str) -> &str {
         None => host.split(':').next().unwrap_or_default(),
     };
     name.strip_suffix('.').unwrap_or(name)
+}
+
+/// Returns true if the origin is a browser extension, or a page that the browser's own machine serves on loopback.
+pub fn is_local_origin(origin: &[u8]) -> bool {
+    let text = str::from_utf8(origin).unwrap_or_default();
+    let host = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
+    // Browsers resolve every name below localhost to loopback, without asking DNS (RFC 6761).
+    let is_local = |host| is_loopback(host) || host_without_port(host).ends_with(".localhost");
+    host.is_some_and(is_local) || is_browser_extension(origin)
 }
 
 /// Returns true if the origin is a browser extension, such as MetaMask. The user installed the extension, so
@@ -185,6 +196,22 @@ mod tests {
         let public = RpcConfig { listen: std::net::SocketAddr::from(([0, 0, 0, 0], 0)), ..config(&[]) };
         assert!(!public.is_allowed_origin(origin, "127.0.0.1:8545"));
         assert!(!config(&[]).is_allowed_origin(b"https://chrome-extension.example", "127.0.0.1:8545"));
+    }
+
+    #[test]
+    fn only_a_test_network_allows_pages_on_loopback() {
+        let testnet = RpcConfig { testnet: true, ..config(&[]) };
+        for origin in
+            ["http://localhost:5173", "https://127.0.0.1", "http://[::1]:80", "http://app.localhost:1"]
+        {
+            assert!(testnet.is_allowed_origin(origin.as_bytes(), "127.0.0.1:8545"), "{origin}");
+            assert!(!config(&[]).is_allowed_origin(origin.as_bytes(), "127.0.0.1:8545"), "{origin}");
+        }
+        for origin in
+            ["null", "http://localhost.example", "http://127.0.0.1.example", "http://10.0.0.7", "localhost"]
+        {
+            assert!(!testnet.is_allowed_origin(origin.as_bytes(), "127.0.0.1:8545"), "{origin}");
+        }
     }
 
     #[test]

@@ -42,6 +42,8 @@ pub struct RpcConfig {
     pub listen: SocketAddr,
     /// The web origins allowed by CORS, or `*` for all. Empty by default.
     pub cors: Vec<String>,
+    /// True on a test network, which also allows the pages and wallets of a developer's browser.
+    pub testnet: bool,
     /// The accepted `Host` names, in addition to `localhost` and IP addresses. Other names are rejected to
     /// prevent DNS rebinding.
     pub hosts: Vec<String>,
@@ -59,6 +61,7 @@ impl RpcConfig {
         Self {
             listen,
             cors: Vec::new(),
+            testnet: false,
             hosts: Vec::new(),
             tokens: None,
             trusted_proxies: TrustedProxies::default(),

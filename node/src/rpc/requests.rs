@@ -191,7 +191,7 @@ impl RequestChecks {
             if !self.config.is_allowed_origin(origin.as_bytes(), host) {
                 let refusal =
                     Refusal::new(ErrorCode::Unavailable, "pages of this origin may not call the node")
-                        .hint("name the origin in rpc.cors in node.toml, or pass --rpc-cors");
+                        .hint("name the origin in rpc.cors in the node's node.toml, and restart the node");
                 return Err(Box::new(error_response(StatusCode::FORBIDDEN, &refusal)));
             }
             if request.method() == Method::OPTIONS {

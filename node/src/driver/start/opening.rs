@@ -49,6 +49,7 @@ impl StartupContext<'_> {
         limits.queued_connections = self.shares.rpc_queue;
         RpcConfig {
             cors: settings.cors.clone(),
+            testnet: self.genesis.testnet,
             hosts: settings.hosts.clone(),
             tokens: self.web.tokens(),
             trusted_proxies: settings.proxies(),
