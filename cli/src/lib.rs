@@ -151,12 +151,19 @@ pub fn command() -> clap::Command {
     Synod::command()
 }
 
+/// Returns a parser that knows only `synod node`. Building all commands would be a large part of a node's start, which a
+/// test network repeats at every revert.
+fn node_only_command() -> clap::Command {
+    let node = commands::node::NodeCommand::augment_args(clap::Command::new("node"));
+    Options::augment_args(clap::Command::new("synod")).subcommand(node)
+}
+
 /// Parses the command line, runs the selected command, and returns its exit code.
 pub fn run() -> ExitCode {
     if let Some(commit) = option_env!("SYNOD_COMMIT") {
         synod_types::version::set_commit(commit);
     }
-    let synod = match usage::parse::<Synod>() {
+    let synod = match usage::parse::<Synod>(node_only_command) {
         Ok(synod) => synod,
         Err(exit) => return exit,
     };

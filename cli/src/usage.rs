@@ -17,16 +17,26 @@ use crate::wallet::terminal::DiscardInputGuard;
 
 /// Parses the command line, and prints any help text, version, usage error or warning about amounts.
 ///
+/// `synod node` is first tried with the smaller parser `node_only`. Help and errors always come from the whole one.
+///
 /// # Errors
 /// Returns the exit code if the process should exit without running a command.
-pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
-    let command = accept_yes(T::command());
-    let parsed = parse_joining_units(&command, std::env::args_os().collect()).and_then(|matches| {
+pub(crate) fn parse<T: Parser>(node_only: fn() -> Command) -> Result<T, ExitCode> {
+    let parse_with = |command: &Command| {
+        let matches = parse_joining_units(command, std::env::args_os().collect())?;
         let output = Output::new(matches.get_flag("json"));
-        amount::decimal_point_warnings(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
+        amount::decimal_point_warnings(command, &matches).iter().for_each(|doubt| output.warning(doubt));
         crate::node_flags::save_from_matches(&matches);
         T::from_arg_matches(&matches)
-    });
+    };
+    if std::env::args_os().nth(1).is_some_and(|word| word == "node")
+        && let Ok(parsed) = parse_with(&node_only())
+    {
+        return Ok(parsed);
+    }
+
+    let command = accept_yes(T::command());
+    let parsed = parse_with(&command);
     parsed.map_err(|error| {
         let has = |word: &str| std::env::args_os().any(|argument| argument == word);
         let wants_json = has("--json");

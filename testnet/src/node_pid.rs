@@ -55,6 +55,10 @@ pub(crate) fn file_identity(path: &Path) -> Option<(u64, u64)> {
 }
 
 fn has_open(pid: i32, file: (u64, u64)) -> Option<bool> {
+    // Listing all open files is slow, and a test network's node has the lock as its standard input.
+    if file_identity(Path::new(&format!("/proc/{pid}/fd/0"))) == Some(file) {
+        return Some(true);
+    }
     let open = fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
     let mut visible = open.filter_map(|entry| file_identity(&entry.path())).peekable();
     visible.peek()?;

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 pub use rustix::process::Signal;
 use rustix::process::{Pid, WaitOptions, kill_process, waitpid};
 use synod_api::client::{self, HttpError, RequestTimeout, Url, http};
+use synod_api::codes;
 use synod_api::diagnosis::ISOLATED;
 use synod_api::types::StatusView;
 use synod_node::config::{THREADS_VARIABLE, threads_from_environment};
@@ -165,7 +166,12 @@ pub fn wait_ready(child: &mut Child, endpoint: &Endpoint) -> Result<(), TestnetE
         // another program.
         let listens =
             node_pid::listening_pid(&endpoint.folder).is_some_and(|pid| u32::try_from(pid) == Ok(child.id()));
-        if listens && is_up(endpoint) && (begun.elapsed() > COPY_GRACE_PERIOD || !may_restart(endpoint)) {
+        let has_started = || match start_state(endpoint) {
+            StartState::Up => true,
+            StartState::WaitingWithCopy => begun.elapsed() > COPY_GRACE_PERIOD,
+            StartState::Starting => false,
+        };
+        if listens && has_started() {
             return Ok(());
         }
         if let Ok(Some(_)) = child.try_wait() {
@@ -184,7 +190,7 @@ pub fn state(endpoint: &Endpoint) -> State {
     let begun = Instant::now();
     if is_paused(pid) {
         State::Unresponsive(pid)
-    } else if is_up(endpoint) {
+    } else if start_state(endpoint) != StartState::Starting {
         State::Ready(pid)
     } else if begun.elapsed() >= ANSWER {
         State::Unresponsive(pid)
@@ -331,25 +337,34 @@ pub fn is_ready(endpoint: &Endpoint) -> bool {
     response.is_some_and(|response| response.starts_with("HTTP/1.1 200"))
 }
 
-/// Returns true if the node has finished starting: it is ready, or is only waiting for other validators.
-/// Returns false if the node is waiting for free disk space.
-fn is_up(endpoint: &Endpoint) -> bool {
-    let begun = Instant::now();
-    is_ready(endpoint)
-        || ANSWER.checked_sub(begun.elapsed()).and_then(|left| status(endpoint, left)).is_some_and(|status| {
-            let concerns = &status.concerns;
-            status.syncing.is_none()
-                && concerns.iter().any(|concern| concern.stops)
-                && concerns.iter().all(|concern| concern.code != synod_api::codes::DISK_FULL)
-        })
+/// How far a listening node has come with its start.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StartState {
+    /// The node is catching up, waits for free disk space, or does not respond.
+    Starting,
+    /// The node waits with a copied vote journal, and restarts when the wait ends.
+    WaitingWithCopy,
+    /// The node is ready, or waits only for other validators.
+    Up,
 }
 
-/// Returns true if the node waits with a copied vote journal, because it restarts when the wait ends.
-fn may_restart(endpoint: &Endpoint) -> bool {
-    let is_waiting = |status: StatusView| {
-        status.concerns.iter().any(|concern| concern.code == synod_api::codes::JOURNAL_COPIED)
+fn start_state(endpoint: &Endpoint) -> StartState {
+    let begun = Instant::now();
+    if is_ready(endpoint) {
+        return StartState::Up;
+    }
+    let Some(status) = ANSWER.checked_sub(begun.elapsed()).and_then(|left| status(endpoint, left)) else {
+        return StartState::Starting;
     };
-    !is_ready(endpoint) && status(endpoint, ANSWER).is_none_or(is_waiting)
+    let has = |code: &str| status.concerns.iter().any(|concern| concern.code == code);
+    let is_waiting = status.syncing.is_none() && status.concerns.iter().any(|concern| concern.stops);
+    if !is_waiting || has(codes::DISK_FULL) {
+        StartState::Starting
+    } else if has(codes::JOURNAL_COPIED) {
+        StartState::WaitingWithCopy
+    } else {
+        StartState::Up
+    }
 }
 
 /// Returns true if the node is ready and reports no problem with itself or its committee. Isolation is

@@ -59,7 +59,8 @@ pub(super) struct SubmissionBatch {
 
 /// A client's transaction, with the channel for the response.
 pub(super) struct QueuedSubmission {
-    pub(super) transaction: Transaction,
+    /// The queue initialises all its slots at startup, so they must be small.
+    pub(super) transaction: Box<Transaction>,
     pub(in crate::driver) reply: oneshot::Sender<SubmitResult>,
 }
 
@@ -83,7 +84,8 @@ impl Intake {
         transaction: Transaction,
     ) -> Result<AcceptedSubmission, SubmitError> {
         let (reply, answer) = oneshot::channel();
-        self.submissions.try_send(QueuedSubmission { transaction, reply }).map_err(|error| match error {
+        let submission = QueuedSubmission { transaction: Box::new(transaction), reply };
+        self.submissions.try_send(submission).map_err(|error| match error {
             TrySendError::Full(_) => SubmitError::Busy(Busy),
             TrySendError::Disconnected(_) => SubmitError::Stopping,
         })?;
@@ -263,7 +265,7 @@ impl SubmissionThread {
         let batch_count = idle_threads.clamp(1, group.len().div_ceil(SPLIT_ABOVE));
         let batch_size = group.len().div_ceil(batch_count);
         let mut rest =
-            group.into_iter().map(|(client, submission)| (client, submission.transaction, submission.reply));
+            group.into_iter().map(|(client, submission)| (client, *submission.transaction, submission.reply));
         for _ in 0..batch_count {
             let (clients, transactions, replies) = rest.by_ref().take(batch_size).collect();
             let batch = SubmissionBatch { lane, released_at: Instant::now(), clients, replies };

@@ -75,7 +75,8 @@ async fn nonces_keep_their_order_when_later_batches_are_verified_first() {
     let mut replies = Vec::new();
     for transaction in submissions {
         let (reply, response) = oneshot::channel();
-        assert!(intake.submissions.try_send(QueuedSubmission { transaction, reply }).is_ok());
+        let submission = QueuedSubmission { transaction: Box::new(transaction), reply };
+        assert!(intake.submissions.try_send(submission).is_ok());
         replies.push(response);
     }
     let mut accepted = Vec::new();

@@ -8,7 +8,7 @@
 //! consecutive nonces. Under a committee, the method returns when the transaction is in a block, or after 4
 //! seconds. Under proof of work, it returns immediately.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use alloy_primitives::{Address, B256, Bytes, eip191_hash_message, hex};
@@ -69,7 +69,11 @@ pub fn hardhat_keys() -> impl Iterator<Item = EthereumKey> {
 
 /// The well-known development accounts, in the order in which `eth_accounts` returns them.
 #[derive(Debug)]
-pub(in crate::rpc) struct TestAccounts(Vec<TestAccount>);
+pub(in crate::rpc) struct TestAccounts {
+    count: usize,
+    /// The keys are derived at their first use, because a test suite restarts its nodes at every revert.
+    accounts: OnceLock<Vec<TestAccount>>,
+}
 
 #[derive(Debug)]
 struct TestAccount {
@@ -82,12 +86,17 @@ struct TestAccount {
 impl TestAccounts {
     pub(in crate::rpc) fn new(has_test_controls: bool) -> Self {
         let count = WELL_KNOWN_KEYS.len() + if has_test_controls { FURTHER_KEYS.len() } else { 0 };
-        Self(hardhat_keys().take(count).map(|key| TestAccount { key, sending: Mutex::new(()) }).collect())
+        Self { count, accounts: OnceLock::new() }
+    }
+
+    fn all(&self) -> &[TestAccount] {
+        let account = |key| TestAccount { key, sending: Mutex::new(()) };
+        self.accounts.get_or_init(|| hardhat_keys().take(self.count).map(account).collect())
     }
 }
 
 pub(super) async fn accounts<B: Backend>(call: Call<'_, B>) -> Answer {
-    let accounts = call.into_context()?.test_accounts.iter().flat_map(|accounts| &accounts.0);
+    let accounts = call.into_context()?.test_accounts.iter().flat_map(TestAccounts::all);
     Ok(json(&accounts.map(|account| account.key.address()).collect::<Vec<_>>()))
 }
 
@@ -225,7 +234,7 @@ fn find_test_account<B>(context: &Context<B>, address: Option<Address>) -> Resul
         let sentence = "this node holds no keys: it takes transactions that a wallet signed";
         return Err(Refusal::new(ErrorCode::Unavailable, sentence).hint(elsewhere));
     };
-    accounts.0.iter().find(|account| Some(account.key.address()) == address).ok_or_else(|| {
+    accounts.all().iter().find(|account| Some(account.key.address()) == address).ok_or_else(|| {
         let sentence = "unknown account: this node signs only for the accounts of eth_accounts";
         Refusal::new(ErrorCode::Unavailable, sentence).hint(format!("name one of them, or {elsewhere}"))
     })
