@@ -3,6 +3,7 @@
 
 use std::io::{BufRead, IsTerminal, Write};
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use synod_api::client::{Credentials, Url};
@@ -10,6 +11,7 @@ use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::Check;
 use synod_client::failure::{Exit, Failure, Outcome};
+use synod_testnet::wallet_copy::WalletLock;
 use synod_types::{B256, Genesis};
 use synod_wallet::home::Home;
 use synod_wallet::home::network::{Network, Pin, Pinned, proven_folder, root_of_trust};
@@ -23,7 +25,7 @@ pub(crate) use synod_wallet::session::{Session, has_committee};
 use crate::client::access::Access;
 use crate::client::checks::Checking;
 use crate::client::local_node::{LocalNode, switch_network_command};
-use crate::client::locate::{Endpoints, Located, locate, locate_all, read_testnet_endpoints};
+use crate::client::locate::{Endpoints, Located, first_listening, locate_all, read_testnet_endpoints};
 use crate::client::{CallError, Node};
 use crate::output::Output;
 
@@ -40,6 +42,10 @@ pub(crate) struct Context {
     /// Whether the nodes' responses must be verified with proofs.
     pub(crate) checking: Checking,
     rpc: Vec<String>,
+    /// False if the command examines the nodes themselves, and so must not query a test network's gateway.
+    prefers_gateway: bool,
+    /// Keeps a test network's gateway from reverting the wallet's records, from the first session until the command ends.
+    wallet_lock: OnceLock<Option<WalletLock>>,
 }
 
 /// A node that has responded to a status request. It may belong to any network.
@@ -99,10 +105,37 @@ impl RespondingNode {
 }
 
 impl Context {
-    /// Creates a context that queries the first listening node in `rpc`. If `rpc` is empty, [`locate`]
+    /// Creates a context that queries the first listening node in `rpc`. If `rpc` is empty, [`locate_all`]
     /// chooses a default.
     pub(crate) fn new(output: Output, rpc: Vec<String>, access: Access, checking: Checking) -> Self {
-        Self { output, access, checking, rpc }
+        Self { output, access, checking, rpc, prefers_gateway: true, wallet_lock: OnceLock::new() }
+    }
+
+    /// Returns a context that queries a test network's nodes directly, even if the network has a gateway.
+    pub(crate) fn bypassing_gateway(self) -> Self {
+        Self { prefers_gateway: false, ..self }
+    }
+
+    /// Returns the gateway of the local test network, if the network has one.
+    ///
+    /// # Errors
+    /// Fails if `endpoints.json` is damaged.
+    pub(crate) fn testnet_gateway(&self) -> Outcome<Option<Located>> {
+        Ok(self.own_testnet()?.and_then(|own| own.gateway()))
+    }
+
+    /// Returns the nodes that may be queried, in order of preference. The gateway of the local test network precedes its
+    /// nodes, because a payment at a node's own port would ignore the tests' time and automine.
+    fn candidates(&self) -> Outcome<Vec<Located>> {
+        let mut candidates = locate_all(&self.rpc, &self.home()?, &self.access)?;
+        let names_no_node = self.rpc.iter().all(String::is_empty);
+        if self.prefers_gateway
+            && names_no_node
+            && let Some(gateway) = self.testnet_gateway()?
+        {
+            candidates.insert(0, gateway);
+        }
+        Ok(candidates)
     }
 
     /// Returns the token for the node whose URLs `is_node` accepts. A token in `--rpc` precedes the token file.
@@ -152,7 +185,7 @@ impl Context {
     /// # Errors
     /// Fails if the node's address is invalid.
     pub(crate) fn node(&self) -> Outcome<Node> {
-        Ok(Node::new(locate(&self.rpc, &self.home()?, &self.access)?))
+        Ok(Node::new(first_listening(self.candidates()?)))
     }
 
     /// Returns clients for all candidate nodes in order of preference, whether or not they respond.
@@ -160,7 +193,7 @@ impl Context {
     /// # Errors
     /// Fails if an address is invalid.
     pub(crate) fn nodes(&self) -> Outcome<Vec<Node>> {
-        Ok(locate_all(&self.rpc, &self.home()?, &self.access)?.into_iter().map(Node::new).collect())
+        Ok(self.candidates()?.into_iter().map(Node::new).collect())
     }
 
     /// Returns the nodes specified by `--rpc` or `SYNOD_RPC`, or an empty list if neither is set.
@@ -282,6 +315,17 @@ impl Context {
     /// # Errors
     /// Fails if no node responds, or if the node belongs to a different network.
     pub(crate) fn session(&self) -> Outcome<Session> {
+        let testnet = self.home()?.testnet();
+        self.wallet_lock.get_or_init(|| WalletLock::shared(&testnet));
+        self.read_only_session()
+    }
+
+    /// Opens a session like [`Self::session`], for a command that changes no payment record. It does not keep a test
+    /// network's gateway from reverting those records.
+    ///
+    /// # Errors
+    /// Fails if no node responds, or if the node belongs to a different network.
+    pub(crate) fn read_only_session(&self) -> Outcome<Session> {
         let home = self.home()?;
         let pin = Pin::new(&home.wallet());
         let RespondingNode { node, mut status, .. } = self.node_of_wallet_network()?;
@@ -424,7 +468,7 @@ impl Context {
 
     fn start_verification(&self, node: Node, status: &mut StatusView) -> Outcome<Node> {
         let home = self.home()?;
-        let mut node = node.with_fallbacks(locate_all(&self.rpc, &home, &self.access)?, self.output);
+        let mut node = node.with_fallbacks(self.candidates()?, self.output);
         if self.checking != Checking::Off {
             node.enable_verification(root_of_trust(&home, status.genesis_hash), status)?;
         }

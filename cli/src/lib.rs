@@ -177,7 +177,10 @@ pub fn run() -> ExitCode {
     if prefers_local_node {
         rpc.extend(LocalNode::of_wallet().and_then(LocalNode::running_url));
     }
-    let context = Context::new(Output::new(synod.options.json), rpc, access, synod.options.checking);
+    let mut context = Context::new(Output::new(synod.options.json), rpc, access, synod.options.checking);
+    if matches!(synod.command, Command::Doctor(_) | Command::Bench(_)) {
+        context = context.bypassing_gateway();
+    }
     if let Some(warning) = Home::tilde_directory_warning() {
         context.output.warning(warning);
     }

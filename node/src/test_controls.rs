@@ -1,19 +1,18 @@
-//! The two operations with which the gateway of `synod testnet up --test-controls` steers a node: setting its clock,
-//! and making it propose given blocks.
+//! The operations with which the gateway of `synod testnet up --test-controls` steers a node: setting its clock,
+//! checking a transaction, and making it propose given blocks.
 //!
-//! Neither operation bypasses consensus or removes anything. The committee votes on a given block as on any other.
+//! No operation bypasses consensus or removes anything. The committee votes on a given block as on any other.
 //! A node accepts the operations only if it belongs to a test network with a committee, listens on loopback alone,
 //! and has found [`SECRET_FILE`] in its data directory at startup. Each request must present that secret.
 
 use serde::{Deserialize, Serialize};
-use synod_api::types::{ErrorCode, Refusal};
-use synod_types::codec::TRANSACTION_LIMIT;
-use synod_types::ethereum::EthereumTransaction;
-use synod_types::transaction::TransactionError;
-use synod_types::{Bytes, Height, UnixMillis};
+use synod_api::types::{ErrorCode, FeesView, Refusal, text};
+use synod_types::{B256, Block, Bytes, Gas, Height, Transaction, UnixMillis};
 
 /// The name of the file in the data directory that holds the secret, as 0x and 64 hex digits.
 pub const SECRET_FILE: &str = "test-controls.secret";
+/// The path of the file with a running gateway's URL, relative to the test network's directory.
+pub const GATEWAY_URL_FILE: &str = "gateway/url";
 /// The maximum number of blocks in one request.
 pub const MAX_BLOCKS: u64 = 500;
 /// The latest time of a block or a clock, in seconds. A header stores its time in 32 bits.
@@ -27,6 +26,8 @@ pub enum Operation {
         /// The offset from the machine's clock.
         ahead_ms: u64,
     },
+    /// Checks a transaction as the mempool would, without adding it. Without a transaction, only the secret is checked.
+    Check(Option<Box<Transaction>>),
     /// Makes the node propose these blocks, instead of the transactions in its mempool.
     Propose(GivenBlocks),
 }
@@ -43,7 +44,7 @@ pub struct GivenBlocks {
     pub time: UnixMillis,
     /// The time between two blocks.
     pub interval_ms: u64,
-    /// The signed Ethereum transactions of the first block. The other blocks are empty.
+    /// The transactions of the first block, encoded as for `synod_submit`. The other blocks are empty.
     pub transactions: Vec<Bytes>,
     /// True if another member has received the same blocks. A standby member responds at once. It ignores the blocks
     /// under EPaxos, where each member would otherwise add its own copy.
@@ -63,16 +64,52 @@ impl GivenBlocks {
     }
 }
 
-/// Decodes a transaction for a given block, and recovers its sender.
-///
-/// # Errors
-/// Fails if the transaction is too large or malformed.
-pub fn decode_transaction(raw: Bytes) -> Result<EthereumTransaction, Refusal> {
-    if raw.len() > TRANSACTION_LIMIT {
-        let message = format!("oversized data: a transaction is at most {TRANSACTION_LIMIT} bytes");
-        return Err(Refusal::new(ErrorCode::TooLarge, message));
+/// A block without its transactions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Head {
+    /// The block's height.
+    pub height: Height,
+    /// The block's hash, in the byte order of the Ethereum methods.
+    pub hash: B256,
+    /// The block's time.
+    pub time: UnixMillis,
+    /// The block's base fee, in wei per unit of gas.
+    #[serde(with = "text")]
+    pub base_fee: u128,
+    /// The highest sum of the gas limits of the block's transactions.
+    pub gas_limit: Gas,
+}
+
+impl From<&Block> for Head {
+    fn from(block: &Block) -> Self {
+        Self {
+            height: block.height(),
+            hash: block.hash().0,
+            time: block.time(),
+            base_fee: block.commitment.base_fee,
+            gas_limit: block.commitment.gas_limit,
+        }
     }
-    EthereumTransaction::from_raw(raw).map_err(|error| Refusal::from(&TransactionError::from(error)))
+}
+
+/// The result of `synod_test_check`: what the next transaction builds on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChainState {
+    /// The latest block.
+    pub head: Head,
+    /// The current fees.
+    pub fees: FeesView,
+    /// The next nonce of the requested account, without pending transactions.
+    pub nonce: u64,
+}
+
+/// The result of `synod_test_propose`: the final block at the last given height. Another proposal may have taken that height.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DecidedBlock {
+    /// The block itself.
+    pub head: Head,
+    /// The id of each transaction, and whether it has succeeded.
+    pub outcomes: Vec<(B256, bool)>,
 }
 
 /// Returns the error of a node that does not accept the operations.

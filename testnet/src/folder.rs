@@ -44,6 +44,8 @@ const DELETED_FILE: &str = "deleted";
 pub(crate) const SNAPSHOTS: &str = "snapshots";
 /// The name of the directory of the test controls' gateway.
 pub(crate) const GATEWAY: &str = "gateway";
+/// The name of the file with the id that the gateway reports for the chain since its last reset.
+pub(crate) const INSTANCE_FILE: &str = "instance-id.json";
 
 /// The contents of `endpoints.json`, a stable format that describes the test network to other programs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -410,7 +412,8 @@ impl Folder {
         for folder in self.node_folders() {
             remove(&folder)?;
         }
-        for name in ["endpoints.json", home::GENESIS_FILE, test_time::FILE, SNAPSHOTS, GATEWAY] {
+        for name in ["endpoints.json", home::GENESIS_FILE, test_time::FILE, SNAPSHOTS, GATEWAY, INSTANCE_FILE]
+        {
             remove(&self.root.join(name))?;
         }
         remove(&deleted)

@@ -1,12 +1,14 @@
-//! Starts and stops the process of a network's [gateway](crate::gateway), and completes a revert that it has begun.
+//! Starts and stops the process of a network's gateway, and completes a revert that it has begun.
 //!
 //! ```text
 //! $SYNOD_HOME/testnet/gateway/   exists until the network is stopped
 //!   lock, node.pid               identify the process, as in a node's data directory
-//!   0/ 1/ …                      copies of the nodes' data directories
+//!   url                          the gateway's address, which the explorer offers to browser wallets
+//!   0/ 1/ …                      copies of the nodes' data directories, and of the wallet's records
 //!   reverting                    names the copy that is being restored
 //! ```
 
+use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -14,19 +16,73 @@ use std::time::{Duration, Instant};
 use synod_network::listen;
 use synod_node::driver::forget_journal_identity;
 use synod_node::rpc::tokens::DefaultTokensFile;
+use synod_node::test_controls::GATEWAY_URL_FILE;
 use synod_node::{home, test_time};
+use synod_types::B256;
 
 use crate::copying::{LEFT_OUT, Zeros, copy};
 use crate::error::TestnetError;
-use crate::folder::{Endpoint, GATEWAY, file_error, read_endpoints, remove};
-use crate::plan::Options;
+use crate::folder::{
+    Endpoint, Folder, GATEWAY, INSTANCE_FILE, file_error, read_endpoints, read_json, remove, write_json,
+};
+use crate::plan::{Options, random_bytes};
 use crate::ports::socket_address_of;
+use crate::wallet_copy::WalletLock;
 use crate::{node_pid, process};
 
 /// The name of the file that names the image (a copy of all nodes) during a revert.
 pub(crate) const MARKER_FILE: &str = "reverting";
 /// The files that a revert keeps: a node's settings, because its ports may have changed, and its access tokens.
 const KEPT_FILES: [&str; 2] = ["node.toml", DefaultTokensFile::NAME];
+
+/// The directory of a running gateway, which it keeps locked.
+#[derive(Debug)]
+pub struct GatewayDirectory {
+    path: PathBuf,
+    lock: File,
+}
+
+impl GatewayDirectory {
+    /// Makes this process the gateway of the network in `root`, and returns the listener on the gateway's port.
+    ///
+    /// # Errors
+    /// Fails if the port is taken, or on an I/O error.
+    pub fn create(root: &Path) -> Result<(Self, TcpListener), TestnetError> {
+        let listener = bind(&Folder::read_network(root)?.options)?;
+        let path = folder(root);
+        let failed = |source| file_error(&path, source);
+        // A gateway that was killed has left its snapshots behind.
+        remove(&path)?;
+        std::fs::create_dir(&path).map_err(failed)?;
+        let lock = home::open_lock(&path).map_err(failed)?;
+        lock.lock().map_err(failed)?;
+        std::fs::write(path.join(home::PID_FILE), std::process::id().to_string()).map_err(failed)?;
+        let url = format!("http://{}", listener.local_addr().map_err(failed)?);
+        std::fs::write(root.join(GATEWAY_URL_FILE), url).map_err(failed)?;
+        // Commands lock the wallet's records only if the lock file exists, which this call ensures.
+        drop(WalletLock::try_exclusive(root));
+        Ok((Self { path, lock }, listener))
+    }
+
+    /// Returns true if the directory was deleted or moved.
+    pub fn is_gone(&self) -> bool {
+        home::is_gone(&self.path, &self.lock)
+    }
+}
+
+/// Returns the `instanceId` of `hardhat_metadata`, if the gateway has ever reset the network in `root`.
+pub fn instance_id(root: &Path) -> Option<B256> {
+    read_json(&root.join(INSTANCE_FILE)).ok()
+}
+
+/// Chooses a new [`instance_id`], from which deployment tools learn that their contracts are gone. It outlives the gateway,
+/// like the chain.
+///
+/// # Errors
+/// Fails on an I/O error.
+pub fn renew_instance_id(root: &Path) -> Result<(), TestnetError> {
+    write_json(&root.join(INSTANCE_FILE), &random_bytes()?)
+}
 
 /// Fails if the network in `root` needs a gateway, and another program has its port. The gateway never moves to
 /// another port, because the tests would then run against that program.
@@ -44,7 +100,7 @@ pub fn require_port(root: &Path, options: &Options) -> Result<(), TestnetError> 
     Ok(())
 }
 
-pub(crate) fn bind(options: &Options) -> Result<TcpListener, TestnetError> {
+fn bind(options: &Options) -> Result<TcpListener, TestnetError> {
     let port = options.rpc_port;
     listen::bind((Ipv4Addr::LOCALHOST, port).into())
         .map_err(|source| TestnetError::GatewayPort { port, source })
@@ -107,6 +163,8 @@ pub(crate) fn finish_revert(root: &Path) -> Result<(), TestnetError> {
 }
 
 fn replace_files(node: &Endpoint, saved: &Path) -> Result<(), TestnetError> {
+    // A stale pid file would only make the wait for the new process inspect the old one.
+    remove(&node.folder.join(home::PID_FILE))?;
     // List the image first, so that nothing is deleted if the image is missing.
     let saved_names = replaced_names(saved)?;
     for name in replaced_names(&node.folder)? {

@@ -7,11 +7,11 @@
 //! - [`ports`] finds free ports, and replaces ports that other programs have taken.
 //! - [`folder`] reads and writes the network's files, such as `endpoints.json`.
 //! - [`process`] controls one node's process, which `node_pid` locates and `process_table` inspects.
-//! - [`network`] and `time` implement the commands of `synod testnet`.
+//! - [`network`] and [`time`] implement the commands of `synod testnet`.
 //! - [`listen`] lets the nodes serve clients on all interfaces.
 //! - [`proxy`] is the process that injects faults into links and nodes.
-//! - [`gateway`] is the process that serves the test methods of Hardhat Network and anvil, and
-//!   [`gateway_process`] starts and stops it.
+//! - [`gateway_process`] starts and stops the process of `synod-gateway`. [`images`] and [`wallet_copy`] copy the nodes
+//!   and the wallet's records for it.
 //! - [`snapshots`] saves and restores whole networks, using `copying` and `atomic_replace`.
 //! - `rival` runs the temporary node that causes a reorganisation.
 //! - [`synod_types::test_accounts`] defines the accounts that every test network funds.
@@ -24,8 +24,8 @@ pub mod client;
 mod copying;
 pub mod error;
 pub mod folder;
-pub mod gateway;
 pub mod gateway_process;
+pub mod images;
 pub mod listen;
 pub mod load;
 pub mod network;
@@ -39,7 +39,8 @@ pub mod rival;
 pub mod simulation;
 pub mod snapshots;
 pub mod soak;
-mod time;
+pub mod time;
+pub mod wallet_copy;
 
 /// The longest wait for one event in this crate's tests. A busy or stalled machine must not reach it.
 #[cfg(test)]

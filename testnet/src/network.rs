@@ -100,7 +100,10 @@ impl Testnet {
     }
 
     /// Locks the network's directory, and cleans up after an interrupted snapshot restore or revert.
-    pub(crate) fn lock(&self) -> Result<Folder, TestnetError> {
+    ///
+    /// # Errors
+    /// Fails if another command keeps the lock, or if the cleanup fails.
+    pub fn lock(&self) -> Result<Folder, TestnetError> {
         let folder = Folder::lock(&self.root)?;
         gateway_process::finish_revert(&self.root)?;
         self.recover_interrupted_restore(&folder)?;
@@ -216,11 +219,13 @@ impl Testnet {
         let begun = Instant::now();
         let mut started = Vec::new();
         let mut moved = Vec::new();
+        let is_wanted =
+            |node: &&Endpoint| !left_out.contains(&node.name) && process::running_pid(node).is_none();
         for attempt in 1.. {
             moved.extend(Self::replace_taken_ports(folder, &mut endpoints)?);
             let outcome = self
                 .start_proxy(folder)
-                .and_then(|()| self.start_stopped(&endpoints, left_out, &mut started));
+                .and_then(|()| self.start_nodes(endpoints.nodes.iter().filter(is_wanted), &mut started));
             match outcome {
                 // The ports were free a moment ago, but another network or an outgoing connection may have taken one.
                 Err(error) if ports::is_conflict(&error) && attempt < PORT_ATTEMPTS => ports::back_off(),
@@ -242,17 +247,15 @@ impl Testnet {
         Ok(Started { started, created, ready_ms: milliseconds(begun.elapsed()), moved, endpoints })
     }
 
-    /// Starts the stopped nodes, waits for all of them, and adds those that became ready to `started`. Returns the first
-    /// failure.
-    pub(crate) fn start_stopped(
+    /// Starts nodes that are stopped, waits for all of them, and adds those that became ready to `started`. Returns the
+    /// first failure.
+    pub(crate) fn start_nodes<'a>(
         &self,
-        endpoints: &Endpoints,
-        left_out: &[String],
+        nodes: impl Iterator<Item = &'a Endpoint>,
         started: &mut Vec<String>,
     ) -> Result<(), TestnetError> {
         let mut children: Vec<(Child, &Endpoint)> = Vec::new();
-        let wanted = endpoints.nodes.iter().filter(|node| !left_out.contains(&node.name));
-        for node in wanted.filter(|node| process::running_pid(node).is_none()) {
+        for node in nodes {
             children.push((process::start(&self.synod, node)?, node));
         }
         let mut outcome = Ok(());

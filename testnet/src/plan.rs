@@ -240,7 +240,7 @@ fn salt(seed: Option<u64>) -> Result<B256, TestnetError> {
     random_bytes()
 }
 
-fn random_bytes() -> Result<B256, TestnetError> {
+pub(crate) fn random_bytes() -> Result<B256, TestnetError> {
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes).map_err(|error| TestnetError::Entropy(error.to_string()))?;
     Ok(B256::new(bytes))
@@ -311,7 +311,7 @@ fn test_control_accounts() -> BTreeMap<Address, U256> {
 }
 
 /// Returns the key of the account that pays when a test raises a balance.
-pub(crate) fn reserve_key() -> EthereumKey {
+pub fn reserve_key() -> EthereumKey {
     EthereumKey::from_bytes(&sha256(&[b"synod/testnet/reserve/v1"]).0).expect("this hash is a valid key")
 }
 
@@ -347,7 +347,8 @@ fn mining_targets(options: &Options) -> (u32, u32) {
     (compact(hashes as u64), compact(hashes as u64 / EASIEST))
 }
 
-pub(crate) fn now() -> UnixMillis {
+/// Returns the time on this machine's clock.
+pub fn now() -> UnixMillis {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }

@@ -4,13 +4,15 @@
 //! The offset persists across `down` and `join`. The explorer, `synod doctor` and the wallet all use the
 //! network's time, which `synod_status` reports as `test_time.ahead_ms`.
 
+use std::path::Path;
 use std::time::Duration;
 
 use synod_node::test_time::{FILE, Jump};
 use synod_types::UnixMillis;
 
 use crate::error::TestnetError;
-use crate::folder::{Folder, read_json, write_json};
+use crate::folder::{Folder, file_error, read_json, write_json};
+use crate::gateway_process;
 use crate::network::{Testnet, milliseconds};
 use crate::plan::now;
 
@@ -28,9 +30,7 @@ impl Testnet {
     /// Fails if there is no network ([`TestnetError::NoNetwork`]), or if a file is damaged.
     pub fn ahead(&self) -> Result<Duration, TestnetError> {
         Folder::read_network(self.root())?;
-        let path = self.root().join(FILE);
-        let jump: Jump = if path.exists() { read_json(&path)? } else { Jump::default() };
-        Ok(Duration::from_millis(jump.ahead_ms))
+        stored_offset_ms(self.root()).map(Duration::from_millis)
     }
 
     /// Moves the time of all nodes forward, whether or not they are running.
@@ -50,4 +50,27 @@ impl Testnet {
         std::thread::sleep(NOTICE);
         Ok(())
     }
+
+    /// Stores the offset that the gateway has given the running nodes, for their next start. Like their own files, it is
+    /// not synced.
+    ///
+    /// # Errors
+    /// Fails on an I/O error.
+    pub fn store_offset_for_gateway(&self, ahead_ms: u64) -> Result<(), TestnetError> {
+        let jump = Jump { at: now(), before_ms: ahead_ms, ahead_ms };
+        let draft = gateway_process::folder(self.root()).join(FILE);
+        std::fs::write(&draft, serde_json::json!(jump).to_string())
+            .and_then(|()| std::fs::rename(&draft, self.root().join(FILE)))
+            .map_err(|source| file_error(&draft, source))
+    }
+}
+
+/// Returns how far the clocks of the network in `root` are ahead of this machine's, in milliseconds.
+///
+/// # Errors
+/// Fails if the file with the offset is damaged.
+pub fn stored_offset_ms(root: &Path) -> Result<u64, TestnetError> {
+    let path = root.join(FILE);
+    let jump: Jump = if path.exists() { read_json(&path)? } else { Jump::default() };
+    Ok(jump.ahead_ms)
 }

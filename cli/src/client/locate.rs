@@ -1,6 +1,6 @@
 //! Selects the node to query.
 //!
-//! The order of precedence is `--rpc`, `SYNOD_RPC`, the local test network's nodes, and 127.0.0.1:8545. If
+//! The order of precedence is `--rpc`, `SYNOD_RPC`, the local test network's gateway and nodes, and 127.0.0.1:8545. If
 //! there are several nodes, the CLI queries the first one that is listening. A miner keeps the remaining
 //! nodes as fallbacks.
 
@@ -31,6 +31,8 @@ pub(crate) struct Endpoints {
     /// The network's genesis hash, as `0x`-prefixed hex.
     pub(crate) genesis_hash: String,
     nodes: Vec<Endpoint>,
+    /// The URL of the gateway, if the network has test controls.
+    gateway: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -41,9 +43,16 @@ struct Endpoint {
 }
 
 impl Endpoints {
-    /// Returns true if `url` is the RPC address of one of the test network's nodes.
+    /// Returns true if `url` is the RPC address of one of the test network's nodes, or of its gateway.
     pub(crate) fn has_node_at(&self, url: &Url) -> bool {
-        self.nodes.iter().any(|node| Url::parse(&node.rpc).is_ok_and(|own| own.is_same_node(url)))
+        let mut addresses = self.nodes.iter().map(|node| &node.rpc).chain(&self.gateway);
+        addresses.any(|address| Url::parse(address).is_ok_and(|own| own.is_same_node(url)))
+    }
+
+    /// Returns the gateway, if the network has test controls.
+    pub(crate) fn gateway(&self) -> Option<Located> {
+        let url = Url::parse(self.gateway.as_ref()?).ok()?;
+        Some(Located { url, how_to_start: START_TESTNET.to_owned() })
     }
 
     /// Returns the name and RPC address of each node.
@@ -58,14 +67,10 @@ impl Endpoints {
     }
 }
 
-/// Returns the first candidate node that is listening, or the first candidate if none is.
-///
-/// # Errors
-/// Fails in the same cases as [`locate_all`].
-pub(crate) fn locate(given: &[String], home: &Home, access: &Access) -> Outcome<Located> {
-    let mut all = locate_all(given, home, access)?;
+/// Returns the first of the candidates `all` that is listening, or the first candidate if none is.
+pub(crate) fn first_listening(mut all: Vec<Located>) -> Located {
     let first = if all.len() > 1 { all.iter().position(|node| node.url.accepts_connections()) } else { None };
-    Ok(all.swap_remove(first.unwrap_or(0)))
+    all.swap_remove(first.unwrap_or(0))
 }
 
 /// Returns all candidate nodes in order of preference. The list is never empty.

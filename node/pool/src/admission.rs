@@ -41,6 +41,17 @@ impl Pool {
         self.admit(transaction, Arrival { origin, now }, view, true)
     }
 
+    /// Checks a transaction's permission, validity and funds like [`Self::insert`], but does not add it.
+    ///
+    /// # Errors
+    /// Returns the [`Rejection`] of the first check that fails.
+    pub fn check(&self, transaction: &VerifiedTransaction, view: &dyn AccountView) -> Result<(), Rejection> {
+        view.permits(transaction)?;
+        let account = view.account(&transaction.sender());
+        self.validate(transaction, account, view)?;
+        self.check_funds(transaction, account, true).map(drop)
+    }
+
     fn note_resubmission(&mut self, id: TransactionId, origin: Origin) -> Option<Insertion> {
         let (sender, nonce) = self.ids.get(&id)?;
         let entry = self.queues.get_mut(sender)?.entry_mut(*nonce)?;

@@ -58,7 +58,7 @@ impl<B: Backend> Context<B> {
             recovery: RecoveryPool::new(limits.recovery_threads, limits.recovery_bytes),
             long_polls: Budget::new(limits.long_polls),
             followers: Arc::new(Followers::new(limits)),
-            failed_calls: Arc::new(FailedCalls::new()),
+            failed_calls: Arc::default(),
             genesis: Arc::default(),
             stop,
         }

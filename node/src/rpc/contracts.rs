@@ -2,6 +2,7 @@
 //! so they never delay other reads.
 
 use synod_api::types::{AuthorizationView, BlockReference, ErrorCode, LogsFilter, LogsRequest, Refusal};
+use synod_ledger::overrides::{BlockOverride, Overrides};
 use synod_types::Address;
 use synod_vm::fork::OSAKA;
 
@@ -15,6 +16,7 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let trial = Trial {
         call: call.arguments.required()?,
         at: call.arguments.optional()?,
+        overrides: call.arguments.optional()?.map(with_time),
         explains_inner_halt: true,
         ..Trial::default()
     };
@@ -25,11 +27,20 @@ pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let trial = Trial {
         call: call.arguments.required()?,
         at: call.arguments.optional()?,
+        overrides: call.arguments.optional()?.map(with_time),
         explains_inner_halt: true,
         explains_failed_estimate: true,
         ..Trial::default()
     };
     call.execute(move |backend| backend.estimate_gas(&trial)).await
+}
+
+/// Returns the overrides that give a simulated call this block time, in seconds.
+fn with_time(seconds: u64) -> Overrides {
+    Overrides {
+        block: BlockOverride { time_seconds: Some(seconds), ..BlockOverride::default() },
+        ..Overrides::default()
+    }
 }
 
 pub(super) async fn trace<B: Backend>(mut call: Call<'_, B>) -> Answer {

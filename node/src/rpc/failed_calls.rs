@@ -25,7 +25,7 @@ pub(super) const MAX_BYTES: usize = 512 << 10;
 
 /// The latest failed requests.
 #[derive(Debug)]
-pub(super) struct FailedCalls {
+pub struct FailedCalls {
     /// The part of a cursor that differs after each start of the node.
     cursor_prefix: String,
     log: Mutex<Log>,
@@ -64,14 +64,16 @@ pub(super) async fn poll<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-impl FailedCalls {
-    pub(super) fn new() -> Self {
+impl Default for FailedCalls {
+    fn default() -> Self {
         let started_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         Self { cursor_prefix: format!("{}:", started_at.as_micros()), log: Mutex::default() }
     }
+}
 
+impl FailedCalls {
     /// Returns true if a client has polled recently.
-    pub(super) fn is_recording(&self) -> bool {
+    pub fn is_recording(&self) -> bool {
         self.lock_log().is_recording(Instant::now())
     }
 
@@ -83,8 +85,21 @@ impl FailedCalls {
         }
     }
 
+    /// Records requests that were described elsewhere. They follow `omitted` requests that were not kept there.
+    pub fn append(&self, omitted: u64, calls: Vec<FailedCallView>) {
+        let mut log = self.lock_log();
+        if omitted > 0 {
+            // The kept requests must be consecutive, or a cursor would get some of them twice.
+            *log =
+                Log { polled_at: log.polled_at, total: log.total.saturating_add(omitted), ..Log::default() };
+        }
+        for call in calls {
+            log.push(call);
+        }
+    }
+
     /// Returns the requests after `cursor`, the number of those that were not kept, and the next cursor.
-    fn since(&self, cursor: Option<&str>, now: Instant) -> (Vec<FailedCallView>, u64, String) {
+    pub fn since(&self, cursor: Option<&str>, now: Instant) -> (Vec<FailedCallView>, u64, String) {
         let mut log = self.lock_log();
         log.polled_at = Some(now);
         let seen = match cursor {
@@ -131,6 +146,7 @@ fn describe_failure(
 ) -> FailedCallView {
     let rejected = FailedCallView {
         method: method.to_owned(),
+        undone_transaction: None,
         from: trial.call.from,
         to: trial.call.to,
         value: trial.call.value,
@@ -180,6 +196,7 @@ mod tests {
     fn with_data(bytes: usize) -> FailedCallView {
         FailedCallView {
             method: "eth_call".to_owned(),
+            undone_transaction: None,
             from: None,
             to: None,
             value: U256::ZERO,
@@ -194,7 +211,7 @@ mod tests {
 
     #[test]
     fn recording_begins_with_a_poll_and_ends_soon_after_the_last_one() {
-        let failed_calls = FailedCalls::new();
+        let failed_calls = FailedCalls::default();
         let now = Instant::now();
         assert!(!failed_calls.lock_log().is_recording(now));
         failed_calls.since(None, now);
@@ -204,7 +221,7 @@ mod tests {
 
     #[test]
     fn a_cursor_gets_each_later_call_once_and_the_number_of_those_beyond_the_limits() {
-        let failed_calls = FailedCalls::new();
+        let failed_calls = FailedCalls::default();
         let now = Instant::now();
         failed_calls.lock_log().push(with_data(1));
         let (earlier, _, cursor) = failed_calls.since(None, now);

@@ -122,9 +122,9 @@ methods! {
         "the transactions in the mempool, and why each is still pending";
     "synod_submit" [TRANSACTION] => chain::submit,
         "submits a signed transaction; submitting it again returns its status";
-    "synod_call" [CALL, BLOCK.optional()] => contracts::call,
-        "the result of a simulated call; no transaction is submitted";
-    "synod_estimate_gas" [CALL, BLOCK.optional()] => contracts::estimate_gas,
+    "synod_call" [CALL, BLOCK.optional(), TIME.optional()] => contracts::call,
+        "the result of a simulated call, which sees `time` as its block's time; no transaction is submitted";
+    "synod_estimate_gas" [CALL, BLOCK.optional(), TIME.optional()] => contracts::estimate_gas,
         "the gas limit that a call needs";
     "synod_failed_calls" [CURSOR.optional()] => failed_calls::poll,
         "on a test network, the requests to `eth_call`, `eth_estimateGas` and `eth_sendTransaction` that have \
@@ -171,8 +171,10 @@ methods! {
         "submits a proof-of-work solution for a template";
     "synod_test_clock" [SECRET, AHEAD_MS] => test_controls::set_clock,
         "only for the gateway of `--test-controls`: moves the node's clock forward";
+    "synod_test_check" [SECRET, ADDRESS, TRANSACTION.optional()] => test_controls::check,
+        "only for the gateway of `--test-controls`: checks a transaction, and returns the tip, the fees and a nonce";
     "synod_test_propose" [SECRET, GIVEN_BLOCKS] => test_controls::propose,
-        "only for the gateway of `--test-controls`: proposes the given blocks, and waits until they are final";
+        "only for the gateway of `--test-controls`: proposes the given blocks, and returns the last when it is final";
     "rpc.discover" [] => discover::document,
         "an OpenRPC document that describes all methods, including the Ethereum methods";
 }

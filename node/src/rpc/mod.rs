@@ -23,7 +23,7 @@ mod context;
 mod contracts;
 mod discover;
 pub mod ethereum;
-mod failed_calls;
+pub mod failed_calls;
 pub mod fuzzing;
 pub mod hosts;
 mod json_shape;

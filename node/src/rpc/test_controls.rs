@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{BlockReference, ErrorCode, Refusal};
+use synod_types::{Bytes, Transaction};
 
 use super::backend::Backend;
 use super::caller::Lane;
 use super::context::{Answer, Call, json};
-use crate::test_controls::{GivenBlocks, Operation};
+use crate::test_controls::{ChainState, DecidedBlock, GivenBlocks, Head, Operation};
 
 /// How long `synod_test_propose` waits for the chain to grow.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
@@ -19,6 +20,21 @@ pub(super) async fn set_clock<B: Backend>(mut call: Call<'_, B>) -> Answer {
     Ok(json(&true))
 }
 
+pub(super) async fn check<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let secret = call.arguments.required()?;
+    let address = call.arguments.address()?;
+    let encoded: Option<Bytes> = call.arguments.optional()?;
+    call.look_up(move |backend| {
+        let transaction = encoded.map(|bytes| Transaction::from_bytes(&bytes).map(Box::new)).transpose();
+        let transaction = transaction.map_err(|error| Refusal::from(&error))?;
+        backend.test_operation(secret, Operation::Check(transaction))?;
+        let head = Head::from(&backend.block_head(BlockReference::Latest)?);
+        let nonce = backend.account(address, Some(BlockReference::Height(head.height)))?.nonce;
+        Ok(ChainState { head, fees: backend.fees(), nonce })
+    })
+    .await
+}
+
 pub(super) async fn propose<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let secret = call.arguments.required()?;
     let blocks: GivenBlocks = call.arguments.required()?;
@@ -27,9 +43,12 @@ pub(super) async fn propose<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let last_height = blocks.last_height();
     let propose = move |backend: &B| backend.test_operation(secret, Operation::Propose(blocks));
     steps.run_on(Lane::Executions, propose).await?;
+    if is_standby {
+        return Ok(json(&()));
+    }
 
     let mut tips = steps.context.backend.tips();
-    while !is_standby && tips.borrow_and_update().settled.height < last_height {
+    while tips.borrow_and_update().settled.height < last_height {
         let has_grown = tokio::select! {
             changed = tokio::time::timeout(PROGRESS_TIMEOUT, tips.changed()) => matches!(changed, Ok(Ok(()))),
             () = steps.context.stop.clone().shutdown() => false,
@@ -39,5 +58,12 @@ pub(super) async fn propose<B: Backend>(mut call: Call<'_, B>) -> Answer {
             return Err(Refusal::new(ErrorCode::NotReady, message));
         }
     }
-    Ok(json(&true))
+
+    let describe = move |backend: &B| {
+        let block = backend.block_head(BlockReference::Height(last_height))?;
+        let receipts = backend.block_receipts(&block)?;
+        let outcomes = receipts.iter().map(|receipt| (receipt.transaction.0, receipt.succeeded)).collect();
+        Ok(json(&DecidedBlock { head: Head::from(&block), outcomes }))
+    };
+    steps.run_on(Lane::LookUps, describe).await
 }

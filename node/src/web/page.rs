@@ -29,6 +29,7 @@ use crate::config::{Config, RpcConfig};
 use crate::rpc::hosts;
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::tokens::Pass;
+use crate::test_controls::GATEWAY_URL_FILE;
 
 /// The file in a local test network's directory that maps account names to addresses for the explorer.
 pub const NAMES_FILE: &str = "names.json";
@@ -149,6 +150,9 @@ const EXPLORED: [(&str, &str); 4] = [
     ("/token/{what}", "account"),
 ];
 
+/// The maximum size of the file with the gateway's URL, in bytes.
+const URL_LIMIT: usize = 256;
+
 /// The configuration and state of the node's block explorer.
 #[derive(Debug, Clone)]
 pub struct Page {
@@ -160,7 +164,9 @@ pub struct Page {
     rpc: Option<String>,
     /// The path of the file with the local test network's account names.
     names: PathBuf,
-    names_reader: ThreadLimit,
+    /// The path of the file with the URL of the local test network's gateway, which replaces `rpc`.
+    gateway_url: PathBuf,
+    file_reader: ThreadLimit,
     /// The explorer's RPC endpoint, which is set once the RPC server has started.
     calls: Arc<OnceLock<PageCalls>>,
 }
@@ -177,7 +183,8 @@ impl Page {
             sends,
             rpc,
             names,
-            names_reader: ThreadLimit::new(1),
+            gateway_url: config.folder.join("..").join(GATEWAY_URL_FILE),
+            file_reader: ThreadLimit::new(1),
             calls: Arc::default(),
         };
         config.web.has_page().then_some(page)
@@ -279,8 +286,14 @@ async fn standard_declarations() -> impl IntoResponse {
 async fn settings(State(page): State<Page>, headers: HeaderMap) -> impl IntoResponse {
     // Offer no RPC URL if tokens are required, because the explorer cannot pass its token to a wallet.
     let offers_rpc = hosts::is_loopback(host(&headers)) && !page.rpc_settings.requires_tokens();
-    let rpc = if offers_rpc { page.rpc.as_ref() } else { None };
-    let text = serde_json::json!({ "sends": page.may_send_transactions(&headers), "rpc": rpc }).to_string();
+    let sends = page.may_send_transactions(&headers);
+    let mut rpc = page.rpc.filter(|_| offers_rpc);
+    if sends && rpc.is_some() {
+        // A wallet that calls the node itself would bypass the test controls.
+        let read = move || synod_files::read::read_text(&page.gateway_url, URL_LIMIT);
+        rpc = page.file_reader.run(read).await.ok().or(rpc);
+    }
+    let text = serde_json::json!({ "sends": sends, "rpc": rpc }).to_string();
     ([(header::CONTENT_TYPE, "application/json")], text)
 }
 
@@ -291,7 +304,7 @@ async fn account_names(State(page): State<Page>, headers: HeaderMap) -> Response
         return StatusCode::NOT_FOUND.into_response();
     }
     let read = move || synod_files::read::read_json::<BTreeMap<String, Address>>(&page.names, NAMES_LIMIT);
-    let names = page.names_reader.run(read).await.unwrap_or_default();
+    let names = page.file_reader.run(read).await.unwrap_or_default();
     let names: BTreeMap<String, String> =
         names.into_iter().map(|(name, address)| (name, address.to_string())).collect();
     ([(header::CONTENT_TYPE, "application/json")], serde_json::json!(names).to_string()).into_response()

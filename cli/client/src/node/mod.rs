@@ -41,6 +41,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout of a long poll. The server holds such a request for up to 30 s.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
+/// The timeout for a gateway's blocks. The gateway itself reports a committee that makes none.
+const MINING_TIMEOUT: Duration = Duration::from_hours(1);
 /// The error code for a request that a proxy rejects as too large.
 const TOO_LARGE: &str = codes::REQUEST_TOO_LARGE;
 /// The error code for a response that cannot be parsed.
@@ -320,6 +322,11 @@ impl Node {
         nonce: u32,
     ) -> Result<SolveView, CallError> {
         self.call("synod_solve", json!([template_id, extra_nonce.to_string(), time, nonce]))
+    }
+
+    /// Asks the gateway of a test network for `count` blocks, with `hardhat_mine`.
+    pub fn mine_at_gateway(&self, count: u64) -> Result<(), CallError> {
+        self.call_within::<bool>("hardhat_mine", json!([count]), MINING_TIMEOUT).map(drop)
     }
 
     /// Sleeps for `duration`.

@@ -95,7 +95,7 @@ struct Fetched {
 
 impl Proof {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
-        let session = context.session()?;
+        let session = context.read_only_session()?;
         let proof = self.fetch(context, &session)?;
         let text = proof.text + "\n";
         let Some(path) = self.out.clone() else {

@@ -47,7 +47,7 @@ struct RulesReport {
 
 impl Rules {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let session = context.session()?;
+        let session = context.read_only_session()?;
         let only = self.account.as_deref().map(|account| session.names.account(account)).transpose()?;
         let parent = self.at.map(|height| BlockReference::Height(Height(height.saturating_sub(1))));
         let view = session.node.rules(only.map(|account| account.address), parent)?;

@@ -55,7 +55,8 @@ const SEARCH_POLLS: u32 = 15;
 /// network. Above 50 transactions a second, after a burst of 500, it only counts them and says so.
 ///
 /// On a test network, the command also shows the requests to eth_estimateGas, eth_call and eth_sendTransaction
-/// that fail at any node, and so never reach the chain.
+/// that fail at a node, and so never reach the chain. With test controls, it also shows the console.log of
+/// transactions that a revert has undone before they could be read.
 ///
 /// With --json, each line is an object whose `kind` is watching, transaction, summary, reorganisation, gap,
 /// behind, not_ready, ready, disconnected, reconnected, reset or filter.
@@ -70,7 +71,7 @@ pub(crate) struct Watch {
     /// Show only transactions that create or call this contract, also from other contracts; can be repeated
     #[arg(long, value_name = "CONTRACT")]
     contract: Vec<String>,
-    /// With --json, also list failed requests, as the kinds failed_call and omitted_calls
+    /// With --json, also list failed requests and undone transactions, as the kinds failed_call and omitted_calls
     #[arg(long)]
     failed_calls: bool,
     #[command(flatten)]
@@ -210,6 +211,9 @@ impl Watcher<'_> {
             let content = self.reader.report_or_count_transactions(&block, &self.connection, &status)?;
             for report in content.reports {
                 self.printer.print_transaction(Box::new(report));
+            }
+            if let Some(feed) = &mut self.feed {
+                content.record.shown.iter().for_each(|shown| feed.note_printed(shown.id));
             }
             self.printer.add_to_pending_summary(content.summary);
             self.history.push(content.record);

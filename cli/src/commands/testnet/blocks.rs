@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_api::types::{AccountView, StatusView, TransactionStatus};
+use synod_api::types::{AccountView, ErrorCode, StatusView, TransactionStatus};
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 use synod_types::U256;
@@ -26,7 +26,7 @@ use synod_wallet::payments::store::Store;
 use synod_wallet::text::progress_bar;
 
 use super::payer::select_dev_account;
-use crate::client::interrupt;
+use crate::client::{CallError, interrupt};
 use crate::context::{Context, Session};
 use crate::mining::on_demand;
 use crate::output::{count, escape_line};
@@ -49,7 +49,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// An idle committee produces no blocks, so a tool that waits for several confirmations would wait forever.
 /// Under a committee, each new block contains a zero-value payment from a dev account to itself. Under proof
 /// of work, this command waits until the miners have found the requested number of blocks. If no node mines
-/// (`--mine 0`), the command mines the blocks itself.
+/// (`--mine 0`), the command mines the blocks itself. With test controls, the blocks contain the transactions
+/// that the gateway holds.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet mine 5")]
 pub(crate) struct Mine {
@@ -62,13 +63,24 @@ impl Mine {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         interrupt::start_catching_signals();
-        let height = if session.network_has_committee() {
+        let height = if session.status.testnet && mine_at_gateway(&session, context, self.blocks)? {
+            session.node.status()?.head.height.0
+        } else if session.network_has_committee() {
             produce_committee_blocks(&session, context, self.blocks)?
         } else {
             wait_for_mined_blocks(&session, context, self.blocks)?
         };
         context.output.result(&BlocksReport { blocks: self.blocks, height });
         Ok(())
+    }
+}
+
+/// Asks a gateway for the blocks. Returns false if the session's node is no gateway.
+fn mine_at_gateway(session: &Session, context: &Context, blocks: u64) -> Outcome<bool> {
+    let _progress = context.output.progress("mining");
+    match session.node.mine_at_gateway(blocks) {
+        Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => Ok(false),
+        mined => Ok(mined.map(|()| true)?),
     }
 }
 

@@ -35,7 +35,8 @@ struct Currency {
 }
 
 impl AddedChain {
-    /// Describes the network, using its first node's RPC and explorer addresses.
+    /// Describes the network, using its first node's addresses. A gateway replaces the node's RPC, because a wallet would
+    /// otherwise bypass the test controls.
     pub(super) fn of(endpoints: &Endpoints) -> Option<Self> {
         let node = endpoints.nodes.first()?;
         let number = endpoints.chain_id;
@@ -45,7 +46,7 @@ impl AddedChain {
             native_currency: Currency { name: "SYN", symbol: "SYN", decimals: 18 },
             // MetaMask accepts each RPC URL for only one chain, and every reset creates a new chain. The
             // chain id makes the URL unique; nodes ignore the path.
-            rpc_urls: [format!("{}/{number}", node.rpc)],
+            rpc_urls: [format!("{}/{number}", endpoints.gateway.as_ref().unwrap_or(&node.rpc))],
             block_explorer_urls: [node.web.clone()],
             number,
         })

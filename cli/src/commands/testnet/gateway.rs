@@ -5,12 +5,13 @@ use std::path::Path;
 
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
-use synod_testnet::gateway;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 use synod_testnet::plan::Options;
 
+use super::snapshot::wallet_paths;
 use super::to_failure;
+use crate::context::Context;
 
 /// Rejects what conflicts with test controls. Either side may be an option that the network already has.
 pub(super) fn check_options(testnet: &Testnet, options: &Options) -> Outcome<()> {
@@ -37,9 +38,11 @@ pub(super) fn check_options(testnet: &Testnet, options: &Options) -> Outcome<()>
 }
 
 /// Runs the gateway of the test network in `root`.
-pub(super) fn run(root: &Path) -> Outcome<()> {
+pub(super) fn run(root: &Path, context: &Context) -> Outcome<()> {
     let synod = std::env::current_exe().map_err(|error| Failure::failed(codes::SYSTEM, error.to_string()))?;
-    let served = gateway::serve(Testnet::new(&synod, root), |address| {
+    let testnet = Testnet::new(&synod, root);
+    let wallet_paths = wallet_paths(&testnet, context)?;
+    let served = synod_gateway::serve(testnet, wallet_paths, |address| {
         let mut stdout = std::io::stdout();
         // The parent process reads the address from this line. If it has exited, an error does not matter.
         let _ = writeln!(stdout, "{address}").and_then(|()| stdout.flush());

@@ -129,7 +129,7 @@ impl TestnetCommand {
             Self::Attack(attack) => attack.run(require_rpc_access(&testnet, context)?, context),
             Self::Soak(soak) => soak.run(require_rpc_access(&testnet, context)?, context),
             Self::Proxy { root } => fault::run_proxy(&root),
-            Self::Gateway { root } => gateway::run(&root),
+            Self::Gateway { root } => gateway::run(&root, context),
             Self::Watchdog { root } => watchdog::run(&root),
         }
     }

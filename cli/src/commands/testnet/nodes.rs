@@ -95,6 +95,7 @@ impl Status {
             nodes,
             ordering,
             is_ordering_current,
+            gateway: endpoints.gateway,
             ethereum_chain,
             ethereum_accounts,
         });
@@ -175,6 +176,9 @@ struct Rows {
     /// False if no node responded, so that `ordering` is that of the genesis.
     #[serde(skip)]
     is_ordering_current: bool,
+    /// The URL of the gateway, which the text shows in place of each node's own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gateway: Option<String>,
     ethereum_chain: Option<AddedChain>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ethereum_accounts: Option<FundedKeys>,
@@ -275,7 +279,8 @@ impl fmt::Display for Rows {
             writeln!(
                 formatter,
                 "{:<7} {state:<width$} block {height:<8} {peers:<9} pid {pid:<8} {}",
-                endpoint.name, endpoint.rpc
+                endpoint.name,
+                self.gateway.as_ref().unwrap_or(&endpoint.rpc)
             )?;
             if let Some(reason) = &row.reason {
                 writeln!(formatter, "        {}", escape_line(reason))?;

@@ -47,7 +47,7 @@ impl fmt::Display for Ready {
         writeln!(formatter, "{what}")?;
         write_chain(formatter, endpoints)?;
         for node in &endpoints.nodes {
-            write_addresses(formatter, node)?;
+            write_addresses(formatter, endpoints, node)?;
         }
         if endpoints.has_miners() {
             write_mining_instructions(formatter, endpoints)?;
@@ -74,7 +74,7 @@ impl fmt::Display for Renewed {
         for node in &endpoints.nodes {
             let mut old_nodes = self.before.iter().flat_map(|before| &before.nodes);
             if !old_nodes.any(|old| old.name == node.name && old.rpc == node.rpc && old.web == node.web) {
-                write_addresses(formatter, node)?;
+                write_addresses(formatter, endpoints, node)?;
             }
         }
         if endpoints.has_miners() && !self.before.as_ref().is_some_and(Endpoints::has_miners) {
@@ -89,13 +89,19 @@ fn write_chain(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt
     writeln!(formatter, "  chain {}", endpoints.chain_id)?;
     writeln!(formatter, "  genesis {}", endpoints.genesis_hash)?;
     if let Some(gateway) = &endpoints.gateway {
-        writeln!(formatter, "  gateway {gateway:<24} for test suites, also over WebSocket")?;
+        writeln!(formatter, "  gateway {gateway:<24} for all tools, also over WebSocket")?;
     }
     Ok(())
 }
 
-fn write_addresses(formatter: &mut fmt::Formatter<'_>, node: &Endpoint) -> fmt::Result {
-    writeln!(formatter, "  {:<7} {:<24} explorer {}", node.name, node.rpc, node.web)
+fn write_addresses(
+    formatter: &mut fmt::Formatter<'_>,
+    endpoints: &Endpoints,
+    node: &Endpoint,
+) -> fmt::Result {
+    // A tool at a node's own RPC port would bypass the test controls.
+    let rpc = endpoints.gateway.as_ref().unwrap_or(&node.rpc);
+    writeln!(formatter, "  {:<7} {rpc:<24} explorer {}", node.name, node.web)
 }
 
 fn write_mining_instructions(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {

@@ -86,7 +86,7 @@ struct Held {
 
 impl Balance {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let session = context.session()?;
+        let session = context.read_only_session()?;
         let accounts: Vec<Account> = if self.accounts.is_empty() {
             let Sorted { keys, damaged } = context.keystore()?.readable_and_damaged()?;
             for (_, failure) in damaged {

@@ -34,7 +34,7 @@ pub(super) fn with_node_or_journals(
     context: &Context,
     list: impl FnOnce(Source<'_>) -> Outcome<()>,
 ) -> Outcome<()> {
-    let failure = match context.session() {
+    let failure = match context.read_only_session() {
         Ok(session) => return list(Source::Node(&session)),
         Err(failure) => failure,
     };

@@ -8,7 +8,7 @@ mod clocks;
 mod copies;
 mod damage;
 mod ethereum_tools;
-mod explorer;
+pub(crate) mod explorer;
 mod fees;
 mod followers;
 mod hash_split;

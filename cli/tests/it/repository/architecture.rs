@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each package's folder and name, with the packages of ours that it may depend on. Names are without `synod-`.
-pub(crate) const PACKAGES: [(&str, &str, &str); 18] = [
+pub(crate) const PACKAGES: [(&str, &str, &str); 19] = [
     ("ledger/types", "types", ""),
     ("ledger/hostile", "hostile", "types"),
     ("ledger/log", "log", "types"),
@@ -24,10 +24,11 @@ pub(crate) const PACKAGES: [(&str, &str, &str); 18] = [
     ("cli/wallet", "wallet", "types api files client"),
     ("testnet", "testnet", "types ledger consensus-core sim api files node client log network pool"),
     ("testnet/fuzz", "fuzz", "types hostile ledger consensus-core api network node client wallet log"),
+    ("testnet/gateway", "gateway", "types api node testnet"),
     (
         "cli",
         "cli",
-        "types vm ledger consensus-core sim api files node testnet client wallet log miner network pool",
+        "types vm ledger consensus-core sim api files node testnet gateway client wallet log miner network pool",
     ),
 ];
 

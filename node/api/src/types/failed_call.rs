@@ -1,7 +1,7 @@
 //! The result of `synod_failed_calls`: requests of Ethereum tools that failed, and therefore never reached the chain.
 
 use serde::{Deserialize, Serialize};
-use synod_types::{Address, B256, Bytes, U256};
+use synod_types::{Address, B256, Bytes, TransactionId, U256};
 
 use super::effects::ConsoleOutput;
 use super::text;
@@ -21,11 +21,15 @@ pub struct FailedCallsPage {
     pub next_cursor: String,
 }
 
-/// A failed `eth_call`, `eth_estimateGas` or `eth_sendTransaction`.
+/// A failed `eth_call`, `eth_estimateGas` or `eth_sendTransaction`. The gateway of a test network also lists the
+/// transactions with `console.log` messages that a revert has undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedCallView {
     /// The name of the RPC method.
     pub method: String,
+    /// The transaction that `method` has removed from the chain, if this is no failed request.
+    #[serde(default, with = "text::option", skip_serializing_if = "Option::is_none")]
+    pub undone_transaction: Option<TransactionId>,
     /// The caller, if the request names one.
     #[serde(with = "text::checksummed::option")]
     pub from: Option<Address>,

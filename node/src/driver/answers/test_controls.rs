@@ -5,9 +5,7 @@ use synod_types::genesis::Ordering;
 use synod_types::{B256, Bytes, Transaction, VerifiedTransaction};
 
 use super::backend::NodeBackend;
-use crate::test_controls::{
-    GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, decode_transaction, unavailable_error,
-};
+use crate::test_controls::{GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, unavailable_error};
 use crate::test_time;
 
 impl NodeBackend {
@@ -20,8 +18,18 @@ impl NodeBackend {
                 test_time::raise_offset(ahead_ms);
                 Ok(())
             }
+            Operation::Check(None) => Ok(()),
+            Operation::Check(Some(transaction)) => self.check_transaction(*transaction),
             Operation::Propose(blocks) => self.accept_given_blocks(blocks),
         }
+    }
+
+    fn check_transaction(&self, transaction: Transaction) -> Result<(), Refusal> {
+        let verified =
+            transaction.verify(&self.intake.pool.rules().chain()).map_err(|error| Refusal::from(&error))?;
+        // The mempool learns of a block slightly after the gateway does, so its own state may lack the sender's funds.
+        let view = self.chain.reader().view();
+        self.intake.pool.check(&verified, view).map_err(|rejection| Refusal::from(&rejection))
     }
 
     fn accept_given_blocks(&self, mut blocks: GivenBlocks) -> Result<(), Refusal> {
@@ -44,7 +52,7 @@ impl NodeBackend {
     /// Applies the checks that the other members apply to a payload. They would treat the proposer of an invalid
     /// payload as faulty.
     fn verify_given_transactions(&self, raw: Vec<Bytes>) -> Result<Vec<VerifiedTransaction>, Refusal> {
-        let decode = |raw| decode_transaction(raw).map(Transaction::Ethereum);
+        let decode = |raw: Bytes| Transaction::from_bytes(&raw).map_err(|error| Refusal::from(&error));
         let transactions = raw.into_iter().map(decode).collect::<Result<Vec<_>, _>>()?;
         let rules = self.intake.pool.rules();
         let bytes: usize = transactions.iter().map(Transaction::encoded_length).sum();

@@ -151,6 +151,17 @@ impl SharedPool {
         (inserted, is_news.then(|| pool.bytes().saturating_sub(before)))
     }
 
+    /// Checks a transaction against the state `view`, which may be newer than the mempool's tip, without adding it.
+    pub(in crate::driver) fn check(
+        &self,
+        transaction: &VerifiedTransaction,
+        view: View,
+    ) -> Result<(), Rejection> {
+        let read = ReadAhead::of(view.clone(), std::iter::once(transaction.sender()));
+        let tip = MempoolTip { view, ..self.head().clone() };
+        self.lock().check(transaction, &TipAccounts(&tip, &read))
+    }
+
     /// Inserts a transaction that another validator has asked this node, as leader, to prioritise. Returns
     /// true if the request was accepted.
     pub(super) fn insert_urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {

@@ -33,7 +33,7 @@ mod logs;
 pub(super) mod network;
 mod overrides;
 mod parity;
-mod pool;
+pub mod pool;
 mod prestate;
 mod receipt;
 mod reference;
@@ -60,10 +60,12 @@ use super::methods::Method;
 use super::{failed_calls, log_cache};
 use events::RecentEvents;
 use filters::Filters;
+pub use request::Unsigned;
 pub(super) use signing::TestAccounts;
 pub use signing::{WELL_KNOWN_KEYS, hardhat_keys};
 pub(super) use simulators::no_method;
-pub use transaction::pending_transaction_json;
+pub use submit::{as_submission_error, decode_raw_transaction};
+pub use transaction::{Style, raw as encode_raw_transaction};
 
 /// The state behind Ethereum subscriptions and polling filters: a cache of recent event logs, and the
 /// installed filters.

@@ -9,7 +9,7 @@ use synod_api::types::{ErrorCode, Refusal};
 use synod_types::VerifiedTransaction;
 use synod_types::address::format_address;
 
-use super::transaction::{Style, TransactionAnswer};
+use super::transaction::Style;
 use crate::rpc::backend::{Backend, Pending};
 use crate::rpc::context::{Answer, Call};
 
@@ -18,14 +18,39 @@ use crate::rpc::context::{Answer, Call};
 pub(super) const MOST: usize = 4_000;
 pub(super) const MOST_BYTES: usize = 4 * 1024 * 1024;
 
+/// The result of a `txpool_*` method.
 #[derive(Debug, Serialize)]
-struct Sorted<T> {
-    pending: T,
-    queued: T,
+pub struct Sorted<T> {
+    /// The transactions that can be executed now.
+    pub pending: T,
+    /// The transactions that wait for an earlier nonce.
+    pub queued: T,
 }
 
 /// A JSON object keyed by sender address or by decimal nonce.
-type Table<T> = BTreeMap<String, T>;
+pub type Table<T> = BTreeMap<String, T>;
+
+impl<T> Sorted<Table<Table<T>>> {
+    /// Groups transactions by sender and nonce. Each one's flag is true if no nonce gap precedes it.
+    pub fn new(listed: &[(VerifiedTransaction, bool)], show: impl Fn(&VerifiedTransaction) -> T) -> Self {
+        let mut sorted = Self { pending: Table::new(), queued: Table::new() };
+        for (verified, follows) in listed {
+            let table = if *follows { &mut sorted.pending } else { &mut sorted.queued };
+            let own = table.entry(format_address(&verified.sender())).or_default();
+            own.insert(verified.body().nonce.to_string(), show(verified));
+        }
+        sorted
+    }
+
+    /// Returns the transactions of one sender, as `txpool_contentFrom` does.
+    pub fn of_sender(mut self, sender: Address) -> Sorted<Table<T>> {
+        let sender = format_address(&sender);
+        Sorted {
+            pending: self.pending.remove(&sender).unwrap_or_default(),
+            queued: self.queued.remove(&sender).unwrap_or_default(),
+        }
+    }
+}
 
 pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
     call.look_up(|backend| {
@@ -36,50 +61,35 @@ pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn content<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.read(|backend| all_grouped_by_sender(backend, |verified| transaction_object(backend, verified)))
-        .await
+    let style = Style::of(call.backend());
+    call.read(move |backend| Ok(Sorted::new(&list(backend, None)?, |verified| style.pending(verified)))).await
 }
 
 pub(super) async fn content_from<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let sender: Address = call.arguments.required()?;
+    let style = Style::of(call.backend());
     call.read(move |backend| {
-        let all = grouped_by_sender(backend, Some(sender), |verified| transaction_object(backend, verified))?;
-        let own = |mut table: Table<Table<TransactionAnswer>>| table.pop_first().map(|(_, own)| own);
-        Ok(Sorted {
-            pending: own(all.pending).unwrap_or_default(),
-            queued: own(all.queued).unwrap_or_default(),
-        })
+        Ok(Sorted::new(&list(backend, Some(sender))?, |verified| style.pending(verified)).of_sender(sender))
     })
     .await
 }
 
 pub(super) async fn inspect<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.read(|backend| all_grouped_by_sender(backend, summary)).await
-}
-
-fn transaction_object<B: Backend>(backend: &B, verified: &VerifiedTransaction) -> TransactionAnswer {
-    TransactionAnswer::new(verified.transaction(), verified.id(), None, Style::of(backend))
+    call.read(|backend| Ok(Sorted::new(&list(backend, None)?, summary))).await
 }
 
 /// Returns a one-line summary of a transaction, in the format of geth's `txpool_inspect`.
-fn summary(verified: &VerifiedTransaction) -> String {
+pub fn summary(verified: &VerifiedTransaction) -> String {
     let body = verified.body();
     let to = body.to.map_or_else(|| "contract creation".to_owned(), |to| format_address(&to));
     format!("{to}: {} wei + {} gas × {} wei", body.value, body.gas_limit, body.max_fee)
 }
 
-fn all_grouped_by_sender<B: Backend, T>(
-    backend: &B,
-    show: impl Fn(&VerifiedTransaction) -> T,
-) -> Result<Sorted<Table<Table<T>>>, Refusal> {
-    grouped_by_sender(backend, None, show)
-}
-
-fn grouped_by_sender<B: Backend, T>(
+/// Lists the transactions of `sender`, or of all senders, if they fit into a response.
+fn list<B: Backend>(
     backend: &B,
     sender: Option<Address>,
-    show: impl Fn(&VerifiedTransaction) -> T,
-) -> Result<Sorted<Table<Table<T>>>, Refusal> {
+) -> Result<Vec<(VerifiedTransaction, bool)>, Refusal> {
     let found = backend.pending(sender, MOST)?;
     let bytes: usize = found.listed.iter().map(|(verified, _)| verified.transaction().encoded_length()).sum();
     if found.all > MOST || bytes > MOST_BYTES {
@@ -87,11 +97,5 @@ fn grouped_by_sender<B: Backend, T>(
         return Err(Refusal::new(ErrorCode::LimitExceeded, sentence)
             .hint("txpool_status counts them, txpool_contentFrom gives those of one account"));
     }
-    let mut sorted = Sorted { pending: Table::new(), queued: Table::new() };
-    for (verified, follows) in &found.listed {
-        let table = if *follows { &mut sorted.pending } else { &mut sorted.queued };
-        let own: &mut Table<T> = table.entry(format_address(&verified.sender())).or_default();
-        own.insert(verified.body().nonce.to_string(), show(verified));
-    }
-    Ok(sorted)
+    Ok(found.listed)
 }

@@ -20,7 +20,7 @@ use crate::rpc::contracts::check_filter_limits;
 /// optional.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct Unsigned {
+pub struct Unsigned {
     r#type: Option<Value>,
     chain_id: Option<Value>,
     from: Option<Address>,
@@ -54,8 +54,13 @@ struct Access {
 
 impl Unsigned {
     /// Returns the `from` account, which must sign the transaction.
-    pub(super) fn sender(&self) -> Option<Address> {
+    pub fn sender(&self) -> Option<Address> {
         self.from
+    }
+
+    /// Returns the nonce, if the request names one.
+    pub fn nonce(&self) -> Option<u64> {
+        self.nonce.map(|nonce| nonce.to())
     }
 
     /// Builds the transaction to sign. A missing type is inferred from the fields, missing fees are set high
@@ -63,7 +68,7 @@ impl Unsigned {
     ///
     /// # Errors
     /// Fails if the request names another chain, or a type that does not match its fields.
-    pub(super) fn into_transaction(
+    pub fn into_transaction(
         mut self,
         chain_id: u64,
         nonce: u64,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use alloy_primitives::U64;
+use alloy_primitives::{Bytes, U64};
 use synod_api::types::{ErrorCode, Refusal, SubmitOutcome};
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::ethereum::{EthereumError, EthereumTransaction};
@@ -55,11 +55,25 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
 }
 
 async fn submit_raw<B: Backend>(steps: &Steps<'_, B>, raw: Vec<u8>) -> Result<TransactionId, Refusal> {
+    check_size(&raw)?;
+    submit(steps, raw.len(), move || decode_raw_transaction(raw.into())).await
+}
+
+/// Decodes the parameter of `eth_sendRawTransaction`, and recovers its sender.
+///
+/// # Errors
+/// Fails if the transaction is too large or malformed.
+pub fn decode_raw_transaction(raw: Bytes) -> Result<EthereumTransaction, Refusal> {
+    check_size(&raw)?;
+    EthereumTransaction::from_raw(raw).map_err(decoding_error)
+}
+
+fn check_size(raw: &[u8]) -> Result<(), Refusal> {
     if raw.len() > TRANSACTION_LIMIT {
         let sentence = format!("a transaction is at most {TRANSACTION_LIMIT} bytes");
         return Err(with_geth_wording(Refusal::new(ErrorCode::TooLarge, sentence)));
     }
-    submit(steps, raw.len(), move || EthereumTransaction::from_raw(raw.into()).map_err(decoding_error)).await
+    Ok(())
 }
 
 /// Runs `build` on the recovery pool, and submits its transaction of about `bytes` bytes to the mempool. Fails
@@ -149,7 +163,7 @@ pub(super) async fn reject_get_proof<B: Backend>(_: Call<'_, B>) -> Answer {
 }
 
 /// Prefixes the mempool's rejection with geth's wording. Unlike the VM, the mempool has its own words for nonces.
-fn as_submission_error(refusal: Refusal) -> Refusal {
+pub fn as_submission_error(refusal: Refusal) -> Refusal {
     match refusal.code {
         ErrorCode::NonceTooLow => with_prefix("nonce too low", refusal),
         ErrorCode::NonceTooHigh => with_prefix("nonce too high", refusal),

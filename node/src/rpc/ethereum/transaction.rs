@@ -11,9 +11,9 @@
 
 use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Serialize;
-use synod_types::ethereum::{Authorization, EthereumKind, EthereumTransaction};
+use synod_types::ethereum::{Authorization, EthereumKind};
 use synod_types::transaction::{AccessListItem, Chain};
-use synod_types::{Block, BlockHash, Height, Transaction, TransactionId};
+use synod_types::{Block, BlockHash, Height, Transaction, TransactionId, VerifiedTransaction};
 
 use crate::rpc::backend::Backend;
 
@@ -36,12 +36,19 @@ pub(super) struct Inclusion {
 
 /// The chain parameters and settings that determine how transactions are presented to Ethereum tools.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Style {
-    pub(super) chain: Chain,
-    pub(super) native_as_type_2: bool,
+pub struct Style {
+    /// The chain's id and genesis hash, which a native transaction's form depends on.
+    pub chain: Chain,
+    /// True if native transactions are shown with type 2.
+    pub native_as_type_2: bool,
 }
 
 impl Style {
+    /// Returns a transaction that is in no block yet, as `eth_getTransactionByHash` shows it.
+    pub fn pending(self, verified: &VerifiedTransaction) -> impl Serialize + use<> {
+        TransactionAnswer::new(verified.transaction(), verified.id(), None, self)
+    }
+
     pub(super) fn of(backend: &impl Backend) -> Self {
         Self { chain: backend.chain(), native_as_type_2: backend.shows_native_as_type_2() }
     }
@@ -58,31 +65,11 @@ impl Style {
 
 /// Returns a transaction's raw bytes for the Ethereum RPC. A native (ed25519-signed) transaction is returned
 /// in Synod's own encoding, prefixed with its EIP-2718 type byte.
-pub(super) fn raw(transaction: &Transaction) -> Bytes {
+pub fn raw(transaction: &Transaction) -> Bytes {
     match transaction {
         Transaction::Ethereum(signed) => signed.raw().clone(),
         native => [vec![NATIVE_TYPE], native.to_bytes()].concat().into(),
     }
-}
-
-/// Returns an Ethereum transaction that is in no block yet, as `eth_getTransactionByHash` shows it.
-pub fn pending_transaction_json(signed: &EthereumTransaction) -> serde_json::Value {
-    let hash = TransactionId(signed.hash());
-    let transaction = Transaction::Ethereum(signed.clone());
-    // The style affects only native transactions.
-    let chain = Chain {
-        id: 0,
-        genesis: B256::ZERO,
-        takes_ethereum: true,
-        takes_unprotected: true,
-        takes_authorizations: true,
-    };
-    serde_json::json!(TransactionAnswer::new(
-        &transaction,
-        hash,
-        None,
-        Style { chain, native_as_type_2: false }
-    ))
 }
 
 #[derive(Debug, Default, Serialize)]

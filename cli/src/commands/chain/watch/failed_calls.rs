@@ -2,8 +2,11 @@
 //!
 //! Such a request exists only at the node that received it, so every node is polled. Each node has a thread of its own,
 //! because a paused node must not hold up the blocks, or make the other nodes stop recording.
+//!
+//! A gateway is polled in place of its nodes, because they forget their requests at a revert. It also reports the
+//! transactions with `console.log` messages that a revert has undone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Weak};
@@ -12,6 +15,7 @@ use std::time::Duration;
 use serde::Serialize;
 use synod_api::types::{FailedCallView, FailedCallsPage};
 use synod_client::failure::Outcome;
+use synod_types::TransactionId;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_wallet::contracts::reason::Reason;
@@ -29,6 +33,8 @@ use crate::output::{escape_line, row};
 
 /// The number of pages that may wait to be printed. Beyond it, the nodes count what they cannot keep.
 const MAX_WAITING_PAGES: usize = 16;
+/// The number of printed transactions that are remembered, so that their messages are not repeated after a revert.
+const MAX_PRINTED: usize = 1_000;
 /// How long new nodes may take for their first response, with which they begin to record.
 const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after a rejected poll, as by a node of an older release.
@@ -40,6 +46,8 @@ pub(super) struct FailedCallFeed {
     pollers: BTreeMap<String, Arc<()>>,
     sender: SyncSender<FailedCallsPage>,
     pages: Receiver<FailedCallsPage>,
+    /// The latest transactions that were printed from their blocks.
+    printed: VecDeque<TransactionId>,
 }
 
 /// A failed request, decoded for display.
@@ -62,7 +70,14 @@ pub(super) struct FailedCall {
 impl FailedCallFeed {
     pub(super) fn new() -> Self {
         let (sender, pages) = sync_channel(MAX_WAITING_PAGES);
-        Self { pollers: BTreeMap::new(), sender, pages }
+        Self { pollers: BTreeMap::new(), sender, pages, printed: VecDeque::new() }
+    }
+
+    pub(super) fn note_printed(&mut self, id: TransactionId) {
+        if self.printed.len() == MAX_PRINTED {
+            self.printed.pop_front();
+        }
+        self.printed.push_back(id);
     }
 
     /// Polls the test network's present nodes from now on, and waits until the new ones record.
@@ -86,10 +101,20 @@ impl FailedCallFeed {
         let _ = all_started.recv_timeout(FIRST_POLL_TIMEOUT);
     }
 
-    /// Returns the pages that have arrived from the watched network.
-    pub(super) fn take_pages(&self, connection: &Connection) -> Vec<FailedCallsPage> {
-        let arrived = self.pages.try_iter().take(MAX_WAITING_PAGES);
-        arrived.filter(|page| page.genesis_hash == connection.network.genesis_hash).collect()
+    /// Returns the pages that have arrived from the watched network, without the transactions that were printed already.
+    pub(super) fn take_pages(&mut self, connection: &Connection) -> Vec<FailedCallsPage> {
+        let mut pages: Vec<_> = self.pages.try_iter().take(MAX_WAITING_PAGES).collect();
+        pages.retain(|page| page.genesis_hash == connection.network.genesis_hash);
+        for page in &mut pages {
+            page.calls.retain(|call| !call.undone_transaction.is_some_and(|id| self.forget_printed(id)));
+        }
+        pages
+    }
+
+    /// Returns true if the transaction was printed. This holds once, because the next test may send it again.
+    fn forget_printed(&mut self, id: TransactionId) -> bool {
+        let position = self.printed.iter().position(|printed| *printed == id);
+        position.and_then(|position| self.printed.remove(position)).is_some()
     }
 }
 
@@ -97,6 +122,11 @@ impl FailedCallFeed {
 fn nodes_of_test_network(context: &Context, connection: &Connection) -> Outcome<Vec<Node>> {
     if !connection.network.testnet {
         return Ok(Vec::new());
+    }
+    if connection.is_own_test_network
+        && let Some(gateway) = context.testnet_gateway()?
+    {
+        return Ok(vec![Node::new(gateway)]);
     }
     let mut candidates = context.nodes()?;
     if connection.is_own_test_network {
@@ -160,7 +190,7 @@ impl FailedCall {
             || decoder.decode_failure_reason(&view.output, view.reason.as_deref(), contract.as_ref());
         Self {
             node: node.to_owned(),
-            failure: view.rejection.is_none().then(decode_reason),
+            failure: (view.rejection.is_none() && view.undone_transaction.is_none()).then(decode_reason),
             sender: view.from.map(|from| named(names, from, format_address(&from))),
             view,
             call,
@@ -173,7 +203,12 @@ impl FailedCall {
 impl fmt::Display for FailedCall {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let view = &self.view;
-        row!(formatter, "✗ {} FAILED at {}; not on the chain (unverified)", view.method, self.node)?;
+        match view.undone_transaction {
+            Some(id) => row!(formatter, "↩ {} has undone {id} (unverified)", view.method)?,
+            None => {
+                row!(formatter, "✗ {} FAILED at {}; not on the chain (unverified)", view.method, self.node)?;
+            }
+        }
         if let Some(failure) = &self.failure {
             row!(formatter, "  reason   {failure}")?;
         }

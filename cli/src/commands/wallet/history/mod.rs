@@ -98,7 +98,7 @@ impl History {
                 "--csv and --json cannot be used together; choose one format",
             ));
         }
-        let session = context.session()?;
+        let session = context.read_only_session()?;
         let mut book =
             Book::open(&context.wallet_directory()?, &session, session.names.account(&self.account)?)?;
         let mut warnings = Vec::from_iter(session.lag_warning());

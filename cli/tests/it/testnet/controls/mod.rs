@@ -1,11 +1,16 @@
 //! Tests `synod testnet up --test-controls`. `testnet/clients/controls.sh` does so with Hardhat itself.
 
+mod browsers;
+mod commands;
+mod dialects;
+
 use std::net::TcpListener;
 
 use serde_json::{Value, json};
-use synod_api::client::{self, HttpError, Url, WebSocket, http};
+use synod_api::client::{self, Url, WebSocket, http};
 use synod_node::test_controls::SECRET_FILE;
 use synod_types::test_accounts::WELL_KNOWN;
+use synod_types::{Address, U256};
 
 use crate::support::deadline::request_timeout;
 use crate::support::net::{Net, logs, testnet_up_arguments};
@@ -50,6 +55,14 @@ impl Controlled {
 
     fn latest(&self) -> Value {
         self.call("eth_getBlockByNumber", json!(["latest", false]))
+    }
+
+    fn height(&self) -> u64 {
+        number(&self.call("eth_blockNumber", json!([])))
+    }
+
+    fn balance(&self, address: Address) -> U256 {
+        serde_json::from_value(self.call("eth_getBalance", json!([address, "latest"]))).unwrap()
     }
 
     /// Lists the blocks and the nodes' logs on a failure, because they show where an extra block came from.
@@ -266,7 +279,7 @@ fn a_balance_can_rise_but_whatever_would_bypass_consensus_is_refused() {
         ("hardhat_setCode", json!([address, "0x"]), "only transactions"),
         ("hardhat_setStorageAt", json!([address, "0x0", "0x0"]), "only transactions"),
         ("anvil_setNonce", json!([address, "0x9"]), "only transactions"),
-        ("hardhat_reset", json!([{ "forking": {} }]), "cannot fork"),
+        ("hardhat_reset", json!([{ "forking": { "jsonRpcUrl": "http://node.example" } }]), "cannot fork"),
     ] {
         for words in [method, reason, "anvil --fork-url"] {
             chain.assert_fails(method, params.clone(), words);
@@ -279,27 +292,6 @@ fn a_balance_can_rise_but_whatever_would_bypass_consensus_is_refused() {
     );
     chain.assert_fails("hardhat_mine", json!(["0xffffffffffffffff"]), "at most");
     chain.assert_fails("evm_increaseTime", json!([u64::MAX]), "too late");
-}
-
-#[test]
-fn the_gateway_rejects_web_pages_and_foreign_hosts() {
-    let chain = Controlled::up(&ONE_NODE);
-    let url = Url::parse(&chain.url).unwrap();
-    let address = chain.url.trim_start_matches("http://");
-    for headers in
-        [&[("Host", "localhost"), ("Origin", "http://localhost")][..], &[("Host", "example.invalid")]]
-    {
-        let upgraded = WebSocket::open_with(&url, headers, request_timeout());
-        let headers =
-            headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect::<Vec<_>>().concat();
-        assert!(matches!(upgraded, Err(HttpError::Answer(status)) if status.contains("403")), "{headers}");
-
-        let mut stream = std::net::TcpStream::connect(address).unwrap();
-        let request = format!("POST / HTTP/1.1\r\n{headers}Connection: close\r\n\r\n");
-        std::io::Write::write_all(&mut stream, request.as_bytes()).unwrap();
-        assert!(std::io::read_to_string(stream).unwrap().starts_with("HTTP/1.1 403"), "{headers}");
-    }
-    assert!(WebSocket::open_with(&url, &[("Host", "localhost")], request_timeout()).is_ok());
 }
 
 #[test]
@@ -321,22 +313,26 @@ fn the_oldest_snapshots_are_dropped_at_the_limit() {
 }
 
 #[test]
-fn a_node_needs_its_secret_for_both_operations() {
+fn a_node_needs_its_secret_for_every_operation() {
     let chain = Controlled::up(&ONE_NODE);
     let secret = std::fs::read_to_string(chain.net.folder(0).join(SECRET_FILE)).unwrap();
     let wrong = format!("0x{}", "0".repeat(64));
     for (method, argument) in operations() {
         let refusal = call_rpc(&chain.net.rpc(0), method, json!([wrong, argument])).unwrap_err();
         assert!(refusal.message.contains("secret"), "{refusal}");
-        assert_eq!(call_rpc(&chain.net.rpc(0), method, json!([secret, argument])).unwrap(), true);
+        call_rpc(&chain.net.rpc(0), method, json!([secret, argument])).unwrap();
     }
 }
 
-/// Returns the two operations of the test controls, each with a valid argument.
-pub(crate) fn operations() -> [(&'static str, Value); 2] {
+/// Returns the operations of the test controls, each with a valid argument.
+pub(crate) fn operations() -> [(&'static str, Value); 3] {
     let blocks =
         json!({ "height": 1, "count": 1, "time": 0, "interval_ms": 1, "transactions": [], "standby": false });
-    [("synod_test_clock", json!(1_000)), ("synod_test_propose", blocks)]
+    [
+        ("synod_test_clock", json!(1_000)),
+        ("synod_test_check", json!(WELL_KNOWN[0])),
+        ("synod_test_propose", blocks),
+    ]
 }
 
 #[test]

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use synod_api::types::ErrorCode;
 use tokio::sync::mpsc::Sender;
 
-use super::members::Members;
-use super::request::{Outcome, RpcError, decode_number, quantity};
+use crate::members::Members;
+use crate::request::{Outcome, RpcError, decode_number, quantity};
 
 /// The maximum number of filters and subscriptions.
 const MAX_COUNT: usize = 1_024;
@@ -25,7 +25,7 @@ const STEP: usize = 1_000;
 const LIFETIME: Duration = Duration::from_secs(300);
 
 /// What a filter or a subscription reports.
-pub(super) enum Topic {
+pub(crate) enum Topic {
     /// The logs that match these criteria.
     Logs(Value),
     Blocks,
@@ -37,7 +37,7 @@ pub(super) enum Topic {
 
 /// All filters and subscriptions, by id.
 #[derive(Default)]
-pub(super) struct Filters {
+pub(crate) struct Filters {
     entries: BTreeMap<u64, Filter>,
     last_id: u64,
 }
@@ -54,9 +54,9 @@ struct Filter {
 
 impl Filters {
     /// Adds a filter or a subscription that reports what follows the latest block, and returns its id.
-    pub(super) fn add(
+    pub(crate) fn add(
         &mut self,
-        members: &Members,
+        members: &mut Members,
         topic: Topic,
         subscriber: Option<Sender<String>>,
     ) -> Outcome {
@@ -82,19 +82,20 @@ impl Filters {
         Ok(quantity(self.last_id))
     }
 
-    pub(super) fn remove(&mut self, id: u64) -> bool {
+    pub(crate) fn remove(&mut self, id: u64) -> bool {
         self.entries.remove(&id).is_some()
     }
 
     /// Returns what a filter has not reported yet.
-    pub(super) fn changes(&mut self, members: &Members, id: u64) -> Outcome {
+    pub(crate) fn changes(&mut self, members: &mut Members, id: u64) -> Outcome {
         let filter = self.polled(id)?;
-        filter.read_blocks(members, latest_height(members)?)?;
+        let head = latest_height(members)?;
+        filter.read_blocks(members, head)?;
         Ok(filter.unreported.drain(..).collect())
     }
 
     /// Returns all logs that match a filter.
-    pub(super) fn logs(&mut self, members: &Members, id: u64) -> Outcome {
+    pub(crate) fn logs(&mut self, members: &mut Members, id: u64) -> Outcome {
         match &self.polled(id)?.topic {
             Topic::Logs(criteria) => members.call("eth_getLogs", json!([criteria])),
             _ => Err(RpcError::new(ErrorCode::FilterNotFound, "filter not found: it is not a log filter")),
@@ -109,11 +110,13 @@ impl Filters {
     }
 
     /// Records a sent transaction. `load` is called only if a filter reports whole transactions.
-    pub(super) fn note_transaction(&mut self, hash: B256, load: impl FnOnce() -> Option<Value>) {
+    pub(crate) fn note_transaction(&mut self, hash: B256, load: impl FnOnce() -> Value) {
         let transaction = LazyCell::new(load);
         for filter in self.entries.values_mut().filter(|filter| filter.unreported.len() < STEP) {
             match filter.topic {
-                Topic::PendingTransactions { full: true } => filter.unreported.extend((*transaction).clone()),
+                Topic::PendingTransactions { full: true } => {
+                    filter.unreported.push_back((*transaction).clone());
+                }
                 Topic::PendingTransactions { full: false } => filter.unreported.push_back(json!(hash)),
                 Topic::Logs(_) | Topic::Blocks => {}
             }
@@ -121,14 +124,14 @@ impl Filters {
     }
 
     /// Records that the chain ends at `height` again.
-    pub(super) fn note_revert(&mut self, height: u64) {
+    pub(crate) fn note_revert(&mut self, height: u64) {
         for filter in self.entries.values_mut() {
             filter.next_height = filter.next_height.min(height + 1);
         }
     }
 
     /// Sends the subscribers as many notifications as their connections take. The rest waits for the next call.
-    pub(super) fn notify_subscribers(&mut self, members: &Members) {
+    pub(crate) fn notify_subscribers(&mut self, members: &mut Members) {
         self.remove_abandoned();
         if self.entries.values().all(|filter| filter.subscriber.is_none()) {
             return;
@@ -158,7 +161,7 @@ impl Filters {
 
 impl Filter {
     /// Reads the next blocks up to `head`, unless earlier results are still unreported.
-    fn read_blocks(&mut self, members: &Members, head: u64) -> Outcome<()> {
+    fn read_blocks(&mut self, members: &mut Members, head: u64) -> Outcome<()> {
         if !self.unreported.is_empty() || self.next_height > head {
             return Ok(());
         }
@@ -197,11 +200,11 @@ impl Filter {
     }
 }
 
-fn latest_height(members: &Members) -> Outcome<u64> {
+fn latest_height(members: &mut Members) -> Outcome<u64> {
     decode_number(&members.call("eth_blockNumber", json!([]))?)
 }
 
-fn read_logs(members: &Members, criteria: &Value, from: u64, to: u64) -> Outcome<Vec<Value>> {
+fn read_logs(members: &mut Members, criteria: &Value, from: u64, to: u64) -> Outcome<Vec<Value>> {
     let range = json!({
         "address": criteria["address"],
         "topics": criteria["topics"],
