@@ -27,7 +27,6 @@ use crate::folder::{
 };
 use crate::plan::{Options, random_bytes};
 use crate::ports::socket_address_of;
-use crate::wallet_copy::WalletLock;
 use crate::{node_pid, process};
 
 /// The name of the file that names the image (a copy of all nodes) during a revert.
@@ -59,8 +58,6 @@ impl GatewayDirectory {
         std::fs::write(path.join(home::PID_FILE), std::process::id().to_string()).map_err(failed)?;
         let url = format!("http://{}", listener.local_addr().map_err(failed)?);
         std::fs::write(root.join(GATEWAY_URL_FILE), url).map_err(failed)?;
-        // Commands lock the wallet's records only if the lock file exists, which this call ensures.
-        drop(WalletLock::try_exclusive(root));
         Ok((Self { path, lock }, listener))
     }
 
