@@ -10,7 +10,8 @@ use crate::support::ran;
 #[test]
 fn the_check_opens_both_keys_with_the_password() {
     let net = Consortium::create("paxos", 3);
-    let (rpc, web) = (net.rpc(0), net.web(0));
+    let rpc = net.rpc(0);
+    let web = net.web(0);
     let listeners = ["--rpc-listen", &rpc, "--web-listen", &web];
     let line = [&["node", "--check", "--json", "--config", "net/node0/node.toml"], &listeners[..]].concat();
     let check = |flags: &[&str]| net.home.run(&[&line[..], flags].concat());

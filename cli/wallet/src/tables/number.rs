@@ -88,7 +88,9 @@ impl Reader<'_> {
         let text = normalise_characters(cell);
         let is_formula = text.starts_with('=');
         let (Some(start), Some(end)) = (text.find(is_digit), text.rfind(is_digit)) else { return is_formula };
-        let (before, digits, after) = (&text[..start], &text[start..=end], &text[end + 1..]);
+        let before = &text[..start];
+        let digits = &text[start..=end];
+        let after = &text[end + 1..];
         let [prefix, suffix] =
             [before, after].map(|side| side.trim_matches(|sign| "+-−–—()'.,~ ".contains(sign)));
 

@@ -146,7 +146,8 @@ pub(super) fn is_written_as_unit(word: &str, title: &str, reader: &Reader<'_>) -
     let is_short = word.len() <= 4;
     let is_symbol = has_two_capitals(word) && (is_short || title.contains(char::is_lowercase));
     let is_factor = word.contains("000");
-    let (word, title) = (word.to_lowercase(), title.to_lowercase());
+    let word = word.to_lowercase();
+    let title = title.to_lowercase();
     let follows = |before: &str| normalise(&title).contains(&format!("{before} {word}"));
     let follows_amount =
         ["amount", "value"].iter().any(|stem| word.contains(stem) || is_short && follows(stem));
