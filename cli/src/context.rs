@@ -44,7 +44,7 @@ pub(crate) struct Context {
     rpc: Vec<String>,
     /// False if the command examines the nodes themselves, and so must not query a test network's gateway.
     prefers_gateway: bool,
-    /// Keeps a test network's gateway from reverting the wallet's records, from the first session until the command ends.
+    /// Keeps a test network from saving or restoring the wallet's records, from the first session until the command ends.
     wallet_lock: OnceLock<Option<WalletLock>>,
 }
 
@@ -315,13 +315,22 @@ impl Context {
     /// # Errors
     /// Fails if no node responds, or if the node belongs to a different network.
     pub(crate) fn session(&self) -> Outcome<Session> {
-        let testnet = self.home()?.testnet();
-        self.wallet_lock.get_or_init(|| WalletLock::shared(&testnet));
+        self.lock_wallet_records()?;
         self.read_only_session()
     }
 
+    /// Keeps the local test network from saving or restoring the wallet's records until the command ends.
+    ///
+    /// # Errors
+    /// Fails if the home directory is unknown.
+    pub(crate) fn lock_wallet_records(&self) -> Outcome<()> {
+        let testnet = self.home()?.testnet();
+        self.wallet_lock.get_or_init(|| WalletLock::shared(&testnet));
+        Ok(())
+    }
+
     /// Opens a session like [`Self::session`], for a command that changes no payment record. It does not keep a test
-    /// network's gateway from reverting those records.
+    /// network from saving or restoring those records.
     ///
     /// # Errors
     /// Fails if no node responds, or if the node belongs to a different network.

@@ -32,6 +32,8 @@ pub(crate) fn to_failure(error: TestnetError) -> Failure {
         }
         TestnetError::Died { .. } => Failure::failed(codes::NODE_DIED, message),
         TestnetError::Busy(_) => Failure::failed(codes::BUSY, message),
+        TestnetError::WalletInUse => Failure::failed(codes::BUSY, message)
+            .hint("wait until that command ends, or stop it with Ctrl-C; then repeat this command"),
         TestnetError::NoPort(_) => Failure::failed(codes::NO_PORT, message),
         TestnetError::GatewayPort { .. } => Failure::failed(codes::NO_PORT, message)
             .hint("stop the program that has the port, such as anvil or another test network, or choose another port with --rpc-port"),

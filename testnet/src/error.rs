@@ -62,6 +62,11 @@ pub enum TestnetError {
     /// Another command is using the network.
     #[error("another `synod testnet` command is using {0}; wait until it ends")]
     Busy(PathBuf),
+    /// A command is using the wallet's records, so they cannot be copied or replaced.
+    #[error(
+        "another command is using the wallet's payment records, which are saved and restored with the network"
+    )]
+    WalletInUse,
     /// The network has no such node.
     #[error("there is no node {wanted:?}; the nodes are {known}")]
     NoSuchNode {

@@ -36,6 +36,7 @@ use crate::folder::{Endpoints, Folder, SNAPSHOTS, file_error, read_json, write_j
 use crate::network::{Started, Testnet, stopped_nodes};
 use crate::plan::MOST_NODES;
 use crate::process;
+use crate::wallet_copy::WalletLock;
 
 const DESCRIPTION: &str = "snapshot.json";
 /// The format version of a test network snapshot. It covers only the snapshot's own layout; each node checks
@@ -82,8 +83,8 @@ impl Testnet {
     /// restarted.
     ///
     /// # Errors
-    /// Fails if the name is taken or invalid, a file cannot be copied, or a node does not stop or start. An
-    /// incomplete copy is removed.
+    /// Fails if the name is taken or invalid, a file cannot be copied, or a node does not stop or start, and
+    /// while a command uses the wallet's records. An incomplete copy is removed.
     pub fn save(&self, name: &str, scope: &Scope<'_>) -> Result<Snapshot, TestnetError> {
         let place = self.snapshot_folder(name)?;
         let folder = self.lock()?;
@@ -91,6 +92,7 @@ impl Testnet {
         if place.exists() {
             return Err(TestnetError::SnapshotExists(name.to_owned()));
         }
+        let _wallet_lock = WalletLock::try_exclusive(self.root())?;
         let stopped = stopped_nodes(&endpoints);
         let saved = self
             .stop_all(&folder, false)
@@ -142,7 +144,8 @@ impl Testnet {
     ///
     /// # Errors
     /// Fails if the snapshot is missing, incomplete, or from another network or format version, or if the
-    /// disk is full. Fails with [`TestnetError::NotRestored`] if the nodes do not start from the snapshot.
+    /// disk is full. Fails with [`TestnetError::NotRestored`] if the nodes do not start from the snapshot,
+    /// and with [`TestnetError::WalletInUse`] while a command uses the wallet's records.
     pub fn restore(&self, name: &str, scope: &Scope<'_>) -> Result<(Snapshot, Started), TestnetError> {
         let place = self.snapshot_folder(name)?;
         let folder = self.lock()?;
@@ -152,6 +155,8 @@ impl Testnet {
         self.require_complete(&snapshot, &new)?;
         endpoints.nodes.iter().try_for_each(|node| process::stoppable_pid(node).map(drop))?;
         ensure_space_for_restore(&place)?;
+        // A running command would submit its payment again after the journal has lost it, so a repetition would pay twice.
+        let _wallet_lock = WalletLock::try_exclusive(self.root())?;
 
         // The nodes keep running on the current chain until the copy is complete.
         let exchange = Exchange::of(self.root());

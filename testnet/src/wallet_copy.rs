@@ -3,19 +3,23 @@
 //! **The records are never copied or replaced while a command uses them.** A command whose pending payment had vanished from
 //! the journal would still submit it, and its repetition would then pay twice. If the records are in use, or a copy fails,
 //! a revert leaves them alone. The wallet then notices the rollback by itself, as on any other network.
+//! `synod testnet snapshot` and `restore` take the same lock, and fail if the records are in use.
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::copying::{Zeros, copy, sizes};
-use crate::folder::remove;
+use crate::error::TestnetError;
+use crate::folder::{file_error, remove};
 use crate::images::NumberedCopy;
 
 /// The name of the lock file in the network's directory. It is never deleted, because a command that holds it may outlive the
-/// gateway.
+/// network.
 const LOCK_FILE: &str = "wallet-lock";
 
-/// A lock on the wallet's records, which commands share and the gateway takes alone. Dropping it releases the lock.
+/// A lock on the wallet's records, which wallet commands share, and a snapshot, restore or revert takes alone. Dropping it
+/// releases the lock.
 #[derive(Debug)]
 pub struct WalletLock {
     _file: File,
@@ -30,19 +34,30 @@ pub struct WalletCopy {
 }
 
 impl WalletLock {
-    /// Waits for a running revert, and keeps later ones away from the records. Returns `None` if the network in `root` has
-    /// never had a gateway.
+    /// Waits for a running snapshot, restore or revert, and keeps later ones away from the records. Returns `None` if the
+    /// network's directory `root` does not exist.
     pub fn shared(root: &Path) -> Option<Self> {
-        let file = File::open(root.join(LOCK_FILE)).ok()?;
+        let file = open_lock_file(root).ok()?;
         file.lock_shared().ok()?;
         Some(Self { _file: file })
     }
 
     /// Locks the records, unless a command uses them.
-    pub fn try_exclusive(root: &Path) -> Option<Self> {
-        let file = File::options().create(true).append(true).open(root.join(LOCK_FILE)).ok()?;
-        file.try_lock().ok()?;
-        Some(Self { _file: file })
+    ///
+    /// # Errors
+    /// Fails with [`TestnetError::WalletInUse`] if the lock is held, or on an I/O error.
+    pub fn try_exclusive(root: &Path) -> Result<Self, TestnetError> {
+        let failed = |source: io::Error| file_error(&root.join(LOCK_FILE), source);
+        let file = open_lock_file(root).map_err(failed)?;
+        match file.try_lock() {
+            Ok(()) => Ok(Self { _file: file }),
+            Err(TryLockError::WouldBlock) => Err(TestnetError::WalletInUse),
+            Err(TryLockError::Error(source)) => Err(failed(source)),
+        }
+    }
+
+    fn is_held_exclusively(root: &Path) -> bool {
+        open_lock_file(root).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
     }
 }
 
@@ -50,7 +65,12 @@ impl WalletCopy {
     /// Copies `paths`, which are relative to the parent of the network's directory `root`. Never reuse `number`.
     pub fn save(root: &Path, number: u64, paths: &[PathBuf]) -> Self {
         let mut saved = Self { copy: NumberedCopy::new(root, number), paths: Vec::new() };
-        let Some(_lock) = WalletLock::try_exclusive(root) else { return saved };
+        // A gateway that `synod testnet snapshot` or `restore` starts makes its first copy under that command's lock.
+        let lock = WalletLock::try_exclusive(root);
+        if lock.is_err() && !WalletLock::is_held_exclusively(root) {
+            return saved;
+        }
+
         for (index, path) in paths.iter().enumerate() {
             let path = root.with_file_name(path);
             let destination = saved.copy.folder.join(index.to_string());
@@ -78,5 +98,42 @@ impl WalletCopy {
     /// Returns the copy's disk space, in bytes.
     pub fn bytes(&self) -> u64 {
         self.copy.bytes
+    }
+}
+
+fn open_lock_file(root: &Path) -> io::Result<File> {
+    File::options().create(true).read(true).append(true).open(root.join(LOCK_FILE))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    /// Returns a home directory with two files of records, its network's directory, and the records' relative paths.
+    fn home_with_records() -> (tempfile::TempDir, PathBuf, [PathBuf; 2]) {
+        let home = tempfile::tempdir().unwrap();
+        let root = home.path().join("testnet");
+        std::fs::create_dir(&root).unwrap();
+        let paths = ["payments", "lists"].map(PathBuf::from);
+        for path in &paths {
+            std::fs::write(home.path().join(path), "saved").unwrap();
+        }
+        (home, root, paths)
+    }
+
+    #[test]
+    fn a_command_locks_the_records_of_a_network_without_a_gateway() {
+        let (_home, root, paths) = home_with_records();
+        let _command = WalletLock::shared(&root).unwrap();
+        std::assert_matches!(WalletLock::try_exclusive(&root), Err(TestnetError::WalletInUse));
+        assert!(WalletCopy::save(&root, 0, &paths).paths.is_empty());
+    }
+
+    #[test]
+    fn a_gateway_copies_the_records_under_the_lock_of_the_restore_that_starts_it() {
+        let (_home, root, paths) = home_with_records();
+        let _restore = WalletLock::try_exclusive(&root).unwrap();
+        assert_eq!(WalletCopy::save(&root, 0, &paths).paths.len(), 2);
     }
 }

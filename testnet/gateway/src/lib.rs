@@ -40,7 +40,6 @@ use std::path::PathBuf;
 use synod_testnet::error::TestnetError;
 use synod_testnet::gateway_process::GatewayDirectory;
 use synod_testnet::network::Testnet;
-use synod_testnet::wallet_copy::WalletLock;
 
 /// Runs the gateway until its directory disappears. `listening` is called with its address.
 ///
@@ -54,8 +53,6 @@ pub fn serve(
     listening: impl FnOnce(SocketAddr),
 ) -> Result<(), TestnetError> {
     let (directory, listener) = GatewayDirectory::create(testnet.root())?;
-    // Commands lock the wallet's records only if the lock file exists, which this call ensures.
-    drop(WalletLock::try_exclusive(testnet.root()));
     let gateway =
         state::Gateway::open(testnet, wallet_paths).map_err(|error| TestnetError::Gateway(error.message))?;
     let system = |error: std::io::Error| TestnetError::Gateway(error.to_string());

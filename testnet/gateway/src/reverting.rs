@@ -42,7 +42,7 @@ impl Gateway {
     fn restore(&mut self, files: &SavedFiles, method: &str) -> Outcome<()> {
         let SavedChain { image, head } = &*files.chain;
         // A wallet command that starts from now on waits, so that it sees both the chain and its records reverted.
-        let wallet_lock = WalletLock::try_exclusive(self.testnet.root());
+        let wallet_lock = WalletLock::try_exclusive(self.testnet.root()).ok();
         // The members would decide a block that they still hold after the revert.
         if self.members.may_hold_undecided_blocks() || *head != self.members.head()? {
             self.watch_feed.before_revert(&mut self.members, method, head.height);

@@ -62,7 +62,7 @@ struct CallReport {
 
 impl CallCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::open_for_target(context, &self.target)?;
+        let contracts = ContractSession::open_read_only(context)?.for_target(&self.target);
         let found = self.target.resolve_contract(context, &contracts)?;
         let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {

@@ -69,7 +69,7 @@ struct Line {
 
 impl Events {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::open_for_target(context, &self.target)?;
+        let contracts = ContractSession::open_read_only(context)?.for_target(&self.target);
         let found = self.target.resolve_contract(context, &contracts)?;
         let (from, unsearched) = match self.from_block {
             Some(from) => (from, None),

@@ -34,7 +34,7 @@ struct Line {
 
 impl List {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::open(context)?;
+        let contracts = ContractSession::open_read_only(context)?;
         let line = |entry: &synod_wallet::names::book::Entry| Line {
             name: entry.name.to_string(),
             address: format_address(&entry.address),

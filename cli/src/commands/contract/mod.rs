@@ -73,18 +73,23 @@ struct ContractSession {
 }
 
 impl ContractSession {
+    /// Opens a session for a command that pays, or changes the address book.
     fn open(context: &Context) -> Outcome<Self> {
-        let session = context.session()?;
+        context.lock_wallet_records()?;
+        Self::open_read_only(context)
+    }
+
+    /// Opens a session that does not keep a test network from saving or restoring the wallet's records.
+    fn open_read_only(context: &Context) -> Outcome<Self> {
+        let session = context.read_only_session()?;
         let book = Book::open(&context.home()?, &session.network)?;
         Ok(Self { session, book })
     }
 
-    /// Opens a session for a command that targets one contract. Output refers to that contract by the name
-    /// that the user typed.
-    fn open_for_target(context: &Context, target: &Target) -> Outcome<Self> {
-        let mut contracts = Self::open(context)?;
-        contracts.book.prefer(&target.contract);
-        Ok(contracts)
+    /// Makes the output refer to the `target` contract by the name that the user typed.
+    fn for_target(mut self, target: &Target) -> Self {
+        self.book.prefer(&target.contract);
+        self
     }
 
     fn directory(&self) -> Directory<'_> {

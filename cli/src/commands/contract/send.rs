@@ -59,7 +59,7 @@ struct Sent {
 
 impl SendCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::open_for_target(context, &self.target)?;
+        let contracts = ContractSession::open(context)?.for_target(&self.target);
         let signer = contracts.session.names.signer(&self.options.from)?;
         let found = self.target.resolve_contract(context, &contracts)?;
         let asked = found.parse_call(self.function.as_deref(), &self.arguments, context, &contracts)?;

@@ -59,7 +59,7 @@ struct Decoded {
 
 impl Trace {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::open(context)?;
+        let contracts = ContractSession::open_read_only(context)?;
         let more: Vec<JsonAbi> =
             self.abi.iter().map(|artifact| load_abi(artifact)).collect::<Outcome<_>>()?;
         let trace = contracts.session.node.trace(self.id)?;

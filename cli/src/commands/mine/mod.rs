@@ -76,7 +76,7 @@ impl Mine {
     /// # Errors
     /// Fails if no node provides a block template, or if the mining threads cannot be started.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        let session = context.session()?;
+        let session = context.read_only_session()?;
         if session.network_has_committee() {
             let message = format!(
                 "a committee orders this network ({}), so there is nothing to mine",

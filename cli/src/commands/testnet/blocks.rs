@@ -61,7 +61,7 @@ pub(crate) struct Mine {
 
 impl Mine {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let session = context.session()?;
+        let session = context.read_only_session()?;
         interrupt::start_catching_signals();
         let height = if session.status.testnet && mine_at_gateway(&session, context, self.blocks)? {
             session.node.status()?.head.height.0
@@ -86,6 +86,8 @@ fn mine_at_gateway(session: &Session, context: &Context, blocks: u64) -> Outcome
 
 /// Sends zero-value payments until the chain has grown by `blocks`. Returns the new height.
 fn produce_committee_blocks(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
+    context.lock_wallet_records()?;
+
     // Skip accounts with pending transactions, which would block the new payments.
     let fits =
         |account: &AccountView| account.balance >= U256::from(SYN) && account.pending_nonce == account.nonce;

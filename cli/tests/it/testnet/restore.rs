@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
+use synod_testnet::wallet_copy::WalletLock;
 
 use crate::support;
 use crate::support::Home;
@@ -102,6 +103,25 @@ fn restoring_a_network_snapshot_is_all_or_nothing() {
     }
     net.json(&["testnet", "reset", "--only", "--yes"]);
     assert!(!snapshots.exists());
+}
+
+#[test]
+fn a_network_is_neither_saved_nor_restored_while_a_command_uses_the_wallet() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
+    net.json(&["testnet", "snapshot", "saved"]);
+
+    let _command = WalletLock::shared(&net.0.path().join("testnet")).unwrap();
+    for arguments in [["testnet", "restore", "saved"], ["testnet", "snapshot", "later"]] {
+        assert_eq!(net.assert_fails_with(&arguments, "payment records")["code"], "busy");
+    }
+}
+
+#[test]
+fn a_command_that_only_reads_contracts_does_not_lock_the_wallet() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
+    // A command that took the lock would wait until the test's deadline.
+    let _restore = WalletLock::try_exclusive(&net.0.path().join("testnet")).unwrap();
+    net.json(&["contract", "list"]);
 }
 
 #[test]
