@@ -78,27 +78,64 @@ impl WalletCopy {
                 saved.paths.push((path, None));
             } else if copy(&path, &destination, Zeros::SkipWithoutSync, &|| false).is_ok() {
                 saved.paths.push((path, Some(destination)));
+            } else {
+                // Reverting only some of the records would leave them inconsistent.
+                saved.paths.clear();
+                break;
             }
         }
         saved.copy.bytes = sizes(&saved.copy.folder).map_or(0, |sizes| sizes.on_disk);
         saved
     }
 
-    /// Replaces the records with their copies.
+    /// Replaces the records with their copies. If any copy fails, all records stay as they are.
     pub fn restore(&self, _exclusive: &WalletLock) {
-        for (path, saved) in &self.paths {
-            if remove(path).is_ok()
-                && let Some(saved) = saved
-            {
-                let _ = copy(saved, path, Zeros::SkipWithoutSync, &|| false);
+        let staging = self.copy.folder.join("staging");
+        // The wallet notices the rollback by itself if its records are not replaced, so the revert need not fail.
+        let _ = self.restore_through(&staging);
+        let _ = remove(&staging);
+    }
+
+    fn restore_through(&self, staging: &Path) -> Result<(), TestnetError> {
+        remove(staging)?;
+        std::fs::create_dir_all(staging).map_err(|source| file_error(staging, source))?;
+        let staged = |index: usize| staging.join(index.to_string());
+        for (index, (_, saved)) in self.paths.iter().enumerate() {
+            if let Some(saved) = saved {
+                copy(saved, &staged(index), Zeros::SkipWithoutSync, &|| false)?;
             }
         }
+
+        for (index, (path, _)) in self.paths.iter().enumerate() {
+            replace(path, &staged(index)).map_err(|source| file_error(path, source))?;
+        }
+        Ok(())
     }
 
     /// Returns the copy's disk space, in bytes.
     pub fn bytes(&self) -> u64 {
         self.copy.bytes
     }
+}
+
+/// Moves `path` next to `staged`, and then moves `staged`, if it exists, to `path`. A failure leaves `path` as it was.
+fn replace(path: &Path, staged: &Path) -> io::Result<()> {
+    let previous = staged.with_extension("previous");
+    if path.exists() {
+        std::fs::rename(path, &previous)?;
+    }
+    if !staged.exists() {
+        return Ok(());
+    }
+
+    if let Some(parent) = path.parent() {
+        std::fs::create_dir_all(parent)?;
+    }
+    let moved = std::fs::rename(staged, path);
+    if moved.is_err() && previous.exists() {
+        std::fs::rename(&previous, path)?;
+    }
+    moved
 }
 
 fn open_lock_file(root: &Path) -> io::Result<File> {
@@ -135,5 +172,24 @@ mod tests {
         let (_home, root, paths) = home_with_records();
         let _restore = WalletLock::try_exclusive(&root).unwrap();
         assert_eq!(WalletCopy::save(&root, 0, &paths).paths.len(), 2);
+    }
+
+    #[test]
+    fn a_revert_replaces_all_records_or_keeps_all_if_a_copy_fails() {
+        let (home, root, paths) = home_with_records();
+        let lock = WalletLock::try_exclusive(&root).unwrap();
+        let saved = WalletCopy::save(&root, 0, &paths);
+        let records = paths.map(|path| home.path().join(path));
+        let edit_and_revert = || {
+            for record in &records {
+                std::fs::write(record, "newer").unwrap();
+            }
+            saved.restore(&lock);
+            records.each_ref().map(|record| std::fs::read_to_string(record).unwrap())
+        };
+        assert_eq!(edit_and_revert(), ["saved", "saved"]);
+
+        std::fs::remove_file(saved.copy.folder.join("1")).unwrap();
+        assert_eq!(edit_and_revert(), ["newer", "newer"]);
     }
 }
