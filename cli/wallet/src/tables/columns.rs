@@ -12,7 +12,9 @@ use synod_client::failure::{Failure, Outcome};
 use super::layout::Layout;
 use super::number::format_total;
 use super::records::{Record, records};
-use super::titles::{self, NAMES, NOTES, RECEIVERS, RECIPIENTS, Role, has_any_word, list_contains_word};
+use super::titles::{
+    self, AMOUNT_DETAILS, NAMES, NOTES, RECEIVERS, RECIPIENTS, Role, has_any_word, list_contains_word,
+};
 use super::{Reader, counts_rows, format_row_ranges, is_address_like, quote};
 
 /// The maximum number of columns or statuses that an error lists.
@@ -145,6 +147,13 @@ impl Columns<'_> {
         }
 
         candidates.retain(|column| titled.contains(column) || !self.is_harmless(*column));
+        // An empty `Amount due` means that nothing is owed, so it must not yield to the numbers under `Amount paid`.
+        if candidates.iter().any(|column| titled.contains(column)) {
+            let is_rival = |column: &usize| !AMOUNT_DETAILS.contains(&self.titles[*column].as_str());
+            candidates.extend(titled.iter().copied().filter(is_rival));
+            candidates.sort_unstable();
+            candidates.dedup();
+        }
         match (&titled[..], &candidates[..]) {
             ([column, ..], []) => Ok(*column),
             (_, [column]) if titled.contains(column) => Ok(*column),

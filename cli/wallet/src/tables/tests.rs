@@ -375,3 +375,23 @@ fn a_row_keeps_its_further_cells_except_those_that_count_the_rows() {
     assert_eq!(cells("no,to,amount,note\n2,@a,5,rent\n1,@b,6,food\n"), [["rent"], ["food"]]);
     assert_eq!(cells("invoice,to,amount\n17,@a,5\n18,@b,6\n"), [["17"], ["18"]]);
 }
+
+/// Checks that the table is rejected with an error that contains `expected_error`.
+#[track_caller]
+fn assert_rejected(text: &str, expected_error: &str) {
+    let message = read_with(text, None).expect_err(text).to_string();
+    assert!(message.contains(expected_error), "{text}: {message}");
+}
+
+#[test]
+fn an_amount_column_without_numbers_does_not_yield_to_another() {
+    for text in [
+        "to,Amount due,Amount paid\n@a,,7\n@b,,8",
+        "to,Amount due,Amount paid\n@a,-,7\n@b,-,8",
+        "to,Gross amount,Net amount\n@a,7,\n@b,8,",
+    ] {
+        assert_rejected(text, "several columns may hold amounts");
+    }
+    assert_eq!(amounts("to,Amount due,Amount paid\n@a,7,\n@b,8,", None), ["7", "8"]);
+    assert_eq!(amounts("to,Amount due,Amount in words\n@a,7,seven\n@b,8,eight", None), ["7", "8"]);
+}

@@ -22,6 +22,9 @@ pub(super) const NOTES: &str = "note notes memo memos comment comments remark re
 const LABELS: &[&str] = &["invoice", "row", "line", "year", "month", "date", "due date", "note", "notes"];
 /// The last words of further such titles, as in `Employee ID` or `Invoice no.`.
 const LABEL_ENDINGS: &str = "id no nr number reference ref decimals";
+/// The titles with the word "amount" whose column is not the one to pay if it holds no numbers.
+pub(super) const AMOUNT_DETAILS: &[&str] =
+    &["amount paid", "paid amount", "amount in words", "amount currency", "amount unit"];
 /// The words with which a status says that a row is no longer owed.
 const CLOSED: &str =
     "paid cancelled canceled void voided done sent settled complete completed closed rejected refunded";
