@@ -190,40 +190,59 @@ impl Columns<'_> {
         entries().next().is_some() && !are_partial_payments
     }
 
+    /// Returns true if a column with a title such as `Invoice paid` says "yes" in a row.
+    fn confirms_payment(&self, column: usize) -> bool {
+        let title = &self.titles[column];
+        let is_yes = |cell: &str| list_contains_word("yes y true x ✓ ✔ ✅", cell);
+        // Under `To be paid`, "yes" in every row closes none.
+        let is_all_open = !titles::is_closed_status(title) && self.cells(column).all(is_yes);
+        titles::words(title).any(titles::is_closed_word) && self.cells(column).any(is_yes) && !is_all_open
+    }
+
+    /// Returns true if a column holds the ids of earlier transactions. 32-byte values in every row may be references
+    /// instead, unless the title says otherwise.
+    fn has_transaction_ids(&self, column: usize) -> bool {
+        let names_transaction = has_any_word(&self.titles[column], "tx txn transaction transactionid");
+        self.cells(column).any(is_hash) && (names_transaction || !self.cells(column).all(is_hash))
+    }
+
+    /// Returns true if a column's cells say that some rows may not be owed.
+    fn may_close_rows(&self, column: usize) -> bool {
+        let title = &self.titles[column];
+        if titles::is_flag_title(title) {
+            return self.has_set_flag(column);
+        }
+        let is_free_text = has_any_word(title, NOTES) || has_any_word(title, "info name");
+        if !is_free_text && (self.confirms_payment(column) || self.has_transaction_ids(column)) {
+            return true;
+        }
+
+        let statuses = || self.cells(column).map(str::to_lowercase);
+        let has_closed_status = || statuses().any(|status| titles::is_closed_status(&status));
+        let is_status = title.contains("status")
+            || title == "result"
+            || has_any_word(title, "state") && has_closed_status()
+            || !is_free_text && self.cells(column).any(titles::is_closing_mark);
+        is_status && (statuses().collect::<HashSet<_>>().len() > 1 || has_closed_status())
+    }
+
     /// Rejects a table whose rows differ in their status, or whose status says that nothing is owed.
     fn require_open_status(&self) -> Outcome<()> {
-        let is_status = |column: &usize| {
-            let title = &self.titles[*column];
-            let says_closed = || self.cells(*column).any(|cell| titles::is_closed_word(&cell.to_lowercase()));
-            let is_free_text = has_any_word(title, NOTES) || has_any_word(title, "info name");
-            title.contains("status")
-                || title == "result"
-                || titles::is_flag_title(title)
-                || !is_free_text && says_closed()
+        let Some(column) = (0..self.titles.len()).find(|column| self.may_close_rows(*column)) else {
+            return Ok(());
         };
-        for column in (0..self.titles.len()).filter(is_status) {
-            let title = self.header.cell(column);
-            let mut statuses: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-            for row in &self.rows {
-                statuses.entry(row.cell(column).to_lowercase()).or_default().push(row.number);
-            }
-            let may_be_closed = if titles::is_flag_title(&self.titles[column]) {
-                self.has_set_flag(column)
-            } else {
-                statuses.len() > 1 || statuses.keys().any(|status| titles::is_closed_status(status))
-            };
-            if !may_be_closed {
-                continue;
-            }
-
-            let mut message = format!("by column {}, some rows may not be owed:", quote(title));
-            for (status, rows) in statuses.into_iter().take(MOST_LISTED) {
-                message += &format!("\n  {} in {}", quote(&status), format_row_ranges(rows));
-            }
-            return Err(Failure::usage(codes::BAD_TABLE, message)
-                .hint("delete the rows that are paid or cancelled; if all other rows are owed, give this column another title, such as info"));
+        let mut statuses: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for row in &self.rows {
+            statuses.entry(row.cell(column).to_lowercase()).or_default().push(row.number);
         }
-        Ok(())
+
+        let title = self.header.cell(column);
+        let mut message = format!("by column {}, some rows may not be owed:", quote(title));
+        for (status, rows) in statuses.into_iter().take(MOST_LISTED) {
+            message += &format!("\n  {} in {}", quote(&status), format_row_ranges(rows));
+        }
+        Err(Failure::usage(codes::BAD_TABLE, message)
+            .hint("delete the rows that are paid or cancelled; if all other rows are owed, give this column another title, such as info"))
     }
 
     /// Returns true if `column`, which follows the amount, is an id that does not number the rows. Row numbers are
@@ -268,4 +287,10 @@ impl Columns<'_> {
     fn cells(&self, column: usize) -> impl Iterator<Item = &str> {
         self.rows.iter().map(move |row| row.cell(column))
     }
+}
+
+/// Returns true if `cell` has 32 bytes in hexadecimal, as a transaction id does.
+fn is_hash(cell: &str) -> bool {
+    let digits = cell.strip_prefix("0x").unwrap_or(cell);
+    digits.len() == 64 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
 }

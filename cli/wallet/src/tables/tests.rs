@@ -395,3 +395,31 @@ fn an_amount_column_without_numbers_does_not_yield_to_another() {
     assert_eq!(amounts("to,Amount due,Amount paid\n@a,7,\n@b,8,", None), ["7", "8"]);
     assert_eq!(amounts("to,Amount due,Amount in words\n@a,7,seven\n@b,8,eight", None), ["7", "8"]);
 }
+
+#[test]
+fn a_paid_row_is_recognised_by_its_cells() {
+    let list =
+        |title: &str, first: &str, second: &str| format!("to,amount,{title}\n@a,7,{first}\n@b,8,{second}");
+    let hash = format!("0x{}", "ab".repeat(32));
+    for title in ["TxID", "Tx ID", "Transaction ID", "Transaction", "Receipt"] {
+        assert_rejected(&list(title, &hash, ""), "may not be owed");
+    }
+    assert_rejected(&list("Transaction", &hash, &hash), "may not be owed");
+    for title in ["Invoice paid", "Payment sent", "Paid out", "Paid in full"] {
+        assert_rejected(&list(title, "yes", "no"), "may not be owed");
+    }
+    assert_rejected(&list("State", "Paid 5 Jan", "open"), "may not be owed");
+    assert_rejected(&list("State", "already paid", "open"), "may not be owed");
+
+    for text in [
+        list("Note", &hash, &hash),
+        list("Reference", &hash, &hash),
+        list("Info", &hash, ""),
+        list("Invoice paid", "no", "no"),
+        list("To be paid", "yes", "yes"),
+        list("State", "Texas", "Ohio"),
+        list("Purpose", "Paid leave", "Salary"),
+    ] {
+        assert_eq!(amounts(&text, None), ["7", "8"], "{text}");
+    }
+}

@@ -168,6 +168,11 @@ pub(super) fn is_closed_status(status: &str) -> bool {
         .any(|(word, previous)| is_closed_word(word) && !list_contains_word("not yet be", previous))
 }
 
+/// Returns true if a `cell` is a closing word, alone or with a date or a number, as in `Paid 5 Jan`.
+pub(super) fn is_closing_mark(cell: &str) -> bool {
+    is_closed_word(cell) || words(cell).next().is_some_and(is_closed_word) && cell.contains(char::is_numeric)
+}
+
 /// Returns true for a title such as `paid`, `date paid`, `paid ref` or `tx hash`, under which any entry may close a row.
 pub(super) fn is_flag_title(title: &str) -> bool {
     let is_filler = |word| list_contains_word("already is was on at date y n yes no", word);
