@@ -96,6 +96,8 @@ impl Columns<'_> {
             for mut columns in titled.clone() {
                 columns.retain(|column| self.cells(*column).any(test));
                 if !columns.is_empty() {
+                    let column = self.only_recipient(&columns)?;
+                    columns.extend(self.rival_recipients(column));
                     return self.only_recipient(&columns);
                 }
             }
@@ -104,9 +106,13 @@ impl Columns<'_> {
             return Ok(*column);
         }
 
-        let mut columns =
-            self.titled(|title| Role::of(title) == Role::Ignored && !has_any_word(title, NOTES));
+        let is_neutral = |title: &str| Role::of(title) == Role::Ignored && !has_any_word(title, NOTES);
+        let mut columns = self.titled(|title| is_neutral(title) || !titles::excludes_recipients(title));
         columns.retain(|column| self.cells(*column).any(is_address_like));
+        // A column with a doubtful title is never paid, but it keeps another column from being the only one.
+        if columns.iter().all(|column| !is_neutral(&self.titles[*column])) {
+            columns.clear();
+        }
         // An address that repeats is more likely an approver or a contract, beside names that the wallet does not know.
         if let [column] = columns[..]
             && self.header.width() > 2
@@ -121,6 +127,24 @@ impl Columns<'_> {
             }
         }
         self.only_recipient(&columns)
+    }
+
+    /// Returns the columns whose titles may name the recipients as well as that of `chosen` does, and whose addresses
+    /// differ from it. A `wallet` column beside `to` is no rival, because it is commonly the payer's.
+    fn rival_recipients(&self, chosen: usize) -> Vec<usize> {
+        let is_vague = self.header.columns_titled(&["address", "wallet address", "wallet"]).contains(&chosen);
+        let mut rivals = if is_vague {
+            self.header.columns_titled(&[RECEIVERS, NAMES].concat())
+        } else {
+            self.header.columns_titled(&["receiver", "receiver address"])
+        };
+        rivals.retain(|rival| {
+            self.rows.iter().any(|row| {
+                let cells = [row.cell(chosen), row.cell(*rival)];
+                cells.into_iter().all(is_address_like) && !cells[0].eq_ignore_ascii_case(cells[1])
+            })
+        });
+        rivals
     }
 
     /// Chooses the column of amounts, and fails if another column could be meant.

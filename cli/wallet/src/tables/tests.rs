@@ -423,3 +423,21 @@ fn a_paid_row_is_recognised_by_its_cells() {
         assert_eq!(amounts(&text, None), ["7", "8"], "{text}");
     }
 }
+
+#[test]
+fn a_list_is_rejected_if_two_columns_of_addresses_may_hold_the_recipients() {
+    for header in [
+        "Address provided by employee,Approver",
+        "Address,Receiver",
+        "Address,Wallet",
+        "Address,Payee",
+        "To,Receiver",
+    ] {
+        assert_rejected(&format!("{header},Amount\n@a,@b,7"), "several columns hold recipients");
+    }
+    assert_rejected("Paid by wallet,Amount\n@a,7", "no column has the title \"to\"");
+
+    for text in ["Address,Receiver,Amount\n@a,@a,7", "Holder,Approved by,Amount\n@a,@b,7"] {
+        assert_eq!(read_with(text, None).unwrap()[0].to.to_string(), A, "{text}");
+    }
+}

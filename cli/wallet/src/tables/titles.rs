@@ -97,6 +97,18 @@ pub(super) fn is_amount_title(title: &str) -> bool {
     has_any_word(title, "amount") || words(title).next() == Some("value") && !has_any_word(title, "date")
 }
 
+/// Returns true if `title` leaves no doubt that its addresses are those of a token, a payer or a note. A single word such
+/// as "by" in `Address provided by employee` does not suffice.
+pub(super) fn excludes_recipients(title: &str) -> bool {
+    let is_plain = |word: &str| {
+        [PAYERS, NOTES, "address wallet account"].iter().any(|list| list_contains_word(list, word))
+    };
+    matches!(Role::of(title), Role::Contract | Role::Asset)
+        || title.starts_with("from")
+        || title.ends_with(" by")
+        || words(title).all(is_plain)
+}
+
 /// Returns true if `title` says that its column's numbers are no amounts, as `Invoice` and `Employee ID` do.
 pub(super) fn is_label(title: &str) -> bool {
     LABELS.contains(&title) || words(title).last().is_some_and(|word| list_contains_word(LABEL_ENDINGS, word))
