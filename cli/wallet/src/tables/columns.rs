@@ -115,7 +115,7 @@ impl Columns<'_> {
         }
         // An address that repeats is more likely an approver or a contract, beside names that the wallet does not know.
         if let [column] = columns[..]
-            && self.header.width() > 2
+            && self.used_column_count() > 2
         {
             let mut seen = HashSet::new();
             if !self
@@ -191,9 +191,11 @@ impl Columns<'_> {
         let title = &self.titles[column];
         // A 0, or a 1 in the only row, could be an amount.
         let can_count = column == 0 || self.rows.len() > 1 && self.cells(column).all(|cell| cell != "0");
+        // Amounts such as 1 and 2 under `Paid` only happen to count the rows, unlike those under `Payment #`.
+        let may_be_money = titles::may_describe_money(title) && !self.header.cell(column).contains('#');
         titles::is_label(title)
             || list_contains_word(NOTES, title) && self.cells(column).all(|cell| self.reader.is_remark(cell))
-            || can_count && counts_rows(self.cells(column))
+            || can_count && !may_be_money && counts_rows(self.cells(column))
     }
 
     /// Returns true if a column with a title such as `Paid` marks a row as paid. Every entry does, except for partial
@@ -302,6 +304,14 @@ impl Columns<'_> {
         Failure::usage(codes::BAD_TABLE, message)
             .hint("give the column to pay the title amount, and delete the other columns of numbers")
             .details(json!({"amount_columns": details}))
+    }
+
+    /// Counts the columns that have a title or a cell, unlike the column after a trailing separator.
+    fn used_column_count(&self) -> usize {
+        let is_used = |column: &usize| {
+            !self.header.cell(*column).is_empty() || self.cells(*column).any(|cell| !cell.is_empty())
+        };
+        (0..self.titles.len()).filter(is_used).count()
     }
 
     fn titled(&self, test: impl Fn(&str) -> bool) -> Vec<usize> {

@@ -441,3 +441,15 @@ fn a_list_is_rejected_if_two_columns_of_addresses_may_hold_the_recipients() {
         assert_eq!(read_with(text, None).unwrap()[0].to.to_string(), A, "{text}");
     }
 }
+
+#[test]
+fn amounts_that_happen_to_count_the_rows_are_rivals() {
+    assert_rejected("to,Amount,Paid\n@a,10,1\n@b,2,2", "several columns may hold amounts");
+    assert_eq!(amounts("to,Amount,Payment #\n@a,10,1\n@b,2,2", None), ["10", "2"]);
+}
+
+#[test]
+fn a_trailing_separator_does_not_forbid_a_repeated_address() {
+    assert_eq!(amounts("Holder,Amount,\n@a,7,\n@a,8,", None), ["7", "8"]);
+    assert_rejected("Holder,Amount,\n@a,7,Xia\n@a,8,Yan", "no column has the title \"to\"");
+}

@@ -97,6 +97,11 @@ pub(super) fn is_amount_title(title: &str) -> bool {
     has_any_word(title, "amount") || words(title).next() == Some("value") && !has_any_word(title, "date")
 }
 
+/// Returns true if `title` has a word that describes money, as `Paid` and `Remaining` do.
+pub(super) fn may_describe_money(title: &str) -> bool {
+    [PLAIN_WORDS, CLOSED, "balance fee tax"].iter().any(|list| has_any_word(title, list))
+}
+
 /// Returns true if `title` leaves no doubt that its addresses are those of a token, a payer or a note. A single word such
 /// as "by" in `Address provided by employee` does not suffice.
 pub(super) fn excludes_recipients(title: &str) -> bool {
