@@ -3,6 +3,8 @@
 //! On disk, a bucket is a sequence of encoded entries in key order. In memory, the entries are divided into
 //! small groups with cached hashes, so changing one leaf rehashes only the leaves of its group.
 
+use std::ops::Range;
+
 use synod_types::B256;
 
 use super::{pack, take_while};
@@ -35,6 +37,20 @@ pub(super) type ItemChange = (B256, Option<Item>);
 #[derive(Debug)]
 pub(super) struct Bucket<B = Vec<u8>>(pub(super) B);
 
+#[derive(Clone, Copy)]
+pub(super) struct BucketSize {
+    pub(super) leaves: usize,
+    /// The bucket's size on disk.
+    pub(super) encoded_bytes: usize,
+}
+
+impl BucketSize {
+    /// Returns true if the bucket has entries, and need not be split.
+    pub(super) fn is_valid(self) -> bool {
+        (1..=BUCKET_LEAVES).contains(&self.leaves) && self.encoded_bytes <= BUCKET_BYTES
+    }
+}
+
 struct Group<'a> {
     prefix: Prefix,
     /// The Merkle root of the state entries in this group, or zero if the group is empty.
@@ -52,22 +68,58 @@ impl<'a> Group<'a> {
     fn piece(&self) -> Option<Piece> {
         (self.leaves > 0).then_some(Piece::Cold(self.prefix, self.hash))
     }
+
+    /// Appends the group to a bucket's `bytes`, and returns the offset of its hash.
+    fn append_to(&self, bytes: &mut Vec<u8>) -> usize {
+        let length = pack::append(bytes, self.prefix, [self.hash.as_slice(), &[self.leaves], self.items]);
+        bytes.len() - length as usize
+    }
+}
+
+/// Several buckets in one buffer. With an allocation for each bucket, the allocator would take a seventh of a
+/// checkpoint's time.
+#[derive(Default)]
+pub(super) struct Buckets {
+    bytes: Vec<u8>,
+    ranges: Vec<Range<usize>>,
 }
 
 impl Bucket {
     pub(super) fn of(prefix: Prefix, entries: &[Entry]) -> Self {
-        let mut builder = Builder::new(1, entries.len());
-        builder.begin_bucket(64 * entries.len());
+        let mut buckets = Buckets { bytes: Vec::with_capacity(64 * entries.len()), ranges: Vec::new() };
+        let mut builder = Builder::new(&mut buckets, entries.len());
         builder.add_entries(prefix, entries);
-        builder.finish().remove(0)
+        builder.finish();
+        Self(buckets.bytes)
+    }
+}
+
+impl Buckets {
+    pub(super) fn clear(&mut self) {
+        self.bytes.clear();
+        self.ranges.clear();
     }
 
-    /// Returns a copy of each leaf page with its sorted changes applied, or `None` if a new value cannot occur
-    /// in a valid state. The pages are hashed together. The caller must split a result that is too large.
-    pub(super) fn apply_changes_to_each(buckets: &[(Self, &[ItemChange])]) -> Option<Vec<Self>> {
+    pub(super) fn push(&mut self, bucket: &Bucket<&[u8]>) {
+        self.bytes.extend_from_slice(bucket.0);
+        self.end_bucket();
+    }
+
+    pub(super) fn get(&self, index: usize) -> Option<Bucket<&[u8]>> {
+        Some(Bucket(&self.bytes[self.ranges.get(index)?.clone()]))
+    }
+
+    /// Replaces the content of `edited` with these buckets, each with its sorted changes applied. The buckets are hashed
+    /// together. The caller must split a result that is too large.
+    ///
+    /// `edited` stays empty if a new value cannot occur in a valid state.
+    pub(super) fn apply_changes(&self, changes: &[&[ItemChange]], edited: &mut Self) {
+        edited.clear();
+        let buckets: Vec<_> = self.iter().zip(changes).collect();
+
         // Collect the old and then the new entries of each changed group.
         let mut items = Vec::with_capacity(buckets.len() * (GROUP_LEAVES + 1));
-        for (bucket, changes) in buckets {
+        for (bucket, changes) in &buckets {
             for (group, changes) in
                 bucket.groups_with_changes(changes).filter(|(_, changes)| !changes.is_empty())
             {
@@ -75,14 +127,15 @@ impl Bucket {
                 items.extend(changes.iter().filter_map(|(_, item)| item.clone()));
             }
         }
-        let mut hashed = leaves_of(&items)?.into_iter().zip(items);
-        let mut builder = Builder::new(buckets.len(), hashed.len());
+        let Some(leaves) = leaves_of(&items) else { return };
+        let mut hashed = leaves.into_iter().zip(items);
+
+        let mut builder = Builder::new(edited, hashed.len());
         let mut entries = Vec::new();
-        for (bucket, changes) in buckets {
-            builder.begin_bucket(bucket.0.len() + 128);
+        for (bucket, changes) in &buckets {
             for (group, changes) in bucket.groups_with_changes(changes) {
                 if changes.is_empty() {
-                    builder.add_group(&group);
+                    group.append_to(&mut builder.buckets.bytes);
                     continue;
                 }
                 entries.clear();
@@ -93,32 +146,44 @@ impl Bucket {
                 entries.sort_unstable_by_key(|(leaf, _)| trie_sort_key(&leaf.key));
                 builder.add_entries(group.prefix, &entries);
             }
+            builder.buckets.end_bucket();
         }
-        Some(builder.finish())
+        builder.finish();
     }
 
     /// Returns the [`Bucket::hash`] of each bucket, computed together.
-    pub(super) fn hash_each(buckets: &[Self]) -> Vec<B256> {
-        let mut forest = Forest::with_capacity(buckets.len() * USUAL_GROUPS);
-        let roots: Vec<_> = buckets.iter().map(|bucket| forest.add(&bucket.pieces())).collect();
+    pub(super) fn hashes(&self) -> Vec<B256> {
+        let mut forest = Forest::with_capacity(self.ranges.len() * USUAL_GROUPS);
+        let mut pieces = Vec::with_capacity(USUAL_GROUPS);
+        let mut roots = Vec::with_capacity(self.ranges.len());
+        for bucket in self.iter() {
+            pieces.clear();
+            pieces.extend(bucket.pieces());
+            roots.push(forest.add(&pieces));
+        }
         let forest = forest.hashed();
         roots.into_iter().map(|root| root.map_or(B256::ZERO, |root| forest.hash(root))).collect()
+    }
+
+    fn iter(&self) -> impl Iterator<Item = Bucket<&[u8]>> {
+        self.ranges.iter().map(|range| Bucket(&self.bytes[range.clone()]))
+    }
+
+    /// Makes a bucket of the bytes that were added since the last one.
+    fn end_bucket(&mut self) {
+        let start = self.ranges.last().map_or(0, |last| last.end);
+        self.ranges.push(start..self.bytes.len());
     }
 }
 
 impl<B: AsRef<[u8]>> Bucket<B> {
-    pub(super) fn leaf_count(&self) -> usize {
-        self.groups().map(|group| usize::from(group.leaves)).sum()
-    }
-
-    /// Returns the bucket's size on disk.
-    pub(super) fn encoded_bytes(&self) -> usize {
-        self.groups().map(|group| group.items.len()).sum()
-    }
-
-    /// Returns true if the bucket has entries, and need not be split.
-    pub(super) fn has_valid_size(&self) -> bool {
-        (1..=BUCKET_LEAVES).contains(&self.leaf_count()) && self.encoded_bytes() <= BUCKET_BYTES
+    pub(super) fn size(&self) -> BucketSize {
+        let mut size = BucketSize { leaves: 0, encoded_bytes: 0 };
+        for group in self.groups() {
+            size.leaves += usize::from(group.leaves);
+            size.encoded_bytes += group.items.len();
+        }
+        size
     }
 
     pub(super) fn items(&self) -> impl Iterator<Item = Item> {
@@ -126,19 +191,17 @@ impl<B: AsRef<[u8]>> Bucket<B> {
     }
 
     pub(super) fn entries(&self) -> Vec<Entry> {
-        decode(Prefix::default(), &self.encoded().concat()).expect(CHECKED)
+        decode(Prefix::default(), &self.encoded().collect::<Vec<_>>().concat()).expect(CHECKED)
     }
 
     /// Returns the Merkle root of the bucket's leaves, or zero if the bucket is empty.
     pub(super) fn hash(&self) -> B256 {
-        root_of(&self.pieces()).unwrap_or_default()
+        root_of(&self.pieces().collect::<Vec<_>>()).unwrap_or_default()
     }
 
     /// Returns the bucket's on-disk encoding, as slices to be concatenated.
-    pub(super) fn encoded(&self) -> Vec<&[u8]> {
-        let mut parts = Vec::with_capacity(USUAL_GROUPS);
-        parts.extend(self.groups().map(|group| group.items));
-        parts
+    pub(super) fn encoded(&self) -> impl Iterator<Item = &[u8]> {
+        self.groups().map(|group| group.items)
     }
 
     /// Looks up a state entry in this leaf page. `name` is the entry's unhashed key, and `key` is its hashed
@@ -166,10 +229,8 @@ impl<B: AsRef<[u8]>> Bucket<B> {
         }
     }
 
-    fn pieces(&self) -> Vec<Piece> {
-        let mut pieces = Vec::with_capacity(USUAL_GROUPS);
-        pieces.extend(self.groups().filter_map(|group| group.piece()));
-        pieces
+    fn pieces(&self) -> impl Iterator<Item = Piece> {
+        self.groups().filter_map(|group| group.piece())
     }
 
     /// Iterates over the groups, each with its part of the sorted `changes`.
@@ -193,31 +254,26 @@ impl<B: AsRef<[u8]>> Bucket<B> {
 }
 
 /// Builds buckets, and computes the hashes of all their new groups together at the end.
-struct Builder {
-    buckets: Vec<Bucket>,
+struct Builder<'a> {
+    buckets: &'a mut Buckets,
     forest: Forest,
-    missing_hashes: Vec<MissingHash>,
+    /// The offset in the buckets' buffer at which the hash of a forest's node belongs, with that node.
+    missing_hashes: Vec<(usize, usize)>,
+    /// Buffers for the group that is being added.
+    items: Vec<u8>,
+    pieces: Vec<Piece>,
 }
 
-/// The location in a bucket at which the hash of a forest's node belongs.
-struct MissingHash {
-    bucket: usize,
-    offset: usize,
-    node: usize,
-}
-
-impl Builder {
-    /// Creates a builder with space for this many buckets and new entries.
-    fn new(buckets: usize, entries: usize) -> Self {
+impl<'a> Builder<'a> {
+    /// Creates a builder that appends to `buckets`, with space for this many new entries.
+    fn new(buckets: &'a mut Buckets, entries: usize) -> Self {
         Self {
-            buckets: Vec::with_capacity(buckets),
+            buckets,
             forest: Forest::with_capacity(entries),
             missing_hashes: Vec::with_capacity(entries),
+            items: Vec::with_capacity(64 * GROUP_LEAVES),
+            pieces: Vec::with_capacity(GROUP_LEAVES),
         }
-    }
-
-    fn begin_bucket(&mut self, capacity_bytes: usize) {
-        self.buckets.push(Bucket(Vec::with_capacity(capacity_bytes)));
     }
 
     /// Divides the `entries` under `prefix` into groups, and appends these to the current bucket.
@@ -228,30 +284,23 @@ impl Builder {
             }
             return;
         }
-        let mut items = Vec::with_capacity(64 * GROUP_LEAVES);
-        entries.iter().for_each(|(_, item)| item.write(&mut items));
-        let offset =
-            self.add_group(&Group { prefix, hash: B256::ZERO, leaves: entries.len() as u8, items: &items });
-        if let Some(node) = self.forest.add(&pieces_of(entries)) {
-            self.missing_hashes.push(MissingHash { bucket: self.buckets.len() - 1, offset, node });
+        self.items.clear();
+        entries.iter().for_each(|(_, item)| item.write(&mut self.items));
+        let group = Group { prefix, hash: B256::ZERO, leaves: entries.len() as u8, items: &self.items };
+        let offset = group.append_to(&mut self.buckets.bytes);
+
+        self.pieces.clear();
+        self.pieces.extend(pieces_of(entries));
+        if let Some(node) = self.forest.add(&self.pieces) {
+            self.missing_hashes.push((offset, node));
         }
     }
 
-    /// Appends `group` to the current bucket, and returns the offset of its hash.
-    fn add_group(&mut self, group: &Group<'_>) -> usize {
-        let Bucket(bytes) = self.buckets.last_mut().expect("a bucket was begun");
-        let length =
-            pack::append(bytes, group.prefix, &[group.hash.as_slice(), &[group.leaves], group.items]);
-        bytes.len() - length as usize
-    }
-
-    fn finish(mut self) -> Vec<Bucket> {
+    fn finish(self) {
         let forest = self.forest.hashed();
-        for MissingHash { bucket, offset, node } in self.missing_hashes {
-            self.buckets[bucket].0[offset..][..B256::len_bytes()]
-                .copy_from_slice(forest.hash(node).as_slice());
+        for (offset, node) in self.missing_hashes {
+            self.buckets.bytes[offset..][..B256::len_bytes()].copy_from_slice(forest.hash(node).as_slice());
         }
-        self.buckets
     }
 }
 
@@ -283,11 +332,11 @@ pub(super) fn fit_in_one_bucket(entries: &[Entry]) -> bool {
 
 /// Returns the Merkle root of `entries`, or zero if there are none.
 pub(super) fn root(entries: &[Entry]) -> B256 {
-    root_of(&pieces_of(entries)).unwrap_or_default()
+    root_of(&pieces_of(entries).collect::<Vec<_>>()).unwrap_or_default()
 }
 
-fn pieces_of(entries: &[Entry]) -> Vec<Piece> {
-    entries.iter().map(|(leaf, _)| Piece::Leaf(*leaf)).collect()
+fn pieces_of(entries: &[Entry]) -> impl Iterator<Item = Piece> {
+    entries.iter().map(|(leaf, _)| Piece::Leaf(*leaf))
 }
 
 /// Splits sorted entries in two by the first key bit after `prefix`.

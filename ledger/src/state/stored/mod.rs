@@ -89,10 +89,6 @@ impl Store {
         Ok(read(&page))
     }
 
-    fn bucket(&self, link: &Link) -> Result<Bucket, StoreError> {
-        self.read_bucket(link, |bucket| Bucket(bucket.0.to_vec()))
-    }
-
     /// Calls `read` with a bucket, without copying it. The cache may be locked during the call.
     fn read_bucket<T>(&self, link: &Link, read: impl FnOnce(Bucket<&[u8]>) -> T) -> Result<T, StoreError> {
         match link.pack {

@@ -64,13 +64,20 @@ pub(super) fn key(pack: u64) -> Vec<u8> {
 /// concatenated to form the page. `prefix` is the page's key prefix, which must be unique in the buffer.
 ///
 /// The encoding is the prefix length, the prefix bits, the page length and the page.
-pub(super) fn append(pack: &mut Vec<u8>, prefix: Prefix, parts: &[&[u8]]) -> u64 {
-    let length: usize = parts.iter().map(|part| part.len()).sum();
+pub(super) fn append<'a>(
+    pack: &mut Vec<u8>,
+    prefix: Prefix,
+    parts: impl IntoIterator<Item = &'a [u8]>,
+) -> u64 {
     pack.push(prefix.length);
     pack.extend_from_slice(prefix.bytes());
-    pack.extend(u16::try_from(length).expect("a page has at most 256 links or 32 leaves").to_be_bytes());
-    parts.iter().for_each(|part| pack.extend_from_slice(part));
-    length as u64
+    pack.extend([0; 2]);
+    let start = pack.len();
+    parts.into_iter().for_each(|part| pack.extend_from_slice(part));
+
+    let length = u16::try_from(pack.len() - start).expect("a page has at most 256 links or 32 leaves");
+    pack[start - 2..start].copy_from_slice(&length.to_be_bytes());
+    length.into()
 }
 
 /// Iterates over the state tree pages in the database value `pack`, each with its key prefix. Stops at the

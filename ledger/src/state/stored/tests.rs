@@ -286,7 +286,9 @@ fn sto_9_malformed_pages_are_rejected_or_round_trip_exactly() {
                 Some(
                     Bucket::of(Prefix::default(), &bucket::decode(Prefix::default(), bytes)?)
                         .encoded()
-                        .concat(),
+                        .flatten()
+                        .copied()
+                        .collect(),
                 )
             }),
         ];

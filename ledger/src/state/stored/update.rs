@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use synod_types::{B256, Commitment, Header, mutant};
 
 use super::branch::{self, LINK_BYTES, Link};
-use super::bucket::{Bucket, Entry, fit_in_one_bucket, halves, merged};
+use super::bucket::{Bucket, BucketSize, Entry, fit_in_one_bucket, halves, merged};
 use super::cache::Key;
 use super::edits::{Edit, Edits};
 use super::pack::{self, FIRST_PACK, PACK_BYTES, Packs};
@@ -166,9 +166,9 @@ impl Update<'_> {
         }
         if !link.is_branch {
             let Edit { old, new } = edits.next_bucket()?;
-            self.mark_bucket_obsolete(&link, &old);
+            self.mark_bucket_obsolete(&link, old.size());
             match new {
-                Some((new, hash)) => links.push(self.write_bucket(link.prefix, &new, hash)?),
+                Some((new, size, hash)) => links.push(self.write_bucket(link.prefix, &new, size, hash)?),
                 None => self.write_entries(link.prefix, &merged(old.entries(), changes), links)?,
             }
             return Ok(());
@@ -194,7 +194,7 @@ impl Update<'_> {
     fn move_bucket(&mut self, link: Link, cleaned: &[Cleaned<'_>]) -> Result<Link, StoreError> {
         let page = cleaned.iter().find(|page| page.pack == link.pack && page.prefix == link.prefix);
         let page = page.ok_or_else(|| self.versions.store.report_damaged_page())?;
-        self.append(link.prefix, &[page.bytes])?;
+        self.append(link.prefix, [page.bytes])?;
         self.versions.store.counters.buckets_written.fetch_add(1, Ordering::Relaxed);
         Ok(Link { pack: self.packs.next, ..link })
     }
@@ -206,9 +206,9 @@ impl Update<'_> {
         self.replaced.push(link.into());
     }
 
-    fn mark_bucket_obsolete(&mut self, link: &Link, old: &Bucket) {
-        self.mark_page_obsolete(link, old.encoded_bytes());
-        self.leaves = self.leaves.saturating_sub(old.leaf_count() as u64);
+    fn mark_bucket_obsolete(&mut self, link: &Link, size: BucketSize) {
+        self.mark_page_obsolete(link, size.encoded_bytes);
+        self.leaves = self.leaves.saturating_sub(size.leaves as u64);
     }
 
     /// Writes the entries under `prefix` as one leaf page, or splits them recursively if there are too many.
@@ -222,7 +222,7 @@ impl Update<'_> {
             [] => links.push(Link { prefix, ..Link::default() }),
             _ if fit_in_one_bucket(entries) => {
                 let bucket = Bucket::of(prefix, entries);
-                links.push(self.write_bucket(prefix, &bucket, bucket.hash())?);
+                links.push(self.write_bucket(prefix, &Bucket(&bucket.0), bucket.size(), bucket.hash())?);
             }
             _ => {
                 let first = links.len();
@@ -240,18 +240,24 @@ impl Update<'_> {
         Ok(())
     }
 
-    fn write_bucket(&mut self, prefix: Prefix, bucket: &Bucket, hash: B256) -> Result<Link, StoreError> {
-        self.bytes += self.append(prefix, &bucket.encoded())?;
-        self.leaves += bucket.leaf_count() as u64;
+    fn write_bucket(
+        &mut self,
+        prefix: Prefix,
+        bucket: &Bucket<&[u8]>,
+        size: BucketSize,
+        hash: B256,
+    ) -> Result<Link, StoreError> {
+        self.bytes += self.append(prefix, bucket.encoded())?;
+        self.leaves += size.leaves as u64;
         self.versions.store.counters.buckets_written.fetch_add(1, Ordering::Relaxed);
         let link = Link { prefix, is_branch: false, pack: self.packs.next, hash };
-        self.versions.store.cache().put(&link, &bucket.0);
+        self.versions.store.cache().put(&link, bucket.0);
         Ok(link)
     }
 
     fn write_branch(&mut self, prefix: Prefix, below: &[Link]) -> Result<Link, StoreError> {
         let page = branch::encode(prefix, below);
-        self.bytes += self.append(prefix, &[&page[below.len()..]])?;
+        self.bytes += self.append(prefix, [&page[below.len()..]])?;
         let link = Link { prefix, is_branch: true, pack: self.packs.next, hash: branch::root(below) };
         self.versions.store.cache().put(&link, &page);
         Ok(link)
@@ -259,7 +265,11 @@ impl Update<'_> {
 
     /// Adds a state tree page to the group of pages (pack) that is written to the database next. Returns the
     /// page's length.
-    fn append(&mut self, prefix: Prefix, parts: &[&[u8]]) -> Result<u64, StoreError> {
+    fn append<'p>(
+        &mut self,
+        prefix: Prefix,
+        parts: impl IntoIterator<Item = &'p [u8]>,
+    ) -> Result<u64, StoreError> {
         if self.open_pack.len() >= PACK_BYTES {
             self.close_pack()?;
         }
