@@ -1,11 +1,12 @@
-//! Caches what RPC requests derive from whole blocks: decoded blocks, their receipts, and the progress of traces.
-//! A request for one transaction then does not repeat the work for its whole block.
+//! Caches what RPC requests derive from whole blocks: decoded blocks, their receipts, the progress of traces, and
+//! drafts of the next block. A request for one transaction then does not repeat the work for its whole block.
 //!
 //! Nothing is ever invalidated, because an entry is used only for content that its key or a fresh check identifies:
 //!
 //! - A block is returned only if the block log still has its hash at its height.
 //! - Receipts are stored under the Merkle root that they hash to.
 //! - The progress of a trace is stored under the block's hash, which also determines the parent state.
+//! - A draft is stored with [the steps that led to it](crate::pending_work).
 //!
 //! Scans of the chain, such as exports and the blocks for peers, use [`crate::Reader::block_at`], which bypasses the
 //! cache. The scrubber reads the files themselves.
@@ -17,6 +18,7 @@ use hashlink::LruCache;
 use synod_types::{B256, Block, BlockHash, Height, Log, Receipt, Transaction};
 
 use crate::execution::TraceProgress;
+use crate::pending_work::{PendingWork, SavedDraft};
 use crate::recent::Executed;
 
 /// The cache gets this fraction of the ledger's cache, up to [`LARGEST_BYTES`].
@@ -28,6 +30,8 @@ const ENTRY_OVERHEAD_BYTES: usize = 256;
 const ALLOCATION_OVERHEAD_BYTES: usize = 48;
 /// The number of clients that can trace the transactions of one block without disturbing each other.
 const TRACES_PER_BLOCK: usize = 4;
+/// The number of clients that can use drafts of the next block without disturbing each other.
+const DRAFTS: usize = 8;
 
 /// The receipts of a block, shared with the ledger's memory instead of copied from it.
 #[derive(Debug, Clone)]
@@ -55,6 +59,7 @@ enum Key {
     Block(Height),
     Receipts { root: B256 },
     Traces(BlockHash),
+    Drafts,
 }
 
 enum Entry {
@@ -62,6 +67,8 @@ enum Entry {
     Receipts(SharedReceipts),
     /// The most recently saved progress comes last.
     Traces(Vec<TraceProgress>),
+    /// The most recently saved draft comes last.
+    Drafts(Vec<SavedDraft>),
 }
 
 /// Returns the part of the ledger's cache that is reserved for blocks. The state gets the rest.
@@ -126,6 +133,28 @@ impl BlockCache {
         entries.put_traces(block, traces);
     }
 
+    /// Removes and returns the draft that has done the most work, among those whose work `is_usable`.
+    pub(crate) fn take_draft(&self, is_usable: impl Fn(&PendingWork) -> bool) -> Option<SavedDraft> {
+        let mut entries = self.lock();
+        let mut drafts = entries.take_drafts();
+        let usable = (0..drafts.len()).filter(|at| is_usable(&drafts[*at].work));
+        let longest = usable.max_by_key(|at| drafts[*at].work.len()).map(|at| drafts.remove(at));
+        entries.put_drafts(drafts);
+        longest
+    }
+
+    /// Saves a draft unless it is empty, and drops the drafts on other parents.
+    pub(crate) fn insert_draft(&self, saved: SavedDraft) {
+        if saved.work.len() == 0 {
+            return;
+        }
+        let mut entries = self.lock();
+        let mut drafts = entries.take_drafts();
+        drafts.retain(|other| other.work.parent() == saved.work.parent());
+        drafts.push(saved);
+        entries.put_drafts(drafts);
+    }
+
     fn insert(&self, key: Key, entry: Entry, content_bytes: usize) {
         self.lock().insert(key, entry, content_bytes);
     }
@@ -172,18 +201,39 @@ impl Entries {
             self.insert(Key::Traces(block), Entry::Traces(traces), bytes);
         }
     }
+
+    fn take_drafts(&mut self) -> Vec<SavedDraft> {
+        match self.remove(Key::Drafts) {
+            Some(Entry::Drafts(drafts)) => drafts,
+            _ => Vec::new(),
+        }
+    }
+
+    /// Stores as many of the newest `drafts` as fit.
+    fn put_drafts(&mut self, mut drafts: Vec<SavedDraft>) {
+        while !drafts.is_empty() {
+            let bytes = drafts.iter().map(SavedDraft::heap_bytes).sum::<usize>();
+            if drafts.len() <= DRAFTS && bytes + ENTRY_OVERHEAD_BYTES <= self.limit_bytes {
+                return self.insert(Key::Drafts, Entry::Drafts(drafts), bytes);
+            }
+            drafts.remove(0);
+        }
+    }
 }
 
-/// Estimates a decoded block's memory use. An Ethereum transaction holds both its raw bytes and its decoded fields.
 fn block_bytes(block: &Block) -> usize {
-    let heap_bytes =
-        |transaction: &Transaction| 2 * (transaction.encoded_length() + ALLOCATION_OVERHEAD_BYTES);
+    let spare_capacity = block.transactions.capacity() - block.transactions.len();
     size_of::<Block>()
-        + size_of::<Transaction>() * block.transactions.capacity()
-        + block.transactions.iter().map(heap_bytes).sum::<usize>()
+        + size_of::<Transaction>() * spare_capacity
+        + block.transactions.iter().map(transaction_bytes).sum::<usize>()
 }
 
-fn receipt_bytes(receipt: &Receipt) -> usize {
+/// Estimates a transaction's memory use. An Ethereum transaction holds both its raw bytes and its decoded fields.
+pub(crate) fn transaction_bytes(transaction: &Transaction) -> usize {
+    size_of::<Transaction>() + 2 * (transaction.encoded_length() + ALLOCATION_OVERHEAD_BYTES)
+}
+
+pub(crate) fn receipt_bytes(receipt: &Receipt) -> usize {
     let log_bytes = |log: &Log| {
         size_of::<B256>() * log.topics.capacity() + log.data.len() + 2 * ALLOCATION_OVERHEAD_BYTES
     };

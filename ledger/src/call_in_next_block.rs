@@ -5,17 +5,20 @@
 //! transactions. These transactions run first, in nonce order, and share the call's gas, memory and time
 //! limits. Optionally, the other transactions expected in the next block run before them, within the block's
 //! own limits.
+//!
+//! Each request saves its draft of the next block, so that the next request executes only what is new.
 
 use synod_types::block::transactions_root;
-use synod_types::{Block, Commitment, Receipt, U256, UnixMillis, VerifiedTransaction};
+use synod_types::{Block, Receipt, U256, UnixMillis, VerifiedTransaction};
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
-use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction};
+use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction, Vm};
 
 use crate::block_log::BlockHistory;
 use crate::call_at_block::{AncestorHashes, At, Bounds, CallError, OnParent};
 use crate::execution::contract::to_vm_transaction;
-use crate::execution::{Draft, Parent, Proposal, Roots, execute, receipts_root, seal};
+use crate::execution::{Draft, Parent, Roots, receipts_root, seal};
 use crate::overrides::CallQuery;
+use crate::pending_work::{CallerTerms, Conditions, PendingWork, SavedDraft};
 use crate::reader::Reader;
 use crate::recent::Executed;
 use crate::state::View;
@@ -106,20 +109,17 @@ impl<H: BlockHistory> Reader<H> {
         now: UnixMillis,
         transactions: Vec<VerifiedTransaction>,
     ) -> (Block, Vec<Receipt>) {
+        let next = Next { now, block: transactions, waiting: Vec::new(), as_latest: false };
         self.with_head_as_parent(|head, parent| {
-            let Commitment { proposer, fee_recipient, state_root: state, .. } = head.commitment;
-            let proposal = Proposal { time: now.max(head.time()), proposer, fee_recipient, transactions };
-            let empty = Proposal { transactions: Vec::new(), ..proposal };
-            let mut vm = self.vms.take();
-            let mut outcome = execute(&mut vm, self.rules(), &head.view, parent, proposal);
-            if vm.was_stopped() {
-                outcome = execute(&mut vm, self.rules(), &head.view, parent, empty);
-            }
+            let (draft, work) = self.draft_with_block(head, parent, &next, None, &mut self.vms.take());
+            let outcome = draft.outcome(self.rules(), head.commitment.proposer);
+            self.save_draft(draft, work);
+
             let transactions: Vec<_> =
                 outcome.included.iter().map(|included| included.transaction().clone()).collect();
             let roots = Roots {
                 transactions: transactions_root(&transactions),
-                state,
+                state: head.commitment.state_root,
                 receipts: receipts_root(&outcome.receipts),
             };
             let (header, commitment) = seal(self.rules(), head.hash, &outcome, roots, head.header.bits);
@@ -134,25 +134,100 @@ impl<H: BlockHistory> Reader<H> {
         ask: impl FnOnce(&mut Run<'_>, &Draft<'_, View>) -> Result<A, CallError>,
     ) -> Result<At<A>, CallError> {
         self.with_head_as_parent(|head, parent| {
-            let time = next.now.max(head.time());
-            let empty_draft =
-                || Draft::new(self.rules(), &head.view, parent, time, head.commitment.fee_recipient);
-            let mut draft = empty_draft();
-            let mut run = Run { vm: self.vms.take(), bounds, gas_left: bounds.gas };
-            draft.include(&mut run.vm, self.rules(), parent, &next.block);
-            if run.vm.was_stopped() {
-                // Use an empty pending block, like `next_block`. An error would let one pending transaction
-                // fail the calls of all other users.
-                draft = empty_draft();
-                run.vm.recycle(CODE_RELOADS);
-            }
+            let terms =
+                CallerTerms { gas: bounds.gas, memory_bytes: bounds.memory_bytes, as_latest: next.as_latest };
+            let mut vm = self.vms.take();
+            let (mut draft, mut work) = self.draft_with_block(head, parent, next, Some(terms), &mut vm);
             if next.as_latest {
                 draft.number_as(head.height());
             }
-            run.execute_pending(&next.waiting, &mut draft)?;
-            let answer = ask(&mut run, &draft)?;
-            Ok(At { height: head.height(), block_hash: head.hash, answer })
+
+            let mut run = Run { vm, bounds, gas_left: bounds.gas.saturating_sub(work.gas_spent()) };
+            let answer = self
+                .execute_waiting(&next.waiting, &mut run, &mut draft, &mut work)
+                .and_then(|()| ask(&mut run, &draft));
+            self.save_draft(draft, work);
+            Ok(At { height: head.height(), block_hash: head.hash, answer: answer? })
         })
+    }
+
+    /// Returns a draft that has executed `next.block`, and perhaps the beginning of `next.waiting`.
+    fn draft_with_block<'a>(
+        &self,
+        head: &'a Executed,
+        parent: &Parent<'a>,
+        next: &Next,
+        caller_terms: Option<CallerTerms>,
+        vm: &mut Vm,
+    ) -> (Draft<'a, View>, PendingWork) {
+        let time = next.now.max(head.time());
+        let empty_draft =
+            || Draft::new(self.rules(), &head.view, parent, time, head.commitment.fee_recipient);
+        let mut draft = empty_draft();
+        let synod_vm::Block { base_fee, time_seconds, .. } = *draft.environment();
+        let conditions = Conditions { parent: head.hash, base_fee, time_seconds, caller_terms };
+        let mut work = PendingWork::new(conditions);
+        if let Some(saved) = self.block_cache.take_draft(|work| work.is_start_of(next, &conditions)) {
+            draft.resume(saved.draft);
+            work = saved.work.continue_under(conditions);
+        }
+
+        let rest = work.rest_of_block(next);
+        work.record_block(rest, draft.include(vm, self.rules(), rest));
+        work.record_time_read(vm.has_read_time());
+        if vm.was_stopped() {
+            // Use an empty pending block. An error would let one pending transaction fail the calls of all other
+            // users.
+            vm.recycle(CODE_RELOADS);
+            return (empty_draft(), PendingWork::new(conditions));
+        }
+        (draft, work)
+    }
+
+    /// Executes the caller's pending transactions that `draft` lacks. Stops at a nonce gap or an invalid
+    /// transaction.
+    fn execute_waiting(
+        &self,
+        waiting: &[VerifiedTransaction],
+        run: &mut Run<'_>,
+        draft: &mut Draft<'_, View>,
+        work: &mut PendingWork,
+    ) -> Result<(), CallError> {
+        for (index, pending) in waiting.iter().enumerate().skip(work.waiting_done()) {
+            let body = pending.body();
+            let sender = pending.sender();
+            let expected = draft.nonce(&sender);
+            if body.nonce < expected {
+                continue;
+            }
+            if body.nonce > expected {
+                return Ok(());
+            }
+
+            let mut transaction = to_vm_transaction(&body, sender);
+            // Raise the fee cap, because a transaction that is waiting for a lower base fee will still run
+            // before the call.
+            transaction.max_fee_per_gas =
+                transaction.max_fee_per_gas.max(U256::from(draft.environment().base_fee));
+            let execution = match run.call(draft, (&transaction).into(), NoTracer) {
+                Ok((execution, NoTracer)) => execution,
+                Err(CallError::Refused(_)) => return Ok(()),
+                Err(error) => return Err(error),
+            };
+
+            if work.waiting_done() == 0 {
+                // From here on the draft serves only this caller, so keep a copy for the others.
+                self.save_draft(draft.clone(), work.clone());
+            }
+            draft.take_over(&execution);
+            work.record_waiting(&waiting[..=index], execution.gas_used + execution.gas_refunded);
+            work.record_time_read(run.vm.has_read_time());
+        }
+        Ok(())
+    }
+
+    fn save_draft(&self, draft: Draft<'_, View>, work: PendingWork) {
+        self.block_cache.insert_draft(SavedDraft { work, draft: draft.detach() });
     }
 
     fn with_head_as_parent<A>(&self, build: impl FnOnce(&Executed, &Parent<'_>) -> A) -> A {
@@ -167,37 +242,6 @@ impl<H: BlockHistory> Reader<H> {
 }
 
 impl Run<'_> {
-    /// Executes the sender's pending transactions in the simulated next block (`draft`). Stops at a nonce gap
-    /// or an invalid transaction.
-    fn execute_pending(
-        &mut self,
-        waiting: &[VerifiedTransaction],
-        draft: &mut Draft<'_, View>,
-    ) -> Result<(), CallError> {
-        for pending in waiting {
-            let body = pending.body();
-            let sender = pending.sender();
-            let expected = draft.nonce(&sender);
-            if body.nonce < expected {
-                continue;
-            }
-            if body.nonce > expected {
-                return Ok(());
-            }
-            let mut transaction = to_vm_transaction(&body, sender);
-            // Raise the fee cap, because a transaction that is waiting for a lower base fee will still run
-            // before the call.
-            transaction.max_fee_per_gas =
-                transaction.max_fee_per_gas.max(U256::from(draft.environment().base_fee));
-            match self.call(draft, (&transaction).into(), NoTracer) {
-                Ok((execution, NoTracer)) => draft.take_over(&execution),
-                Err(CallError::Refused(_)) => return Ok(()),
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
-    }
-
     fn call<T: Tracer>(
         &mut self,
         draft: &Draft<'_, View>,

@@ -45,6 +45,7 @@ mod open_report;
 mod options;
 pub mod overrides;
 mod parallel;
+mod pending_work;
 mod prefetch;
 pub mod prove;
 pub mod reader;

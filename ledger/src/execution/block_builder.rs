@@ -79,6 +79,7 @@ pub(super) struct BlockBuilder<'a> {
 }
 
 /// What a block's transactions so far have used up or decided, apart from their changes to the state.
+#[derive(Clone)]
 pub(super) struct BlockProgress {
     /// The valid committee change in this block, if any.
     committee_change: Option<ValidatedChange>,

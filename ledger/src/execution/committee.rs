@@ -34,6 +34,7 @@ pub const CHANGE_GAS: u64 = synod_vm::inclusion::CHANGE_GAS;
 pub(crate) const RECORD_SLOT: B256 = B256::ZERO;
 
 /// A validated committee change, which defines the next epoch.
+#[derive(Clone)]
 pub(super) struct ValidatedChange {
     /// The committee and consensus protocol of the next epoch.
     pub(super) record: EpochRecord,

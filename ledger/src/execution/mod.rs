@@ -44,6 +44,7 @@ mod trace;
 
 pub use block_builder::{INIT_CODE_LIMIT, intrinsic_gas};
 pub use contract::{Ancestors, BLOCK_HASHES, RECEIPT_OUTPUT_LIMIT};
+pub(crate) use draft::DetachedDraft;
 pub use draft::Draft;
 pub use genesis::{Beginning, genesis_block, genesis_entries};
 pub use payments::Payment;

@@ -93,6 +93,7 @@ impl Diff {
 }
 
 /// A writable overlay on the parent state that collects a block's changes during execution.
+#[derive(Clone)]
 pub struct DiffBuilder<'a, S: ?Sized> {
     parent: &'a S,
     /// The accounts that were loaded for writing, including those that have not changed.
@@ -108,6 +109,7 @@ pub struct DiffBuilder<'a, S: ?Sized> {
 }
 
 /// The changes of a [`DiffBuilder`], without the borrowed parent state.
+#[derive(Clone)]
 pub(crate) struct DetachedChanges(DiffBuilder<'static, ()>);
 
 impl DetachedChanges {

@@ -1,4 +1,4 @@
-//! Implements the instructions that read other accounts, block hashes and blob hashes.
+//! Implements the instructions that read other accounts, the time, block hashes and blob hashes.
 
 use super::data;
 use crate::frame::Scope;
@@ -64,6 +64,13 @@ pub(super) fn extcodecopy<T>(
     let (gas, account) = charge_account_access(scope, gas, item)?;
     let code = scope.journal.code(account)?;
     data::copy(scope.memory, gas, operands, code.bytes())
+}
+
+/// Implements `TIMESTAMP`, the only way in which a transaction can depend on the block's time.
+#[inline(never)]
+pub(super) fn timestamp<T>(scope: &mut Scope<'_, '_, T>) -> U256 {
+    scope.journal.note_time_read();
+    U256::from(scope.environment.block.time_seconds)
 }
 
 /// Implements `BLOCKHASH`: returns the hash of one of the last 256 blocks, or zero for any other block

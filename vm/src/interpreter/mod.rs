@@ -314,7 +314,7 @@ pub(crate) fn run<T: Tracer>(
 
                 op::BLOCKHASH => unary!(BLOCKHASH, |number| environment::blockhash(scope, number)),
                 op::COINBASE => push!(COINBASE, word(&scope.environment.block.coinbase)),
-                op::TIMESTAMP => push!(TIMESTAMP, U256::from(scope.environment.block.time_seconds)),
+                op::TIMESTAMP => push!(TIMESTAMP, environment::timestamp(scope)),
                 op::NUMBER => push!(NUMBER, U256::from(scope.environment.block.number)),
                 op::PREVRANDAO => push!(PREVRANDAO, scope.environment.block.prev_randao.into()),
                 op::GASLIMIT => push!(GASLIMIT, U256::from(scope.environment.block.gas_limit)),

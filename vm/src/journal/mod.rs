@@ -45,8 +45,10 @@ pub(crate) struct Journal<'h> {
 /// are reused by the next transaction, to avoid allocations.
 #[derive(Debug, Default)]
 pub(crate) struct Tables {
-    /// The policy for loaded code. Unlike the other fields, it carries over to the next transaction.
+    /// The policy for loaded code. It carries over to the next transaction.
     pub(crate) code_policy: CodePolicy,
+    /// True if `TIMESTAMP` has run. It carries over to the next transaction, unlike the fields below.
+    pub(crate) has_read_time: bool,
     accounts: Vec<Entry>,
     account_index: BTreeMap<Address, AccountId>,
     slots: Vec<Slot>,
@@ -138,6 +140,11 @@ impl<'h> Journal<'h> {
         self.tables.logs.push(log);
     }
 
+    /// Records that code has read the block's timestamp.
+    pub(crate) fn note_time_read(&mut self) {
+        self.tables.has_read_time = true;
+    }
+
     /// Returns the hash of block `number`, which must be among the last 256 blocks.
     pub(crate) fn block_hash(&self, number: u64) -> alloy_primitives::B256 {
         self.host.block_hash(number)
@@ -155,6 +162,7 @@ impl Tables {
     pub(crate) fn recycle(&mut self, reloads: u64) {
         self.reset(Self::RECYCLED_ENTRIES);
         self.code_policy = CodePolicy::Reload { reloads_left: reloads };
+        self.has_read_time = false;
     }
 
     /// Clears the previous transaction's data, including transient storage (EVM-11), and releases excess

@@ -207,6 +207,13 @@ impl Vm {
         self.tables.code_policy == CodePolicy::Stopped
     }
 
+    /// Returns true if code has read the block's timestamp since this VM was created or recycled. Otherwise,
+    /// all of its results would be the same at any other time.
+    #[doc(hidden)]
+    pub fn has_read_time(&self) -> bool {
+        self.tables.has_read_time
+    }
+
     /// Creates a VM that translates deployed bytecode into register operations on its first execution.
     /// Normally only frequently executed code is translated, so tests use this constructor to exercise the
     /// translator.
