@@ -2,10 +2,9 @@
 //!
 //! The file starts with a header that identifies the format and the chain. Each following frame holds a
 //! length, the first eight bytes of a SHA-256 checksum, and a transaction's canonical bytes. A submission is
-//! appended and synced before the client gets a response. After a restart, all logged transactions are
-//! resubmitted. The nonce check rejects those that have been included in the meantime, so frames never need
-//! to be deleted. The log ends at the first incomplete frame, which belongs to a submission that was never
-//! acknowledged.
+//! appended and synced before the client gets a response. After a restart, the logged transactions are
+//! resubmitted unless their nonces have been used in the meantime, so frames never need to be deleted. The log
+//! ends at the first incomplete frame, which belongs to a submission that was never acknowledged.
 //!
 //! The file's size is bounded. When it exceeds twice the size of the pending transactions plus `SLACK`, it is
 //! rewritten under another name, synced and renamed (GEN-12). After a failed write or sync, the log rejects
@@ -15,9 +14,10 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
+use foldhash::HashMap;
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::hash::{sha256, sha256_each};
-use synod_types::{B256, Transaction};
+use synod_types::{Address, B256, Transaction};
 
 use synod_files::full_disk;
 use synod_files::write::{self, Durability};
@@ -62,6 +62,32 @@ pub struct Recovered {
     pub transactions: Vec<Transaction>,
     /// The number of bytes truncated from the end of the file because of an incomplete frame.
     pub torn_bytes: u64,
+}
+
+impl Recovered {
+    /// Returns the transactions that are worth a signature check. Most of the log has usually been included in
+    /// blocks, which `next_nonce` shows for each sender.
+    ///
+    /// Transactions that share a nonce are all returned, so that the mempool can still tell which replaced which.
+    pub fn into_unfinished(self, next_nonce: impl Fn(&Address) -> u64) -> Vec<Transaction> {
+        let slots: Vec<(Address, u64)> = self
+            .transactions
+            .iter()
+            .map(|transaction| (transaction.sender(), transaction.body().nonce))
+            .collect();
+        let mut counts = HashMap::<_, usize>::default();
+        for slot in &slots {
+            *counts.entry(slot).or_default() += 1;
+        }
+
+        let mut unfinished = Vec::new();
+        for (transaction, slot @ (sender, nonce)) in self.transactions.into_iter().zip(&slots) {
+            if *nonce >= next_nonce(sender) || counts[slot] > 1 {
+                unfinished.push(transaction);
+            }
+        }
+        unfinished
+    }
 }
 
 /// An open `pool.log`, the append-only log of locally submitted transactions.
@@ -320,6 +346,17 @@ mod tests {
             assert_eq!(again.transactions.len(), expected + 1, "cut at {cut}");
             assert_eq!(again.torn_bytes, 0);
         }
+    }
+
+    #[test]
+    fn only_unused_nonces_and_replacements_are_verified_after_a_restart() {
+        let mut transactions = samples(100);
+        let replacement = signed(&Terms { nonce: 7, max_fee: 200, ..Terms::default() });
+        transactions.push(replacement.clone());
+        let expected =
+            [transactions[7].clone(), transactions[98].clone(), transactions[99].clone(), replacement];
+        let recovered = Recovered { transactions, torn_bytes: 0 };
+        assert_eq!(recovered.into_unfinished(|_| 98), expected);
     }
 
     #[test]

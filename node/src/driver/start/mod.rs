@@ -55,6 +55,7 @@ use prometheus_client::registry::Registry;
 use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::pow::{ProofOfWork, Rules};
 use synod_files::password::Password;
+use synod_ledger::state::StateRead;
 use synod_network::Network;
 use synod_pool::Changed;
 use synod_pool::journal::{JournalError, PoolLog};
@@ -303,14 +304,15 @@ impl<'a> Startup<'a> {
             stop,
         };
         let (intake, workers) = Intake::start(parts).map_err(NodeError::System)?;
+        let logged = recovered.into_unfinished(|sender| head.view.account(sender).nonce);
         if set_aside::is_recent(&config.folder, head.height()) {
             // One of these payments may spend what another of them brings, so the usual check of funds would drop it.
-            let verdicts = intake.signatures.verify(recovered.transactions.clone());
+            let verdicts = intake.signatures.verify(logged.clone());
             let reverted = verdicts.into_iter().flatten().collect();
             intake.pool.reset(&head.view, head.height(), &[], reverted, Changed::Unknown);
             intake.demand.report();
         }
-        let restored = intake.restore(recovered.transactions);
+        let restored = intake.restore(logged);
         tracing::debug!(height = %head.height(), block = %head.hash, restored, "the ledger is open");
         summary::log_chain(head.height(), restored);
         Ok((intake, workers))
