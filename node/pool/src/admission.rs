@@ -255,10 +255,10 @@ impl Pool {
             return Vec::new();
         }
         queue.account = account;
-        let window = self.limits.nonces_per_sender;
-        let outside = |nonce: &u64| *nonce < account.nonce || *nonce - account.nonce >= window;
-        let dropped: Vec<u64> = queue.entries().iter().map(|entry| entry.nonce).filter(outside).collect();
-        let dropped = dropped.into_iter().filter_map(|nonce| self.remove_entry(sender, nonce)).collect();
+        let dropped = queue.remove_outside_window(self.limits.nonces_per_sender);
+        for entry in &dropped {
+            self.unindex_entry(sender, entry);
+        }
         self.reindex_sender(sender);
         dropped
     }

@@ -263,16 +263,21 @@ impl Pool {
     /// (`tails`). The caller must then call [`Self::reindex_sender`], which updates the eviction index.
     fn remove_entry(&mut self, sender: Address, nonce: u64) -> Option<Entry> {
         let entry = self.queues.get_mut(&sender)?.remove(nonce)?;
+        self.unindex_entry(sender, &entry);
+        Some(entry)
+    }
+
+    /// Removes an entry that has left its sender's queue from every index except the eviction index.
+    fn unindex_entry(&mut self, sender: Address, entry: &Entry) {
         self.ids.remove(&entry.id);
         self.arrivals.remove(&entry.ticket);
         if let Some(height) = entry.transaction.body().valid_until {
-            self.expiries.remove(&(height, sender, nonce));
+            self.expiries.remove(&(height, sender, entry.nonce));
         }
-        self.update_incoming_value(&entry, U256::wrapping_sub);
+        self.update_incoming_value(entry, U256::wrapping_sub);
         self.nonce_setters -= usize::from(entry.may_change_other_nonces());
         self.bytes -= entry.bytes;
         self.local_bytes -= entry.local_bytes();
-        Some(entry)
     }
 
     fn update_incoming_value(&mut self, entry: &Entry, change: fn(U256, U256) -> U256) {
@@ -299,7 +304,8 @@ impl Pool {
         queue.counted = unbroken;
         let head =
             queue.executable().next().map(|entry| Head::after(queue.head, entry, &self.base_fee, self.now));
-        queue.head = head;
+        let before = std::mem::replace(&mut queue.head, head);
+        self.turns.note_head(before, queue, &self.base_fee);
         if let Some(tails) = &mut self.tails {
             eviction::update_index(tails, sender, queue, self.rules.free);
         }
@@ -332,6 +338,9 @@ impl Pool {
 
     /// Updates the base fee as of `now`. The base fee falls over time even when no blocks are produced.
     pub fn ask(&mut self, base_fee: u128, now: UnixMillis) {
+        if base_fee != self.base_fee.current() {
+            self.turns.forget_waits();
+        }
         self.base_fee.set(base_fee, now);
     }
 

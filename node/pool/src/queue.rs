@@ -140,10 +140,28 @@ impl Queue {
 
     pub(super) fn remove(&mut self, nonce: u64) -> Option<Entry> {
         let entry = self.entries.remove(self.search_nonce(nonce).ok()?);
+        self.shrink_if_sparse();
+        Some(entry)
+    }
+
+    /// Removes the entries whose nonces are used, or at least `window` ahead of the account's. Returns them in
+    /// nonce order.
+    pub(super) fn remove_outside_window(&mut self, window: u64) -> Vec<Entry> {
+        let next = self.account.nonce;
+        let is_outside = |entry: &Entry| entry.nonce < next || entry.nonce - next >= window;
+        // Most senders have one transaction, and then the block that includes it empties the queue.
+        if self.entries.iter().all(is_outside) {
+            return std::mem::take(&mut self.entries);
+        }
+        let removed = self.entries.extract_if(.., |entry| is_outside(entry)).collect();
+        self.shrink_if_sparse();
+        removed
+    }
+
+    fn shrink_if_sparse(&mut self) {
         if (1..self.entries.capacity() / 4).contains(&self.entries.len()) {
             self.entries.shrink_to_fit();
         }
-        Some(entry)
     }
 
     /// Recomputes the transactions' costs after fees have been enabled or disabled.

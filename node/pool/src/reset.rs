@@ -133,6 +133,7 @@ impl Pool {
 
     /// Moves the senders of included transactions to the back of the round-robin order.
     fn move_senders_to_back(&mut self, included: &[(Address, TransactionId)]) {
+        self.turns.forget_waits();
         for (sender, _) in included {
             let turn = self.take_ticket();
             let Some(queue) = self.queues.get_mut(sender) else { continue };

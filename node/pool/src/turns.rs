@@ -13,6 +13,8 @@
 //! just as an inclusion does, and an urged transaction is never replaced by one that the leader might have to
 //! hold back.
 
+use std::cell::Cell;
+
 use synod_types::{Address, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::fees::BaseFee;
@@ -21,7 +23,7 @@ use super::{AccountView, Origin, Pool, Rejection};
 
 /// Records how long a sender's first pending transaction has been waiting for a block. The record exists only
 /// while the transaction has the account's next nonce and the balance covers it.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Head {
     ticket: u64,
     max_fee: u128,
@@ -54,6 +56,32 @@ impl Head {
     }
 }
 
+/// The longest waits among the senders whose first transaction is executable and covers the base fee.
+#[derive(Debug, Clone, Copy)]
+struct LongestWaits {
+    /// The earliest time since which a transaction has been executable.
+    runnable_since: UnixMillis,
+    /// The earliest time since which a transaction has been first in its queue, with that queue's turn and sender.
+    first: (UnixMillis, u64, Address),
+}
+
+impl LongestWaits {
+    fn of(queue: &Queue, base_fee: &BaseFee) -> Option<Self> {
+        let head = queue.head?;
+        Some(Self {
+            runnable_since: head.payable_since(head.runnable_since, base_fee)?,
+            first: (head.payable_since(head.first_since, base_fee)?, queue.turn, queue.sender),
+        })
+    }
+
+    fn merge(self, other: Self) -> Self {
+        Self {
+            runnable_since: self.runnable_since.min(other.runnable_since),
+            first: self.first.min(other.first),
+        }
+    }
+}
+
 /// The state used to detect and prevent censorship by the leader. A validator that sees a sender wait too
 /// long asks the leader to prioritise that sender. This struct tracks both the requests sent and those
 /// received.
@@ -66,9 +94,30 @@ pub(super) struct Turns {
     /// The senders that other members have asked this node to prioritise, as (member index, sender) in
     /// request order. Each member has at most one entry.
     pub(super) urged: Vec<(u8, Address)>,
+    /// The result of the last scan of all senders, while it is valid. The node asks for it whenever transactions
+    /// have arrived, and a flood of new senders would otherwise cost quadratic time.
+    longest_waits: Cell<Option<Option<LongestWaits>>>,
 }
 
 impl Turns {
+    /// Records that the head of `queue` has replaced `before`.
+    pub(super) fn note_head(&mut self, before: Option<Head>, queue: &Queue, base_fee: &BaseFee) {
+        if before == queue.head {
+            return;
+        }
+        if before.is_some() {
+            self.forget_waits();
+        } else if let Some(known) = self.longest_waits.get_mut() {
+            *known =
+                known.iter().copied().chain(LongestWaits::of(queue, base_fee)).reduce(LongestWaits::merge);
+        }
+    }
+
+    /// Records that a wait may have ended, or that the senders' order has changed.
+    pub(super) fn forget_waits(&mut self) {
+        self.longest_waits.set(None);
+    }
+
     pub(super) fn is_urged(&self, sender: &Address) -> bool {
         self.urged.iter().any(|(_, urged)| urged == sender)
     }
@@ -81,33 +130,40 @@ impl Turns {
 impl Pool {
     /// Returns the time since which the oldest executable transaction has been eligible for a block.
     pub fn oldest_executable(&self) -> Option<UnixMillis> {
-        let heads = self.queues.values().filter_map(|queue| queue.head);
-        heads.filter_map(|head| head.payable_since(head.runnable_since, &self.base_fee)).min()
+        self.longest_waits().map(|waits| waits.runnable_since)
     }
 
-    /// Returns the sender whose executable transaction has waited longest, with the start of the wait and the
-    /// sender's queue.
-    fn longest_waiting_sender(&self) -> Option<(UnixMillis, &Address, &Queue)> {
-        let waiting = self.queues.iter().filter_map(|(sender, queue)| {
-            let head = queue.head?;
-            Some((head.payable_since(head.first_since, &self.base_fee)?, sender, queue))
-        });
-        waiting.min_by_key(|(since, _, queue)| (*since, queue.turn))
+    /// Returns the sender whose executable transaction has waited longest, with the start of the wait.
+    pub(super) fn longest_waiting_sender(&self) -> Option<(UnixMillis, Address)> {
+        let (since, _, sender) = self.longest_waits()?.first;
+        Some((since, sender))
+    }
+
+    fn longest_waits(&self) -> Option<LongestWaits> {
+        let waits = self.turns.longest_waits.get().unwrap_or_else(|| self.scan_waits());
+        self.turns.longest_waits.set(Some(waits));
+        waits
+    }
+
+    fn scan_waits(&self) -> Option<LongestWaits> {
+        #[cfg(test)]
+        crate::tests::waits::count_scan();
+        let waits = self.queues.values().filter_map(|queue| LongestWaits::of(queue, &self.base_fee));
+        waits.reduce(LongestWaits::merge)
     }
 
     /// Returns the time since which the leader has been expected to include a transaction of the
     /// longest-waiting sender. Blocks that include only other senders do not reset this time, so a long wait
     /// indicates censorship.
     pub fn turn_since(&self) -> Option<UnixMillis> {
-        self.longest_waiting_sender().map(|(since, ..)| since.max(self.turns.served_at))
+        self.longest_waiting_sender().map(|(since, _)| since.max(self.turns.served_at))
     }
 
     /// Returns the longest-waiting sender's next transaction, so that this member can ask the leader to
     /// prioritise it.
     pub fn urge_with(&mut self) -> Option<VerifiedTransaction> {
-        let (_, sender, queue) = self.longest_waiting_sender()?;
-        let sender = *sender;
-        let transaction = queue.entries().first()?.transaction.clone();
+        let (_, sender) = self.longest_waiting_sender()?;
+        let transaction = self.queues.get(&sender)?.entries().first()?.transaction.clone();
         self.turns.urging = Some(sender);
         Some(transaction)
     }
@@ -127,7 +183,7 @@ impl Pool {
         let is_served =
             |watched: &Address| has_expired(watched) || included.iter().any(|(sender, _)| sender == watched);
         let was_urging = self.turns.urging.take_if(|sender| is_served(sender)).is_some();
-        let is_first = self.longest_waiting_sender().is_some_and(|(_, first, _)| is_served(first));
+        let is_first = self.longest_waiting_sender().is_some_and(|(_, first)| is_served(&first));
         if was_urging || is_first || is_mutant("pbft-18-any-block-serves") {
             self.turns.served_at = now;
         }

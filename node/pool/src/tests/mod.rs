@@ -8,4 +8,5 @@ mod model;
 mod properties;
 mod scenarios;
 mod turns;
+pub(crate) mod waits;
 mod without_fees;

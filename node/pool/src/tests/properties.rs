@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use synod_types::{Address, Gas, Height, TransactionId, U256, VerifiedTransaction};
 
 use super::model::{Model, Outcome};
+use super::waits::assert_waits_are_current;
 use crate::fixture::{Accounts, NOW, TIP, Terms, address, pool, verified};
 use crate::{
     AccountState, AccountView, BlockCapacity, Changed, Insertion, NewTip, Origin, Pool, PoolLimits,
@@ -228,6 +229,7 @@ proptest! {
         for act in acts {
             pair.act(act);
             pair.compare();
+            assert_waits_are_current(&mut pair.pool);
         }
     }
 
