@@ -6,9 +6,12 @@
 //! Members detect censorship by watching their own mempools, so a censored transaction must eventually reach
 //! all of them. A transaction is therefore gossiped if it is still pending after [`HOLD`], whatever has been
 //! proposed in the meantime, or if the proposer changes or falls silent. It stays in this node's `pool.log`
-//! until a block includes it. If most of a batch times out, the links or the leader are slow, and all
-//! transactions are gossiped for a while. That does not apply if this node has spent much of the time on executing
-//! decided blocks, up to [`LONGEST_EXCUSE`], because gossip would only slow the execution further.
+//! until a block includes it.
+//!
+//! Gossip costs every member more, so an overloaded committee that falls back to it slows down further. Single late
+//! batches therefore change nothing else. Only if all batches have been late for [`LATE_SPELL`] are the links or the
+//! leader assumed to be slow, and all transactions are gossiped for a while. If this node has spent much of the time on
+//! executing decided blocks, it waits for [`LONGEST_EXCUSE`] instead.
 //!
 //! Non-voting nodes always gossip, as do all nodes under proof of work, Fast Paxos and EPaxos. Gossiping
 //! every transaction and proposing only the ids would save less work, and members would need a way to fetch
@@ -28,9 +31,13 @@ const HOLD: Duration = Duration::from_millis(1_500);
 /// How long the proposer of the latest block is assumed to remain the leader. If no block arrives within this
 /// time, transactions are gossiped instead of being sent directly to it.
 const SILENCE: Duration = Duration::from_millis(400);
-/// Under heavy load, blocks are larger and further apart. The last interval between two blocks, up to this
-/// limit, is therefore added to [`SILENCE`]. Falling back to gossip would only add to the load.
-const LONGEST_BLOCK_INTERVAL: Duration = Duration::from_millis(400);
+/// Under heavy load, blocks come in bursts that are far apart. The longest interval between two blocks within this
+/// time is therefore added to [`SILENCE`].
+const RECENT_BLOCKS: Duration = Duration::from_secs(3);
+/// The most that is added to [`SILENCE`]. The sum is [`HOLD`].
+const LONGEST_BLOCK_INTERVAL: Duration = HOLD.saturating_sub(SILENCE);
+/// How long all batches must be late before the node distrusts the proposer.
+const LATE_SPELL: Duration = Duration::from_secs(3);
 /// If the block proposer fails to include directly sent transactions in time, the node gossips all
 /// transactions for this long before it tries direct sending again.
 const DISTRUST: Duration = Duration::from_secs(30);
@@ -39,6 +46,9 @@ const LONGEST_EXCUSE: Duration = Duration::from_secs(10);
 /// The load threshold for sending transactions directly to the proposer, as (transaction count, time window).
 /// Under backpressure, transactions arrive in one burst per block, so the window must span several blocks.
 const LOAD: (usize, Duration) = (512, Duration::from_secs(1));
+/// A node that already sends directly continues down to this fraction of [`LOAD`]. On a starved machine, backpressure
+/// itself can hold the rate below the threshold.
+const SUSTAINED_LOAD_DIVISOR: usize = 4;
 /// The maximum total size of the transactions sent only to the proposer. Further transactions are gossiped.
 const HELD_BYTES: usize = 16 << 20;
 
@@ -66,8 +76,10 @@ pub(in crate::driver) struct ProposerRoute {
 struct LastBlock {
     proposer: CurrentProposer,
     at: Instant,
-    /// The time since the previous block, at most [`LONGEST_BLOCK_INTERVAL`].
+    /// The longest recent interval between two blocks, at most [`LONGEST_BLOCK_INTERVAL`].
     interval: Duration,
+    /// The time at which `interval` ended.
+    interval_ended_at: Instant,
 }
 
 impl ProposerRoute {
@@ -87,7 +99,12 @@ impl ProposerRoute {
     fn set_at(&self, proposer: Option<CurrentProposer>, at: Instant) {
         let mut last = self.last_block.lock().unwrap_or_else(PoisonError::into_inner);
         let interval = last.map_or(Duration::ZERO, |last| (at - last.at).min(LONGEST_BLOCK_INTERVAL));
-        *last = proposer.map(|proposer| LastBlock { proposer, at, interval });
+        let longer =
+            last.filter(|last| last.interval > interval && at < last.interval_ended_at + RECENT_BLOCKS);
+        *last = proposer.map(|proposer| match longer {
+            Some(longer) => LastBlock { proposer, at, ..longer },
+            None => LastBlock { proposer, at, interval, interval_ended_at: at },
+        });
     }
 
     pub(super) fn proposer(&self, now: Instant) -> Option<CurrentProposer> {
@@ -141,7 +158,8 @@ impl DirectBatches {
     /// Returns true if a new batch of transactions should be sent only to the block proposer instead of being
     /// gossiped, which pays off under high load. Also adds the batch to the load measurement.
     pub(super) fn should_send_directly(&mut self, transactions: usize, now: Instant) -> bool {
-        let (enough, within) = LOAD;
+        let (threshold, within) = LOAD;
+        let enough = if self.is_empty() { threshold } else { threshold / SUSTAINED_LOAD_DIVISOR };
         self.recent.drain(..self.recent.partition_point(|(at, _)| *at + within <= now));
         let before: usize = self.recent.iter().map(|(_, count)| count).sum();
         self.recent.push_back((now, transactions));
@@ -193,11 +211,12 @@ impl DirectBatches {
         }
     }
 
-    /// Stops sending directly for a while, unless this node's own execution explains why `batch` is late.
+    /// Stops sending directly for a while, if the batches up to `batch` have been late for too long.
     fn note_late(&mut self, batch: &DirectBatch, now: Instant) {
         let was_executing = self.execution_time.saturating_sub(batch.execution_time) >= HOLD / 2;
         let late_since = *self.late_since.get_or_insert(now);
-        if !was_executing || late_since + LONGEST_EXCUSE <= now {
+        let tolerated = if was_executing { LONGEST_EXCUSE } else { LATE_SPELL };
+        if late_since + tolerated <= now {
             self.distrusts_until = now + DISTRUST;
             self.late_since = None;
         }
@@ -251,8 +270,7 @@ mod tests {
     fn one_burst_per_slow_block_counts_as_load() {
         let start = Instant::now();
         let mut direct = DirectBatches::new(start);
-        let bursts =
-            (0..6).map(|block| direct.should_send_directly(400, start + block * LONGEST_BLOCK_INTERVAL));
+        let bursts = (0..6).map(|block| direct.should_send_directly(400, start + block * SILENCE));
         assert_eq!(bursts.collect::<Vec<_>>(), [false, false, true, true, true, true]);
     }
 
@@ -295,12 +313,55 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_proposer_gets_no_direct_batches_for_a_while() {
+    fn a_burst_of_blocks_does_not_shorten_the_wait_until_the_long_interval_is_old() {
+        let route = ProposerRoute::default();
+        let start = Instant::now();
+        let burst = start + 2 * SILENCE;
+        for at in [start, burst, burst, burst] {
+            route.set_at(LEADER, at);
+        }
+        assert_eq!(route.proposer(burst + 2 * SILENCE), LEADER);
+
+        for step in 1..=100 {
+            route.set_at(LEADER, burst + step * RECENT_BLOCKS / 100);
+        }
+        assert_eq!(route.proposer(burst + RECENT_BLOCKS + 2 * SILENCE), None);
+    }
+
+    #[test]
+    fn a_node_that_sends_directly_continues_at_a_lower_rate() {
         let now = Instant::now();
         let mut direct = with_sent_batch(now);
-        assert_eq!(direct.next_to_gossip(LEADER, now + HOLD, drop_included_below(4)), Some(batch(4..10)));
-        assert!(!is_used(&mut direct, now + HOLD));
-        assert!(is_used(&mut direct, now + HOLD + DISTRUST));
+        direct.should_send_directly(LOAD.0 / 2, now);
+        assert!(direct.should_send_directly(1, now));
+    }
+
+    /// Sends a batch at `now`, and waits for [`HOLD`]. Blocks include the transactions numbered below `included`.
+    fn wait_while_idle(direct: &mut DirectBatches, now: &mut Instant, included: u8) {
+        direct.record_sent(batch(0..10), CurrentProposer::Peer(PeerName::from_bytes([1; 32])), *now);
+        *now += HOLD;
+        direct.next_to_gossip(LEADER, *now, drop_included_below(included));
+    }
+
+    #[test]
+    fn a_slow_proposer_gets_no_direct_batches_for_a_while() {
+        let mut now = Instant::now();
+        let mut direct = DirectBatches::new(now);
+        for _ in 0..3 {
+            wait_while_idle(&mut direct, &mut now, 4);
+        }
+        assert!(!is_used(&mut direct, now));
+        assert!(is_used(&mut direct, now + DISTRUST));
+    }
+
+    #[test]
+    fn occasional_late_batches_do_not_end_direct_sending() {
+        let mut now = Instant::now();
+        let mut direct = DirectBatches::new(now);
+        for included in [0, 0, 10].repeat(10) {
+            wait_while_idle(&mut direct, &mut now, included);
+            assert!(is_used(&mut direct, now));
+        }
     }
 
     /// Sends a batch at `now`, and executes heavy blocks for all of [`HOLD`]. They include the transactions
