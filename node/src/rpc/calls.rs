@@ -198,7 +198,7 @@ impl Calls {
     /// has already sent the response, so that it arrives before the first event.
     async fn call(&self, request: Request<'_>, caller: &Arc<Caller>) -> Result<Option<String>, Refusal> {
         let Request { id, method, params } = request;
-        let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&method.as_str()));
+        let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&&*method));
         if !is_offered {
             return Err(no_method(&method));
         }
@@ -210,7 +210,7 @@ impl Calls {
         let response = self.run_method(callback, id.clone(), params, caller).await?;
         let fits = response.as_ref().is_none_or(|response| is_small_response(response, &id))
             || caller.outbox.is_below_share();
-        if fits || UNREPEATABLE.contains(&method.as_str()) {
+        if fits || UNREPEATABLE.contains(&&*method) {
             return Ok(response);
         }
         let caller = Arc::new(Caller { expects_large: true, ..Caller::clone(caller) });
@@ -345,7 +345,7 @@ impl IdProvider for HexIds {
 }
 
 fn is_submission(entry: &Entry<'_>) -> bool {
-    matches!(entry, Entry::Call(call) if SUBMISSION_METHODS.contains(&call.method.as_str()))
+    matches!(entry, Entry::Call(call) if SUBMISSION_METHODS.contains(&&*call.method))
 }
 
 fn has_large_parameters(entry: &Entry<'_>) -> bool {

@@ -4,6 +4,7 @@
 //! other id is therefore passed to jsonrpsee as a string that holds its JSON text, and [`restore_client_id`]
 //! restores that text.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use jsonrpsee::server::MethodResponse;
@@ -32,7 +33,7 @@ pub(super) enum Entry<'a> {
 
 pub(super) struct Request<'a> {
     pub(super) id: Id<'static>,
-    pub(super) method: String,
+    pub(super) method: Cow<'a, str>,
     pub(super) params: Option<&'a str>,
 }
 
@@ -48,6 +49,10 @@ struct Members<'a> {
     #[serde(borrow)]
     params: Option<&'a RawValue>,
 }
+
+/// A JSON string, which is borrowed unless it has escapes.
+#[derive(Deserialize)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
 fn deserialize_some<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
     <&RawValue>::deserialize(deserializer).map(Some)
@@ -104,7 +109,8 @@ impl<'a> Entry<'a> {
             Some(id) if id.starts_with(['{', '[', 't', 'f']) => return invalid(Id::Null),
             id => id.map(|id| id.parse().map_or_else(|_| Id::Str(id.to_owned().into()), Id::Number)),
         };
-        let text = |member: Option<&RawValue>| serde_json::from_str::<String>(member?.get()).ok();
+        let text =
+            |member: Option<&'a RawValue>| Some(serde_json::from_str::<Text<'a>>(member?.get()).ok()?.0);
         let is_version_2 = text(members.jsonrpc).as_deref() == Some("2.0");
         let method = if is_version_2 { text(members.method) } else { None };
         match (method, id) {

@@ -71,7 +71,7 @@ impl Rates {
         let now = now.into_std();
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         let mut key = client.clone();
-        if !buckets.contains_key(&key) && buckets.len() >= ADDRESSES {
+        if buckets.len() >= ADDRESSES && !buckets.contains_key(&key) {
             buckets.retain(|_, bucket| !bucket.is_full(now));
             if buckets.len() >= ADDRESSES {
                 key = overflow_bucket_key(client);

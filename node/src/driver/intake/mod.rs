@@ -14,8 +14,8 @@
 //!
 //! Two threads and a task use these components:
 //!
-//! - [`submissions`] handles clients' transactions and writes `pool.log`. [`backlog`] applies backpressure
-//!   under overload, and [`pipeline`] keeps the batches in order while they are verified.
+//! - [`submissions`] takes clients' transactions from its [`mod@inbox`] and writes `pool.log`. [`backlog`] applies
+//!   backpressure under overload, and [`pipeline`] keeps the batches in order while they are verified.
 //! - [`batches`] gossips clients' transactions. Under load, it sends them only to the proposer ([`direct`]).
 //! - [`pool_sync`] fetches the transactions that gossip missed from peers' mempools.
 //!
@@ -31,6 +31,7 @@ pub(super) mod fuzzing;
 mod given;
 #[cfg(test)]
 mod golden;
+mod inbox;
 mod pipeline;
 mod pool_sync;
 mod shared_pool;
@@ -50,7 +51,6 @@ use synod_pool::PoolLimits;
 use synod_pool::journal::PoolLog;
 use synod_pool::verify::Verifier;
 use synod_types::Genesis;
-use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use self::backlog::Backlog;
@@ -60,6 +60,7 @@ use self::direct::OutgoingTransaction;
 pub(super) use self::direct::{CurrentProposer, ProposerRoute};
 use self::execution_timer::ExecutionTimer;
 pub(super) use self::given::NextProposal;
+use self::inbox::{InboxSender, inbox};
 use self::pipeline::Pipeline;
 use self::pool_sync::PoolSync;
 pub(super) use self::shared_pool::{SharedPool, SubmitError};
@@ -84,9 +85,7 @@ pub(super) struct Intake {
     pub(super) execution: Arc<ExecutionTimer>,
     network: Network,
     /// The input queue of the [`submissions`] thread.
-    submissions: Sender<QueuedSubmission>,
-    /// A channel that closes when the `submissions` thread exits.
-    running: watch::Receiver<()>,
+    submissions: Arc<InboxSender<QueuedSubmission>>,
     /// The input queue of the [`batches`] thread, which forwards transactions to peers.
     outgoing: Sender<Vec<OutgoingTransaction>>,
 }
@@ -128,7 +127,7 @@ impl Intake {
         let IntakeParts { genesis, threads, limits, log, head, network, encode, board, clock, stop } = parts;
         let has_committee = genesis.ordering.has_committee();
         let (outgoing, queued) = bounded(OUTGOING);
-        let (submissions, submitted) = bounded(submissions::QUEUE);
+        let (submissions, submitted) = inbox(submissions::QUEUE);
         let (moved, moves) = bounded(1);
 
         let verifier = Verifier::start(threads, Rules::from(genesis).chain_for_signatures())?;
@@ -136,7 +135,6 @@ impl Intake {
         let demand = Arc::new(DemandReport::new(Arc::clone(&pool), board, clock)?);
         let signatures =
             Arc::new(SignatureCheck::new(verifier, Arc::clone(&pool), Arc::clone(&demand), network.clone()));
-        let (runs, running) = watch::channel(());
         let intake = Self {
             signatures,
             pool,
@@ -144,8 +142,7 @@ impl Intake {
             route: Arc::default(),
             execution: Arc::default(),
             network: network.clone(),
-            submissions,
-            running,
+            submissions: Arc::new(submissions),
             outgoing,
         };
 
@@ -159,7 +156,6 @@ impl Intake {
         let batches = batches.spawn(queued, stop.clone())?;
         let submissions = SubmissionThread {
             intake: intake.clone(),
-            _running: runs,
             log,
             backlogs: [Instant::now(); 2].map(Backlog::new),
             pipeline: Pipeline::default(),

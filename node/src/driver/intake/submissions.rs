@@ -19,11 +19,12 @@ use synod_pool::journal::{JournalError, PoolLog};
 use synod_pool::verify::Busy;
 use synod_pool::{BlockCapacity, Insertion, Waiting};
 use synod_types::{Transaction, TransactionId, VerifiedTransaction};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 
 use super::Intake;
 use super::backlog::{Backlog, SenderActivity};
 use super::direct::OutgoingTransaction;
+use super::inbox::Inbox;
 use super::pipeline::Pipeline;
 use super::shared_pool::{InsertResult, SubmitError};
 use crate::driver::stall::{self, Activity};
@@ -59,7 +60,7 @@ pub(super) struct SubmissionBatch {
 
 /// A client's transaction, with the channel for the response.
 pub(super) struct QueuedSubmission {
-    /// The queue initialises all its slots at startup, so they must be small.
+    /// The box keeps the transaction from being copied from queue to queue.
     pub(super) transaction: Box<Transaction>,
     pub(in crate::driver) reply: oneshot::Sender<SubmitResult>,
 }
@@ -89,11 +90,10 @@ impl Intake {
             TrySendError::Full(_) => SubmitError::Busy(Busy),
             TrySendError::Disconnected(_) => SubmitError::Stopping,
         })?;
-        await_response(answer, self.running.clone()).await
+        answer.await.unwrap_or(Err(SubmitError::Stopping))
     }
 
-    /// Restores the transactions from `pool.log` after a restart, and returns their number. The nonce check
-    /// rejects those that have since been included.
+    /// Restores the transactions from `pool.log` after a restart, and returns their number.
     pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
         let inserted = self.signatures.restore_logged(transactions);
         let restored = inserted.into_iter().flatten();
@@ -113,19 +113,6 @@ impl Intake {
     }
 }
 
-/// Waits for the result of a submitted transaction, or fails when the `submissions` thread exits. The exit
-/// must be watched separately, because a submission that is still queued then never gets a reply.
-async fn await_response(
-    answer: oneshot::Receiver<SubmitResult>,
-    mut running: watch::Receiver<()>,
-) -> Result<AcceptedSubmission, SubmitError> {
-    tokio::select! {
-        biased;
-        answer = answer => answer.unwrap_or(Err(SubmitError::Stopping)),
-        _ = running.changed() => Err(SubmitError::Stopping),
-    }
-}
-
 /// The state of the thread that handles clients' transactions.
 pub(super) struct SubmissionThread {
     pub(in crate::driver) intake: Intake,
@@ -138,8 +125,6 @@ pub(super) struct SubmissionThread {
     /// work, where long waits are normal and fees decide what stays in the mempool.
     pub(super) is_paced: bool,
     pub(in crate::driver) stop: StopHandle,
-    /// A sender that is never used. Dropping it signals that the thread has exited.
-    pub(super) _running: watch::Sender<()>,
 }
 
 impl SubmissionThread {
@@ -147,15 +132,15 @@ impl SubmissionThread {
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
-    pub(in crate::driver) fn spawn(
+    pub(super) fn spawn(
         self,
-        submitted: Receiver<QueuedSubmission>,
+        submitted: Inbox<QueuedSubmission>,
         moves: Receiver<()>,
     ) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("submissions".to_owned()).spawn(move || self.run(&submitted, &moves))
     }
 
-    fn run(mut self, submitted: &Receiver<QueuedSubmission>, moves: &Receiver<()>) {
+    fn run(mut self, submitted: &Inbox<QueuedSubmission>, moves: &Receiver<()>) {
         // Submissions are collected until this time, because larger batches are cheaper to verify and sync.
         let mut collect_until = Instant::now();
         while !self.stop.is_stopping() {
@@ -166,7 +151,7 @@ impl SubmissionThread {
             }
             let now = Instant::now();
             if collect_until <= now {
-                self.hold(submitted.try_iter().take(QUEUE));
+                self.hold(submitted.take_all());
                 collect_until = now + self.release_groups(now);
             }
             self.admit_verified();
@@ -178,7 +163,7 @@ impl SubmissionThread {
     /// Blocks until the thread may have work to do.
     fn wait_for_work(
         &self,
-        submitted: &Receiver<QueuedSubmission>,
+        submitted: &Inbox<QueuedSubmission>,
         moves: &Receiver<()>,
         collect_until: Instant,
     ) {
@@ -198,7 +183,7 @@ impl SubmissionThread {
         } else if self.can_release(now) {
             return;
         } else if self.has_capacity() {
-            events.recv(submitted);
+            events.recv(submitted.signal());
         }
         // The caller checks every source of work, so it does not matter which one is ready.
         let _ = events.ready_timeout(timeout);

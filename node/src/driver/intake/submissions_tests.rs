@@ -93,19 +93,3 @@ async fn nonces_keep_their_order_when_later_batches_are_verified_first() {
     assert!(open_log().1.transactions == payments, "pool.log has other transactions or another order");
     stop.request();
 }
-
-#[tokio::test]
-async fn a_submission_that_stays_in_the_queue_is_refused_when_the_thread_ends() {
-    let (_queued, answer) = oneshot::channel();
-    let (_, running) = watch::channel(());
-    let answer = tokio::time::timeout(crate::testing::DEADLINE, await_response(answer, running)).await;
-    assert!(matches!(answer, Ok(Err(SubmitError::Stopping))));
-}
-
-#[tokio::test]
-async fn a_response_sent_before_the_thread_ends_is_delivered() {
-    let (reply, answer) = oneshot::channel();
-    let (_, running) = watch::channel(());
-    assert!(reply.send(Err(SubmitError::Overloaded)).is_ok());
-    assert!(matches!(await_response(answer, running).await, Err(SubmitError::Overloaded)));
-}
