@@ -35,6 +35,7 @@ mod review;
 mod rules;
 mod settings;
 mod setup;
+mod signature_backend;
 mod testnet_errors;
 mod unwritable_home;
 mod usage;
@@ -238,9 +239,10 @@ fn version() -> &'static str {
     static VERSION: LazyLock<String> = LazyLock::new(|| {
         let mutants = if synod_sim::HAS_MUTANTS { ", with mutants (for tests only)" } else { "" };
         format!(
-            "{} built with {}{mutants}",
+            "{} built with {}{mutants}, signature back end: {}",
             synod_types::version::release_with_commit(),
-            env!("SYNOD_COMPILER")
+            env!("SYNOD_COMPILER"),
+            signature_backend::describe()
         )
     });
     &VERSION

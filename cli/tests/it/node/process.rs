@@ -198,6 +198,13 @@ fn the_version_names_the_compiler() {
     assert!(version.contains(" built with rustc 1."), "{version}");
 }
 
+#[test]
+fn the_version_names_the_signature_back_end_and_the_repository_builds_the_fastest_one() {
+    let version = Home::new().run(&["--version"]).stdout;
+    let (_, backend) = version.split_once(", signature back end: ").unwrap();
+    assert!(["avx512\n", "avx2\n", "serial\n"].contains(&backend), "{version}");
+}
+
 /// 300 idle connections, and a system that allows few files: others are answered, and the ledger has its own.
 #[test]
 fn a_node_with_a_low_open_file_limit_responds_despite_idle_connections() {
