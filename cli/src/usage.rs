@@ -35,16 +35,28 @@ pub(crate) fn parse<T: Parser>(node_only: fn() -> Command) -> Result<T, ExitCode
         return Ok(parsed);
     }
 
+    let has = |word: &str| std::env::args_os().any(|argument| argument == word);
+    // After a mistyped `wallet import`, discard pending input, so that the shell does not execute a
+    // pasted recovery phrase.
+    let discard_input = || DiscardInputGuard::when(has("import") && std::io::stdin().is_terminal());
+
+    // The usual parser would find a help request too, but only after it has rendered the text without the layout.
+    if ["--help", "-h", "help"].into_iter().any(has)
+        && let Err(text) = parse_with_layout(accept_yes(T::command()))
+        && text.kind() == ErrorKind::DisplayHelp
+    {
+        let _left = discard_input();
+        help::print(&text);
+        return Err(ExitCode::SUCCESS);
+    }
+
     let command = accept_yes(T::command());
     let parsed = parse_with(&command);
     parsed.map_err(|error| {
-        let has = |word: &str| std::env::args_os().any(|argument| argument == word);
         let wants_json = has("--json");
         let has_escape =
             std::env::args_os().any(|word| word.to_string_lossy().contains(['\x1b', '\u{9b}', '\r']));
-        // After a mistyped `wallet import`, discard pending input, so that the shell does not execute a
-        // pasted recovery phrase.
-        let _left = DiscardInputGuard::when(has("import") && std::io::stdin().is_terminal());
+        let _left = discard_input();
         match error.kind() {
             ErrorKind::DisplayHelp => {
                 print_help(command);
@@ -95,10 +107,16 @@ fn print_usage_error(error: &clap::Error) {
 
 /// Prints the help text that the command line requests, by parsing the line again with the layout applied.
 fn print_help(command: Command) {
-    let arranged = help::apply_layout(command, help::width());
-    if let Err(text) = parse_joining_units(&arranged, std::env::args_os().collect()) {
+    if let Err(text) = parse_with_layout(command) {
         help::print(&text);
     }
+}
+
+/// Parses the command line with the help layout applied. clap returns a help text as an error.
+fn parse_with_layout(command: Command) -> Result<(), clap::Error> {
+    let line: Vec<OsString> = std::env::args_os().collect();
+    let arranged = help::apply_layout(command, &|name| line.iter().any(|word| word == name), help::width());
+    parse_joining_units(&arranged, line).map(drop)
 }
 
 /// Parses a command line, accepting an amount's unit as a separate argument, as in `1 SYN`.

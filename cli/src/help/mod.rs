@@ -9,7 +9,7 @@
 //! - [`examples`] fits the examples to the terminal.
 //! - [`tips`] corrects common wrong guesses.
 //!
-//! The tree that [`apply_layout`] returns is used only to print help. A command is never parsed with it, so the
+//! The tree that [`apply_layout`] returns is used only to print help. A command never runs from it, so the
 //! layout cannot change what a command line means.
 
 mod examples;
@@ -47,11 +47,12 @@ pub(crate) fn width() -> usize {
     }
 }
 
-/// Applies the layout to the root command and all its subcommands.
-pub(crate) fn apply_layout(root: Command, width: usize) -> Command {
+/// Applies the layout to the root command, and to the subcommands whose names `is_named` accepts. Laying out all commands
+/// would take several times as long as printing one help text, so the others keep only their line in the list.
+pub(crate) fn apply_layout(root: Command, is_named: &dyn Fn(&str) -> bool, width: usize) -> Command {
     let root = root.mut_args(group_if_global).term_width(width);
     let globals: Vec<Arg> = root.get_arguments().filter(|flag| flag.is_global_set()).cloned().collect();
-    arrange_command(root, "", &globals, width)
+    arrange_command(root, "", is_named, &globals, width)
 }
 
 /// Prints the help text that clap has made from an [arranged](apply_layout) command. A closed pipe is not an error.
@@ -72,12 +73,21 @@ fn group_if_global(argument: Arg) -> Arg {
     if argument.is_global_set() { argument.help_heading("Global options") } else { argument }
 }
 
-/// Lays out a command and those below it. `path` is the command's name without `synod`, such as `wallet send`.
-fn arrange_command(mut command: Command, path: &str, globals: &[Arg], width: usize) -> Command {
+/// Lays out a command and the named ones below it. `path` is the command's name without `synod`, such as `wallet send`.
+fn arrange_command(
+    mut command: Command,
+    path: &str,
+    is_named: &dyn Fn(&str) -> bool,
+    globals: &[Arg],
+    width: usize,
+) -> Command {
     command = command.mut_subcommands(|below| {
+        if !is_named(below.get_name()) {
+            return list_entry(&below);
+        }
         let below_path = format!("{path} {}", below.get_name());
         // With its own copy of the global options, each command can omit other ones from `-h`.
-        arrange_command(below.args(globals), below_path.trim_start(), globals, width)
+        arrange_command(below.args(globals), below_path.trim_start(), is_named, globals, width)
     });
     command = command.mut_args(|argument| short::omit_if_rare(argument, path));
 
@@ -90,6 +100,15 @@ fn arrange_command(mut command: Command, path: &str, globals: &[Arg], width: usi
         command = command.after_help(heading.to_owned());
     }
     with_unbreakable_code_spans(command).help_template(template)
+}
+
+/// Returns a command with only what its parent's list of subcommands shows.
+fn list_entry(command: &Command) -> Command {
+    // clap accepts only a static name. The process ends once the help is printed.
+    Command::new(&*command.get_name().to_owned().leak())
+        .about(command.get_about().map(make_code_spans_unbreakable).unwrap_or_default())
+        .display_order(command.get_display_order())
+        .hide(command.is_hide_set())
 }
 
 /// Keeps clap from breaking a line within backticks.
@@ -115,7 +134,8 @@ fn with_unbreakable_code_spans(mut command: Command) -> Command {
 }
 
 fn make_code_spans_unbreakable(text: &StyledStr) -> String {
-    let text = text.to_string();
+    // Declared texts have no styles, so the slow search for escape sequences in `to_string` is unnecessary.
+    let text = text.ansi().to_string();
     let words: Vec<String> =
         wrap::split_unquoted_spaces(&text, "`").iter().map(|word| word.replace(' ', NO_BREAK)).collect();
     words.join(" ")

@@ -32,7 +32,7 @@ fn pages() -> Vec<Page> {
             collect(below, arranged_below, below_path.trim_start(), pages);
         }
     }
-    let mut arranged = apply_layout(Synod::command(), COLUMNS);
+    let mut arranged = apply_layout(Synod::command(), &|_| true, COLUMNS);
     arranged.build();
     let mut pages = Vec::new();
     collect(&Synod::command(), &mut arranged, "", &mut pages);
@@ -48,6 +48,20 @@ fn listed_flags(help: &str) -> Vec<&str> {
     let named = help.lines().filter(|line| line.starts_with("      --") || line.starts_with("  -"));
     let flags = named.filter_map(|line| line.split([' ', '[']).find_map(|word| word.strip_prefix("--")));
     flags.collect()
+}
+
+#[test]
+fn one_help_text_lays_out_only_the_commands_on_its_path() {
+    fn collect_laid_out<'a>(command: &'a Command, names: &mut Vec<&'a str>) {
+        if command.get_arguments().next().is_some() {
+            names.push(command.get_name());
+        }
+        command.get_subcommands().for_each(|below| collect_laid_out(below, names));
+    }
+    let arranged = apply_layout(Synod::command(), &|name| ["wallet", "send"].contains(&name), COLUMNS);
+    let mut names = Vec::new();
+    collect_laid_out(&arranged, &mut names);
+    assert_eq!(names, ["synod", "wallet", "send"]);
 }
 
 #[test]
