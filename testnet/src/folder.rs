@@ -227,11 +227,12 @@ impl Folder {
     /// # Errors
     /// Fails with [`TestnetError::File`] if a file cannot be written.
     pub fn write(&self, plan: &Plan, options: &Options) -> Result<Endpoints, TestnetError> {
-        write_text(&self.root.join(home::GENESIS_FILE), &plan.genesis.to_json())?;
+        let genesis_json = plan.genesis.to_json();
+        write_text(&self.root.join(home::GENESIS_FILE), &genesis_json)?;
         // Writing a node is mostly waiting for syncs, which the file system can combine if they are concurrent.
         std::thread::scope(|scope| {
             let writers: Vec<_> =
-                plan.nodes.iter().map(|node| scope.spawn(|| self.write_node(&plan.genesis, node))).collect();
+                plan.nodes.iter().map(|node| scope.spawn(|| self.write_node(&genesis_json, node))).collect();
             writers.into_iter().try_for_each(|writer| writer.join().expect("writing does not panic"))
         })?;
         let endpoints = endpoints(&self.root, plan);
@@ -247,14 +248,14 @@ impl Folder {
         Ok(endpoints)
     }
 
-    fn write_node(&self, genesis: &Genesis, node: &NodePlan) -> Result<(), TestnetError> {
+    fn write_node(&self, genesis_json: &str, node: &NodePlan) -> Result<(), TestnetError> {
         let damaged = |path: &Path, error: &dyn std::fmt::Display| TestnetError::Damaged {
             path: path.to_owned(),
             problem: error.to_string(),
         };
         let folder = self.root.join(&node.name);
         std::fs::create_dir_all(folder.join("logs")).map_err(|source| file_error(&folder, source))?;
-        write_text(&folder.join(home::GENESIS_FILE), &genesis.to_json())?;
+        write_text(&folder.join(home::GENESIS_FILE), genesis_json)?;
         write_text(&folder.join("node.toml"), &node.config.to_toml())?;
         let key = folder.join(identity::NODE_KEY_FILE);
         identity::write_plain(&key, &node.key_seed).map_err(|error| damaged(&key, &error))?;
@@ -279,8 +280,7 @@ impl Folder {
     pub fn add_node(&self) -> Result<Endpoint, TestnetError> {
         let network = self.network()?;
         let mut known = self.endpoints()?;
-        let genesis = home::read_genesis(&self.root)
-            .map_err(|error| TestnetError::Damaged { path: self.root.clone(), problem: error.to_string() })?;
+        let genesis = read_genesis(&self.root)?;
         let peers = known.nodes.iter().map(|node| peer_address(node.p2p, &node.peer_id)).collect();
         // Reserve the ports of stopped nodes and proxy links, which would otherwise appear free.
         let mut reserved = Ports::default();
@@ -291,7 +291,7 @@ impl Folder {
         let node = NodePlan::joining(&network.options, &genesis, known.nodes.len(), peers)?;
         // A data directory that `endpoints.json` does not list is left over from an interrupted attempt.
         remove(&self.root.join(&node.name))?;
-        self.write_node(&genesis, &node)?;
+        self.write_node(&genesis.to_json(), &node)?;
         let endpoint = endpoint(&self.root.join(&node.name), &node.config, node.p2p, node.peer);
         known.nodes.push(endpoint.clone());
         write_json(&self.root.join("endpoints.json"), &known)?;
@@ -354,8 +354,7 @@ impl Folder {
 
     fn rebuild_endpoints(&self) -> Result<Endpoints, TestnetError> {
         let damaged = |path: &Path, problem: String| TestnetError::Damaged { path: path.to_owned(), problem };
-        let genesis =
-            home::read_genesis(&self.root).map_err(|error| damaged(&self.root, error.to_string()))?;
+        let genesis = read_genesis(&self.root)?;
         let mut nodes = Vec::new();
         for folder in self.node_folders() {
             let config = Config::read_with_env(&folder.join("node.toml"), |_| None)
@@ -435,6 +434,12 @@ pub fn read_endpoints(root: &Path) -> Result<Endpoints, TestnetError> {
         node.folder = root.join(&node.name);
     }
     Ok(endpoints)
+}
+
+/// Reads the genesis of the network in `root`.
+pub(crate) fn read_genesis(root: &Path) -> Result<Genesis, TestnetError> {
+    home::read_genesis(root)
+        .map_err(|error| TestnetError::Damaged { path: root.to_owned(), problem: error.to_string() })
 }
 
 fn endpoints(root: &Path, plan: &Plan) -> Endpoints {

@@ -15,9 +15,9 @@ use synod_node::attack::Attack;
 use synod_node::home::is_locked;
 
 use crate::error::TestnetError;
-use crate::folder::{Endpoint, Endpoints, Folder, Network, read_endpoints};
+use crate::folder::{Endpoint, Endpoints, Folder, Network, read_endpoints, read_genesis};
 use crate::listen::Listen;
-use crate::plan::{Options, Plan};
+use crate::plan::{ImportedAccounts, Options, Plan};
 use crate::ports::{self, Moved};
 use crate::process::{self, State};
 use crate::{gateway_process, proxy};
@@ -451,12 +451,21 @@ impl Testnet {
         Err(failed(String::from_utf8_lossy(&output.stderr).into_owned()))
     }
 
-    /// Returns the options with which the network was created.
+    /// Returns the options with which the network was created, without its [imported accounts](Self::imported_accounts).
     ///
     /// # Errors
     /// Fails if `network.json` is missing ([`TestnetError::NoNetwork`]) or damaged.
     pub fn options(&self) -> Result<Options, TestnetError> {
         Ok(Folder::read_network(&self.root)?.options)
+    }
+
+    /// Returns the accounts that were imported into the network. This reads the whole genesis.
+    ///
+    /// # Errors
+    /// Fails if there is no network ([`TestnetError::NoNetwork`]), or if its files are damaged.
+    pub fn imported_accounts(&self) -> Result<ImportedAccounts, TestnetError> {
+        let options = self.options()?;
+        Ok(ImportedAccounts::of_genesis(read_genesis(&self.root)?, &options))
     }
 
     /// Stops and deletes the network. The next `up` creates a new chain.

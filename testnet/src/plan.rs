@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use alloy_primitives::{Address, B256, U256};
@@ -96,13 +97,14 @@ pub struct Options {
     /// True if a gateway serves the test methods of Hardhat Network and anvil at [`Self::rpc_port`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test_controls: bool,
-    /// The balances and contracts that the genesis has besides the usual ones.
-    #[serde(default, skip_serializing_if = "ImportedAccounts::is_empty")]
-    pub imported: ImportedAccounts,
+    /// The balances and contracts that the genesis has besides the usual ones. They can be many, so they are stored only
+    /// in the genesis, from which [`ImportedAccounts::of_genesis`] recovers them.
+    #[serde(skip)]
+    pub imported: Arc<ImportedAccounts>,
 }
 
 /// The accounts of `--alloc-file`. They take precedence over the usual balance or contract at the same address.
-#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImportedAccounts {
     /// The balances, in wei.
     pub balances: BTreeMap<Address, U256>,
@@ -111,6 +113,32 @@ pub struct ImportedAccounts {
 }
 
 impl ImportedAccounts {
+    /// Returns the accounts that were imported into `genesis`, which was created with `options`.
+    pub fn of_genesis(genesis: Genesis, options: &Options) -> Self {
+        Self { balances: genesis.alloc, contracts: genesis.contracts }.without_usual(options)
+    }
+
+    /// Returns true if importing `self` or `other` gives a network with `options` the same initial state.
+    pub fn is_equivalent(&self, other: &Self, options: &Options) -> bool {
+        self.clone().without_usual(options) == other.clone().without_usual(options)
+    }
+
+    /// Removes the entries that a network with `options` has anyway.
+    fn without_usual(mut self, options: &Options) -> Self {
+        let usual = genesis(options, B256::ZERO);
+        for (address, balance) in usual.alloc {
+            if self.balances.get(&address) == Some(&balance) {
+                self.balances.remove(&address);
+            }
+        }
+        for (address, contract) in usual.contracts {
+            if self.contracts.get(&address) == Some(&contract) {
+                self.contracts.remove(&address);
+            }
+        }
+        self
+    }
+
     fn is_empty(&self) -> bool {
         self.balances.is_empty() && self.contracts.is_empty()
     }
@@ -197,8 +225,8 @@ impl Plan {
         let salt = salt(options.seed)?;
         let mut genesis = genesis(options, salt);
         if !options.imported.is_empty() {
-            genesis.alloc.extend(options.imported.balances.clone());
-            genesis.contracts.extend(options.imported.contracts.clone());
+            genesis.alloc = with_defaults(options.imported.balances.clone(), genesis.alloc);
+            genesis.contracts = with_defaults(options.imported.contracts.clone(), genesis.contracts);
             genesis.check().map_err(|error| TestnetError::ImportedAccounts(error.to_string()))?;
         }
         let mut ports = Ports::default();
@@ -231,6 +259,14 @@ impl NodePlan {
         node.config.p2p.peers = peers;
         Ok(node)
     }
+}
+
+/// Adds the entries of `usual` whose addresses `imported` lacks. Inserting the many imported entries instead would be slow.
+fn with_defaults<T>(mut imported: BTreeMap<Address, T>, usual: BTreeMap<Address, T>) -> BTreeMap<Address, T> {
+    for (address, value) in usual {
+        imported.entry(address).or_insert(value);
+    }
+    imported
 }
 
 fn salt(seed: Option<u64>) -> Result<B256, TestnetError> {
@@ -477,7 +513,7 @@ pub(crate) mod tests {
             spacing_seconds: 2,
             roomy: false,
             test_controls: false,
-            imported: ImportedAccounts::default(),
+            imported: Arc::default(),
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,
@@ -520,6 +556,24 @@ pub(crate) mod tests {
         assert_eq!(first.nodes[2].key_seed, second.nodes[2].key_seed);
         let unseeded = || Plan::new(&Options { seed: None, ..options() }).expect("free ports").genesis.salt;
         assert_ne!(unseeded(), unseeded());
+    }
+
+    #[test]
+    fn imported_accounts_are_recovered_from_the_genesis() {
+        let [(_, unchanged), (_, changed), ..] = test_accounts::dev_accounts()[..] else { panic!("too few") };
+        let differing = ImportedAccounts {
+            balances: [(changed, U256::ZERO), (Address::repeat_byte(1), U256::ONE)].into(),
+            contracts: [(Address::repeat_byte(2), Contract::create2_deployer())].into(),
+        };
+        let mut imported = differing.clone();
+        imported.balances.insert(unchanged, test_accounts::funded()[&unchanged]);
+        let options = Options { imported: Arc::new(imported), test_controls: true, ..options() };
+
+        let recovered =
+            ImportedAccounts::of_genesis(Plan::new(&options).expect("free ports").genesis, &options);
+        assert_eq!(recovered, differing);
+        assert!(recovered.is_equivalent(&options.imported, &options));
+        assert!(!recovered.is_equivalent(&ImportedAccounts::default(), &options));
     }
 
     #[test]

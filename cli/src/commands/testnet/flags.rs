@@ -2,6 +2,7 @@
 //! ignored.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use clap::Args;
 use synod_api::codes;
@@ -57,7 +58,7 @@ pub(super) struct Flags {
     decimal: Option<Mark>,
     /// The contents of `alloc_file`, once [`Self::read_alloc_file`] has run.
     #[arg(skip)]
-    imported: Option<ImportedAccounts>,
+    imported: Option<Arc<ImportedAccounts>>,
     /// EVM hard fork to run; cancun implies --no-payment-names [default: osaka]
     #[arg(long, value_parser = fork_parser())]
     pub(super) fork: Option<ForkName>,
@@ -119,13 +120,20 @@ impl Flags {
         let mut allocation = Allocation::for_test_network(context);
         allocation.add_file(path, self.decimal)?;
         let contracts = std::mem::take(&mut allocation.contracts);
-        self.imported = Some(ImportedAccounts { balances: allocation.into_balances(), contracts });
+        self.imported = Some(Arc::new(ImportedAccounts { balances: allocation.into_balances(), contracts }));
         Ok(())
     }
 
-    /// Returns `--alloc-file` with its value, if the file's accounts differ from `has`.
-    fn differing_alloc_file(&self, has: &ImportedAccounts) -> Option<String> {
-        let path = self.alloc_file.as_ref().filter(|_| self.imported.as_ref() != Some(has))?;
+    pub(super) fn has_alloc_file(&self) -> bool {
+        self.alloc_file.is_some()
+    }
+
+    /// Returns `--alloc-file` with its value, if the file's accounts differ from the imported accounts of `has`.
+    fn differing_alloc_file(&self, has: &Options) -> Option<String> {
+        let path = self.alloc_file.as_ref()?;
+        if self.imported.as_ref()?.is_equivalent(&has.imported, has) {
+            return None;
+        }
         let decimal = match self.decimal {
             Some(Mark::Point) => " --decimal point",
             Some(Mark::Comma) => " --decimal comma",
@@ -152,7 +160,7 @@ impl Flags {
             spacing_seconds: 2,
             roomy: false,
             test_controls: false,
-            imported: ImportedAccounts::default(),
+            imported: Arc::default(),
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,
@@ -194,7 +202,7 @@ impl Flags {
             spacing_seconds: self.spacing.unwrap_or(old.spacing_seconds),
             roomy: old.roomy,
             test_controls: old.test_controls || self.test_controls,
-            imported: self.imported.as_ref().unwrap_or(&old.imported).clone(),
+            imported: Arc::clone(self.imported.as_ref().unwrap_or(&old.imported)),
             heartbeat: self.heartbeat.unwrap_or(if self.test_controls {
                 Span::default()
             } else {
@@ -329,7 +337,7 @@ impl Flags {
             value("--fork", self.fork, Some(has.fork.unwrap_or_default())),
             value("--code-bytes", self.code_bytes, Some(has.code_bytes.unwrap_or(DEFAULT_CODE_BYTES))),
             value("--seed", self.seed, has.seed),
-            self.differing_alloc_file(&has.imported).map(|flag| (flag, String::new())),
+            self.differing_alloc_file(has).map(|flag| (flag, String::new())),
             switch("--no-payment-names", self.no_payment_names, has.no_payment_names),
             switch("--closed", self.closed, has.consortium.closed),
             switch("--free", self.free, has.consortium.free),

@@ -1,6 +1,7 @@
 //! `synod testnet up` and `reset`. `up` starts the test network, and creates it first if needed. `reset`
 //! replaces it with a new network.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -85,7 +86,8 @@ impl Up {
 
     fn start(&self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("measuring this machine, starting nodes");
-        let existing = testnet.options().ok();
+        let existing =
+            testnet.options().ok().map(|made| self.with_compared_accounts(testnet, made)).transpose()?;
         let before = testnet.endpoints().ok();
         let options = match &existing {
             Some(made) => self.reconcile_flags(testnet, made)?,
@@ -98,12 +100,17 @@ impl Up {
         super::gateway::check_options(testnet, &options)?;
         let mut started = testnet.up(&options).map_err(to_failure)?;
         if !started.created {
-            let made = testnet.options().map_err(to_failure)?;
-            if existing.is_none() {
-                // Another command created the network in the meantime, so the flags have not been checked
-                // against it yet.
-                self.reconcile_flags(testnet, &made)?;
-            }
+            let made = match existing {
+                Some(made) => made,
+                None => {
+                    // Another command created the network in the meantime, so the flags have not been checked
+                    // against it yet.
+                    let made =
+                        self.with_compared_accounts(testnet, testnet.options().map_err(to_failure)?)?;
+                    self.reconcile_flags(testnet, &made)?;
+                    made
+                }
+            };
             if let Err(refusal) = self.check_flags_against_live_rules(&made, &mut started.endpoints, context)
             {
                 stop_started_nodes(testnet, &started)?;
@@ -116,6 +123,14 @@ impl Up {
         warn_of_differences(&self.flags, &started, context);
         context.output.result(&Ready { started });
         Ok(())
+    }
+
+    /// Adds an existing network's imported accounts to its options, if `--alloc-file` must be compared with them.
+    fn with_compared_accounts(&self, testnet: &Testnet, mut made: Options) -> Outcome<Options> {
+        if self.flags.has_alloc_file() {
+            made.imported = Arc::new(testnet.imported_accounts().map_err(to_failure)?);
+        }
+        Ok(made)
     }
 
     /// Checks the flags against an existing network, and applies the port flags if the network is stopped.
@@ -256,10 +271,18 @@ impl Reset {
             return Ok(());
         }
         // The network is deleted only if a new one can be made.
-        let old = match testnet.options() {
+        let mut old = match testnet.options() {
             Err(TestnetError::NoNetwork(_)) => return Up::from_flags(self.flags).start(testnet, context),
             old => old.map_err(to_failure)?,
         };
+        match testnet.imported_accounts() {
+            Ok(imported) => old.imported = Arc::new(imported),
+            Err(_) if self.flags.has_alloc_file() => {}
+            // A reset is the remedy for a damaged network, so it must not fail here.
+            Err(error) => context.output.warning(format_args!(
+                "{error}; if the network had accounts of an --alloc-file, reset it again with that flag"
+            )),
+        }
         let options = self.flags.override_options(&old);
         self.flags.check_applicable_to_ordering(options.ordering, TO_MINE)?;
         super::gateway::check_options(testnet, &options)?;

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::net::{Net, testnet_up_arguments};
-use crate::support::{call_rpc, port_flags};
+use crate::support::{call_rpc, port_flags, ran};
 
 const CONTRACT: &str = "0x2222222222222222222222222222222222222222";
 
@@ -44,4 +44,31 @@ fn imported_accounts_join_the_test_accounts_and_stay_until_a_reset_names_another
     net.follow_hint(error["hint"].as_str().unwrap());
     assert_eq!(query(&net, "eth_getCode", json!([CONTRACT])), "0x");
     assert_eq!(query(&net, "eth_getBalance", json!([CONTRACT])), format!("{:#x}", 2 * 10_u64.pow(18)));
+}
+
+#[test]
+fn only_a_reset_reads_the_imported_accounts_and_the_options_of_release_0_9_still_open() {
+    let net = Net::new();
+    let list = write(&net, "list.txt", &format!("{CONTRACT}=2\n"));
+    net.json(&testnet_up_arguments(
+        &["--ordering", "paxos", "--nodes", "1", "--alloc-file", &list],
+        &port_flags(),
+    ));
+    let root = net.0.path().join("testnet");
+    let options = std::fs::read_to_string(root.join("network.json")).unwrap();
+    assert!(!options.contains(CONTRACT), "{options}");
+
+    let balance = format!("{:#x}", 2 * 10_u64.pow(18));
+    let mut earlier: Value = serde_json::from_str(&options).unwrap();
+    earlier["options"]["imported"] = json!({ "balances": { CONTRACT: balance }, "contracts": {} });
+    std::fs::write(root.join("network.json"), earlier.to_string()).unwrap();
+    net.json(&["testnet", "reset"]);
+    assert_eq!(query(&net, "eth_getBalance", json!([CONTRACT])), balance);
+
+    // A command that reads the network's genesis fails or warns from here on. The node has its own copy.
+    std::fs::write(root.join("genesis.json"), "{").unwrap();
+    for command in ["down", "up", "status", "reset"] {
+        let ended = ran(net.synod(&["testnet", command]));
+        assert_eq!((ended.code, ended.stderr.contains("--alloc-file")), (0, command == "reset"), "{ended:?}");
+    }
 }
