@@ -155,7 +155,7 @@ impl Doctor {
             None => {
                 warnings.extend(mined::reorganisation_warning(status));
                 warnings.extend(mined::dropped_payment_warnings(&answering));
-                let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
+                let spacing = spacing_seconds(&answering)?;
                 mined::check_not_left_behind(status, crate::reachability::lowest_peer_height(&answering.node))
                     .and_then(|()| {
                         mined::check_health(status, now, spacing, mined::recent_block_interval(&answering))
@@ -191,6 +191,15 @@ fn oldest_stored_height(witnesses: &[Witness], status: &StatusView) -> u64 {
         _ => None,
     });
     bases.fold(status.base_height, Ord::min).0 + 1
+}
+
+/// Returns the intended time between mined blocks. The genesis can be large, so it is fetched only if the node's status
+/// lacks that value.
+fn spacing_seconds(answering: &RespondingNode) -> Outcome<u64> {
+    match answering.status.facts.get("spacing_seconds").and_then(|seconds| seconds.parse().ok()) {
+        Some(seconds) => Ok(seconds),
+        None => Ok(answering.genesis()?.pow.spacing_seconds.into()),
+    }
 }
 
 /// Returns the local time, in seconds since the Unix epoch.
