@@ -72,6 +72,8 @@ fn assert_history_reads_only_the_notes_that_it_shows(net: &Net) {
     std::fs::write(&journal, intact.replace("invoice 0.", "invoice 0!")).unwrap();
     let page = successful_output(net, &["wallet", "history", "dev5"]);
     assert!(page.contains("invoice 199.") && !page.contains("the notes are missing"), "{page}");
+    let empty_period = successful_output(net, &["wallet", "history", "dev5", "--csv", "--since", "2999-01"]);
+    assert!(!empty_period.contains("the notes are missing"), "{empty_period}");
     assert!(
         successful_output(net, &["wallet", "history", "dev5", "--csv"]).contains("the notes are missing")
     );

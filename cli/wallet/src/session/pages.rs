@@ -2,7 +2,7 @@
 
 use synod_api::types::{ErrorCode, HistoryKinds, HistoryPage};
 use synod_client::node::{CallError, Node};
-use synod_types::Address;
+use synod_types::{Address, Height, U256};
 
 /// The maximum number of entries in one page of an account's history.
 pub const PAGE: u32 = 1_000;
@@ -21,6 +21,18 @@ impl<'a> Pages<'a> {
     /// Starts reading the history of `address` at `cursor`, or at the newest entry if there is no cursor.
     pub fn new(node: &'a Node, address: Address, kinds: HistoryKinds, cursor: Option<String>) -> Self {
         Self { node, address, kinds, cursor, has_ended: false }
+    }
+
+    /// Starts reading the history of `address` at the last entry below the block at `height`. `balance` is the
+    /// account's balance before that block, including immature rewards.
+    pub fn below(
+        node: &'a Node,
+        address: Address,
+        kinds: HistoryKinds,
+        height: Height,
+        balance: U256,
+    ) -> Self {
+        Self::new(node, address, kinds, Some(HistoryPage::cursor_before(height, 0, 0, balance)))
     }
 
     /// Fetches the next page, with at most `limit` entries. Returns `None` after the last page. An empty page

@@ -1,8 +1,10 @@
-//! Builds an account statement: the whole history as CSV, oldest first, with the balance after each row.
+//! Builds an account statement: a period of the history as CSV, oldest first, with the balance after each row.
 //!
-//! The node returns the history newest first, so SYN balances are calculated backwards from the current
-//! balance. The calculation must end at zero; otherwise the history is incomplete and no statement is
-//! produced. Token balances come from the token contracts (see [`rows`]).
+//! The node returns the history newest first, so SYN balances are calculated backwards from the balance at the
+//! end of the period. The calculation must end at the balance before the period; otherwise the history is
+//! incomplete and no statement is produced. Both balances come from the node's state. If the node has pruned
+//! one of those states, the calculation starts at the newest block, or ends at zero before the oldest entry.
+//! Token balances come from the token contracts (see [`rows`]).
 
 mod blocks;
 pub mod book;
@@ -14,6 +16,7 @@ use alloy_primitives::aliases::I512;
 use synod_api::codes;
 use synod_api::types::{BlockReference, HistoryItem, HistoryKind, HistoryKinds};
 use synod_client::failure::{Exit, Failure, Outcome};
+use synod_client::node::CallError;
 use synod_client::observer::Observer;
 use synod_types::address::format_address;
 use synod_types::amount::{SYN_DECIMALS, format_syn};
@@ -36,8 +39,12 @@ const HEADER: [&str; 12] =
 /// The maximum number of times that an account's history is read for one statement. The read is repeated if
 /// the entries do not add up to the balance, which a concurrent chain reorganisation can cause.
 const ATTEMPTS: usize = 2;
+/// The number of entries in the first page of a period that begins within the history. It is small, because the
+/// period may be empty.
+const FIRST_PAGE: u32 = 20;
+const ALL_TIME: Period = i64::MIN..i64::MAX;
 
-/// An account's complete history, with running SYN balances.
+/// A period of an account's history, with running SYN balances.
 struct Counted<'a> {
     blocks: Blocks<'a>,
     span: Span,
@@ -46,7 +53,7 @@ struct Counted<'a> {
     /// The tokens that the account used up to the end of the period, each with the height of its first
     /// transfer.
     tokens: BTreeMap<Address, u64>,
-    /// The calculated SYN balance before the first history entry, which is zero if the history is complete.
+    /// The SYN that the entries leave unexplained, which is zero if none of them is missing.
     rest: I512,
     opening: I512,
     immature: U256,
@@ -69,7 +76,6 @@ pub fn make(
     only: Option<&Asset>,
     mark: Mark,
 ) -> Outcome<Statement> {
-    book.load_all_notes(output);
     let mut counted = read_history(output, book, period)?;
     for _ in 1..ATTEMPTS {
         if !counted.matches_balance() {
@@ -79,6 +85,14 @@ pub fn make(
     if !counted.matches_balance() {
         return Err(counted.incomplete_history_error());
     }
+
+    // Finding an entry's note costs a query, so the whole journal is the cheaper source for many entries.
+    if *period == ALL_TIME || counted.rows.len() > PAGE as usize {
+        book.load_all_notes(output);
+    } else {
+        book.load_notes(output, &Vec::from_iter(counted.rows.iter().filter_map(Row::item).cloned()));
+    }
+
     let mut text = format_csv_row(HEADER.map(Cell::Own), mark);
     let mut rows = counted.all_rows(book)?;
     if let Some(asset) = only {
@@ -87,7 +101,7 @@ pub fn make(
     }
     for row in rows {
         let is_end = matches!(row.cause, Cause::Opening | Cause::Closing);
-        if !is_end || *period != (i64::MIN..i64::MAX) {
+        if !is_end || *period != ALL_TIME {
             text += &format_row(book, &row, counted.row_time(book, &row, period)?, counted.span.base, mark)?;
         }
     }
@@ -108,21 +122,29 @@ fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period)
     let session = book.session;
     let holder = book.of.address;
     let progress = output.progress("reading the history");
-    let mut pages = Pages::new(&session.node, holder, HistoryKinds::All, None);
-    let mut next = pages.next(PAGE)?;
-    let (tip, base) = next.as_ref().map(|page| (page.height, page.base_height)).unwrap_or_default();
+    let newest = Pages::new(&session.node, holder, HistoryKinds::All, None).next(1)?;
+    let (tip, base) = newest.map(|page| (page.height, page.base_height)).unwrap_or_default();
     let account = session.node.account_at(holder, BlockReference::Height(tip))?;
     let mut blocks = Blocks::new(session, base, tip);
     let start = blocks.first_height_since(period.start)?;
     let end = blocks.first_height_since(period.end)?;
-    // Walk back from the current balance, undoing each entry. Entries outside the period count too, so that
-    // the total can be checked.
-    let mut rest = to_signed(account.balance) + to_signed(account.immature);
+
+    // The entries of the base block, such as the genesis balance, may belong to the period too.
+    let balance_before_period = if start - 1 > base.0 { balance_before(book, start)? } else { None };
+    let (walk_from, balance) = match balance_before(book, end)? {
+        Some(balance) => (end, balance),
+        None => (tip.0.saturating_add(1), account.balance.saturating_add(account.immature)),
+    };
+    let mut pages = Pages::below(&session.node, holder, HistoryKinds::All, Height(walk_from), balance);
+    let mut next = pages.next(if balance_before_period.is_some() { FIRST_PAGE } else { PAGE })?;
+
+    // Walk back from `balance`, undoing each entry.
+    let mut rest = to_signed(balance);
     let mut rows = Vec::new();
     let mut tokens = BTreeMap::new();
     let mut opening = rest;
     let mut seen = 0;
-    while let Some(page) = next {
+    'pages: while let Some(page) = next {
         book.load_token_metadata(&page.items)?;
         blocks.base = blocks.base.max(page.base_height.0);
         seen += page.items.len() as u64;
@@ -131,6 +153,13 @@ fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period)
             let is_kept = (start..end).contains(&height) || height <= blocks.base;
             if is_kept {
                 blocks.cache_timestamp(&item);
+            }
+            if height < start
+                && let Some(expected) = balance_before_period
+            {
+                rest -= to_signed(expected);
+                tokens.extend(tokens_before(book, start)?);
+                break 'pages;
             }
             let mut row = Row::of(item, holder);
             match row.token {
@@ -153,6 +182,7 @@ fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period)
         progress.say(&format!("reading the history: {}", count(seen, "item")));
         next = pages.next(PAGE)?;
     }
+
     let heights =
         blocks.extend_to_pruned_base(start, period.start)?..blocks.extend_to_pruned_base(end, period.end)?;
     rows.retain(|row| row.height.is_some_and(|height| heights.contains(&height)));
@@ -160,6 +190,31 @@ fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period)
     let span = Span { heights, base: blocks.base };
     let immature = account.immature;
     Ok(Counted { blocks, span, rows, tokens, rest, opening, immature })
+}
+
+/// Returns the account's SYN balance before the block at `height`, including immature rewards. Returns `None` if the
+/// node does not provide that state, usually because it has pruned it.
+fn balance_before(book: &Book<'_>, height: u64) -> Outcome<Option<U256>> {
+    match book.session.node.account_at(book.of.address, BlockReference::Height(Height(height - 1))) {
+        Ok(account) => Ok(Some(account.balance.saturating_add(account.immature))),
+        Err(CallError::Refused(_)) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the tokens that the account used before the block at `height`, each with the height of its first transfer.
+/// A statement shows their balances even if the period has no transfer of them.
+fn tokens_before(book: &mut Book<'_>, height: u64) -> Outcome<BTreeMap<Address, u64>> {
+    let session = book.session;
+    // A history of tokens has no opening item, so the balance is unused.
+    let mut pages =
+        Pages::below(&session.node, book.of.address, HistoryKinds::Tokens, Height(height), U256::ZERO);
+    let mut tokens = BTreeMap::new();
+    while let Some(page) = pages.next(PAGE)? {
+        book.load_token_metadata(&page.items)?;
+        tokens.extend(page.items.iter().filter_map(|item| Some((item.token?, item.height.0))));
+    }
+    Ok(tokens)
 }
 
 impl Counted<'_> {
@@ -233,7 +288,7 @@ impl Counted<'_> {
 }
 
 fn format_row(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mark) -> Outcome<String> {
-    let item = if let Cause::Item(item) = &row.cause { Some(&**item) } else { None };
+    let item = row.item();
     let token = book.token(row.token);
     let nft = item.filter(|item| item.kind == HistoryKind::Nft).map(|item| item.value);
     let places = if nft.is_some() { 0 } else { token.map_or(SYN_DECIMALS, |token| token.decimals) };

@@ -68,6 +68,11 @@ impl Row {
         Self { cause, height, token, amount: I512::ZERO, fee: U256::ZERO, balance }
     }
 
+    /// Returns the history entry that the row records, if any.
+    pub(super) fn item(&self) -> Option<&HistoryItem> {
+        if let Cause::Item(item) = &self.cause { Some(item) } else { None }
+    }
+
     /// Returns the row's sort key. History entries in one block have equal keys, so a stable sort keeps their
     /// order.
     pub(super) fn sort_key(&self) -> (Option<u64>, u8) {

@@ -158,6 +158,17 @@ pub struct HistoryPage {
     pub base_height: Height,
 }
 
+impl HistoryPage {
+    /// Returns the cursor of the items before `part` of the transaction `index` in the block at `height`. `balance` is
+    /// the account's balance at that point, including immature rewards. A pruned node derives its opening item from it.
+    ///
+    /// Wallets build cursors too, to start reading at a past block, so this format must not change.
+    #[doc(hidden)]
+    pub fn cursor_before(height: Height, index: u32, part: u32, balance: U256) -> String {
+        format!("{height}.{index}.{part}.{balance}")
+    }
+}
+
 /// The result of `synod_proof`: an account with a Merkle proof that can be verified without trusting the
 /// node.
 ///

@@ -76,7 +76,7 @@ impl NodeBackend {
         let resume_after = if may_have_more { movements[..taken].last() } else { None };
         let next_cursor = resume_after.map(|last| match (kinds, last.place) {
             (HistoryKinds::Transactions, place) => format!("{}.{}", place.height, place.index),
-            (_, place) => format!("{}.{}.{}.{money}", place.height, place.index, place.part),
+            (_, place) => HistoryPage::cursor_before(place.height, place.index, place.part, money),
         });
         let base_height = reader.base();
         // A pruned node ends the history with an opening balance, so that the items still add up.
