@@ -325,7 +325,6 @@ impl<'a> Payment<'a> {
                 .session
                 .genesis()
                 .map_err(|failure| self.annotate_failure_after_submission(sent, failure))?
-                .pow
                 .settled_depth;
         }
         sent.payer

@@ -10,13 +10,10 @@ use synod_consensus_core::committee::succession::SuccessionError;
 use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Succession};
 use synod_types::committee::{Member, fault_model};
 use synod_types::genesis::Ordering;
-use synod_types::{B256, Epoch, Genesis};
+use synod_types::{B256, Epoch};
 
 use super::{Check, Fault, locked, refuted, unproven};
-use crate::node::{CallError, Node};
-
-/// The maximum size of a genesis file, in bytes.
-const GENESIS_LIMIT: usize = 1024 * 1024 * 1024;
+use crate::node::Node;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Committees {
@@ -74,42 +71,6 @@ impl Node {
     /// Returns true if the committee of an epoch later than `epoch` has been proven.
     pub fn has_proven_committee_after(&self, epoch: Epoch) -> bool {
         self.committees().is_ok_and(|proven| proven.records.last().is_some_and(|last| last.epoch > epoch))
-    }
-
-    /// Returns the genesis whose hash equals the genesis hash that the client trusts. Reads the genesis from
-    /// a file if the node does not provide it.
-    pub(super) fn proven_genesis(&self) -> Result<&Genesis, Fault> {
-        if let Some(genesis) = self.checks.genesis.get() {
-            return Ok(genesis);
-        }
-        let trust = &self.checks.trust;
-        let given = match self.genesis() {
-            Err(CallError::Refused(_)) => None,
-            answer => Genesis::from_json(&answer?.to_string()).ok(),
-        };
-        let texts = trust
-            .genesis_files
-            .iter()
-            .filter_map(|path| synod_files::read::read_text(path, GENESIS_LIMIT).ok());
-        let mut stored = texts.filter_map(|text| Genesis::from_json(&text).ok());
-        match given.or_else(|| stored.find(|genesis| genesis.hash() == trust.genesis_hash)) {
-            Some(genesis) if genesis.hash() == trust.genesis_hash => {
-                Ok(self.checks.genesis.get_or_init(|| genesis))
-            }
-            Some(_) => {
-                Err(Fault::Refuted(format!("its genesis does not have the hash {}", trust.genesis_hash)))
-            }
-            None => {
-                let step = trust
-                    .genesis_files
-                    .first()
-                    .map(|path| format!("; copy it from a node's data directory to {}", path.display()));
-                Err(Fault::Unusable(format!(
-                    "the node gives no genesis that can be read{}",
-                    step.unwrap_or_default()
-                )))
-            }
-        }
     }
 
     /// Returns the cached committees, or only the genesis committee if none are cached.

@@ -4,6 +4,7 @@
 //! a hash or a signature; a rejected request or missing data does not mark the node as faulty. After a
 //! refuted or unreadable response, the client queries the next node.
 //!
+//! - `genesis` obtains the genesis that has the trusted hash.
 //! - `committees` follows the committee changes from the genesis to the committee that signed a certificate.
 //! - `store` caches proven facts between commands.
 //! - [`proofs`] contains the checks that need no node.
@@ -15,6 +16,7 @@
 
 mod committees;
 mod fetch;
+mod genesis;
 pub mod proofs;
 mod reads;
 mod store;
@@ -34,6 +36,7 @@ use synod_types::{Address, B256, Genesis, Height};
 
 use self::committees::Committees;
 pub use self::committees::epoch_record;
+pub use self::genesis::GenesisSummary;
 pub use self::reads::TransactionPosition;
 use self::store::Store;
 use crate::failure::{Exit, Failure, Outcome};
@@ -131,10 +134,10 @@ pub fn missing_proof_failure(reason: &str) -> Failure {
 #[derive(Debug, Clone, Default)]
 pub struct Trust {
     pub genesis_hash: B256,
-    /// The directory that caches the verified committees, block height and account nonces. If `None`, they
-    /// are kept only in memory.
+    /// The directory that caches the genesis summary, the verified committees, the block height and account nonces.
+    /// If `None`, they are kept only in memory.
     pub folder: Option<PathBuf>,
-    /// Files that may hold the genesis, in case it is too large for the RPC.
+    /// Files that may hold the genesis. They are tried first, because a large genesis is slow or too large for the RPC.
     pub genesis_files: Vec<PathBuf>,
 }
 
@@ -146,6 +149,7 @@ pub(crate) struct Checks {
     /// message if the genesis could not be obtained, and `None` if verification is off.
     committees: Option<Result<Mutex<Committees>, String>>,
     genesis: OnceLock<Genesis>,
+    genesis_summary: OnceLock<GenesisSummary>,
     store: Store,
     observer: Option<Box<dyn Observer>>,
     warnings: Mutex<Vec<String>>,

@@ -11,9 +11,7 @@ use synod_api::types::{
 };
 use synod_types::proof::account::Account;
 use synod_types::transaction::Chain;
-use synod_types::{
-    Address, Commitment, Epoch, Genesis, Height, Transaction, TransactionId, U256, UnixMillis,
-};
+use synod_types::{Address, Commitment, Epoch, Height, Transaction, TransactionId, U256, UnixMillis};
 
 use super::fetch::{block_from_view, decode_certificate};
 use super::proofs::{self, Entry, Excerpt};
@@ -163,18 +161,6 @@ impl Node {
             Ok(check)
         };
         Ok(self.query_and_verify(|| Ok(None), prove)?.value)
-    }
-
-    /// Returns the initial base fee of the genesis. If the genesis disables fees, returns the base fee that
-    /// would apply with fees enabled.
-    pub fn genesis_base_fee(&self) -> Option<u128> {
-        let genesis = self.proven_genesis().ok()?;
-        Some(genesis.initial_base_fee().max(genesis.fees.base_fee_floor.into()))
-    }
-
-    /// Returns the trusted genesis, if it is available.
-    pub fn trusted_genesis(&self) -> Option<&Genesis> {
-        self.proven_genesis().ok()
     }
 
     fn prove_account(&self, address: Address, view: &mut AccountView) -> Result<Check, Fault> {

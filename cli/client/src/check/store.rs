@@ -1,4 +1,5 @@
-//! Caches proven facts on disk: the committees, the highest block, and the nonces of the wallet's accounts.
+//! Caches proven facts on disk: the genesis summary, the committees, the highest block, and the nonces of the wallet's
+//! accounts.
 //!
 //! Nodes can prove all of these again. A missing, damaged or unwritable file is therefore not an error, and
 //! the numbers are not synced to disk.
@@ -16,6 +17,7 @@ use synod_types::hash::sha256;
 use synod_types::{Height, codec};
 
 use super::committees::Committees;
+use super::genesis::GenesisSummary;
 use super::locked;
 
 /// The maximum size of a cache file. It is enough for 200,000 committees of four members.
@@ -37,9 +39,15 @@ impl Store {
     }
 
     pub(super) fn save_committees(&self, committees: &Committees) {
-        if let Some(path) = self.path_to_write("committees") {
-            let _ = write_private(&path, &with_checksum(committees), Existing::Replace);
-        }
+        self.write("committees", committees);
+    }
+
+    pub(super) fn genesis_summary(&self) -> Option<GenesisSummary> {
+        self.read("genesis")
+    }
+
+    pub(super) fn save_genesis_summary(&self, summary: &GenesisSummary) {
+        self.write("genesis", summary);
     }
 
     pub(super) fn height(&self) -> Height {
@@ -74,6 +82,12 @@ impl Store {
         let bytes = synod_files::read::read_bytes(&self.folder.as_ref()?.join(name), FILE_LIMIT).ok()?;
         let (checksum, content) = bytes.split_first_chunk::<32>()?;
         (sha256(&[content]) == checksum).then(|| codec::decode::<T, FILE_LIMIT>(content).ok())?
+    }
+
+    fn write(&self, name: &str, value: &impl Serialize) {
+        if let Some(path) = self.path_to_write(name) {
+            let _ = write_private(&path, &with_checksum(value), Existing::Replace);
+        }
     }
 
     fn path_to_write(&self, name: &str) -> Option<PathBuf> {

@@ -19,6 +19,7 @@ mod passwords;
 mod payment_lists;
 mod payment_warnings;
 mod payments;
+mod query_counts;
 mod recovery;
 mod retries;
 mod stale_payments;

@@ -247,13 +247,14 @@ pub fn fetch_suggested_fees(node: &Node) -> Outcome<FeesView> {
 /// Returns the verified base fee of the newest certified block. A block that ends an epoch can raise the
 /// chain's minimum base fee, in which case the result is at least the new minimum.
 fn proven_base_fee(node: &Node) -> Outcome<u128> {
+    let genesis_base_fee = || node.trusted_genesis().map_or(0, |genesis| genesis.base_fee);
     let Some(commitment) = node.proven_commitment()? else {
-        return Ok(node.genesis_base_fee().unwrap_or_default());
+        return Ok(genesis_base_fee());
     };
     if commitment.next_committee.is_zero() {
         return Ok(commitment.base_fee);
     }
-    let mut fee = commitment.base_fee.max(node.genesis_base_fee().unwrap_or_default());
+    let mut fee = commitment.base_fee.max(genesis_base_fee());
     let BlockTransactions::Full(all) =
         node.block(BlockReference::Height(commitment.height), true)?.transactions
     else {

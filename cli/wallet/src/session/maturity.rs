@@ -38,12 +38,12 @@ impl Maturity {
         if account.immature.is_zero() {
             return Ok(None);
         }
-        let pow = session.genesis()?.pow;
+        let genesis = session.genesis()?;
         let has_mined = |height| {
             let block = session.node.block(BlockReference::Height(Height(height)), false).ok()?;
             Some(block.commitment.fee_recipient == account.address)
         };
-        Ok(Some(Self::find(account.height.0, pow.settled_depth, pow.spacing_seconds.into(), has_mined)))
+        Ok(Some(Self::find(account.height.0, genesis.settled_depth, genesis.spacing_seconds, has_mined)))
     }
 
     /// Searches the unsettled blocks for the first and last that the account mined. The search stops where

@@ -6,11 +6,13 @@ pub mod maturity;
 pub mod pages;
 pub mod query_budget;
 
+use std::borrow::Cow;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_client::check::GenesisSummary;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::Node;
 use synod_types::{B256, Genesis, Height};
@@ -58,12 +60,17 @@ impl Session {
         lag_warning_for(&self.node, &self.status)
     }
 
-    /// Fetches the network's genesis from the node.
+    /// Returns the summary of the network's genesis. Only a client that verifies responses has a cached copy.
     ///
     /// # Errors
     /// Fails if the genesis cannot be read, or does not match the genesis hash in the node's status.
-    pub fn genesis(&self) -> Outcome<Genesis> {
-        fetch_verified_genesis(&self.node, self.network.genesis_hash)
+    pub fn genesis(&self) -> Outcome<Cow<'_, GenesisSummary>> {
+        if let Some(summary) = self.node.trusted_genesis() {
+            return Ok(Cow::Borrowed(summary));
+        }
+        let hash = self.network.genesis_hash;
+        let genesis = fetch_verified_genesis(&self.node, hash)?;
+        Ok(Cow::Owned(GenesisSummary::new(&genesis, hash)))
     }
 }
 

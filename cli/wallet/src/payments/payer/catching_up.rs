@@ -4,8 +4,8 @@ use serde_json::json;
 use synod_api::codes;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::AccountKey;
+use synod_types::B256;
 use synod_types::address::format_address;
-use synod_types::{B256, Genesis};
 
 use super::Payer;
 use crate::payments::error::{PaymentError, Remedy};
@@ -52,16 +52,8 @@ impl Payer<'_> {
 
     /// Returns the account's nonce in the genesis, and whether the genesis has the rule `payment_names`.
     pub(super) fn read_genesis(&self) -> Outcome<(u64, bool)> {
-        let read = |genesis: &Genesis| {
-            (
-                genesis.contracts.get(&self.sender).map_or(0, |account| account.nonce),
-                genesis.has_payment_names(),
-            )
-        };
-        match self.session.node.trusted_genesis() {
-            Some(genesis) => Ok(read(genesis)),
-            None => Ok(read(&self.session.genesis()?)),
-        }
+        let genesis = self.session.genesis()?;
+        Ok((genesis.nonce(self.sender), genesis.has_payment_names))
     }
 
     pub(super) fn incomplete_journal_error(&self) -> PaymentError {

@@ -356,12 +356,12 @@ impl Payer<'_> {
         let (false, Ok(genesis)) = (self.session.network_has_committee(), self.session.genesis()) else {
             return DelayDiagnosis::new(codes::DISPLACED, unsettled, Remedy::Wait);
         };
-        let blocks = genesis.pow.settled_depth.saturating_sub(self.confirmations(other));
+        let blocks = genesis.settled_depth.saturating_sub(self.confirmations(other));
         let reason = match blocks {
             0 => format!("{used}, which is deep enough, but lacks the work on top or a peer's confirmation"),
             _ => unsettled,
         };
-        let seconds = blocks.saturating_mul(genesis.pow.spacing_seconds.into());
+        let seconds = blocks.saturating_mul(genesis.spacing_seconds);
         DelayDiagnosis::new(codes::DISPLACED, reason, Remedy::AwaitSettlement { blocks, seconds })
     }
 }

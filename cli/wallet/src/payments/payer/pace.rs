@@ -5,7 +5,8 @@
 use std::time::Duration;
 
 use synod_api::types::StatusView;
-use synod_types::{Genesis, U256};
+use synod_client::check::GenesisSummary;
+use synod_types::U256;
 
 use crate::session::has_committee;
 
@@ -38,8 +39,8 @@ impl BlockPace {
         Some(Self { has_miner, ..Self::new(fact("spacing_seconds")?, recent_gap, fact("settled_depth")?) })
     }
 
-    pub(super) fn of_genesis(genesis: &Genesis) -> Self {
-        Self::new(genesis.pow.spacing_seconds.into(), 0, genesis.pow.settled_depth)
+    pub(super) fn of_genesis(genesis: &GenesisSummary) -> Self {
+        Self::new(genesis.spacing_seconds, 0, genesis.settled_depth)
     }
 
     fn new(spacing_seconds: u64, recent_gap_seconds: u64, settled_depth: u64) -> Self {

@@ -212,7 +212,7 @@ impl Payer<'_> {
 
     fn refresh_pace(&mut self) -> Option<BlockPace> {
         let status = self.peers[self.latest.best_node].node.status_within(STATUS_TIMEOUT).ok()?;
-        let of_genesis = || Some(BlockPace::of_genesis(&self.session.genesis().ok()?));
+        let of_genesis = || Some(BlockPace::of_genesis(self.session.genesis().as_deref().ok()?));
         self.pace = BlockPace::of_status(&status).or_else(of_genesis);
         self.pace
     }
