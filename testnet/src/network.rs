@@ -465,7 +465,9 @@ impl Testnet {
     /// Fails if there is no network ([`TestnetError::NoNetwork`]), or if its files are damaged.
     pub fn imported_accounts(&self) -> Result<ImportedAccounts, TestnetError> {
         let options = self.options()?;
-        Ok(ImportedAccounts::of_genesis(read_genesis(&self.root)?, &options))
+        // A reset deletes every copy of the genesis, so one damaged file must not lose the accounts.
+        let genesis = read_genesis(&self.root).or_else(|_| read_genesis(&self.root.join("node0")))?;
+        Ok(ImportedAccounts::of_genesis(genesis, &options))
     }
 
     /// Stops and deletes the network. The next `up` creates a new chain.

@@ -65,10 +65,16 @@ fn only_a_reset_reads_the_imported_accounts_and_the_options_of_release_0_9_still
     net.json(&["testnet", "reset"]);
     assert_eq!(query(&net, "eth_getBalance", json!([CONTRACT])), balance);
 
-    // A command that reads the network's genesis fails or warns from here on. The node has its own copy.
+    // Only a reset reads the network's genesis, and it falls back to a node's copy.
     std::fs::write(root.join("genesis.json"), "{").unwrap();
     for command in ["down", "up", "status", "reset"] {
-        let ended = ran(net.synod(&["testnet", command]));
-        assert_eq!((ended.code, ended.stderr.contains("--alloc-file")), (0, command == "reset"), "{ended:?}");
+        net.json(&["testnet", command]);
     }
+    assert_eq!(query(&net, "eth_getBalance", json!([CONTRACT])), balance);
+
+    for folder in [root.clone(), root.join("node0")] {
+        std::fs::write(folder.join("genesis.json"), "{").unwrap();
+    }
+    let ended = ran(net.synod(&["testnet", "reset"]));
+    assert!(ended.code == 0 && ended.stderr.contains("--alloc-file"), "{ended:?}");
 }
