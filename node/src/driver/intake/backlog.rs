@@ -163,6 +163,11 @@ impl<T> Backlog<T> {
         self.verifying.drain(..count);
     }
 
+    /// Returns true if submissions are queued.
+    pub(super) fn is_holding(&self) -> bool {
+        !self.quiet.is_empty() || !self.busy.is_empty()
+    }
+
     /// Returns true if backpressure allows more of the queued submissions into the mempool now.
     pub(super) fn can_release(&self, now: Instant) -> bool {
         self.releasable_counts(now) != (0, 0)

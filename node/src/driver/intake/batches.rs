@@ -74,7 +74,7 @@ impl BatchForwarder {
         if let Some(member) = self.route.delegate() {
             self.network.send_if_connected(member, (self.encode)(encodings(&batch)));
         }
-        let is_worthwhile = direct.should_send_directly(batch.len(), now);
+        let is_worthwhile = direct.should_send_directly(batch.len(), self.route.load_threshold(now), now);
         let reaches = |proposer: &CurrentProposer| match proposer {
             CurrentProposer::ThisNode => true,
             CurrentProposer::Peer(peer) => {

@@ -46,9 +46,9 @@ const LONGEST_EXCUSE: Duration = Duration::from_secs(10);
 /// The load threshold for sending transactions directly to the proposer, as (transaction count, time window).
 /// Under backpressure, transactions arrive in one burst per block, so the window must span several blocks.
 const LOAD: (usize, Duration) = (512, Duration::from_secs(1));
-/// A node that already sends directly continues down to this fraction of [`LOAD`]. On a starved machine, backpressure
-/// itself can hold the rate below the threshold.
-const SUSTAINED_LOAD_DIVISOR: usize = 4;
+/// While backpressure delays this node's clients, this fraction of [`LOAD`] is enough. On a starved machine,
+/// backpressure itself holds the rate below the threshold.
+const OVERLOAD_DIVISOR: usize = 4;
 /// The maximum total size of the transactions sent only to the proposer. Further transactions are gossiped.
 const HELD_BYTES: usize = 16 << 20;
 
@@ -70,6 +70,8 @@ pub(in crate::driver) struct ProposerRoute {
     last_block: Mutex<Option<LastBlock>>,
     /// The member that proposes for this node, if every member proposes and this node has no vote.
     delegate: Mutex<Option<PeerName>>,
+    /// The last time at which backpressure delayed a client's submission.
+    overloaded_at: Mutex<Option<Instant>>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -94,6 +96,19 @@ impl ProposerRoute {
 
     pub(super) fn delegate(&self) -> Option<PeerName> {
         *self.delegate.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records that backpressure delays a client's submission at `now`.
+    pub(super) fn note_overload(&self, now: Instant) {
+        *self.overloaded_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(now);
+    }
+
+    /// Returns the number of transactions within the [`LOAD`] window from which direct sending pays off.
+    pub(super) fn load_threshold(&self, now: Instant) -> usize {
+        let (threshold, _) = LOAD;
+        let overloaded_at = *self.overloaded_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_overloaded = overloaded_at.is_some_and(|at| now < at + RECENT_BLOCKS);
+        if is_overloaded { threshold / OVERLOAD_DIVISOR } else { threshold }
     }
 
     fn set_at(&self, proposer: Option<CurrentProposer>, at: Instant) {
@@ -157,13 +172,17 @@ impl DirectBatches {
 
     /// Returns true if a new batch of transactions should be sent only to the block proposer instead of being
     /// gossiped, which pays off under high load. Also adds the batch to the load measurement.
-    pub(super) fn should_send_directly(&mut self, transactions: usize, now: Instant) -> bool {
-        let (threshold, within) = LOAD;
-        let enough = if self.is_empty() { threshold } else { threshold / SUSTAINED_LOAD_DIVISOR };
+    pub(super) fn should_send_directly(
+        &mut self,
+        transactions: usize,
+        threshold: usize,
+        now: Instant,
+    ) -> bool {
+        let (_, within) = LOAD;
         self.recent.drain(..self.recent.partition_point(|(at, _)| *at + within <= now));
         let before: usize = self.recent.iter().map(|(_, count)| count).sum();
         self.recent.push_back((now, transactions));
-        before >= enough && self.distrusts_until <= now && self.bytes < HELD_BYTES
+        before >= threshold && self.distrusts_until <= now && self.bytes < HELD_BYTES
     }
 
     /// Records a batch that was sent only to `proposer`, so that it can be gossiped later if necessary.
@@ -253,24 +272,28 @@ mod tests {
     }
 
     fn is_used(direct: &mut DirectBatches, now: Instant) -> bool {
-        direct.should_send_directly(LOAD.0, now);
-        direct.should_send_directly(1, now)
+        direct.should_send_directly(LOAD.0, LOAD.0, now);
+        direct.should_send_directly(1, LOAD.0, now)
     }
 
     #[test]
     fn light_load_and_a_lone_burst_are_gossiped() {
         let now = Instant::now();
         let mut direct = DirectBatches::new(now);
-        assert!(!direct.should_send_directly(1_000, now));
-        assert!(direct.should_send_directly(1, now));
-        assert!((1..100).all(|step| !direct.should_send_directly(20, now + LOAD.1 + step * LOAD.1 / 5)));
+        assert!(!direct.should_send_directly(1_000, LOAD.0, now));
+        assert!(direct.should_send_directly(1, LOAD.0, now));
+        assert!((1..100).all(|step| !direct.should_send_directly(
+            20,
+            LOAD.0,
+            now + LOAD.1 + step * LOAD.1 / 5
+        )));
     }
 
     #[test]
     fn one_burst_per_slow_block_counts_as_load() {
         let start = Instant::now();
         let mut direct = DirectBatches::new(start);
-        let bursts = (0..6).map(|block| direct.should_send_directly(400, start + block * SILENCE));
+        let bursts = (0..6).map(|block| direct.should_send_directly(400, LOAD.0, start + block * SILENCE));
         assert_eq!(bursts.collect::<Vec<_>>(), [false, false, true, true, true, true]);
     }
 
@@ -329,11 +352,16 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_sends_directly_continues_at_a_lower_rate() {
+    fn a_lower_rate_counts_as_load_while_backpressure_delays_clients() {
         let now = Instant::now();
-        let mut direct = with_sent_batch(now);
-        direct.should_send_directly(LOAD.0 / 2, now);
-        assert!(direct.should_send_directly(1, now));
+        let route = ProposerRoute::default();
+        let mut direct = DirectBatches::new(now);
+        assert!(!direct.should_send_directly(LOAD.0 / 2, route.load_threshold(now), now));
+        assert!(!direct.should_send_directly(1, route.load_threshold(now), now));
+
+        route.note_overload(now);
+        assert!(direct.should_send_directly(1, route.load_threshold(now), now));
+        assert_eq!(route.load_threshold(now + RECENT_BLOCKS), LOAD.0);
     }
 
     /// Sends a batch at `now`, and waits for [`HOLD`]. Blocks include the transactions numbered below `included`.

@@ -214,6 +214,9 @@ impl SubmissionThread {
                 }
             }
             if !self.backlogs.iter().any(|backlog| backlog.can_release(now)) {
+                if self.backlogs.iter().any(Backlog::is_holding) {
+                    self.intake.route.note_overload(now);
+                }
                 return linger;
             }
         }
