@@ -40,7 +40,7 @@ fn report_curve_backend() {
     if backend != "avx512" {
         println!(
             "cargo::warning=this build lacks the AVX-512 back end, which verifies signatures faster; \
-             to include it, set RUSTFLAGS='--cfg curve25519_dalek_backend=\"avx512\"' and build again"
+             to include it, run cargo again with RUSTFLAGS='--cfg curve25519_dalek_backend=\"avx512\"'"
         );
     }
 }
