@@ -15,9 +15,10 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hashlink::LruCache;
-use synod_types::{B256, Block, BlockHash, Height, Log, Receipt, Transaction};
+use synod_types::{B256, Block, BlockHash, Height, Receipt};
 
 use crate::execution::TraceProgress;
+use crate::memory_use::{block_bytes, receipt_bytes};
 use crate::pending_work::{PendingWork, SavedDraft};
 use crate::recent::Executed;
 
@@ -26,8 +27,6 @@ const SHARE_DIVISOR: usize = 16;
 const LARGEST_BYTES: usize = 128 << 20;
 /// The memory that an entry needs in addition to its content.
 const ENTRY_OVERHEAD_BYTES: usize = 256;
-/// The memory that an allocation needs in addition to its content.
-const ALLOCATION_OVERHEAD_BYTES: usize = 48;
 /// The number of clients that can trace the transactions of one block without disturbing each other.
 const TRACES_PER_BLOCK: usize = 4;
 /// The number of clients that can use drafts of the next block without disturbing each other.
@@ -219,29 +218,6 @@ impl Entries {
             drafts.remove(0);
         }
     }
-}
-
-fn block_bytes(block: &Block) -> usize {
-    let spare_capacity = block.transactions.capacity() - block.transactions.len();
-    size_of::<Block>()
-        + size_of::<Transaction>() * spare_capacity
-        + block.transactions.iter().map(transaction_bytes).sum::<usize>()
-}
-
-/// Estimates a transaction's memory use. An Ethereum transaction holds both its raw bytes and its decoded fields.
-pub(crate) fn transaction_bytes(transaction: &Transaction) -> usize {
-    size_of::<Transaction>() + 2 * (transaction.encoded_length() + ALLOCATION_OVERHEAD_BYTES)
-}
-
-pub(crate) fn receipt_bytes(receipt: &Receipt) -> usize {
-    let log_bytes = |log: &Log| {
-        size_of::<B256>() * log.topics.capacity() + log.data.len() + 2 * ALLOCATION_OVERHEAD_BYTES
-    };
-    size_of::<Receipt>()
-        + receipt.output.len()
-        + 2 * ALLOCATION_OVERHEAD_BYTES
-        + size_of::<Log>() * receipt.logs.capacity()
-        + receipt.logs.iter().map(log_bytes).sum::<usize>()
 }
 
 impl SharedReceipts {

@@ -167,12 +167,14 @@ impl<H: BlockHistory> Reader<H> {
         let synod_vm::Block { base_fee, time_seconds, .. } = *draft.environment();
         let conditions = Conditions { parent: head.hash, base_fee, time_seconds, caller_terms };
         let mut work = PendingWork::new(conditions);
-        if let Some(saved) = self.block_cache.take_draft(|work| work.is_start_of(next, &conditions)) {
+        if let Some(saved) =
+            self.block_cache.take_draft(|work| work.is_start_of(&next.block, &next.waiting, &conditions))
+        {
             draft.resume(saved.draft);
             work = saved.work.continue_under(conditions);
         }
 
-        let rest = work.rest_of_block(next);
+        let rest = work.rest_of_block(&next.block);
         work.record_block(rest, draft.include(vm, self.rules(), rest));
         work.record_time_read(vm.has_read_time());
         if vm.was_stopped() {

@@ -40,6 +40,7 @@ mod epochs;
 pub mod execution;
 mod index;
 pub mod logs;
+mod memory_use;
 pub mod open;
 mod open_report;
 mod options;

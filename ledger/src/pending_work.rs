@@ -6,9 +6,8 @@
 
 use synod_types::{BlockHash, Receipt, U256, VerifiedTransaction};
 
-use crate::block_cache::{receipt_bytes, transaction_bytes};
-use crate::call_in_next_block::Next;
 use crate::execution::DetachedDraft;
+use crate::memory_use::{receipt_bytes, transaction_bytes};
 
 /// Everything apart from the pending transactions that a draft's state can depend on.
 #[derive(Debug, Clone, Copy)]
@@ -32,9 +31,9 @@ pub(crate) struct CallerTerms {
 #[derive(Clone)]
 pub(crate) struct PendingWork {
     conditions: Conditions,
-    /// The beginning of [`Next::block`] that was offered to the draft.
+    /// The first transactions of the next block, which were offered to the draft.
     block: Vec<VerifiedTransaction>,
-    /// The beginning of [`Next::waiting`], up to the last transaction that was executed.
+    /// The caller's own pending transactions, up to the last one that was executed.
     waiting: Vec<VerifiedTransaction>,
     /// The part of the request's gas that the transactions in `waiting` have used.
     gas_spent: u64,
@@ -61,8 +60,13 @@ impl PendingWork {
         }
     }
 
-    /// Returns true if a request for `next` under `conditions` would begin with this work.
-    pub(crate) fn is_start_of(&self, next: &Next, conditions: &Conditions) -> bool {
+    /// Returns true if a request that executes `block` and then `waiting` under `conditions` would begin with this work.
+    pub(crate) fn is_start_of(
+        &self,
+        block: &[VerifiedTransaction],
+        waiting: &[VerifiedTransaction],
+        conditions: &Conditions,
+    ) -> bool {
         let own = &self.conditions;
         let is_same_block = own.parent == conditions.parent
             && own.base_fee == conditions.base_fee
@@ -71,11 +75,11 @@ impl PendingWork {
             return false;
         }
         if self.waiting.is_empty() {
-            return next.block.starts_with(&self.block);
+            return block.starts_with(&self.block);
         }
         own.caller_terms == conditions.caller_terms
-            && next.block == self.block
-            && next.waiting.starts_with(&self.waiting)
+            && block == self.block
+            && waiting.starts_with(&self.waiting)
     }
 
     /// Hands the work to a request under `conditions`, for which [`Self::is_start_of`] is true.
@@ -84,8 +88,8 @@ impl PendingWork {
     }
 
     /// Returns the transactions of the next block that have not been offered to the draft.
-    pub(crate) fn rest_of_block<'a>(&self, next: &'a Next) -> &'a [VerifiedTransaction] {
-        &next.block[self.block.len()..]
+    pub(crate) fn rest_of_block<'a>(&self, block: &'a [VerifiedTransaction]) -> &'a [VerifiedTransaction] {
+        &block[self.block.len()..]
     }
 
     /// Records that `transactions` were offered to the draft, and gave these `receipts`.
