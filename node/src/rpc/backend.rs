@@ -97,7 +97,7 @@ pub struct ChangesQuery {
 
 /// A call to simulate without submitting a transaction, as in `eth_call`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Trial {
+pub struct Simulation {
     /// The sender, recipient, data and other fields of the simulated call.
     pub call: CallRequest,
     /// The block on whose state the call runs. `None` means the pending block, where the call runs after the
@@ -117,7 +117,7 @@ pub struct Trial {
     pub explains_failed_estimate: bool,
 }
 
-impl Trial {
+impl Simulation {
     /// Converts the simulated call into the VM's transaction type.
     pub(crate) fn to_vm_transaction(&self, gas_limit: u64) -> synod_vm::Transaction {
         let call = &self.call;
@@ -159,7 +159,7 @@ pub enum Traced {
     /// An included transaction, which is executed again on its original state.
     Transaction(TransactionId),
     /// A simulated call.
-    Trial(Box<Trial>),
+    Simulation(Box<Simulation>),
 }
 
 /// The pending transactions of one sender or of the whole mempool.
@@ -432,16 +432,16 @@ pub trait Backend: Send + Sync + 'static {
     /// - `not_found` or `pruned` if the node does not have the block's state.
     /// - `insufficient_funds`, `fee_too_low`, `gas_too_low` or `too_large` if the call cannot start.
     /// - `limit_exceeded` if the call takes too long.
-    fn call(&self, trial: &Trial) -> Result<CallView, Refusal>;
+    fn call(&self, simulation: &Simulation) -> Result<CallView, Refusal>;
 
     /// Estimates the gas limit that a call needs.
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::call`].
-    fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal>;
+    fn estimate_gas(&self, simulation: &Simulation) -> Result<EstimateView, Refusal>;
 
     /// Returns the highest gas limit that [`Self::estimate_gas`] tries, if it is known.
-    fn estimate_ceiling(&self, trial: &Trial) -> Option<u64>;
+    fn estimate_ceiling(&self, simulation: &Simulation) -> Option<u64>;
 
     /// Executes an included transaction or a simulated call with a tracer.
     ///

@@ -7,7 +7,7 @@ use synod_api::types::{
 use synod_types::{Address, B256, Bytes, ForkName};
 use synod_vm::fork::Fork;
 
-use super::backend::{Backend, Trial};
+use super::backend::{Backend, Simulation};
 use super::context::{Answer, Call};
 
 /// Handles `synod_contract`. It runs on the thread pool for contract execution, because it may call a beacon.
@@ -71,7 +71,7 @@ impl<B: Backend> ContractState for StateAt<'_, B> {
     }
 
     fn call(&self, call: CallRequest) -> Result<CallView, Refusal> {
-        self.backend.call(&Trial { call, at: Some(self.at), ..Trial::default() })
+        self.backend.call(&Simulation { call, at: Some(self.at), ..Simulation::default() })
     }
 }
 

@@ -6,33 +6,33 @@ use synod_ledger::overrides::{BlockOverride, Overrides};
 use synod_types::Address;
 use synod_vm::fork::OSAKA;
 
-use super::backend::{Backend, Trial};
+use super::backend::{Backend, Simulation};
 use super::context::{Answer, Call};
 
 /// The maximum number of topics in a contract event.
 const TOPICS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = Trial {
+    let simulation = Simulation {
         call: call.arguments.required()?,
         at: call.arguments.optional()?,
         overrides: call.arguments.optional()?.map(with_time),
         explains_inner_halt: true,
-        ..Trial::default()
+        ..Simulation::default()
     };
-    call.execute(move |backend| backend.call(&trial)).await
+    call.execute(move |backend| backend.call(&simulation)).await
 }
 
 pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = Trial {
+    let simulation = Simulation {
         call: call.arguments.required()?,
         at: call.arguments.optional()?,
         overrides: call.arguments.optional()?.map(with_time),
         explains_inner_halt: true,
         explains_failed_estimate: true,
-        ..Trial::default()
+        ..Simulation::default()
     };
-    call.execute(move |backend| backend.estimate_gas(&trial)).await
+    call.execute(move |backend| backend.estimate_gas(&simulation)).await
 }
 
 /// Returns the overrides that give a simulated call this block time, in seconds.

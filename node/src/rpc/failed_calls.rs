@@ -13,7 +13,7 @@ use synod_api::types::{ConsoleOutput, ErrorCode, FailedCallView, FailedCallsPage
 use synod_types::Bytes;
 use synod_vm::tracer::Accessed;
 
-use super::backend::{Backend, Traced, Trial};
+use super::backend::{Backend, Simulation, Traced};
 use super::context::{Answer, Call};
 
 /// How long the node keeps recording after a poll.
@@ -78,9 +78,15 @@ impl FailedCalls {
     }
 
     /// Records that `method` has failed with `refusal`, if a client polls. This may execute the call again.
-    pub(super) fn record(&self, method: &str, backend: &impl Backend, trial: &Trial, refusal: &Refusal) {
+    pub(super) fn record(
+        &self,
+        method: &str,
+        backend: &impl Backend,
+        simulation: &Simulation,
+        refusal: &Refusal,
+    ) {
         if self.is_recording() {
-            let call = describe_failure(method, backend, trial, refusal);
+            let call = describe_failure(method, backend, simulation, refusal);
             self.lock_log().push(call);
         }
     }
@@ -141,16 +147,16 @@ impl Log {
 fn describe_failure(
     method: &str,
     backend: &impl Backend,
-    trial: &Trial,
+    simulation: &Simulation,
     refusal: &Refusal,
 ) -> FailedCallView {
     let rejected = FailedCallView {
         method: method.to_owned(),
         undone_transaction: None,
-        from: trial.call.from,
-        to: trial.call.to,
-        value: trial.call.value,
-        data: trial.call.data.clone(),
+        from: simulation.call.from,
+        to: simulation.call.to,
+        value: simulation.call.value,
+        data: simulation.call.data.clone(),
         rejection: Some(refusal.message.clone()),
         output: Bytes::new(),
         reason: None,
@@ -160,10 +166,12 @@ fn describe_failure(
     if !matches!(refusal.code, ErrorCode::Reverted | ErrorCode::Failed) {
         return rejected;
     }
-    let trial = Trial { explains_inner_halt: true, ..trial.clone() };
+    let simulation = Simulation { explains_inner_halt: true, ..simulation.clone() };
     // A new block may have changed the result.
-    let Some(failure) = backend.call(&trial).ok().filter(|result| !result.succeeded) else { return rejected };
-    let accessed = match backend.watch(&Traced::Trial(Box::new(trial)), Accessed::default()) {
+    let Some(failure) = backend.call(&simulation).ok().filter(|result| !result.succeeded) else {
+        return rejected;
+    };
+    let accessed = match backend.watch(&Traced::Simulation(Box::new(simulation)), Accessed::default()) {
         Ok((_, accessed)) => accessed.access_list().into_iter().map(|(address, _)| address).collect(),
         Err(_) => Vec::new(),
     };

@@ -54,7 +54,7 @@ mod tests;
 
 pub use arguments::{Form, Parameter};
 pub use backend::{
-    Backend, Boundary, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial,
+    Backend, Boundary, ChangesQuery, Pending, PendingAccount, Simulation, TemplateBase, Tips, Traced,
 };
 pub use limits::{RpcConfig, RpcLimits};
 pub use server::{RpcServer, ServerError};

@@ -43,7 +43,8 @@ use crate::driver::pow::templates::SubmittedSolution;
 use crate::driver::stall::StallDetector;
 use crate::port_mapping::NatStatus;
 use crate::rpc::backend::{
-    Backend, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial, lowest_stored_height,
+    Backend, ChangesQuery, Pending, PendingAccount, Simulation, TemplateBase, Tips, Traced,
+    lowest_stored_height,
 };
 use crate::test_controls::Operation;
 
@@ -338,16 +339,16 @@ impl Backend for NodeBackend {
         self.run_within_rpc_limits(|bounds| self.chain.reader().trace_block(block, bounds, tracer, each))
     }
 
-    fn call(&self, trial: &Trial) -> Result<CallView, Refusal> {
-        self.simulate_call(trial)
+    fn call(&self, simulation: &Simulation) -> Result<CallView, Refusal> {
+        self.simulate_call(simulation)
     }
 
-    fn estimate_ceiling(&self, trial: &Trial) -> Option<u64> {
-        Some(self.gas_ceiling(trial).gas())
+    fn estimate_ceiling(&self, simulation: &Simulation) -> Option<u64> {
+        Some(self.gas_ceiling(simulation).gas())
     }
 
-    fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
-        self.estimate_call_gas(trial)
+    fn estimate_gas(&self, simulation: &Simulation) -> Result<EstimateView, Refusal> {
+        self.estimate_call_gas(simulation)
     }
 
     fn watch<T: Tracer>(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal> {

@@ -46,7 +46,7 @@ impl NodeBackend {
         let reader = self.chain.reader();
         let state_height = match traced {
             Traced::Transaction(id) => Height(reader.transaction(id).ok()??.height.0.checked_sub(1)?),
-            Traced::Trial(call) => self.resolve_block(call.at.unwrap_or(BlockReference::Latest)).ok()?.0,
+            Traced::Simulation(call) => self.resolve_block(call.at.unwrap_or(BlockReference::Latest)).ok()?.0,
         };
         let block = reader.state_at(state_height).ok()?;
         Some(reader.rules_after(&block).limits.code_limit_bytes())

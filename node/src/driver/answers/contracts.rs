@@ -19,7 +19,7 @@ use super::backend::NodeBackend;
 use super::console::ConsoleTracer;
 use super::gas_ceiling::GasCeiling;
 use super::refusals;
-use crate::rpc::Trial;
+use crate::rpc::Simulation;
 use crate::rpc::backend::pruned_block_error;
 use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
 
@@ -31,20 +31,20 @@ const LOGS: u32 = 1_000;
 
 impl NodeBackend {
     /// Simulates a call without changing the state, and returns its result.
-    pub(super) fn simulate_call(&self, trial: &Trial) -> Result<CallView, Refusal> {
-        let (tried, console) = self.simulate_with_tracer(trial, ConsoleTracer::default())?;
-        let execution = tried.answer;
+    pub(super) fn simulate_call(&self, simulation: &Simulation) -> Result<CallView, Refusal> {
+        let (outcome, console) = self.simulate_with_tracer(simulation, ConsoleTracer::default())?;
+        let execution = outcome.answer;
         Ok(CallView {
             succeeded: execution.status == Status::Success,
-            reason: self.simulation_failure(&execution, trial),
+            reason: self.simulation_failure(&execution, simulation),
             halt: halt_kind(execution.status),
             gas_used: execution.gas_used,
             created: execution.created,
             logs: execution.logs.iter().map(log_view).collect(),
             console: console.output,
             output: execution.output,
-            height: tried.height,
-            block_hash: tried.block_hash,
+            height: outcome.height,
+            block_hash: outcome.block_hash,
         })
     }
 
@@ -53,13 +53,13 @@ impl NodeBackend {
     /// old.
     pub(super) fn simulate_with_tracer<T: Tracer>(
         &self,
-        trial: &Trial,
+        simulation: &Simulation,
         tracer: T,
     ) -> Result<(At<Execution>, T), Refusal> {
         let reader = self.chain.reader();
-        let transaction = self.to_vm_transaction(trial);
-        let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
-        match trial.at {
+        let transaction = self.to_vm_transaction(simulation);
+        let query = CallQuery { call: &transaction, overrides: simulation.overrides.as_ref() };
+        match simulation.at {
             Some(at) if at != BlockReference::Latest => {
                 let (height, hash) = self.resolve_block(at)?;
                 let ran =
@@ -68,18 +68,18 @@ impl NodeBackend {
                 Ok(ran)
             }
             _ => {
-                let next = self.call_context(trial);
+                let next = self.call_context(simulation);
                 self.run_within_rpc_limits(|bounds| reader.call_next_traced(&next, query, tracer, bounds))
             }
         }
     }
 
     /// Estimates the gas that a call needs.
-    pub(super) fn estimate_call_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
-        let ceiling = self.gas_ceiling(trial);
-        let mut trial = trial.clone();
-        trial.call.gas_limit = Some(ceiling.gas());
-        let mut estimate = self.search_gas_limit(&trial).map_err(|refusal| match refusal.code {
+    pub(super) fn estimate_call_gas(&self, simulation: &Simulation) -> Result<EstimateView, Refusal> {
+        let ceiling = self.gas_ceiling(simulation);
+        let mut simulation = simulation.clone();
+        simulation.call.gas_limit = Some(ceiling.gas());
+        let mut estimate = self.search_gas_limit(&simulation).map_err(|refusal| match refusal.code {
             ErrorCode::GasTooLow => refusal.hint(ceiling.advice()),
             _ => refusal,
         })?;
@@ -90,37 +90,37 @@ impl NodeBackend {
     }
 
     /// Returns the highest gas limit that an estimate of this call tries.
-    pub(super) fn gas_ceiling(&self, trial: &Trial) -> GasCeiling {
-        let affordable = self.affordable_gas(trial);
-        GasCeiling::lowest(&self.intake.pool.rules().limits, affordable, trial.call.gas_limit)
+    pub(super) fn gas_ceiling(&self, simulation: &Simulation) -> GasCeiling {
+        let affordable = self.affordable_gas(simulation);
+        GasCeiling::lowest(&self.intake.pool.rules().limits, affordable, simulation.call.gas_limit)
     }
 
-    fn search_gas_limit(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
+    fn search_gas_limit(&self, simulation: &Simulation) -> Result<EstimateView, Refusal> {
         let reader = self.chain.reader();
-        let transaction = self.to_vm_transaction(trial);
-        let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
-        let tried = match trial.at {
+        let transaction = self.to_vm_transaction(simulation);
+        let query = CallQuery { call: &transaction, overrides: simulation.overrides.as_ref() };
+        let outcome = match simulation.at {
             Some(at) if at != BlockReference::Latest => {
                 let (height, hash) = self.resolve_block(at)?;
-                let tried = self.run_within_rpc_limits(|bounds| reader.estimate(height, query, bounds))?;
-                ensure_ran_at_block(&tried, hash)?;
-                tried
+                let outcome = self.run_within_rpc_limits(|bounds| reader.estimate(height, query, bounds))?;
+                ensure_ran_at_block(&outcome, hash)?;
+                outcome
             }
             _ => {
-                let next = self.call_context(trial);
+                let next = self.call_context(simulation);
                 self.run_within_rpc_limits(|bounds| reader.estimate_next(&next, query, bounds))?
             }
         };
-        let (gas, failed) = match tried.answer {
+        let (gas, failed) = match outcome.answer {
             Estimate::Gas(gas) => (Some(gas), None),
             Estimate::Fails(execution) => (None, Some(execution)),
         };
-        let reason = failed.as_ref().and_then(|failed| self.simulation_failure(failed, trial));
+        let reason = failed.as_ref().and_then(|failed| self.simulation_failure(failed, simulation));
         let halt = failed.as_ref().and_then(|failed| halt_kind(failed.status));
         let mut console = ConsoleOutput::default();
         if failed.is_some()
-            && trial.explains_failed_estimate
-            && let Ok((_, tracer)) = self.simulate_with_tracer(trial, ConsoleTracer::default())
+            && simulation.explains_failed_estimate
+            && let Ok((_, tracer)) = self.simulate_with_tracer(simulation, ConsoleTracer::default())
         {
             console = tracer.output;
         }
@@ -131,8 +131,8 @@ impl NodeBackend {
             reason,
             halt,
             console,
-            height: tried.height,
-            block_hash: tried.block_hash,
+            height: outcome.height,
+            block_hash: outcome.block_hash,
         })
     }
 
@@ -164,29 +164,33 @@ impl NodeBackend {
     }
 
     /// Converts a simulated call into a VM transaction, choosing a gas limit if none was given.
-    fn to_vm_transaction(&self, trial: &Trial) -> Transaction {
-        trial.to_vm_transaction(trial.call.gas_limit.unwrap_or_else(|| self.affordable_gas(trial)))
+    fn to_vm_transaction(&self, simulation: &Simulation) -> Transaction {
+        simulation
+            .to_vm_transaction(simulation.call.gas_limit.unwrap_or_else(|| self.affordable_gas(simulation)))
     }
 
     /// Returns the default gas limit of a simulated call: the block gas limit, capped at what the sender can
     /// afford. If the sender cannot afford any transaction, the cap is not applied, so that the resulting
     /// error reports insufficient funds.
-    fn affordable_gas(&self, trial: &Trial) -> u64 {
-        let call = &trial.call;
+    fn affordable_gas(&self, simulation: &Simulation) -> u64 {
+        let call = &simulation.call;
         let most = self.simulation_gas_limit();
         if call.max_fee == 0 {
             return most;
         }
         let Some(from) = call.from else { return most };
-        let other = trial.overrides.as_ref().and_then(|overrides| overrides.accounts.get(&from)?.balance);
+        let other =
+            simulation.overrides.as_ref().and_then(|overrides| overrides.accounts.get(&from)?.balance);
         let earlier =
-            trial.at.and_then(|at| self.chain.reader().view_at(self.resolve_block(at).ok()?.0).ok());
+            simulation.at.and_then(|at| self.chain.reader().view_at(self.resolve_block(at).ok()?.0).ok());
         let view = earlier.unwrap_or_else(|| self.chain.reader().view());
         let balance = other.unwrap_or_else(|| view.account(&from).balance);
-        let waiting = if trial.at.is_none() { self.intake.pool.lock().outgoing(from) } else { U256::ZERO };
+        let waiting =
+            if simulation.at.is_none() { self.intake.pool.lock().outgoing(from) } else { U256::ZERO };
         // Pending payments may fund the sender. In that case, use its balance after the pending block.
-        let is_paid_first =
-            trial.at.is_none() && trial.is_behind_others && !self.intake.pool.lock().incoming(from).is_zero();
+        let is_paid_first = simulation.at.is_none()
+            && simulation.is_behind_others
+            && !self.intake.pool.lock().incoming(from).is_zero();
         let after_next = (is_paid_first && other.is_none())
             .then(|| self.account_after_pending_block(from, B256::ZERO).ok())
             .flatten();
@@ -308,8 +312,8 @@ fn run_with_limits<T>(
 
 /// Fails if the simulation did not run at block `wanted`, because a reorganisation removed that block during
 /// the request.
-fn ensure_ran_at_block<T>(tried: &At<T>, wanted: BlockHash) -> Result<(), Refusal> {
-    if tried.block_hash == wanted { Ok(()) } else { Err(refusals::not_on_best_chain(wanted)) }
+fn ensure_ran_at_block<T>(outcome: &At<T>, wanted: BlockHash) -> Result<(), Refusal> {
+    if outcome.block_hash == wanted { Ok(()) } else { Err(refusals::not_on_best_chain(wanted)) }
 }
 
 /// Returns the revert or halt reason of a failed execution.

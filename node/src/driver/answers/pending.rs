@@ -12,7 +12,7 @@ use synod_types::{Address, B256, VerifiedTransaction};
 use synod_vm::Host;
 
 use super::backend::NodeBackend;
-use crate::rpc::{PendingAccount, Trial};
+use crate::rpc::{PendingAccount, Simulation};
 
 impl NodeBackend {
     /// Returns the transactions that this node would put in the next block, in order.
@@ -35,9 +35,9 @@ impl NodeBackend {
     /// Returns the context of a simulated call: the current time, and the pending transactions to execute
     /// before the call. The caller's own pending transactions are included only if their nonces are lower
     /// than the call's. If the request names the latest block, no pending transactions are included.
-    pub(super) fn call_context(&self, trial: &Trial) -> Next {
-        let call = &trial.call;
-        let as_latest = trial.at.is_some();
+    pub(super) fn call_context(&self, simulation: &Simulation) -> Next {
+        let call = &simulation.call;
+        let as_latest = simulation.at.is_some();
         let is_before = |pending: &VerifiedTransaction| {
             Some(pending.sender()) != call.from || call.nonce.is_none_or(|nonce| pending.body().nonce < nonce)
         };
@@ -47,7 +47,7 @@ impl NodeBackend {
             pool.of_sender(from).map(|listed| listed.transaction.clone()).filter(is_before).collect()
         });
         let mut block =
-            if trial.is_behind_others && !as_latest { self.next_transactions() } else { Vec::new() };
+            if simulation.is_behind_others && !as_latest { self.next_transactions() } else { Vec::new() };
         block.retain(is_before);
         // Test suites expect a call to see the time of the latest block, as it does on Hardhat Network.
         let is_time_frozen = as_latest && self.test_secret.is_some();

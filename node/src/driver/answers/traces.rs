@@ -10,7 +10,7 @@ use super::backend::NodeBackend;
 use super::contracts::{log_view, revert_or_halt_reason, saturating_u32};
 use crate::rpc::backend::pruned_block_error;
 use crate::rpc::catalogue::precompile_at;
-use crate::rpc::{Traced, Trial};
+use crate::rpc::{Simulation, Traced};
 
 /// The maximum number of calls in one trace. `TRACE_BYTES` limits the size of their data.
 const TRACE_CALLS: usize = 10_000;
@@ -55,13 +55,17 @@ impl NodeBackend {
 
     /// Returns why a simulated call failed. A proxy or a factory passes an inner halt on as a revert without
     /// data, so such a call may be simulated again under a tracer.
-    pub(super) fn simulation_failure(&self, execution: &Execution, trial: &Trial) -> Option<String> {
+    pub(super) fn simulation_failure(
+        &self,
+        execution: &Execution,
+        simulation: &Simulation,
+    ) -> Option<String> {
         let is_empty_revert = execution.status == Status::Revert && execution.output.is_empty();
-        if !is_empty_revert || !trial.explains_inner_halt {
-            return self.failure_reason(execution, || Traced::Trial(trial.clone().into()));
+        if !is_empty_revert || !simulation.explains_inner_halt {
+            return self.failure_reason(execution, || Traced::Simulation(simulation.clone().into()));
         }
         let tracer = CallTracer::new(TRACE_CALLS, TRACE_BYTES).without_logs();
-        let (_, tracer) = self.simulate_with_tracer(trial, tracer).ok()?;
+        let (_, tracer) = self.simulate_with_tracer(simulation, tracer).ok()?;
         let calls = traced_calls(tracer.records());
         let cause = TracedCall::find_cause(&calls, saturating_u32(tracer.omitted()))?;
         calls[cause].halt_reason().map(str::to_owned)
@@ -74,9 +78,9 @@ impl NodeBackend {
                 let watched = self.replay_with_tracer(*id, tracer)?;
                 Ok((watched.execution, watched.tracer))
             }
-            Traced::Trial(trial) => {
-                self.simulate_with_tracer(trial, tracer).map(|(tried, tracer)| (tried.answer, tracer))
-            }
+            Traced::Simulation(simulation) => self
+                .simulate_with_tracer(simulation, tracer)
+                .map(|(outcome, tracer)| (outcome.answer, tracer)),
         }
     }
 

@@ -12,7 +12,7 @@ use super::reference::Reference;
 use super::request::Unsigned;
 use super::transaction::AccessAnswer;
 use super::{with_geth_state_wording, with_prefix};
-use crate::rpc::backend::{Backend, Traced, Trial};
+use crate::rpc::backend::{Backend, Simulation, Traced};
 use crate::rpc::context::{Answer, Call};
 
 /// The maximum number of times that `eth_createAccessList` executes a call while waiting for the list to
@@ -21,42 +21,51 @@ use crate::rpc::context::{Answer, Call};
 const MOST_RUNS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = parse_simulated_call(&mut call, Some(BlockReference::Latest), true)?;
+    let simulation = parse_simulated_call(&mut call, Some(BlockReference::Latest), true)?;
     let failed_calls = call.failed_calls();
     call.execute(move |backend| {
-        output_of(backend, &trial)
-            .inspect_err(|refusal| failed_calls.record("eth_call", backend, &trial, refusal))
+        output_of(backend, &simulation)
+            .inspect_err(|refusal| failed_calls.record("eth_call", backend, &simulation, refusal))
     })
     .await
 }
 
-fn output_of<B: Backend>(backend: &B, trial: &Trial) -> Result<Bytes, Refusal> {
-    let tried = backend.call(trial).map_err(with_geth_state_wording)?;
-    if tried.succeeded { Ok(tried.output) } else { Err(failed_call_error(&tried.output, tried.reason)) }
+fn output_of<B: Backend>(backend: &B, simulation: &Simulation) -> Result<Bytes, Refusal> {
+    let outcome = backend.call(simulation).map_err(with_geth_state_wording)?;
+    if outcome.succeeded {
+        Ok(outcome.output)
+    } else {
+        Err(failed_call_error(&outcome.output, outcome.reason))
+    }
 }
 
 /// Handles `eth_estimateGas`. If no block is given, the sender's pending transactions run first, because
 /// scripts send transactions without waiting for earlier ones.
 pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = parse_simulated_call(&mut call, None, true)?;
+    let simulation = parse_simulated_call(&mut call, None, true)?;
     let failed_calls = call.failed_calls();
     call.execute(move |backend| {
-        let gas = estimate(backend, &trial).map(U64::from);
-        gas.inspect_err(|refusal| failed_calls.record("eth_estimateGas", backend, &trial, refusal))
+        let gas = estimate(backend, &simulation).map(U64::from);
+        gas.inspect_err(|refusal| failed_calls.record("eth_estimateGas", backend, &simulation, refusal))
     })
     .await
 }
 
 /// Estimates the gas limit of a call, and reports failures in geth's wording.
-pub(super) fn estimate<B: Backend>(backend: &B, trial: &Trial) -> Result<u64, Refusal> {
-    let tried = backend.estimate_gas(trial).map_err(with_geth_state_wording);
-    let lacks_gas = match &tried {
+pub(super) fn estimate<B: Backend>(backend: &B, simulation: &Simulation) -> Result<u64, Refusal> {
+    let outcome = backend.estimate_gas(simulation).map_err(with_geth_state_wording);
+    let lacks_gas = match &outcome {
         Ok(estimate) => estimate.halt == Some(HaltKind::OutOfGas),
         Err(refusal) => refusal.code == ErrorCode::GasTooLow,
     };
-    let gas = tried.and_then(|tried| tried.gas.ok_or_else(|| failed_call_error(&tried.output, tried.reason)));
+    let gas = outcome
+        .and_then(|outcome| outcome.gas.ok_or_else(|| failed_call_error(&outcome.output, outcome.reason)));
     gas.map_err(|refusal| {
-        if lacks_gas { with_gas_allowance_prefix(refusal, backend.estimate_ceiling(trial)) } else { refusal }
+        if lacks_gas {
+            with_gas_allowance_prefix(refusal, backend.estimate_ceiling(simulation))
+        } else {
+            refusal
+        }
     })
 }
 
@@ -73,13 +82,13 @@ struct Listed {
 /// used with that list. A failing call also gets a list. If no block is given, the sender's pending
 /// transactions run first.
 pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let mut trial = parse_simulated_call(&mut call, None, false)?;
+    let mut simulation = parse_simulated_call(&mut call, None, false)?;
     call.execute(move |backend| {
-        let entries = trial.call.access_list.iter();
+        let entries = simulation.call.access_list.iter();
         let claim = Claim::find_among(entries.map(|entry| (entry.address, entry.slots.first().copied())));
         let mut runs = 0;
         loop {
-            let what = Traced::Trial(Box::new(trial.clone()));
+            let what = Traced::Simulation(Box::new(simulation.clone()));
             let (execution, accessed) =
                 backend.watch(&what, Accessed::default()).map_err(with_geth_state_wording)?;
             let view = |(address, slots): (_, Vec<U256>)| AccessView {
@@ -91,16 +100,16 @@ pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
                 put_claim_first(&mut found, claim);
             }
             runs += 1;
-            if found == trial.call.access_list || runs == MOST_RUNS {
+            if found == simulation.call.access_list || runs == MOST_RUNS {
                 let answer = |AccessView { address, slots }| AccessAnswer { address, storage_keys: slots };
-                let access_list = trial.call.access_list.into_iter().map(answer).collect();
+                let access_list = simulation.call.access_list.into_iter().map(answer).collect();
                 return Ok(Listed {
                     access_list,
                     gas_used: U64::from(execution.gas_used),
                     error: geth_error_text(execution.status),
                 });
             }
-            trial.call.access_list = found;
+            simulation.call.access_list = found;
         }
     })
     .await
@@ -135,7 +144,7 @@ fn parse_simulated_call<B: Backend>(
     call: &mut Call<'_, B>,
     default: Option<BlockReference>,
     overrides_block: bool,
-) -> Result<Trial, Refusal> {
+) -> Result<Simulation, Refusal> {
     let request: Unsigned = call.arguments.required()?;
     let at: Option<Reference> = call.arguments.optional()?;
     let state: Option<StateObject> = call.arguments.optional()?;

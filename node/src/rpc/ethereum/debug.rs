@@ -86,10 +86,10 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
             .hint("for the state before a block, name its parent"));
     }
     let overrides = overrides(options.state_overrides.take(), options.block_overrides.take())?;
-    let trial = request.into_simulation_at(at, overrides, call.backend())?;
+    let simulation = request.into_simulation_at(at, overrides, call.backend())?;
     let max_bytes = call.limits().response_bytes as usize;
     call.execute(move |backend| {
-        trace(backend, &Subject::One(Traced::Trial(Box::new(trial))), &options, max_bytes)
+        trace(backend, &Subject::One(Traced::Simulation(Box::new(simulation))), &options, max_bytes)
     })
     .await
 }

@@ -13,7 +13,7 @@ use synod_types::{BlockHash, Gas, Height};
 use super::reference::Reference;
 use super::submit::decoding_error;
 use super::with_geth_wording;
-use crate::rpc::backend::{Backend, Trial};
+use crate::rpc::backend::{Backend, Simulation};
 use crate::rpc::contracts::check_filter_limits;
 
 /// The call object of `eth_call` or `eth_sendTransaction`: an unsigned transaction whose fields are all
@@ -160,13 +160,13 @@ impl Unsigned {
         mut self,
         at: Option<BlockReference>,
         mut overrides: Option<Overrides>,
-    ) -> Result<Trial, Refusal> {
+    ) -> Result<Simulation, Refusal> {
         let authorizations = self.authorization_list.take().unwrap_or_default();
         let call = self.into_call_request()?;
         if call.max_fee == 0 {
             overrides.get_or_insert_default().block.base_fee.get_or_insert(U256::ZERO);
         }
-        Ok(Trial { call, at, overrides, authorizations, ..Trial::default() })
+        Ok(Simulation { call, at, overrides, authorizations, ..Simulation::default() })
     }
 
     /// Converts the request into a simulated call at the block `at`.
@@ -178,9 +178,9 @@ impl Unsigned {
         at: Reference,
         overrides: Option<Overrides>,
         backend: &impl Backend,
-    ) -> Result<Trial, Refusal> {
+    ) -> Result<Simulation, Refusal> {
         self.check_chain(backend.chain().id)?;
-        Ok(Trial {
+        Ok(Simulation {
             is_behind_others: true,
             ..self.into_simulation(at.resolve_unless_pending(backend), overrides)?
         })

@@ -24,7 +24,7 @@ use super::calls::estimate;
 use super::request::Unsigned;
 use super::submit::{submit, wait_for_receipt};
 use super::typed_data;
-use crate::rpc::backend::{Backend, Trial};
+use crate::rpc::backend::{Backend, Simulation};
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Context, Steps, json};
 
@@ -124,10 +124,10 @@ async fn record_failure<B: Backend>(
     request: Unsigned,
     refusal: Refusal,
 ) -> Result<(), Refusal> {
-    let trial = request.into_simulation(None, None)?;
+    let simulation = request.into_simulation(None, None)?;
     let failed_calls = Arc::clone(&steps.context.failed_calls);
     let record = move |backend: &B| {
-        failed_calls.record("eth_sendTransaction", backend, &trial, &refusal);
+        failed_calls.record("eth_sendTransaction", backend, &simulation, &refusal);
         Ok(())
     };
     steps.run_on(Lane::Executions, record).await
@@ -165,25 +165,26 @@ async fn fill_missing_fields<B: Backend>(
     request: Unsigned,
     sender: Address,
 ) -> Result<EthereumRequest, Refusal> {
-    let mut trial = request.clone().into_simulation(None, None)?;
-    let nonce = match trial.call.nonce {
+    let mut simulation = request.clone().into_simulation(None, None)?;
+    let nonce = match simulation.call.nonce {
         Some(nonce) => nonce,
         None => pending_nonce(steps, sender).await?,
     };
-    trial.call.nonce = Some(nonce);
+    simulation.call.nonce = Some(nonce);
     let backend = &steps.context.backend;
     let mut transaction = request.into_transaction(backend.chain().id, nonce, &backend.fees())?;
-    if trial.call.gas_limit.is_none() {
-        transaction.gas_limit =
-            steps.run_on(Lane::Executions, move |backend| estimate_gas_with_margin(backend, &trial)).await?;
+    if simulation.call.gas_limit.is_none() {
+        transaction.gas_limit = steps
+            .run_on(Lane::Executions, move |backend| estimate_gas_with_margin(backend, &simulation))
+            .await?;
     }
     Ok(transaction)
 }
 
 /// Returns the gas estimate plus 20 %, because the state may change before the transaction runs. A plain
 /// transfer gets no margin.
-fn estimate_gas_with_margin<B: Backend>(backend: &B, trial: &Trial) -> Result<Gas, Refusal> {
-    let needed = estimate(backend, trial)?;
+fn estimate_gas_with_margin<B: Backend>(backend: &B, simulation: &Simulation) -> Result<Gas, Refusal> {
+    let needed = estimate(backend, simulation)?;
     if needed == synod_vm::gas::TRANSACTION {
         return Ok(Gas(needed));
     }

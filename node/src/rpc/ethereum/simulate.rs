@@ -91,11 +91,11 @@ pub(super) async fn simulate<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 fn plan_block(block: BlockRequest) -> Result<PlannedBlock, Refusal> {
     let call = |call: Unsigned| {
-        let trial = call.into_simulation(None, None)?;
+        let simulation = call.into_simulation(None, None)?;
         Ok(PlannedCall {
-            call: trial.to_vm_transaction(0),
-            nonce: trial.call.nonce,
-            gas_limit: trial.call.gas_limit,
+            call: simulation.to_vm_transaction(0),
+            nonce: simulation.call.nonce,
+            gas_limit: simulation.call.gas_limit,
         })
     };
     Ok(PlannedBlock {

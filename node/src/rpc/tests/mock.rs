@@ -26,7 +26,7 @@ use tokio::sync::{broadcast, watch};
 use crate::rpc::backend::lowest_stored_height;
 use crate::rpc::changes::{BlockTree, steps};
 use crate::rpc::{
-    Backend, Boundary, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial,
+    Backend, Boundary, ChangesQuery, Pending, PendingAccount, Simulation, TemplateBase, Tips, Traced,
 };
 use crate::test_controls::{self, Operation};
 
@@ -442,14 +442,14 @@ impl Backend for Mock {
         Ok(Pending { all: pool.len(), unbroken: pool.unbroken(), listed: listed.collect() })
     }
 
-    fn call(&self, trial: &Trial) -> Result<CallView, Refusal> {
+    fn call(&self, simulation: &Simulation) -> Result<CallView, Refusal> {
         self.wait();
         let head = self.tips.borrow().head;
         Ok(CallView {
             halt: None,
             console: Default::default(),
             succeeded: true,
-            output: trial.call.data.clone(),
+            output: simulation.call.data.clone(),
             reason: None,
             gas_used: 21_000,
             created: None,
@@ -459,7 +459,7 @@ impl Backend for Mock {
         })
     }
 
-    fn estimate_gas(&self, _: &Trial) -> Result<EstimateView, Refusal> {
+    fn estimate_gas(&self, _: &Simulation) -> Result<EstimateView, Refusal> {
         self.wait();
         let head = self.tips.borrow().head;
         let gas = Some(21_000);
@@ -648,8 +648,8 @@ impl Backend for Mock {
         Ok(())
     }
 
-    fn estimate_ceiling(&self, trial: &Trial) -> Option<u64> {
-        trial.call.gas_limit
+    fn estimate_ceiling(&self, simulation: &Simulation) -> Option<u64> {
+        simulation.call.gas_limit
     }
 
     fn catalogue(&self) -> Arc<Catalogue> {
